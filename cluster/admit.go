@@ -33,7 +33,7 @@ type joinRequest struct {
 // joinResponse is the reply to a joinRequest. It describes the responding node even if that node rejects the request.
 type joinResponse struct {
 	Node       string      `json:"node"`
-	Self       bool        `json:"self"` // the caller has reached itself
+	Self       bool        `json:"self"` // the caller and the responder are the same node
 	Cluster    clusterInfo `json:"cluster"`
 	Position   logPosition `json:"position"`
 	NodeAddr   string      `json:"node_addr"`
@@ -44,7 +44,7 @@ type joinResponse struct {
 
 	admission
 	KeyFile    []byte     `json:"key_file"`    // sent only to a caller with an invite
-	LeaderAddr string     `json:"leader_addr"` // set by a follower
+	LeaderAddr string     `json:"leader_addr"` // set by a follower to redirect the caller to the leader
 	Error      *rpc.Error `json:"error"`
 	Final      bool       `json:"final"` // the outcome is decided, so the caller need not wait for other nodes
 }
@@ -124,7 +124,7 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 
 // admit checks a join request on the leader and commits it. A repeated request returns the same admission.
 func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
-	// Run the barrier before locking, so that concurrent joins share one Raft round trip.
+	// The barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
 	term := n.replica.Load().Term()
 	if err := n.replica.Load().Barrier(ctx); err != nil {
 		return admission{}, err

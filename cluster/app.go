@@ -113,7 +113,8 @@ func (p *Proposer) DeleteApp(ctx context.Context, app wire.AppID) error {
 }
 
 // PutKey publishes the public key for the tokens that this node signs during its lease.
-// It returns placement.ErrStale if kid names another key, and placement.ErrFull if no key can be evicted.
+// It returns placement.ErrStale if kid names another key. If the table is full, PutKey evicts a retired key, or returns
+// placement.ErrFull if no key is retired.
 func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.PublicKey) error {
 	if kid == "" || len(kid) > placement.MaxKeyID {
 		return fmt.Errorf("publish key %q: ID has %d bytes, want 1 to %d", kid, len(kid), placement.MaxKeyID)
@@ -135,8 +136,8 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	return wrapf(err, "publish key %q", kid)
 }
 
-// keyToEvict returns the newest retired key of the node with the most keys. A node with many keys restarts often, so each of
-// its keys has probably signed few tokens.
+// keyToEvict returns the ID of a retired key, preferring the newest key of the node with the most keys. Such a node restarts
+// often, so each of its keys has probably signed few tokens.
 func keyToEvict(keys []placement.Key) (kid string, ok bool) {
 	counts := map[string]int{}
 	for _, k := range keys {
@@ -159,7 +160,7 @@ const keyWait, keyPollInterval = 3 * time.Second, 50 * time.Millisecond
 // Key returns the public token key with the ID kid. The local table may not yet have the key of a node that has just
 // started. If kid could belong to such a node, Key waits up to 3 s for the key to arrive.
 func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
-	// Polling avoids waking one goroutine per forged token at every table change.
+	// Poll instead of watching the table. Otherwise every table change would wake one goroutine for each forged token.
 	for deadline := time.Now().Add(keyWait); ; time.Sleep(keyPollInterval) {
 		k, ok := p.table.Key(kid)
 		if ok || !p.keyMayArrive(kid) || time.Now().After(deadline) {

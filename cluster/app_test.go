@@ -152,8 +152,8 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// A token from a node that has just started may arrive before the node's public key is replicated. Key must wait for that
-// key.
+// A token from a node that has just started may arrive before the node's public key is replicated. The Key method must wait
+// for the replication.
 func TestKeyOfANodeThatHasJustStartedIsAwaited(t *testing.T) {
 	l := startNode(t, Config{})
 	public, _, err := ed25519.GenerateKey(nil)

@@ -99,7 +99,7 @@ func (n *Node) hasSecret(p nodeport.Peer) bool {
 	return ok && !n.keys.HasOnlyInvite()
 }
 
-// hasMemberKey reports whether p has the pinned key of a node with a lease or replica. It reads the state file's copy of the keys,
+// hasMemberKey reports whether p presented the pinned key of a current member. It reads the pinned keys from the state file,
 // because the table is incomplete after a restart.
 func (n *Node) hasMemberKey(p nodeport.Peer) bool {
 	return bytes.Equal(n.state().Peers[p.NodeID].Key, p.KeyHash[:])

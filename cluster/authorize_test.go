@@ -79,7 +79,8 @@ func TestReplacedMachineIsRejectedByANodeWithoutALease(t *testing.T) {
 	})
 }
 
-// expectDial dials a node with the given credentials. The error must contain want, or be nil if want is empty.
+// expectDial dials a node with the given credentials. If want is empty, the dial must succeed. Otherwise the error must
+// contain want.
 func expectDial(t *testing.T, from nodeport.Config, to *clustertest.Node, kind nodeport.Kind, want string) {
 	t.Helper()
 	from.Network, from.Authorize = to.Host, func(nodeport.Peer) error { return nil }

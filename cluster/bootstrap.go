@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// bootstrapStatus is the progress of a node with Config.BootstrapExpect that has no cluster yet.
+// bootstrapStatus describes the progress of a node that is waiting for a new cluster to form. See Config.BootstrapExpect.
 type bootstrapStatus struct {
 	founder    string // the node that is expected to form the cluster, if known
 	waitingFor string // why the cluster cannot form yet, for display to operators

@@ -49,7 +49,6 @@ func expectOneCluster(t *testing.T, c *clustertest.Cluster) {
 	}
 }
 
-// startWithEmptyDisk restarts a node with the same configuration and an empty disk.
 func startWithEmptyDisk(t *testing.T, n *clustertest.Node) *clustertest.Node {
 	n.Dir = t.TempDir()
 	return n.Start()

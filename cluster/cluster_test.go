@@ -129,7 +129,8 @@ func TestBarrierUpdatesTheLocalTable(t *testing.T) {
 	})
 }
 
-// After an outage all nodes call the leader at once, so their join calls must share Raft round trips.
+// After an outage all nodes call the leader at once. The leader must check their join requests concurrently, instead of
+// spending one Raft round trip on each.
 func TestConcurrentJoinCallsAreCheckedTogether(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

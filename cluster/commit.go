@@ -146,7 +146,7 @@ func (l *Leader) checkLimits(p *proposal) error {
 func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	row, known := l.table.Lookup(p.App, p.Room)
 	switch {
-	case known && (p.Kind == proposeCreate || !row.Free): // room IDs are random, so a create with a known ID is a retry
+	case known && (p.Kind == proposeCreate || !row.Free): // the room is already placed, or this create is a retry
 		*resp = response{Status: statusDone, Backend: row.Backend, Epoch: row.Epoch}
 		return
 	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
@@ -261,7 +261,8 @@ func (l *Leader) tickLoop(ctx context.Context) {
 // A batch is a list of log entries that the leader commits together.
 type batch struct {
 	entries []*batchEntry
-	// A placement.Request covers all commands after it in the entry, so commands without a request need a separate entry.
+	// plain and withRequests are the entries being filled. They are separate because a placement.Request covers all commands
+	// that follow it in an entry.
 	plain, withRequests *batchEntry
 	candidates          map[wire.AppID][]placement.Candidate
 }
@@ -272,7 +273,7 @@ type batchEntry struct {
 	waiting   []pendingResponse
 }
 
-// A pendingResponse waits for the results of consecutive commands in an entry.
+// A pendingResponse is a response that fillResponses completes once its entry is committed.
 type pendingResponse struct {
 	*response
 	commands   int
@@ -315,7 +316,7 @@ func (b *batch) fillResponses(results []placement.Result) {
 				results = results[1:]
 			}
 			switch {
-			case resp.Backend == 0: // only placeRoom sets a backend
+			case resp.Backend == 0: // the proposal does not place a room
 				resp.Results = results[:resp.commands]
 			case results[0].Outcome == placement.Done:
 				resp.Epoch = results[0].Epoch

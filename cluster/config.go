@@ -33,7 +33,8 @@ type Config struct {
 	NodeID string
 	Region string
 
-	// Keys are the cluster's secrets. If nil, the node uses or creates a key file in DataDir.
+	// Keys are the cluster's secrets. If nil, the node uses the key file in DataDir. A missing file is fetched with Invite,
+	// if set, or generated.
 	Keys *trust.Keys
 	// Join lists the node port addresses of cluster members, as host or host:port. If Join is empty and the node has no
 	// data, the node forms a new cluster.
@@ -55,7 +56,7 @@ type Config struct {
 	AdvertiseNode, AdvertiseGossip string
 
 	// IPv4 and IPv6 are the addresses at which clients reach the node. DNS is true if the node serves the cluster's DNS
-	// zone. Gossip publishes all three fields.
+	// zone. The node shares all three fields with its peers through gossip.
 	IPv4, IPv6 netip.Addr
 	DNS        bool
 
@@ -79,7 +80,7 @@ type Config struct {
 
 	// SweepInterval is how often the leader enforces RaiseLevelAfter, ForgetAfter, FreeRowTTL and KeyRetention.
 	SweepInterval time.Duration
-	// ForgetAfter is how long a node may be without a lease before the leader removes it. Zero disables the removal.
+	// ForgetAfter is how long the leader waits before it removes a node that has no lease. Zero disables the removal.
 	ForgetAfter time.Duration
 	// FreeRowTTL is how long the table keeps a room's row after the room has lost its backend.
 	FreeRowTTL time.Duration

@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 )
 
-// Two of three voters crash, and an outdated copy of a crashed voter's data exists. If the copy could vote, it would form a
-// majority with the third voter, and committed entries would be lost.
+// An outdated copy of a voter must not vote. If the original and a second voter crashed, the copy could form a majority with
+// the third voter and lose committed entries.
 func TestCopyOfANodeDoesNotVote(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) { copyDoesNotVote(t, "n2", "n1") })
 }

@@ -19,7 +19,6 @@ func LockServers(n *Node) (unlock func()) {
 	return unlock
 }
 
-// PutUnencrypted stores a record without encrypting it.
 func (n *Node) PutUnencrypted(ctx context.Context, name string, data []byte) error {
 	return n.commitRecord(ctx, &placement.PutRecord{Name: name, Data: data})
 }
@@ -35,7 +34,6 @@ func Commit(ctx context.Context, n *Node, cmd placement.Command) error {
 	return err
 }
 
-// TransferLeadership transfers the leadership to a replica.
 func TransferLeadership(ctx context.Context, n *Node, server string) error {
 	return n.replica.Load().TransferLeadership(ctx, server)
 }

@@ -25,7 +25,7 @@ type loadGenerator struct {
 	mu          sync.Mutex
 	acked       map[wire.RoomID]wire.Epoch
 	unknown     int
-	initialRows int // row count at the start
+	initialRows int
 }
 
 func startLoad(t testing.TB, callers int, nodes ...*clustertest.Node) *loadGenerator {
@@ -193,7 +193,7 @@ func TestRevokedNodeIsOut(t *testing.T) {
 	})
 }
 
-// A node that leaves is removed at once, and needs --join at its next start.
+// When a node leaves, the cluster shrinks to an odd number of voters. The node needs --join to start again.
 func TestLeaveShrinksTheVoters(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -249,7 +249,7 @@ func TestForceRemovedNodeComesBackAsANewOne(t *testing.T) {
 	})
 }
 
-// A leader with a stuck disk steps down or stops. Every acknowledged room survives.
+// If the leader's disk hangs, another node takes over. Every acknowledged room survives.
 func TestLeaderWithAStuckDisk(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)
@@ -387,7 +387,7 @@ func TestStatusOfEveryNodeFromAnyNode(t *testing.T) {
 	})
 }
 
-// No create fails during a key rotation, and every step waits for all nodes.
+// Creates continue during a key rotation, and every node ends up with only the new secret.
 func TestKeyIsRotatedUnderLoad(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)

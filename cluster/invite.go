@@ -18,7 +18,7 @@ import (
 const (
 	MinInviteTTL = time.Minute
 	MaxInviteTTL = 7 * 24 * time.Hour
-	// MaxInvites limits the invites in the table, including used and expired ones.
+	// MaxInvites is the maximum number of invites in the table, including used and expired invites.
 	MaxInvites = 256
 
 	// inviteRetention is how long an expired invite stays in the table. During that time, a node that presents the invite

@@ -20,8 +20,8 @@ const (
 	minJoinBackoff   = 100 * time.Millisecond
 	maxJoinBackoff   = time.Second
 	joinTimeout      = 5 * time.Second  // timeout of one round of join calls
-	probeTimeout     = 2 * time.Second  // timeout of a round of join calls that only queries the peers
-	maxJoinPeers     = 8                // maximum number of known peers that samplePeers samples
+	probeTimeout     = 2 * time.Second  // timeout of a round of probes, and of the calls before the replica starts
+	maxJoinPeers     = 8                // maximum number of randomly chosen peers to call per round
 	electionGrace    = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxProbeInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
@@ -38,12 +38,12 @@ type joiner struct {
 	spawn     func(func(context.Context) error) // starts a task under Node.Run
 	startTime time.Time
 
-	replicaStarted bool // the replica has been started
+	replicaStarted bool
 	admitted       bool // the leader has granted a lease
 	seenCluster    bool // a peer already belongs to a cluster, so this node must not form one
 
 	responded map[string]bool // addresses that have responded at least once
-	nextProbe time.Time       // time of the next call to unresponsive join addresses, or zero
+	nextProbe time.Time       // when to retry the join addresses that never responded; zero if all have
 
 	rejectedSince map[rpc.Code]time.Time
 	firstFailure  time.Time // time of the first failed round; electionGrace counts from here
@@ -120,7 +120,7 @@ func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	return results
 }
 
-// renewalsOverdue reports whether the last three renewals have failed.
+// renewalsOverdue reports whether the node has gone three renewal intervals without extending its lease.
 func (j *joiner) renewalsOverdue() bool {
 	times := j.node.times()
 	until, _ := j.node.LeaseUntil()
@@ -243,7 +243,7 @@ func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) jo
 	return joinResult{addr, &resp, err}
 }
 
-// joinLocally admits this node while it is the leader.
+// joinLocally runs the join without an RPC. It is used when this node is itself the leader.
 func (n *Node) joinLocally(ctx context.Context) joinResult {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -314,7 +314,7 @@ func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error 
 	if err != nil {
 		return err
 	}
-	// Renewals start at once, because catching up with the log can take longer than a lease lasts.
+	// Start renewing at once, because the lease could otherwise expire while the replica catches up with the log.
 	j.spawn(func(ctx context.Context) error { return n.renewLoop(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
 	return nil
@@ -346,7 +346,7 @@ func (j *joiner) logFailure(results []joinResult) {
 		return
 	}
 	j.firstFailure = cmp.Or(j.firstFailure, time.Now())
-	if onlyLeaderMissing && !n.state().Joined && time.Since(j.firstFailure) < electionGrace { // routine while a cluster forms
+	if onlyLeaderMissing && !n.state().Joined && time.Since(j.firstFailure) < electionGrace { // a new cluster is briefly without a leader
 		return
 	}
 	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))

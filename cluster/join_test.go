@@ -197,7 +197,7 @@ func TestPlacementWaitsAfterARecovery(t *testing.T) {
 		if err := place(); !errors.Is(err, placement.ErrNoBackend) {
 			t.Errorf("a free row was placed at once: %v", err)
 		}
-		create(t, n) // only existing rooms wait after a recovery
+		create(t, n) // new rooms are placed without delay
 		c.WaitUntil("free rows are placed", func() bool { return place() == nil })
 	})
 }

@@ -17,7 +17,7 @@ import (
 
 const keysTimeout = 10 * time.Second
 
-// KeyState describes one secret of the cluster across all nodes with a lease.
+// KeyState describes how far a secret has been rolled out to the nodes that have a lease.
 type KeyState struct {
 	ID      trust.KeyID `json:"id"`
 	Primary []string    `json:"primary"` // nodes that encrypt with the secret
@@ -107,8 +107,8 @@ func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
 	return states, nil
 }
 
-// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd generates a secret. After a failed call, a
-// nil secret retries that call's secret instead.
+// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd generates a secret, or reuses the previous
+// call's secret if that call failed.
 func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
 	if pending := n.pendingKey.Load(); pending != nil && secret == nil {
 		if s, ok := n.keys.Secret(*pending); ok {
@@ -125,7 +125,8 @@ func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, e
 	return id, nil
 }
 
-// KeyUse selects the primary secret on all nodes. It returns ErrRotationIncomplete until all nodes have that secret.
+// KeyUse makes the secret with the given ID the primary secret on all nodes. It returns ErrRotationIncomplete if any node
+// lacks the secret or is unreachable.
 func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
 	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Missing }, "do not have it")
 	if err == nil {

@@ -54,7 +54,8 @@ func createRoomsUntilKilled(dir string) error {
 	return nil
 }
 
-// Every acknowledged create survives five SIGKILLs during writes and snapshots, and keeps its epoch.
+// The test kills a node with SIGKILL five times while the node writes its log and snapshots. Every acknowledged room must
+// survive with its epoch.
 func TestKilledProcessKeepsAcknowledgedRooms(t *testing.T) {
 	if dir := os.Getenv(childEnv); dir != "" {
 		t.Fatal(createRoomsUntilKilled(dir))

@@ -28,7 +28,8 @@ type Leader struct {
 	replica  func() *consensus.Replica // returns nil until the node has a replica
 	proposer *Proposer                 // proposes changes that may be retried at the next leader
 
-	// holdFreeRowsUntil gives backends time to reclaim their rooms after a recovery. Free rows are not reassigned before then.
+	// holdFreeRowsUntil is the earliest time at which free rows are reassigned. The delay lets backends reclaim their rooms
+	// after a recovery.
 	holdFreeRowsUntil time.Time
 
 	term     atomic.Uint64 // the last term in which catchUp succeeded
@@ -36,7 +37,7 @@ type Leader struct {
 	announce chan uint64 // passes the number of a committed batch to tickLoop
 	granter  leaseGranter
 
-	serversLock contextMutex         // serializes changes of the Raft configuration, and guards stableSince
+	serversLock contextMutex         // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
 	batchesStarted, batches, commands, commandsRejected, leasesExpired atomic.Uint64
@@ -102,7 +103,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	}
 }
 
-// runPeriodically runs a task periodically until ctx ends, and logs its errors.
+// runPeriodically calls task once per interval until ctx ends. It logs the task's errors at the given level.
 func (l *Leader) runPeriodically(ctx context.Context, interval time.Duration, level slog.Level, name string, task func(context.Context) error) {
 	for tick := time.Tick(interval); ; {
 		select {
@@ -212,7 +213,7 @@ type leaseState struct {
 	overdue      bool   // the leader is ending the lease and rejects its renewals
 }
 
-// A pendingRenewal receives the outcome of a pending renewal request: true if the leader grants the request, and false otherwise.
+// A pendingRenewal receives true if the leader grants the renewal, and false otherwise.
 type pendingRenewal chan bool
 
 func resolveRenewals(pending []pendingRenewal, granted bool) {
@@ -302,8 +303,8 @@ func (g *leaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.D
 	return now.Sub(state.renewedAt), known
 }
 
-// lag returns the number of entries by which the lease holder's table trails index, as of the holder's last renewal. It
-// returns -1 if the lag is unknown.
+// lag returns how many entries the lease holder was behind index at its last renewal, or -1 if the holder has not renewed in
+// this term.
 func (g *leaseGranter) lag(lease wire.LeaseID, index uint64) int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()

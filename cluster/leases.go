@@ -75,7 +75,7 @@ const renewTimeout = 2 * time.Second
 
 type renewRequest struct {
 	Lease   wire.LeaseID `json:"lease"`
-	Applied uint64       `json:"applied"` // index of the node's table
+	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
 }
 
@@ -137,7 +137,7 @@ func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.M
 }
 
 // CatchUp waits until the local table has every change committed before the call.
-// Unlike Barrier it adds no traffic, because it uses the index in the response to the next renewal.
+// Unlike Barrier, it adds no traffic: it waits for the next lease renewal, whose response includes the leader's index.
 func (n *Node) CatchUp(ctx context.Context) error {
 	index, err := n.holder.waitForRenewal(ctx, n.cfg.Now())
 	if err != nil {

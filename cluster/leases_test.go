@@ -133,7 +133,7 @@ func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 		now = now.Add(time.Minute)
 		g.renewAll(now)
 	}
-	g.startTerm(leases(1, 2), now) // by the next term the table shows whether the lease has ended
+	g.startTerm(leases(1, 2), now) // the lease is still open, so a new term clears its overdue mark
 	if g.recordRenewal(renewRequest{Lease: 1}, now) == nil {
 		t.Error("a lease that was not ended cannot be renewed")
 	}
@@ -183,8 +183,8 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 	}
 }
 
-// A tick grants only the renewals that arrived before it was proposed. Renewals that are still pending when the term ends
-// are rejected.
+// The leader grants a renewal only after committing an entry that was proposed after the renewal arrived. Renewals that are
+// still pending when the term ends are rejected.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	var g leaseGranter
 	start := time.Unix(0, 0)
@@ -207,7 +207,7 @@ func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 	}
 }
 
-// A tick must not grant a pending renewal if the lease has ended meanwhile.
+// The leader must reject a renewal if the lease ends while the renewal is pending.
 func TestRenewalOfAnEndedLeaseIsRejected(t *testing.T) {
 	n := startNode(t, Config{NodeID: "a"})
 	for range 20 {

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// linkHeaderTimeout limits the time to read a link's header and to find its lease in the table.
+// linkHeaderTimeout limits the time to read a link's header and to wait for the dialer's lease to appear in the table.
 const linkHeaderTimeout = 5 * time.Second
 
 // Call sends an RPC to the node that holds the given lease, and returns the response body.

@@ -58,7 +58,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 	}
 }
 
-// Peers notice a stopping node while it still has its lease, and a dead node within ten seconds.
+// Peers learn within a second that a node is stopping, and within ten seconds that a node has died.
 func TestPeersNoticeAStoppingNodeAtOnce(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -95,8 +95,9 @@ func TestVoterOnAnotherAddressCompletesTheMajority(t *testing.T) {
 		n.Move("10.0.9.9")
 		began := time.Now()
 		n.Start().WaitJoined()
-		// If the moved voter's log is behind, it cannot win the election. Its peers then need its new address, which they
-		// accept once gossip declares the old one dead. That can take 12 s. An election and two 5 s join rounds follow.
+		// If the moved voter's log is behind, another node must win the election and needs the voter's new address. Peers
+		// accept the new address once gossip declares the voter dead, which can take 12 s. The limit also allows for an
+		// election and two 5 s join rounds.
 		if took := time.Since(began); took > 35*time.Second {
 			t.Errorf("the node was a member after %v", took)
 		}

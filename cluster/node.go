@@ -53,7 +53,7 @@ type Node struct {
 	left     atomic.Bool // set when Leave has succeeded
 
 	joined   chan struct{} // closed when the node holds a lease and the local table has that lease
-	stopped  chan struct{} // closed when Run has ended
+	stopped  chan struct{} // closed by Close, which Run calls before it returns
 	stopOnce sync.Once
 
 	stateMu    sync.Mutex // serializes updateState
@@ -106,7 +106,7 @@ var (
 // new Node to rejoin.
 var ErrLeaseOver error = rpcErrorf(codeLeaseOver, "the cluster has ended this node's lease")
 
-// contextMutex is a mutex that stops waiting for the lock when the caller's context ends.
+// contextMutex is a mutex whose lock method can be canceled through a context.
 type contextMutex chan struct{}
 
 func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
@@ -191,7 +191,8 @@ func (n *Node) remoteLeader() (node, addr string, ok bool) {
 
 func (n *Node) rpcClient() *rpc.Client { return n.client }
 
-// leaderChanged returns a channel that is closed at the next change of leader. Call it before reading the leader.
+// leaderChanged returns a channel that is closed at the next change of leader. To avoid missing a change, get the channel
+// before looking up the leader.
 func (n *Node) leaderChanged() <-chan struct{} {
 	if r := n.replica.Load(); r != nil {
 		return r.LeadershipChanged()

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The leak check ignores memberlist's last probe, which outlives its shutdown.
+// TestMain checks for leaked goroutines. It ignores memberlist's probe goroutine, which can keep running after Shutdown.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
@@ -286,7 +286,7 @@ func TestNativeBackendReclaimsItsRooms(t *testing.T) {
 	l.must(err)
 	older := wire.MakeEpoch(l.Table().Generation()-1, 99)
 	again := l.registerNative("a", 1,
-		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // this room is free and still has the held epoch
+		wire.Held{Room: kept.Room, Epoch: kept.Epoch},        // this room is free, and its epoch is unchanged
 		wire.Held{Room: moved.Room, Epoch: moved.Epoch},      // this room has moved to backend b
 		wire.Held{Room: 70, Epoch: older},                    // this epoch is from an earlier cluster generation
 		wire.Held{Room: 71, Epoch: kept.Epoch},               // this room has a current epoch but no row, so it counts as removed

@@ -34,7 +34,8 @@ func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspe
 type RecoverConfig struct {
 	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply makes Recover perform the recovery. If it is false, Recover is a dry run that only returns the report.
+	// Apply makes Recover perform the recovery. If Apply is false, Recover only reports the node's state. Either way, a node
+	// without a table gets back any table files that it had moved aside.
 	Apply bool
 	Log   *slog.Logger
 	Now   func() time.Time
@@ -228,8 +229,8 @@ func (o *offlineNode) recoverLog() error {
 	return err
 }
 
-// resetTable moves the files of an unreadable table aside and creates an empty table. The state file has no server ID until
-// loadSnapshot has succeeded.
+// resetTable moves the files of an unreadable table aside and creates an empty table. It clears the server ID in the state
+// file, so that the node cannot run with the empty table if loadSnapshot fails.
 func (o *offlineNode) resetTable() error {
 	o.state.dropReplica()
 	o.state.OnlyVoterTerm = 0 // the new log begins with term 1

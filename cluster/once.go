@@ -37,7 +37,7 @@ type requestWindow struct {
 	released condition
 }
 
-// acquire waits until the next counter fits in the window, and returns it.
+// acquire returns the next counter, waiting until that counter fits in the window.
 func (w *requestWindow) acquire(ctx context.Context) (uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -25,13 +25,13 @@ func ignoreNotRunning(err error) error {
 }
 
 // HandOver prepares this node for a restart. It transfers the leadership and leaves the gossip pool.
-// The lease stays open until it expires, so the node keeps its backends if it restarts in time.
+// The lease stays open until it expires, so the node's backends keep their rooms if they reconnect in time.
 func (n *Node) HandOver(ctx context.Context) error {
 	n.leaving.Store(true)
 	return errors.Join(n.leader.transferLeadership(ctx), ignoreNotRunning(n.gossip.Load().Leave(ctx)))
 }
 
-// Leave removes this node from the cluster permanently. The last voter cannot leave.
+// Leave removes this node from the cluster permanently. It returns ErrOnlyVoter if no other node can take over as voter.
 // If Left reports true afterwards, the caller must stop the node, even if Leave returned an error.
 func (n *Node) Leave(ctx context.Context) error {
 	if err := n.removeSelf(ctx); err != nil {

@@ -113,7 +113,7 @@ type responseStatus uint8
 
 const (
 	statusDone     responseStatus = iota + 1
-	statusConflict                // a concurrent change won, so the proposer retries
+	statusConflict                // the proposal conflicted with a concurrent change
 	statusNoBackend
 	statusTooManyRooms
 	statusExpired  // the request's lease has ended, or its counter is too old
@@ -279,7 +279,8 @@ func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error 
 	return ctx.Err()
 }
 
-// forward sends a batch to the leader. The batch belongs to many callers, so none of their contexts can cancel it.
+// forward sends a batch to the leader. It uses its own context, so that one caller cannot cancel the proposals of other
+// callers.
 func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
@@ -316,9 +317,9 @@ func (r response) matches(p *proposal) bool {
 	return r.Status == statusRejected || r.Status >= statusDone && r.Status < statusRejected && len(r.Results) == len(p.decoded)
 }
 
-// A batcher groups concurrent proposals into batches, using only its callers' goroutines. A caller flushes a batch itself
-// unless the limit of concurrent flushes is reached. Otherwise the caller is queued, and the first queued caller flushes the
-// next batch.
+// A batcher groups concurrent proposals into batches, using only its callers' goroutines. If fewer than maxFlushes flushes
+// are running, a caller flushes at once. Otherwise the caller waits in a queue. When a flush ends, the first queued caller
+// flushes the next batch.
 type batcher struct {
 	flush      func([]*proposal) ([]response, error) // must return in bounded time
 	maxFlushes int

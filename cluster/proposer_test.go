@@ -202,7 +202,8 @@ func TestWithdrawnProposalIsNotCommitted(t *testing.T) {
 	})
 }
 
-// A new request must wait if it would evict an in-flight request from the table's duplicate detection.
+// The table remembers only the most recent request counters. A new request must wait if its counter would displace a request
+// that is still in flight.
 func TestWindowKeepsCountersNear(t *testing.T) {
 	var w requestWindow
 	ctx := t.Context()

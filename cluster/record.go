@@ -48,10 +48,11 @@ func (p *Proposer) Record(name string) (data []byte, ok bool) {
 	return data, err == nil
 }
 
-// Records returns the names of the records at or below root in the local table.
+// Records lists the records in the local table that are named root or have the prefix root + "/". An empty root matches all
+// records.
 func (p *Proposer) Records(root string) []string { return p.table.Records(root) }
 
-// DeleteRecords removes any records at or below root.
+// DeleteRecords removes the record named root and all records with the prefix root + "/".
 func (p *Proposer) DeleteRecords(ctx context.Context, root string) error {
 	return wrapf(p.commitRecord(ctx, &placement.DeleteRecords{Name: root}), "delete records %s", root)
 }
@@ -92,7 +93,8 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	return wrapf(err, "unlock %s", name)
 }
 
-// reencryptRecords re-encrypts all records that use the secret id with the primary secret, so that the old secret can be dropped.
+// reencryptRecords finds the records that are encrypted with the given secret, and re-encrypts them with the primary secret.
+// The old secret can then be dropped.
 func (p *Proposer) reencryptRecords(ctx context.Context, id trust.KeyID) error {
 	keys := p.node.Secrets()
 	for _, name := range p.table.Records("") {

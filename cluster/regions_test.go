@@ -11,7 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// Three distant voters on a lossy network can create rooms. Their leases outlast an ordinary election.
+// A cluster with one voter in each of three regions can create rooms despite delay and packet loss. The new leader's lease
+// must survive an election of normal length.
 func TestThreeRegions(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.NewCluster(t)

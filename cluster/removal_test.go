@@ -185,7 +185,7 @@ func (h messageHook) Handle(ctx context.Context, r slog.Record) error {
 	return h.Handler.Handle(ctx, r)
 }
 
-// A node has left once its replica and lease are gone, even if the gossip announcement fails.
+// Leave succeeds once the node's replica and lease are gone, even if the gossip announcement fails.
 func TestLeaveSucceedsWithoutGossip(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

@@ -106,7 +106,7 @@ func TestMemoryOnlyForgets(t *testing.T) {
 	}
 }
 
-// TestSnapshotsShortenTheLog checks that frequent snapshots lose no rows.
+// A node that takes frequent snapshots must have the same rows after a restart.
 func TestSnapshotsShortenTheLog(t *testing.T) {
 	dir := t.TempDir()
 	l := startNode(t, Config{DataDir: dir, SnapshotBytes: 4 << 10})

@@ -20,7 +20,7 @@ var (
 
 // Error codes that this package's RPC handlers return.
 const (
-	codeNotLeader     rpc.Code = "not-leader"     // the call had no effect, because another node leads
+	codeNotLeader     rpc.Code = "not-leader"     // the call reached no leader and had no effect
 	codeDenied        rpc.Code = "denied"         // the caller lacks permission
 	codeLeaseOver     rpc.Code = "lease-expired"  // the caller's node lease has ended
 	codeUnavailable   rpc.Code = "unable"         // this node cannot serve the request
@@ -37,7 +37,7 @@ func rpcErrorf(code rpc.Code, format string, args ...any) *rpc.Error {
 	return &rpc.Error{Code: code, Text: fmt.Sprintf(format, args...)}
 }
 
-// codeOf returns the code of err, or "" if it has none.
+// codeOf returns the RPC error code of err, or "" if err is not an RPC error.
 func codeOf(err error) rpc.Code {
 	if e, ok := errors.AsType[*rpc.Error](err); ok {
 		return e.Code

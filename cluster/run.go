@@ -94,7 +94,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 		seen      uint64
 		published gossip.Meta
 		onlyVoter = n.state().OnlyVoter
-		tick      = time.Tick(time.Second) // Raft roles and secrets change without a table entry
+		tick      = time.Tick(time.Second) // poll too, because Raft roles and secrets change outside the table
 		due       = true
 	)
 	for ctx.Err() == nil {

@@ -66,7 +66,7 @@ func (n *Node) logPosition() (p logPosition, err error) {
 // Such a node can elect itself. If its data comes from a backup, the node would overwrite newer entries on other nodes.
 // Before replicating to a peer, the node therefore checks that its own log contains the peer's last entry.
 type staleGuard struct {
-	start    logPosition // end of this node's log at Open
+	start    logPosition // last log entry when the node was opened
 	compared sync.Map    // set of node IDs that have passed compareLog
 }
 

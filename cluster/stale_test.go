@@ -13,8 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// TestDataFromBeforeTheOthersJoinedIsNotUsed restores a backup in which the first node is the only voter. That node must not become a
-// second leader.
+// A node starts from a backup in which it is the only voter. The node must not become a second leader.
 func TestDataFromBeforeTheOthersJoinedIsNotUsed(t *testing.T) {
 	for _, join := range []bool{true, false} {
 		t.Run(fmt.Sprintf("join=%v", join), func(t *testing.T) {
@@ -299,7 +298,8 @@ func TestFormerLeaderComesBackToTheOnlyVoter(t *testing.T) {
 	}
 }
 
-// backUpOnlyVoter copies the data of a node that has recorded that it is the only voter.
+// backUpOnlyVoter waits for n to save its only-voter status, and returns a copy of n's data directory. It stops n for the
+// copy and restarts n afterwards.
 func backUpOnlyVoter(t *testing.T, n *clustertest.Node) string {
 	t.Helper()
 	time.Sleep(5 * time.Second)
@@ -309,7 +309,7 @@ func backUpOnlyVoter(t *testing.T, n *clustertest.Node) string {
 	return old
 }
 
-// expectRoomOnAllNodes waits until all nodes are members, and checks that every table has the room of p.
+// expectRoomOnAllNodes waits until all nodes are members, and checks that every table contains p.Room.
 func expectRoomOnAllNodes(t *testing.T, c *clustertest.Cluster, p placement.Placed) {
 	t.Helper()
 	time.Sleep(30 * time.Second)

@@ -15,13 +15,13 @@ type nodeState struct {
 	Node     string      `json:"node"`
 	Cluster  clusterInfo `json:"cluster"`
 	Server   string      `json:"server"`    // Raft ID of the replica; empty if the node needs a new replica
-	PinnedAt uint64      `json:"pinned_at"` // log index by which the table has pinned this node's key
+	PinnedAt uint64      `json:"pinned_at"` // tables at or after this log index have the node's pinned key
 
-	Forming   bool `json:"forming,omitempty"`   // the node forms the cluster, and the first entry is not committed yet
+	Forming   bool `json:"forming,omitempty"`   // the node is forming the cluster and has yet to commit the first entry
 	Joined    bool `json:"joined,omitempty"`    // the node has been a member with this replica
 	Left      bool `json:"left,omitempty"`      // the node has left the cluster
 	Copy      bool `json:"copy,omitempty"`      // the leader has found that this directory was copied from a running node
-	Recovered bool `json:"recovered,omitempty"` // the next run starts a new generation of the cluster
+	Recovered bool `json:"recovered,omitempty"` // the cluster was recovered from this directory, and the node has not rejoined yet
 
 	OnlyVoter     bool   `json:"only_voter,omitempty"`
 	OnlyVoterTerm uint64 `json:"only_voter_term,omitempty"` // the term in which OnlyVoter last changed

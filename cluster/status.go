@@ -28,7 +28,7 @@ type NodeStatus struct {
 	Region  string       `json:"region"`
 	Version string       `json:"version"`
 	Level   uint16       `json:"level"` // highest supported feature level
-	// Error is set if the node did not respond. Only Node, Lease and Region are valid then.
+	// Error is set if the status request failed. Only Node, Lease and Region are valid then.
 	Error string `json:"error,omitempty"`
 
 	Draining bool `json:"draining"`

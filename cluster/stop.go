@@ -29,8 +29,8 @@ var (
 func nodeError(node string, err error) error { return fmt.Errorf("node %q %w", node, err) }
 
 const (
-	// nameConflictTimeout is how long a new node retries joining while another node has the same name. The timeout lets a dead
-	// node's lease end, even if the cluster must first elect a new leader.
+	// nameConflictTimeout is how long a new node retries joining while another node has the same name. It is long enough for
+	// a dead node's lease to expire, even if the cluster must first elect a new leader.
 	nameConflictTimeout = 40 * time.Second
 	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
 	// have the invite's record yet.
@@ -110,8 +110,8 @@ func (n *Node) stopIfStale(err error) {
 	}
 }
 
-// ignoreWhileLeaving returns nil for the errors that a leaving node expects, and err otherwise. The node can then keep
-// serving clients until Run is canceled.
+// ignoreWhileLeaving suppresses ErrLeaseOver and errRemoved while the node is leaving. The node can then keep serving
+// clients until Run is canceled.
 func (n *Node) ignoreWhileLeaving(err error) error {
 	if n.leaving.Load() && (errors.Is(err, ErrLeaseOver) || errors.Is(err, errRemoved)) {
 		return nil

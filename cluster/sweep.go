@@ -44,7 +44,7 @@ func (s *sweeper) sweep(ctx context.Context) error {
 }
 
 // sweepRows removes the rows that have been free for Config.FreeRowTTL, and the rows of deleted apps.
-// It also removes orphans, which are pending or tentative rows older than every open lease.
+// It also removes orphans, which are pending or tentative rows older than every open lease, after the same delay.
 func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	goneSince, expired := map[wire.BackendID]time.Time{}, map[wire.BackendID]bool{}
 	for _, b := range s.table.GoneBackends() {
@@ -122,7 +122,8 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// forgetNodes removes the nodes that have had no lease for Config.ForgetAfter.
+// forgetNodes removes the nodes that have had no lease for Config.ForgetAfter. It keeps revoked nodes, and keeps dead voters
+// while fewer than minLiveVoters voters are live.
 // The table records when a lease ended, so a new leader does not start counting from zero.
 func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	if s.cfg.ForgetAfter == 0 {
@@ -153,7 +154,8 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// absentNodes returns the nodes that have a replica but no lease, and the number of voters that have a lease.
+// absentNodes returns a map from each node that has a replica but no lease to whether that node is a voter. It also returns
+// the number of voters that have a lease.
 func (s *sweeper) absentNodes() (isVoter map[string]bool, liveVoters int) {
 	isVoter = map[string]bool{}
 	for _, server := range s.replica().Servers() {

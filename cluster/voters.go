@@ -19,7 +19,7 @@ const (
 	// A replica becomes a voter only after minStableTime of uninterrupted contact, and with a lag of at most maxVoterLag entries.
 	minStableTime = 3 * time.Second
 	maxVoterLag   = 1000
-	// contactTimeout is how long a replica may go without responding before it counts as unreachable.
+	// contactTimeout is the time without a response after which a replica counts as unreachable.
 	contactTimeout = 2 * time.Second
 )
 

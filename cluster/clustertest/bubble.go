@@ -11,7 +11,7 @@ import (
 func Bubble(t *testing.T, test func(t *testing.T)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		t.Cleanup(func() { time.Sleep(10 * time.Second) }) // memberlist's last probe outlives its shutdown
+		t.Cleanup(func() { time.Sleep(10 * time.Second) }) // let memberlist's last probe finish
 		test(t)
 	})
 }

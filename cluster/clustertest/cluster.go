@@ -22,8 +22,8 @@ const (
 	GossipPort = 7946
 )
 
-// LogVariable names an environment variable. If the variable is set to a file path, all node logs are also appended to that
-// file. This preserves the logs of a test that panics.
+// LogVariable is the environment variable that names a file to which all node logs are appended. The file preserves the logs
+// of a test that panics.
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
 // Cluster runs nodes in one process, each on its own host. It compares the tables of the running nodes when the test
@@ -82,7 +82,7 @@ func Form(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// Add adds a node without starting it. The first node is configured to form the cluster, and later nodes to join the first
+// Add adds a node without starting it. When started, the first node forms the cluster. Later nodes join through the first
 // node.
 func (c *Cluster) Add(name, region string) *Node {
 	n := &Node{
@@ -238,7 +238,7 @@ func (c *Cluster) cleanup() {
 // Log returns the combined log of all nodes.
 func (c *Cluster) Log() string { return c.log.text() }
 
-// logBuffer stores log output up to a size limit.
+// logBuffer collects log output. It stops growing once it holds maxLogSize bytes.
 type logBuffer struct {
 	mu   sync.Mutex
 	b    strings.Builder

@@ -17,7 +17,7 @@ type Disk struct {
 	full          bool
 	stuck         chan struct{} // if non-nil, syncs block until this channel is closed
 	syncs         int
-	rejectedFiles int // files rejected because the disk was full
+	rejectedFiles int
 }
 
 // SetSyncDelay adds a delay to every sync.
@@ -83,7 +83,7 @@ func (d *Disk) open(path string, size int64) (cluster.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	size = min(size, 256<<10) // scanning whole preallocated segments at each restart is slow under the race detector
+	size = min(size, 256<<10) // keep log files small, because scanning them is slow under the race detector
 	st, err := f.Stat()
 	if err == nil && st.Size() < size {
 		err = f.Truncate(size)

@@ -11,8 +11,8 @@
 //	c.Leader().Kill()
 //	c.Leader().Get().Create(...)
 //
-// Streams behave like TCP. They retransmit lost segments, block a writer when the window is full, and time out during a
-// long cut. Packets behave like UDP, and can be lost or reordered. Bandwidth, duplicates and MTUs are not simulated.
+// Streams behave like TCP. They retransmit lost segments, block a writer when the window is full, and time out during a long
+// partition. Packets behave like UDP, and can be lost or reordered. Bandwidth, duplicates and MTUs are not simulated.
 //
 // All randomness comes from one seed. Goroutine scheduling still varies, so runs with the same seed are only similar.
 //

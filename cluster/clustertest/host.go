@@ -15,8 +15,7 @@ import (
 const (
 	firstEphemeralPort = 32768
 	backlog            = 128 // maximum number of connections waiting for Accept
-	// dialRetryInterval is the interval between unanswered connection attempts.
-	dialRetryInterval = time.Second
+	dialRetryInterval  = time.Second
 )
 
 var (
@@ -113,7 +112,8 @@ func (h *Host) freePort(taken func(port uint16) bool) uint16 {
 	}
 }
 
-// resolve resolves a remote address. The host is nil if the IP address is unassigned. The caller holds the network's lock.
+// resolve returns the host and IP address for a remote address. The host is nil if the IP address is unassigned. The caller
+// holds the network's lock.
 func (h *Host) resolve(addr string) (*Host, netip.AddrPort, error) {
 	name, text, err := net.SplitHostPort(addr)
 	if err != nil {

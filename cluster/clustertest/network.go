@@ -87,7 +87,7 @@ func (n *Network) SetAll(p Path) {
 	}
 }
 
-// SetPath sets the path from one host to another.
+// SetPath sets the delay and loss of traffic from one host to another.
 func (n *Network) SetPath(from, to string, p Path) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -123,7 +123,7 @@ func (n *Network) Partition(groups ...[]string) {
 	}
 }
 
-// Heal removes all cuts. Blocked stream data arrives after the path's delay.
+// Heal undoes all calls to Cut and Partition. Blocked stream data arrives after the path's delay.
 func (n *Network) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -133,7 +133,7 @@ func (n *Network) Heal() {
 	n.resumeStreams()
 }
 
-// HealPath removes the cut in one direction.
+// HealPath restores traffic from one host to another after Cut or Partition.
 func (n *Network) HealPath(from, to string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -183,14 +183,12 @@ func (n *Network) cut(from, to string) {
 	}
 }
 
-// resumeStreams resumes the streams that are no longer blocked.
 func (n *Network) resumeStreams() {
 	for s := range n.conns {
 		s.resume()
 	}
 }
 
-// canReach reports whether traffic can pass from one host to another.
 func (n *Network) canReach(from, to *Host) bool {
 	return from.up && to.up && !n.path(from.name, to.name).cut
 }

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	windowSize     = 256 << 10 // limit of unread bytes per direction
+	windowSize     = 256 << 10 // maximum number of unread bytes per direction
 	maxSegmentSize = 64 << 10  // largest chunk that is delivered at once, in bytes
 )
 
@@ -26,7 +26,7 @@ type chunk struct {
 	data    []byte
 	fin     bool
 	at      time.Time
-	blocked bool // blocked by a cut, so the arrival time is unknown
+	blocked bool // the receiver is unreachable, so the arrival time is unknown
 }
 
 // conn is one end of a stream. The network's lock guards its fields.
@@ -39,7 +39,7 @@ type conn struct {
 	in            []chunk // incoming data, in order
 	size          int     // total bytes of incoming data
 	lastArrival   time.Time
-	blockedSince  time.Time // when a cut first blocked incoming data, or zero
+	blockedSince  time.Time // when incoming data became undeliverable, or zero
 	closed        bool
 	fin           bool // this end has finished writing
 	err           error
@@ -58,7 +58,7 @@ func newStream(n *Network, from, to *Host, local, remote *net.TCPAddr) *stream {
 	return s
 }
 
-// blockInFlight blocks the data in flight in a direction that was just cut.
+// blockInFlight holds back the data that is on its way between the given hosts, until resume is called.
 func (s *stream) blockInFlight(from, to string) {
 	for _, c := range s.ends {
 		if c.peerHost.name != from || c.host.name != to {
@@ -175,8 +175,8 @@ func (c *conn) enqueue(p chunk) {
 	c.changed.broadcast()
 }
 
-// sendTimeout returns the time at which the stream breaks because this end's outgoing data is blocked. It also reports whether
-// that time has passed.
+// sendTimeout returns the deadline for delivering this end's blocked data, and whether the deadline has passed. It returns
+// the zero time if there is no deadline.
 func (c *conn) sendTimeout(now time.Time) (time.Time, bool) {
 	if c.peer.blockedSince.IsZero() || c.stream.net.Timeout <= 0 {
 		return time.Time{}, false

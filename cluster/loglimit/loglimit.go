@@ -30,7 +30,7 @@ type kindState struct {
 	suppressed int
 }
 
-// New returns a Logger that writes to log.
+// New returns a Logger that writes to log, at most once per interval for each kind of line.
 func New(log *slog.Logger, interval time.Duration) *Logger {
 	return &Logger{log: log, interval: interval, kinds: make(map[string]kindState)}
 }

@@ -25,7 +25,7 @@ type keyring struct {
 	name    string
 	secrets []Secret // unique, in file order
 	primary int      // index into secrets
-	invite  bool     // the only secret belongs to an invite
+	invite  bool     // secrets holds only an invite's secret
 }
 
 // Generate returns the text of a key file with one new secret.

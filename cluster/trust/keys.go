@@ -26,8 +26,8 @@ type KeyInfo struct {
 
 // Keys holds the cluster's name and secrets, and keeps the key file up to date. It is safe for concurrent use.
 type Keys struct {
-	path     string     // path of the key file, or "" for in-memory keys
-	updateMu sync.Mutex // serializes calls of update
+	path     string // path of the key file, or "" for in-memory keys
+	updateMu sync.Mutex
 
 	mu      sync.Mutex
 	ring    *keyring
@@ -96,7 +96,8 @@ func (k *Keys) Primary() Secret {
 	return r.secrets[r.primary]
 }
 
-// Changed returns a channel that is closed at the next change. Call it before reading the keys.
+// Changed returns a channel that is closed when the keys next change. To avoid missing a change, get the channel before
+// reading the keys.
 func (k *Keys) Changed() <-chan struct{} {
 	k.mu.Lock()
 	defer k.mu.Unlock()

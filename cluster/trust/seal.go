@@ -11,20 +11,22 @@ import (
 // ErrDecrypt is returned for data that is damaged, or was encrypted with a secret that the cluster has dropped.
 var ErrDecrypt = errors.New("data cannot be decrypted with any of the cluster's secrets")
 
-// keyIDSize is the length of the secret's ID at the start of sealed data.
+// keyIDSize is the length in bytes of the key ID that prefixes sealed data.
 const keyIDSize = 8
 
 // SealOverhead is the number of bytes that Seal adds: the secret's ID, a nonce and a tag.
 const SealOverhead = keyIDSize + 12 + 16
 
-// Seal encrypts data under the primary secret with AES-256-GCM. Open must be called with the same name.
+// Seal encrypts data with AES-256-GCM, using a key derived from the primary secret. The name is authenticated too, so Open
+// must be called with the same name.
 func (k *Keys) Seal(name string, data []byte) []byte {
 	s := k.Primary()
 	id, _ := hex.DecodeString(string(s.ID()))
 	return s.newAEAD().Seal(id, nil, data, []byte(name))
 }
 
-// Open decrypts the result of Seal. It returns ErrDecrypt if the data is damaged or its secret was dropped.
+// Open decrypts the result of Seal. It returns ErrDecrypt if the data is damaged, the name differs or the secret was
+// dropped.
 func (k *Keys) Open(name string, sealed []byte) ([]byte, error) {
 	s, ok := k.Secret(SealingKeyID(sealed))
 	if !ok {
