@@ -31,7 +31,7 @@ var ErrInvalidBackup = errors.New("invalid backup")
 
 // BackupInfo describes a backup.
 type BackupInfo struct {
-	// SavedAt and SavedBy are the time of the backup and the ID of the replica that wrote it.
+	// SavedAt is the time of the backup. SavedBy is the ID of the replica that wrote the backup.
 	SavedAt time.Time `json:"saved_at"`
 	SavedBy string    `json:"saved_by"`
 	// Index is the index of the last entry in the backup. Term is the replica's term at the time of the backup.
@@ -44,7 +44,8 @@ type BackupInfo struct {
 	Stats   placement.Stats       `json:"-"`
 }
 
-// Save writes a backup of this replica's table. To include every committed entry, call it on the leader after Barrier.
+// Save writes a backup of this replica's table to w. To include every committed entry, call Save on the leader after
+// Barrier.
 func (r *Replica) Save(w io.Writer) (BackupInfo, error) {
 	snap := r.fsm.table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)
@@ -148,7 +149,7 @@ func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, 
 	}()
 	defer reader.Close()
 	err = r.callRaft(ctx, func(rf *raft.Raft) error {
-		r.activeRestores.Add(1) // raft panics if it is stopped during a restore
+		r.activeRestores.Add(1) // makes shutdown wait, because raft panics if stopped during a restore
 		defer r.activeRestores.Add(-1)
 		return rf.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax, Index: snap.Index, Size: length}, reader, 0)
 	})

@@ -230,7 +230,7 @@ func TestFlippedBitInTheLogStopsTheReplica(t *testing.T) {
 	}
 }
 
-// A replica must never skip an entry of an unknown version. It stops with an error that identifies the entry.
+// A replica must never skip an entry of an unknown version. Instead, Run returns an error that identifies the entry.
 func TestInvalidEntryStopsTheReplica(t *testing.T) {
 	p := startOnlyVoter(t, testConfig(t.TempDir()))
 	index := p.table.Index()

@@ -4,9 +4,8 @@
 // The package knows nothing about nodes or leases. The caller proposes the entries, and promotes and demotes replicas with
 // the help of [PlanVoters].
 //
-// A replica stops rather than diverge from the others. Run fails on an entry that the table cannot apply, on a wrong
-// checksum ([ErrCorrupt]) and after a failed sync. It also fails if the disk hangs and another voter can take over
-// ([ErrStuck]).
+// A replica stops rather than diverge from the others. Run fails if the table cannot apply an entry, if a checksum is wrong
+// ([ErrCorrupt]) or if a sync fails. Run also fails if the disk hangs, unless this replica is the only voter ([ErrStuck]).
 //
 // New starts no goroutines. Run owns all goroutines, including raft's, and waits for them. The exception is ErrStuck: Run
 // returns without waiting, and the blocked goroutines exit when the disk responds.

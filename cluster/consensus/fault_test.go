@@ -218,7 +218,7 @@ func TestVoteThatFailsEndsTheReplica(t *testing.T) {
 	})
 }
 
-// A leader with a full disk is replaced. It catches up once space is freed.
+// A leader with a full disk loses leadership, and catches up as a follower once space is freed.
 func TestFullDiskOfALeader(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g, disks := newGroupWithFaultyDisks(t, fastTiming)
@@ -334,8 +334,8 @@ func TestFlippedBitIsRefusedAndSyncedAgain(t *testing.T) {
 	})
 }
 
-// A leader detects a flipped bit when it reads the entry for a lagging follower. The replica stops without crashing the
-// process.
+// A leader detects a corrupt entry when reading it for a lagging follower. The leader's Run must return ErrCorrupt without
+// crashing the process.
 func TestFlippedBitBelowARunningReplica(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g := newGroup(t, 3, func(_ int, cfg *Config) { cfg.Timing = stableTiming() })

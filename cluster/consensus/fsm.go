@@ -17,7 +17,7 @@ import (
 // fsm is the raft.FSM that applies committed entries to the table. Raft calls it from one goroutine.
 type fsm struct {
 	table        *placement.Table
-	longestApply atomic.Int64 // longest time to apply an entry, in nanoseconds
+	longestApply atomic.Int64 // in nanoseconds
 
 	snapshotBytes int64
 	appliedBytes  int64 // bytes applied since the last snapshot request

@@ -40,7 +40,7 @@ func newGroup(t *testing.T, voters int, change func(i int, cfg *Config)) *group 
 	return g
 }
 
-// reserveReplica reserves a directory, an ID and an address for another replica.
+// reserveReplica assigns a directory, an ID and an address to a new replica, and returns the replica's index in g.peers.
 func (g *group) reserveReplica() int {
 	i := len(g.peers)
 	g.dirs = append(g.dirs, g.t.TempDir())

@@ -18,8 +18,8 @@ var segmentSize int64 = 16 << 20
 
 // logStore is a raft.MonotonicLogStore backed by segment files.
 //
-// A failed write or sync leaves the disk in an unknown state, so all later writes return the same error. A failure to create
-// a segment, such as on a full disk, can be retried.
+// A failed write or sync leaves the disk in an unknown state, so all later writes return the same error. If creating a
+// segment fails, for example on a full disk, the log stays usable and the caller can retry.
 type logStore struct {
 	dir  string
 	open func(path string, size int64) (File, error)
@@ -59,8 +59,8 @@ func (s *logStore) close() {
 	}
 }
 
-// writeError returns the write error that disabled the log, if any. If a write is in progress, it returns nil instead of
-// waiting, so that a hung disk cannot block the caller.
+// writeError returns the error that disabled the log, if any. During a write, writeError returns nil instead of waiting, so
+// that a hung disk cannot block the caller.
 func (s *logStore) writeError() error {
 	if s == nil || !s.mu.TryLock() {
 		return nil
@@ -93,8 +93,8 @@ func (s *logStore) lastIndexLocked() uint64 {
 	return s.first + uint64(len(s.refs)) - 1
 }
 
-// trailingEntries returns how many of the newest entries fit in the given size, clamped between minTrailing and maxTrailing.
-// It returns maxTrailing if the whole log fits.
+// trailingEntries returns the number of entries to keep after a snapshot. It counts the newest entries that fit in the given
+// number of bytes, and clamps the count between minTrailing and maxTrailing. If the whole log fits, it returns maxTrailing.
 func (s *logStore) trailingEntries(bytes int64) uint64 {
 	s.refsMu.RLock()
 	defer s.refsMu.RUnlock()

@@ -16,11 +16,11 @@ import (
 
 const segmentPrefix = "log-"
 
-// load reads all segments and builds the index.
+// load opens and verifies all segments, and records the location of each entry in s.refs.
 //
-// An invalid batch at the end of the log is normally a torn write. It was never acknowledged, so load discards it. However,
-// load returns ErrCorrupt if a valid batch follows, or if flipping a single bit would repair the batch. Heavier damage to
-// the last batch is indistinguishable from a torn write.
+// An invalid batch at the end of the log is normally a torn write. Such a batch was never acknowledged, so load discards it.
+// However, load returns ErrCorrupt if a valid batch follows, or if flipping a single bit would repair the batch. Heavier
+// damage to the last batch is indistinguishable from a torn write.
 func (s *logStore) load() error {
 	list, err := os.ReadDir(s.dir)
 	if err != nil {

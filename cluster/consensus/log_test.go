@@ -173,7 +173,7 @@ func overwrite(t *testing.T, path string, at int64, change func(b []byte), n int
 	}
 }
 
-// A torn write is dropped. Earlier entries survive and the log accepts new ones.
+// Opening the log discards a partly written batch. Earlier entries survive, and later writes succeed.
 func TestTornWriteIsDropped(t *testing.T) {
 	dir := t.TempDir()
 	s := reopen(t, dir)

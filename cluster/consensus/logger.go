@@ -18,7 +18,8 @@ import (
 // without logging a warning.
 var ErrPeerJoining = errors.New("peer is still joining the cluster")
 
-// newRaftLogger forwards raft's log to slog. It rate-limits warnings and errors, and logs everything else at debug level.
+// newRaftLogger returns a logger that forwards raft's messages to log. Unexpected warnings and errors are rate-limited. All
+// other messages are logged at debug level.
 func newRaftLogger(log *slog.Logger) hclog.Logger {
 	l := hclog.NewInterceptLogger(&hclog.LoggerOptions{Name: "raft", Level: hclog.Debug, Output: io.Discard})
 	l.RegisterSink(logSink{log, loglimit.New(log, loglimit.Interval)})

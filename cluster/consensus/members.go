@@ -110,8 +110,9 @@ func (r *Replica) TransferLeadership(ctx context.Context, to string) error {
 	return nil
 }
 
-// LastAck returns the send time of the latest request that the given replica has acknowledged. If there is no such request
-// yet, it returns the time of this leader's election. On a follower it returns the zero time.
+// LastAck returns the send time of the latest request that replica id has acknowledged. If there is no such request yet,
+// LastAck returns the time of this leader's election. It returns the current time for the leader's own ID, and the zero time
+// on a follower.
 func (r *Replica) LastAck(id string) time.Time {
 	switch {
 	case !r.IsLeader():
@@ -133,7 +134,7 @@ func (r *Replica) AckedSince(id string, after time.Time) bool {
 // contactTracker tracks when each follower last responded.
 type contactTracker struct {
 	mu          sync.Mutex
-	leaderSince time.Time                   // start of this replica's leadership
+	leaderSince time.Time
 	acked       map[raft.ServerID]time.Time // send time of the latest acknowledged request
 }
 

@@ -12,7 +12,7 @@ import (
 type pipeNetwork struct {
 	mu    sync.Mutex
 	hosts map[string]*host // by address
-	byID  map[string]*host // by replica ID
+	byID  map[string]*host
 }
 
 type host struct {

@@ -180,8 +180,8 @@ func (r *Replica) raftValue(of func(*raft.Raft) uint64) uint64 {
 	return of(rf)
 }
 
-// LastContact returns the time of the last contact with a leader, or zero if there was none. On the leader it returns the
-// current time.
+// LastContact returns when this replica last heard from a leader, or the zero time if it never has. On the leader,
+// LastContact returns the current time.
 func (r *Replica) LastContact() time.Time {
 	rf := r.raft.Load()
 	switch {

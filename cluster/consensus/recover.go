@@ -18,7 +18,7 @@ import (
 const (
 	snapshotDir = "snapshots"
 	wipeFile    = "wiping" // marks a wipe in progress
-	asideDir    = "aside"  // holds the files that SetAside has moved; has the suffix ".new" during the move
+	asideDir    = "aside"  // destination of SetAside; named "aside.new" until the move is complete
 )
 
 // lastSnapshot returns the term and index of the newest snapshot, or zeros if there is none.
@@ -58,7 +58,7 @@ func (r *Replica) HasEntry(term, index uint64) bool {
 }
 
 // Recover starts a new cluster generation from one stopped replica, after the permanent loss of a majority of voters. Every
-// entry in its log counts as committed. The lost voters must not return with their old data.
+// entry in the replica's log counts as committed. The lost voters must not return with their old data.
 //
 // The voters argument lists the new voters, including this replica. The begin callback returns the command that starts the
 // new generation. Recover returns the index of that generation's first entry, and is safe to retry after an interruption.
@@ -93,8 +93,8 @@ func Recover(cfg Config, voters []string, begin func(last placement.ClusterInfo)
 	return index, nil
 }
 
-// Wipe removes the log, the vote and the snapshots of a closed replica. The next replica in dir needs a new ID.
-// New completes an interrupted wipe.
+// Wipe removes the log, the vote and the snapshots of a closed replica. The next replica in dir needs a new ID. If Wipe is
+// interrupted, the next call to [New] removes the remaining files.
 func Wipe(dir string) error {
 	if err := errors.Join(os.WriteFile(filepath.Join(dir, wipeFile), nil, 0o600), osfile.SyncDir(dir)); err != nil {
 		return fmt.Errorf("create wipe marker: %w", err)

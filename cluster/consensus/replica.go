@@ -44,12 +44,12 @@ type Config struct {
 	// Dial connects to the current address of a replica. It is optional, and must return when ctx ends.
 	Dial   func(ctx context.Context, id string) (net.Conn, error)
 	Timing Timing
-	// SnapshotBytes is the amount of applied log data that triggers a snapshot.
+	// SnapshotBytes is the number of bytes of log entries after which the replica takes a new snapshot.
 	SnapshotBytes int64
 	Log           *slog.Logger
 	// Now is the clock for contact times and backups. It defaults to time.Now.
 	Now func() time.Time
-	// Open opens a file of at least size bytes. Tests set it to inject disk faults.
+	// Open opens or creates a file and extends it to at least size bytes. Only tests set Open, to inject disk faults.
 	Open func(path string, size int64) (File, error)
 }
 
@@ -74,15 +74,14 @@ type Replica struct {
 	snaps  raft.SnapshotStore
 	logs   raft.LogStore
 
-	raft     atomic.Pointer[raft.Raft] // nil before Run
-	trans    *transport
-	stopped  chan struct{} // closed when the replica has shut down
-	running  atomic.Bool   // raft has started its goroutines
-	disk     diskMonitor
-	progress stallTimer
-	contacts contactTracker
-	counts   counters
-	// activeRestores counts the backup restores in progress.
+	raft           atomic.Pointer[raft.Raft] // nil before Run
+	trans          *transport
+	stopped        chan struct{} // closed when the replica has shut down
+	running        atomic.Bool   // raft has started its goroutines
+	disk           diskMonitor
+	progress       stallTimer
+	contacts       contactTracker
+	counts         counters
 	activeRestores atomic.Int32
 
 	mu       sync.Mutex
@@ -243,8 +242,8 @@ func (r *Replica) notifyChanged() {
 	}
 }
 
-// LeadershipChanged returns a channel that is closed at the next leadership change. To avoid missing a change, call it before IsLeader
-// or Leader.
+// LeadershipChanged returns a channel that is closed at the next leadership change. To avoid missing a change, get the
+// channel before calling IsLeader or Leader.
 func (r *Replica) LeadershipChanged() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -135,8 +135,8 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 }
 
 // drainRequests waits for pending requests, because raft never resolves some of them once it has shut down. The wait has a
-// timeout in case abort has ended raft's main goroutine. There is no timeout while the disk is stuck or a restore is
-// running.
+// timeout, because requests also hang if abort has ended raft's main goroutine. The timeout is disabled if stuck is true or
+// a restore is running.
 func (r *Replica) drainRequests(stuck bool) {
 	answered := make(chan struct{})
 	go func() {

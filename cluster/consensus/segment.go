@@ -16,8 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// The log is stored in segment files. They are preallocated, so a sync writes no metadata. A segment is a sequence of
-// batches:
+// The log is stored in segment files. They are preallocated, so a sync never has to update the file size. A segment is a
+// sequence of batches:
 //
 //	u32 magic | u32 length of the body | u32 CRC-32C of all that follows it | u64 index of the first entry |
 //	u32 number of entries | body | zeros to a multiple of 8
@@ -55,7 +55,7 @@ type File interface {
 type segment struct {
 	path  string
 	file  File
-	first uint64 // the index in the file name
+	first uint64 // the log index encoded in the file name
 	used  int64
 
 	readers sync.WaitGroup // keeps the file open during reads

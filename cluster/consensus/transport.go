@@ -25,7 +25,7 @@ type transport struct {
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
 }
 
-// requestTimeout returns the timeout of a raft request. It allows for a slow disk on the follower.
+// requestTimeout returns a timeout for raft requests that is long enough for a follower with a slow disk.
 func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Second) }
 
 func newTransport(r *Replica, log hclog.Logger) *transport {
@@ -72,9 +72,9 @@ const (
 	entryOverhead = 128
 )
 
-// extendBatch adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip, so a follower
-// 200 ms away would otherwise get only 320 entries per second. This is safe because raft derives its next index from the
-// last entry in the request.
+// extendBatch adds entries to a request that has reached raft's batch limit. Raft sends one request per round trip, so a
+// follower 200 ms away would otherwise get only 320 entries per second. Adding entries is safe, because raft derives the
+// follower's next index from the last entry in the request.
 func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 	full := args.Entries
 	if len(full) < raftBatchLimit {
@@ -128,7 +128,7 @@ func (t *transport) timeoutNow(to string) error {
 
 var errWrongReplica = errors.New("connection is addressed to a different replica")
 
-// targetTimeout limits the wait for the replica ID at the start of a connection.
+// targetTimeout is how long an accepted connection has to send the ID of its target replica.
 const targetTimeout = 10 * time.Second
 
 // streamLayer is a raft.StreamLayer. Closing it closes all of its connections.

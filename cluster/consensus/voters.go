@@ -29,8 +29,8 @@ type Change struct {
 // maxVoters. A dead voter is demoted after its replacement is promoted. The leader always keeps its vote.
 //
 // With one or two regions, replicas in the preferred region are promoted first, and the number of voters drops only if a
-// replica leaves. With three or more, every region gets a minority of the votes, so that the cluster survives the loss of
-// any region. This rule may reduce the number of voters.
+// replica leaves. With three or more regions, each region gets a minority of the votes, so that the cluster survives the
+// loss of any one region. Spreading the votes in this way can reduce the number of voters.
 //
 // Every step keeps a live majority, provided that the previous steps are committed.
 func PlanVoters(peers []Peer, leader, preferred string, maxVoters int) []Change {
@@ -63,8 +63,8 @@ type plan struct {
 	steps             []Change
 }
 
-// maxBalancedVoters returns the largest odd number of voters, up to limit, for which no region needs to hold a majority. It
-// returns 1 if there is no such number.
+// maxBalancedVoters returns the largest odd number of voters, up to limit, that can be chosen without giving any region a
+// majority. It returns 1 if there is no such number.
 func (p *plan) maxBalancedVoters(limit int) int {
 	live := map[string]int{}
 	for _, q := range p.peers {
@@ -89,7 +89,7 @@ func (p *plan) liveVotersIn(region string) int {
 	return p.count(func(q *Peer) bool { return q.Voter && q.Live && !q.Leaving && q.Region == region })
 }
 
-// regionVotes returns the number of voters in q's region, or 0 if the plan ignores regions.
+// regionVotes returns the number of live voters in q's region if p.spread is set, and 0 otherwise.
 func (p *plan) regionVotes(q *Peer) int {
 	if !p.spread {
 		return 0
@@ -127,8 +127,8 @@ func isCandidate(q *Peer) bool { return !q.Voter && q.Live && q.CaughtUp && !q.L
 
 func isDeadVoter(q *Peer) bool { return q.Voter && !q.Live && !q.Leaving }
 
-// promote promotes one candidate that satisfies want, and reports whether it did. It prefers the region with the fewest
-// voters. It does nothing unless the live voters would form a majority afterwards.
+// promote promotes one candidate that satisfies want, and reports whether it did. If p.spread is set, it prefers the region
+// with the fewest voters. It does nothing unless the live voters would form a majority afterwards.
 func (p *plan) promote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) + 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live }) + 1
@@ -154,8 +154,8 @@ func (p *plan) addStep(q *Peer, promote bool) bool {
 	return true
 }
 
-// demote demotes one voter that satisfies want, and reports whether it did. It prefers the region with the most voters. It
-// preserves a live majority and never demotes the leader.
+// demote demotes one voter that satisfies want, and reports whether it did. If p.spread is set, it prefers the region with
+// the most voters. It preserves a live majority and never demotes the leader.
 func (p *plan) demote(want func(*Peer) bool) bool {
 	all := p.count(func(q *Peer) bool { return q.Voter }) - 1
 	live := p.count(func(q *Peer) bool { return q.Voter && q.Live })
@@ -201,8 +201,8 @@ func (p *plan) grow(target int) {
 	}
 }
 
-// demoteLeaving demotes the voters that are leaving. If the number of remaining voters is even and above target, it demotes
-// one more.
+// demoteLeaving demotes the voters that are leaving. If that leaves an even number of voters above target, it demotes
+// another voter to make the number odd.
 func (p *plan) demoteLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
 	// A previous leader may have demoted the leaving replica already.

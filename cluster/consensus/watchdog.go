@@ -67,9 +67,9 @@ func (r *Replica) runWatchdog(ctx context.Context) error {
 type watchdog struct {
 	replica       *Replica
 	transfer      chan error // result of the pending leadership transfer
-	transferStart time.Time  // start of the latest transfer
-	warned        bool       // the current slow write has been logged
-	lastCheck     time.Time  // time of the previous check
+	transferStart time.Time
+	warned        bool // the current slow write has been logged
+	lastCheck     time.Time
 }
 
 // detectPause restarts the stall timers after a pause of the process, so the pause does not count as a stall.
@@ -122,8 +122,8 @@ func (w *watchdog) check(ctx context.Context) error {
 	return nil
 }
 
-// triggerElectionOnPeer asks a reachable voter to start an election now, bypassing raft's blocked main goroutine. This saves the cluster an
-// election timeout.
+// triggerElectionOnPeer asks a reachable voter to start an election now, instead of after the election timeout. It sends the
+// request directly through the transport, because raft's main goroutine is blocked.
 func (r *Replica) triggerElectionOnPeer() {
 	const within = 500 * time.Millisecond
 	limit := time.After(within)

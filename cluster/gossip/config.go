@@ -12,7 +12,7 @@ import (
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
-	// Cluster is the cluster's name. It is used as memberlist's label on all packets and streams.
+	// Cluster is the cluster's name, with which memberlist labels its packets and streams.
 	Cluster string
 	Meta    Meta
 	Profile Profile
@@ -24,8 +24,8 @@ type Config struct {
 	Network nodeport.Network
 	// Bind is the listen address for TCP and UDP. Port 0 picks a port that is free for both.
 	Bind string
-	// Advertise is the ip:port at which peers reach this node. It defaults to the bound address. Port 0 stands for the bound
-	// port.
+	// Advertise is the ip:port at which peers reach this node. It defaults to the listen address. Port 0 is replaced by the
+	// listen port.
 	Advertise string
 	// Seeds returns the ip:port addresses of the nodes that should be members.
 	Seeds func() []string

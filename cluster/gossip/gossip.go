@@ -85,7 +85,7 @@ func (g *Gossip) Addr() netip.AddrPort { return g.transport.bound }
 // AdvertiseAddr returns the address at which peers reach this node.
 func (g *Gossip) AdvertiseAddr() netip.AddrPort { return g.transport.advertise }
 
-// Close releases the sockets. It is needed only if Run is never called.
+// Close releases the sockets of a Gossip that was never run. Otherwise Run closes them.
 func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 
 // Run gossips until ctx ends. Peers then consider this node dead, unless Leave was called first.
@@ -138,8 +138,8 @@ func (g *Gossip) localMeta() Meta {
 	return g.meta
 }
 
-// UpdateMeta changes this node's metadata. Peers usually see the change within a second.
-// The incarnation can be set only once, and must be set before Run.
+// UpdateMeta changes this node's metadata. Peers usually see the change within a second. Set the incarnation before Run.
+// Changing a nonzero incarnation fails with ErrIncarnation.
 func (g *Gossip) UpdateMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
 		return fmt.Errorf("update gossip metadata: %w", err)

@@ -34,12 +34,13 @@ func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 		return nil
 	})
 	if limited.Err() != nil && ctx.Err() == nil {
-		return nil // an unreachable peer will list this node as dead instead
+		return nil // the announcement is best effort, so announceTimeout is not an error
 	}
 	return err
 }
 
-// Leave announces that this node has left. Run keeps responding to probes until it is stopped. A second call has no effect.
+// Leave announces that this node has left. The node keeps responding to probes until Run returns. Calling Leave again has no
+// effect.
 func (g *Gossip) Leave(ctx context.Context) error {
 	return g.withList(ctx, func(list *memberlist.Memberlist) error {
 		if g.left.Swap(true) {

@@ -104,7 +104,7 @@ func (t *memberTable) markLeaving(name string) {
 	})
 }
 
-// The member list keeps at most maxGone members that left or died, each for up to goneRetention.
+// The member list remembers at most maxGone members that left or died. Each is removed after goneRetention.
 const (
 	goneRetention = 10 * time.Minute
 	maxGone       = 256

@@ -30,7 +30,7 @@ type Meta struct {
 	Version     string       `json:"version,omitzero"`
 	Draining    bool         `json:"draining,omitzero"`
 	DNS         bool         `json:"dns,omitzero"` // the node serves the cluster's DNS zone
-	// IPv4 and IPv6 are the node's addresses for clients, if any.
+	// IPv4 and IPv6 are the addresses at which clients reach the node. Either may be unset.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
 }

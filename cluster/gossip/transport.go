@@ -28,8 +28,8 @@ const (
 	bindAttempts  = 10
 )
 
-// transport implements memberlist.Transport. Unlike memberlist.NetTransport, it runs on any nodeport.Network and limits
-// unauthenticated input.
+// transport implements memberlist.Transport. Unlike memberlist.NetTransport, it runs on any nodeport.Network, and enforces
+// maxPacket, maxStream and maxStreams before any input is decrypted.
 type transport struct {
 	network          nodeport.Network
 	log              *loglimit.Logger
@@ -163,8 +163,8 @@ func (t *transport) readPacket() error {
 	return nil
 }
 
-// acceptStream accepts one stream and passes it to memberlist. Above maxStreams it closes the oldest stream, so that idle
-// streams cannot lock peers out.
+// acceptStream accepts one stream and passes it to memberlist. If more than maxStreams are open, acceptStream closes the
+// oldest, so that idle streams cannot lock peers out.
 func (t *transport) acceptStream() error {
 	conn, err := t.tcp.Accept()
 	if err != nil {
@@ -191,7 +191,7 @@ type stream struct {
 	transport  *transport
 	unregister func() bool
 	label      []byte // expected prefix of the input; nil on outbound streams
-	header     []byte // first bytes received
+	header     []byte // the start of the input, buffered for validateInput
 	received   int
 }
 

@@ -76,8 +76,8 @@ func unhex(s string) []byte {
 	return b
 }
 
-// checkAllocations fails the test if f allocates more than 2*input bytes plus 64 KiB. It tries up to ten times, because the
-// measurement includes other goroutines.
+// checkAllocations fails the test if f allocates more than 2*input bytes plus 64 KiB. It tries up to ten times, because
+// allocations by other goroutines can inflate a measurement.
 func checkAllocations(t *testing.T, input int, f func()) {
 	t.Helper()
 	limit := uint64(2*input + 64<<10)

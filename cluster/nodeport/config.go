@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	handshakeTimeout  = 5 * time.Second  // limits the TLS handshake and hello of an accepted connection
+	handshakeTimeout  = 5 * time.Second  // time for an accepted connection to finish TLS and the hello exchange
 	dialTimeout       = 10 * time.Second // includes the handshake
 	joinLifetime      = 30 * time.Second // maximum age of an accepted Join connection
 	maxHandshakeBytes = 32 << 10
 	maxPending        = 256 // maximum concurrent handshakes; Join connections have a separate limit of the same size
 	maxPendingPerAddr = 64
-	maxPerNode        = 256 // inbound connections from one peer node
+	maxPerNode        = 256 // maximum inbound connections from one node
 	listenerBacklog   = 64
 )
 
@@ -65,7 +65,7 @@ type Config struct {
 	Claims func() Claims
 	// Authorize returns an error if a peer must be rejected. It runs at both ends of every connection, and again in Reauthorize.
 	Authorize func(Peer) error
-	// Serve maps connection kinds to their handlers. Other kinds are accepted through Port.Listener.
+	// Serve maps connection kinds to their handlers. Use Port.Listener to accept connections of a kind that has no handler.
 	Serve map[Kind]Handler
 	Log   *slog.Logger
 }

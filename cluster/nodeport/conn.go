@@ -37,8 +37,8 @@ var (
 	errTooLarge = &rejection{TooLarge, errors.New("handshake exceeds the size limit")}
 )
 
-// handshakeGuard wraps the raw connection below TLS. It limits the size of the handshake, and rejects non-TLS traffic after
-// the first two bytes.
+// handshakeGuard wraps the raw connection below TLS. It rejects a handshake larger than maxHandshakeBytes, and an inbound
+// connection whose first two bytes are not TLS.
 type handshakeGuard struct {
 	net.Conn
 	inbound  bool

@@ -4,8 +4,8 @@
 // node ID and a proof of the cluster's secret. [Config.Authorize] decides whether to accept the peer. The dialer's hello also has the
 // connection's [Kind], which selects the handler. The package does not interpret anything after the hello.
 //
-// The port limits the size, duration and number of handshakes. At the limit it closes the oldest handshake of the busiest address, so
-// a flood cannot lock out other nodes. Rejected connections are counted by [Reason].
+// The port limits the size, duration and number of handshakes. If too many are pending, it closes the oldest handshake from
+// the busiest address, so a flood cannot lock out other nodes. Rejected connections are counted by [Reason].
 //
 // [Port.Run] owns the accept loop and one goroutine per accepted connection. It closes all connections before it returns.
 package nodeport

@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// pendingSet limits the connections of peers that are not known to be members, in total and per source address.
+// pendingSet tracks connections from peers that are not known to be members. It holds at most maxPending connections in
+// total, and maxPendingPerAddr from one source address.
 type pendingSet struct {
 	mu    sync.Mutex
 	conns []pendingConn // oldest first

@@ -18,7 +18,7 @@ import (
 // ErrClosed is returned by Dial after Run has returned.
 var ErrClosed = errors.New("node port is closed")
 
-// Port is this node's end of all connections between nodes.
+// Port accepts and dials this node's connections to other nodes.
 type Port struct {
 	cfg               Config
 	tls               *tls.Config
@@ -33,7 +33,7 @@ type Port struct {
 	rejected  map[Reason]uint64
 }
 
-// New returns a port. It accepts connections once Run is called.
+// New returns a port that starts accepting connections when Run is called.
 func New(cfg Config) *Port {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	return &Port{
@@ -79,7 +79,7 @@ func (p *Port) dial(ctx context.Context, addr, nodeID string, kind Kind) (*Conn,
 	return c, nil
 }
 
-// authorize checks the peer of a new connection, and registers the connection for Reauthorize.
+// authorize calls Config.Authorize for a new connection. Unless c is a Join connection, it also registers c for Reauthorize.
 func (p *Port) authorize(c *Conn) error {
 	err := p.cfg.Authorize(c.peer)
 	if err == nil && c.peer.Kind != Join {
@@ -122,8 +122,8 @@ func (p *Port) track(c *Conn) error {
 	return nil
 }
 
-// trackMember marks c as a member's connection. It returns an error if c would exceed the member's limit of inbound
-// connections.
+// trackMember marks c as a member's connection. It rejects an inbound connection if the member already has maxPerNode of
+// them.
 func (p *Port) trackMember(c *Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -35,7 +35,6 @@ type rejection struct {
 
 func (r *rejection) Unwrap() error { return r.error }
 
-// rejectionReason classifies the error of a handshake.
 func rejectionReason(err error) Reason {
 	if errors.Is(err, ErrJoining) {
 		return Joining

@@ -129,8 +129,8 @@ type listener struct {
 	closeOnce sync.Once
 }
 
-// Listener returns a listener for a kind that has no handler. A kind can have one open listener at a time. Closing the listener closes
-// only the connections in its queue.
+// Listener returns a listener for connections of the given kind, which must have no handler and no other open listener.
+// Closing the listener closes its queued connections. Connections that Accept has returned stay open.
 func (p *Port) Listener(kind Kind) net.Listener {
 	l := &listener{port: p, kind: kind, queue: make(chan *Conn, listenerBacklog)}
 	p.mu.Lock()

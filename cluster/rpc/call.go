@@ -1,11 +1,11 @@
 // Package rpc carries calls between nodes, as HTTP/2 requests on connections of the node port.
 //
-// A [Method] names a call and fixes the types of its request and response. Values travel as JSON, except []byte, which
-// travels unchanged. A handler's [Error] keeps its code, so errors.Is works across nodes. A call that fails in transit wraps
-// either [ErrNotSent] or [ErrUnknown].
+// A [Method] defines the name of a call and the types of its request and response. Values are encoded as JSON, except
+// []byte, which is sent unchanged. A handler's [Error] keeps its code, so errors.Is works across nodes. If a call fails in
+// transit, its error wraps either [ErrNotSent] or [ErrUnknown].
 //
-// The package never repeats a call that a handler may have seen. It rejects an oversized body before allocating memory for it.
-// A join connection can call only methods marked with Join, under tighter limits.
+// The package never retries a call that a handler may have seen. It rejects an oversized body before allocating any memory.
+// A join connection can call only methods marked with Join, and has lower limits on request size and concurrency.
 //
 // [Server.Serve] owns the handlers of its connection and waits for them. [Client.Run] owns one goroutine per connection.
 // The readers and writers of net/http stop when their connection closes.
@@ -107,7 +107,7 @@ func (c *clientConn) waitReady(ctx context.Context) error {
 	}
 }
 
-// finishCall counts a finished call and adds its method and target to err.
+// finishCall updates the call counters. If err is not nil, it returns err wrapped with the method name and the target node.
 func (c *Client) finishCall(method, addr, nodeID string, err error) error {
 	c.calls.Add(1)
 	if err == nil {
@@ -155,7 +155,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 type requestBody struct {
 	data    io.Reader
 	claimed atomic.Bool // set by the first Read or by tryCancel
-	started bool        // Read has claimed the body
+	started bool        // Read set claimed before tryCancel could
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {

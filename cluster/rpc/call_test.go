@@ -36,7 +36,7 @@ type fixture struct {
 
 	dials, open, hanging atomic.Int32
 	partitioned          atomic.Bool
-	lastConn             atomic.Pointer[lossyConn] // the server's end
+	lastConn             atomic.Pointer[lossyConn] // the server's end of the latest connection
 }
 
 func newFixture(t *testing.T, handlers ...Handler) *fixture {
@@ -56,7 +56,7 @@ func newFixture(t *testing.T, handlers ...Handler) *fixture {
 	return f
 }
 
-// lossyConn discards writes and hides Close from the other end during a partition.
+// lossyConn simulates a partition. While partitioned is set, writes are discarded and the other end does not notice Close.
 type lossyConn struct {
 	net.Conn
 	partitioned *atomic.Bool
@@ -121,8 +121,8 @@ func (f *fixture) expectCount(name string, got *atomic.Int32, want int32) {
 	}
 }
 
-// expectError checks that err matches all targets, or is nil if there are no targets. err may match ErrNotSent or ErrUnknown only
-// if targets includes that error.
+// expectError checks that err matches all targets, or is nil if there are no targets. It also fails the test if err matches
+// ErrNotSent or ErrUnknown and no target does.
 func expectError(t *testing.T, err error, targets ...error) {
 	t.Helper()
 	want := errors.Join(targets...)

@@ -16,27 +16,28 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// MaxBody is the size limit of an encoded request or response.
+// MaxBody is the maximum size of an encoded request or response, in bytes.
 const MaxBody = 1 << 20
 
 const (
 	maxCalls       = 256      // concurrent calls per connection
-	connBudget     = 16 << 20 // total size of the concurrent requests on a connection
+	connBudget     = 16 << 20 // maximum total bytes of concurrent requests per connection
 	bulkThreshold  = connBudget / maxCalls
 	maxJoinBody    = 16 << 10
 	maxJoinCalls   = 4
 	maxHeaderBytes = 4 << 10
 	maxAttempts    = 3 // attempts per call, if connections break before the request is sent
 
-	maxTimeout      = time.Minute      // limits a handler, regardless of the caller's deadline
-	transferTimeout = 10 * time.Second // limits reading a request or writing a response
+	maxTimeout      = time.Minute      // a handler's context expires after this long at the latest
+	transferTimeout = 10 * time.Second // timeout for reading a request or writing a response
 	pingInterval    = 2 * time.Second  // time without incoming data before a ping is sent
 	deadTimeout     = 6 * time.Second  // time without incoming data before the connection is closed
 	idleTimeout     = 5 * time.Minute  // time without calls before the connection is closed
 )
 
-// requestWindow limits the request bytes in transit on a connection. It stays below a typical socket buffer, because net/http
-// holds a mutex while it writes. A blocked write would delay pings, and would stop the fake clock of a test.
+// requestWindow is the HTTP/2 flow control window for a connection's requests, in bytes. It is smaller than a typical socket
+// buffer, so that writes do not block. net/http holds a mutex while writing, so a blocked write would delay pings and stop a
+// test's fake clock.
 const requestWindow = 192 << 10
 
 // http2Settings returns the settings that both ends share. They select unencrypted HTTP/2, because the node port already

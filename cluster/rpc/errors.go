@@ -38,8 +38,8 @@ var (
 	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
 )
 
-// sentinelsByCode maps a code to the sentinel errors that errors.Is matches. A handler that panicked or was interrupted may have
-// done part of its work, so those codes imply ErrUnknown.
+// sentinelsByCode maps a code to the sentinel errors that errors.Is matches. The codes "panicked", "deadline" and "canceled"
+// imply ErrUnknown, because the handler may have done part of its work.
 var sentinelsByCode = map[Code][]error{
 	"not-sent": {ErrNotSent},
 	"unknown":  {ErrUnknown},
@@ -58,7 +58,8 @@ func (e *Error) Is(target error) bool {
 	return slices.Contains(sentinelsByCode[e.Code], target)
 }
 
-// codeOf returns the code for a handler's error. ErrUnknown and ErrNotSent take precedence, because retries depend on them.
+// codeOf returns the code for a handler's error. ErrUnknown and ErrNotSent take precedence over other codes, because they
+// tell the caller whether a retry is safe.
 func codeOf(err error) Code {
 	isUnknown, isNotSent := errors.Is(err, ErrUnknown), errors.Is(err, ErrNotSent)
 	coded, ok := errors.AsType[*Error](err)
