@@ -81,8 +81,8 @@ type view struct {
 	names        map[string]*Node
 	regions      map[string]bool
 	exists       map[string]bool // names that have records, and their parents
-	all          pool            // nodes that may be in an answer
-	ipv4         pool            // the subset of those nodes with an IPv4 address
+	all          pool            // the ready nodes, or the live nodes if none is ready
+	ipv4         pool            // the same pool, restricted to nodes with an IPv4 address
 	readyCount   int
 	regionCoords map[string]coordinates // position of each region, from the location database
 	ns           []NameServer
@@ -91,7 +91,7 @@ type view struct {
 // pool holds the nodes that DNS answers may contain, grouped by region.
 type pool struct {
 	regions       map[string][]*Node
-	nearestRegion string // the region in this pool that is nearest to this node
+	nearestRegion string // the region with the lowest round-trip time from this node
 }
 
 func (s *Server) buildView() *view {
@@ -150,7 +150,7 @@ func (s *Server) newPool(nodes []*Node) pool {
 	return p
 }
 
-// distance ranks a node by its round trip from this node. This node ranks first, and unmeasured nodes rank last.
+// distance returns a key that sorts nodes by round-trip time. The local node sorts first, and unmeasured nodes sort last.
 func (s *Server) distance(n *Node) time.Duration {
 	switch {
 	case n.Name == s.cfg.Node:

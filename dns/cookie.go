@@ -19,8 +19,8 @@ const (
 	// a MAC.
 	clientCookieSize = 8
 	serverCookieSize = 16
-	// A cookie is valid for an hour. Its timestamp may be up to five minutes in the future, to allow for clock skew between
-	// nodes.
+	// A cookie is valid for an hour. Timestamps up to five minutes in the future are accepted, to allow for clock skew
+	// between nodes.
 	maxCookieAge, maxClockSkew = time.Hour, 5 * time.Minute
 )
 

@@ -139,7 +139,7 @@ func answerScope(t *testing.T, m *dns.Msg) uint8 {
 	return 0
 }
 
-// recordData returns the sorted data of the records.
+// recordData formats the records without their headers, sorted and separated by spaces.
 func recordData(list []dns.RR) string {
 	var out []string
 	for _, rr := range list {

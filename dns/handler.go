@@ -72,7 +72,7 @@ func sourceAddr(a net.Addr) (from netip.Addr, tcp bool) {
 	return netip.IPv4Unspecified(), false
 }
 
-// readOptions parses the EDNS options into q, and returns the response code.
+// readOptions parses the query's EDNS options into q, adds the matching options to q.answer, and returns the response code.
 func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 	opt := msg.IsEdns0()
 	if opt == nil {

@@ -27,7 +27,7 @@ type limiter struct {
 	refilledAt [limiterBuckets]atomic.Int64
 }
 
-// allow reports whether another answer may be sent to the sender's network. If so, it counts that answer against the limit.
+// allow reports whether the sender's network is within its rate limit. If so, it counts one answer against the limit.
 func (l *limiter) allow(from netip.Addr, now time.Time) bool {
 	const each = int64(time.Second / answersPerSecond)
 	l.seedOnce.Do(func() { l.hashSeed = maphash.MakeSeed() })

@@ -35,8 +35,8 @@ func OpenLocations(paths []string) (*Locations, error) {
 	return l, nil
 }
 
-// Reload rereads the database files. If it fails, lookups keep using the previous databases. The files are copied into
-// memory, because overwriting a memory-mapped file would crash the process.
+// Reload rereads the database files. After an error, lookups keep using the previous databases. The files are copied into
+// memory, because overwriting a memory-mapped file could crash the process.
 func (l *Locations) Reload() error {
 	readers := make([]*maxminddb.Reader, len(l.paths))
 	for i, path := range l.paths {

@@ -14,7 +14,7 @@ const (
 	peerTimeout = 7 * time.Second
 )
 
-// Peers tracks which other nodes respond to polls. The zero value is ready for concurrent use.
+// Peers tracks which other nodes respond to polls. It is safe for concurrent use, and the zero value is ready to use.
 type Peers struct {
 	reports sync.Map // maps each node name to its latest peerReport
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// maxUDP is the maximum size of a UDP answer. This size avoids IP fragmentation on nearly every path.
 	maxUDP = 1232
-	// maxConns limits the connections per listener. maxQueries limits the queries per connection.
+	// A TCP listener serves at most maxConns connections at a time, and closes each after maxQueries queries.
 	maxConns   = 512
 	maxQueries = 128
 	// ioTimeout is the read and write timeout of a TCP connection.
@@ -52,7 +52,7 @@ type Config struct {
 	Locations   *Locations // optional
 	// Challenges is an optional function that returns the ACME TXT records for a name.
 	Challenges func(name string) []string
-	// Secret signs cookies. It must be the same on every node.
+	// Secret is used to derive the key for DNS cookies. All nodes must have the same Secret.
 	Secret [32]byte
 	Log    *slog.Logger
 	Now    func() time.Time

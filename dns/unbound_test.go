@@ -69,7 +69,7 @@ stub-zone:
 	return addr
 }
 
-// Unbound caches an answer for clients of the same network, and sends a new query for other networks.
+// Unbound reuses a cached answer for clients within the answer's scope, and queries the server again for other clients.
 func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 	cfg := config()
 	cfg.Overrides = parseOverrides(t, "10.0.0.0/8=us", "172.16.0.0/12=eu")

@@ -146,14 +146,14 @@ func (s *Server) answerApex(q *query, v *view) {
 	}
 }
 
-// answerWithNode answers with one ready node of region. If region is empty or has no ready node, it uses the region nearest
-// to the client. The answer has a single address, because resolvers reorder lists.
+// answerWithNode answers with the address of a random ready node in region. If region is empty or has no ready node,
+// chooseRegion picks a region for the client. The answer has a single address, because resolvers reorder lists.
 func (s *Server) answerWithNode(q *query, v *view, region string) {
 	p := v.all
 	switch q.question.Qtype {
 	case dns.TypeA:
 		p = v.ipv4
-	case dns.TypeAAAA: // never fall back to a distant IPv6 node, because clients would prefer it to a nearby IPv4 node
+	case dns.TypeAAAA: // keep IPv4-only nodes in the pool, or clients would prefer a distant IPv6 node to a nearby IPv4 node
 	default:
 		return
 	}

@@ -75,7 +75,8 @@ func (m *Map) Merge(node string, response []byte) error {
 // nodeRetention is how long the Map keeps the measurements of a departed node.
 const nodeRetention = 24 * time.Hour
 
-// SetNodes updates the list of nodes and their round trips from this node. Call it every few seconds.
+// SetNodes updates the list of nodes and records the round trip to each. It deletes the measurements of nodes that have been
+// absent for a day. Call SetNodes every few seconds.
 func (m *Map) SetNodes(nodes []Node) {
 	now := m.now()
 	m.mu.Lock()
@@ -101,7 +102,7 @@ func (m *Map) SetNodes(nodes []Node) {
 	m.setRegions(ready)
 }
 
-// Collect emits the number of measured networks.
+// Collect emits the number of stored measurements for each region.
 func (m *Map) Collect(emit func(name string, value float64, labels ...string)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

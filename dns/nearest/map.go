@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// MaxNetworks limits the measurements in a Map. A network counts once for each node that has measured it.
+	// MaxNetworks is the maximum number of measurements in a Map. A network counts once for each node that has measured it.
 	MaxNetworks = 1 << 20
 	// maxRecent is how many of this node's latest measurements other nodes can fetch.
 	maxRecent = 1 << 16
@@ -37,7 +37,8 @@ const (
 	prefixMask  = 1<<48 - 1
 )
 
-// networkOf returns the network of a client, and the prefix lengths of the network and its block.
+// networkOf returns the network that contains addr. bits and block are the prefix lengths of a network and a block in addr's
+// address family.
 func networkOf(addr netip.Addr) (n network, bits, block int) {
 	if addr = addr.Unmap(); addr.Is4() {
 		b := addr.As4()
@@ -96,7 +97,7 @@ type networkRTT struct {
 	rtt     uint16
 }
 
-// New returns an empty Map for a node.
+// New returns an empty Map. node is the name of the local node.
 func New(node string, now func() time.Time) *Map {
 	// Start the sequence numbers at the current time, so that they keep increasing across restarts. Otherwise peers would
 	// skip this node's new measurements.

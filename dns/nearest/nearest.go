@@ -58,7 +58,7 @@ func (r *region) minRTT(list []network, hour uint16) uint16 {
 	return rtt
 }
 
-// measuredRTT returns the smallest round trip between a region and a network.
+// measuredRTT returns the smallest unexpired round trip from r's nodes to n, or unknownRTT if there is none.
 func (r *region) measuredRTT(n network, hour uint16) uint16 {
 	rtt := uint16(unknownRTT)
 	for _, c := range r.samples {
@@ -134,7 +134,8 @@ func (m *Map) estimateRTTs(n network, measured []uint16, hour uint16) (all []uin
 // bestRegion returns the index of the ready region with the smallest round trip to a client. Both slices are indexed by region.
 // rtts may include estimates, while measured holds only measurements.
 //
-// A region without a plausible estimate is ranked by its lower bound. If such a region ranks first, certain is false.
+// If a region's round trip is unknown, or its estimate is below lowerBoundRTT, the region is ranked by that lower bound. If
+// such a region ranks first, certain is false.
 func (m *Map) bestRegion(rtts, measured []uint16) (best int, certain bool) {
 	best, nearest := -1, uint16(unknownRTT)
 	for i, rtt := range rtts {

@@ -57,8 +57,8 @@ func (c *city) distanceKM(to *city) float64 {
 	return 2 * 6371 * math.Asin(math.Sqrt(min(h, 1)))
 }
 
-// simulation is a cluster with one node per region, and its clients. Only the distances between cities are real
-// measurements.
+// simulation models a cluster with one node per region. The round trips between cities are real measurements, and the
+// clients are generated randomly.
 type simulation struct {
 	*testing.T
 	random   *rand.Rand
@@ -66,7 +66,7 @@ type simulation struct {
 	cities   []city // the first entries are the cities that host regions
 	maps     []*Map
 	networks []clientNetwork
-	sums     []float64 // cumulative client weights of the networks
+	sums     []float64 // running total of the networks' weights, for picking a random client
 }
 
 // clientNetwork is a /24 network of clients.
