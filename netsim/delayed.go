@@ -21,7 +21,7 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// From is a Network that dials from a given IP address. Without it, all loopback connections come from 127.0.0.1, and a
+// From is a Network that dials from a given IP address. By default, all loopback connections come from 127.0.0.1, so a
 // listener cannot tell its peers apart.
 type From struct {
 	Network
@@ -143,7 +143,7 @@ func (c *delayedConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// completeWrite records that n bytes have left the link, and wakes blocked writers.
+// completeWrite subtracts n from the bytes in flight and wakes blocked writers. A non-nil err makes all later writes fail.
 func (c *delayedConn) completeWrite(n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

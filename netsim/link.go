@@ -81,7 +81,8 @@ func (l *Link) Dropped() int {
 	return l.dropped
 }
 
-// Send sends a packet without blocking. Unless the packet is dropped, the link calls deliver at its arrival time.
+// Send queues a simulated packet without blocking. The link calls deliver when the packet arrives, or never if the packet is
+// dropped.
 func (l *Link) Send(deliver func()) {
 	l.mu.Lock()
 	drop := l.cut || l.path.ShouldDrop(l.random) || len(l.queue) >= maxQueue
@@ -103,8 +104,8 @@ func (l *Link) enqueue(deliver func()) {
 	}
 }
 
-// drain delivers the queued packets. It removes a packet only after delivering it, because enqueue would start a second
-// goroutine if it found the queue empty.
+// drain delivers the queued packets. Each packet stays in the queue during its delivery, so that enqueue does not see an
+// empty queue and start a second goroutine.
 func (l *Link) drain() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"runtime/debug"
 )
 
-// Text returns a description of the recovered value p that is safe to log. For a runtime error, this is the error message,
-// which contains no user data. For any other value, it is only the type name.
+// Text returns a description of the recovered value p that is safe to log. For a runtime error, Text returns the error
+// message, which contains no user data. For any other value, it returns only the type name.
 func Text(p any) string {
 	if err, ok := p.(runtime.Error); ok {
 		return err.Error()

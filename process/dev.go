@@ -9,7 +9,6 @@ import (
 	"time"
 )
 
-// startTimeout is how long a node may take to bind its ports.
 const startTimeout = 20 * time.Second
 
 // Ports holds the addresses of a node, each as host:port.
@@ -107,7 +106,8 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	return &Dev{p, ports}, nil
 }
 
-// ReadPorts returns the first address of each listener in a node's --ports-file.
+// ReadPorts parses the file that a node writes for --ports-file. If a listener has several addresses, ReadPorts returns the
+// first.
 func ReadPorts(file string) (Ports, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {

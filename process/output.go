@@ -50,7 +50,7 @@ func (t *tailBuffer) String() string {
 	return string(t.buf)
 }
 
-// errorSuffix formats the output as the suffix of an error message.
+// errorSuffix returns the buffered output, formatted for appending to an error message. It returns "" if there is no output.
 func (t *tailBuffer) errorSuffix() string {
 	text := strings.TrimSpace(t.String())
 	if text == "" {

@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain acts as the child if CHILD_TEST_MODE is set.
+// TestMain runs the tests. If CHILD_TEST_MODE is set, it runs one of the child programs that the tests start instead.
 func TestMain(m *testing.M) {
 	switch os.Getenv("CHILD_TEST_MODE") {
 	case "":

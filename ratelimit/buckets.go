@@ -43,8 +43,8 @@ func (b *Buckets[K]) Allow(key K, now time.Time) bool {
 	return bucket.AllowN(now, 1)
 }
 
-// evictLocked deletes all full buckets, which behave the same as new ones. It then deletes arbitrary buckets until an eighth
-// of the capacity is free, so that this scan runs rarely.
+// evictLocked deletes all full buckets, which behave the same as new buckets. It then deletes arbitrary buckets until at
+// most 7/8 of maxBuckets remain, so that eviction runs rarely.
 func (b *Buckets[K]) evictLocked(now time.Time) {
 	maps.DeleteFunc(b.buckets, func(_ K, bucket *rate.Limiter) bool { return bucket.TokensAt(now) >= float64(b.burst) })
 	for key := range b.buckets {

@@ -117,7 +117,7 @@ func (t *Tally) Add(label string, n int64) {
 	t.counts[label] += n
 }
 
-// Collect emits each count as the metric name{key=label}.
+// Collect emits one sample of the metric name per label. key is the name of the metric's label, such as "reason".
 func (t *Tally) Collect(emit func(name string, value float64, labels ...string), name, key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"slices"
 )
 
-// Addr returns the IP address of a, or the zero Addr if it has none.
+// Addr extracts the IP address from a network address. It returns the zero netip.Addr for a non-IP address.
 func Addr(a net.Addr) netip.Addr {
 	addrPort, _ := netip.ParseAddrPort(a.String())
 	return addrPort.Addr().Unmap()
