@@ -104,7 +104,7 @@ func (f *fakeTunnel) admitOne() {
 	synctest.Wait()
 }
 
-// Many clients wait for a blocked backend. Another client's leave must not wake them.
+// When one client leaves, the clients that are waiting for a blocked backend must not wake up and retry.
 func TestClientThatLeavesWakesNoOther(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		const clients = 200

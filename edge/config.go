@@ -10,7 +10,7 @@ import (
 type (
 	// Config holds the timeouts and limits of a Router.
 	Config = env.Config
-	// UnknownRate limits joins to rooms that are not in the table.
+	// UnknownRate limits the rate of joins to rooms that are not in the table.
 	UnknownRate = env.UnknownRate
 	// Placer commits changes to the table.
 	Placer = env.Placer

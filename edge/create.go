@@ -27,8 +27,8 @@ var (
 	errNoTunnel = errors.New("backend has no tunnel")
 )
 
-// Create creates a room and returns once a backend has accepted it. Create waits up to Config.BackendWait for the app to
-// have a backend.
+// Create creates a room and returns its ID once a backend has the room. If the app has no backend, Create waits up to
+// Config.BackendWait for a backend to attach.
 //
 // Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig and api.ErrBusy.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {

@@ -53,8 +53,8 @@ func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 	})
 }
 
-// A client joins after a restart, before Run has processed the backends in the table. The join waits for the backend to
-// reconnect.
+// A client joins right after the node restarts, before Run has processed the backends in the table. The client must wait for
+// its backend to reconnect instead of being refused.
 func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakePlacer(t)

@@ -80,8 +80,8 @@ func (f *fakeTunnel) record(format string, args ...any) {
 	}
 }
 
-// block makes senders wait until the given channel is closed. A nonzero room ID blocks only that room's senders. A nil
-// channel unblocks the tunnel.
+// block makes senders wait until the given channel is closed. A nonzero room ID blocks only that room's senders. With a nil
+// channel, new messages are admitted again.
 func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
 	f.full, f.blockedRoom = full, only

@@ -149,7 +149,7 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	})
 }
 
-// A panic while forwarding a message or a leave ends only one session.
+// After a panic while forwarding one client's message or leave, the room's other clients can still reach the backend.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// BenchmarkFlowThereAndBack measures the round trip of 64 bytes over a flow. That is the minimum latency that a second node
-// adds.
+// BenchmarkFlowThereAndBack measures the round-trip time of a 64-byte message over a flow. The result is the minimum extra
+// latency when a client and its backend are on different nodes.
 func BenchmarkFlowThereAndBack(b *testing.B) {
 	opened, back := make(chan struct{}, 1), make(chan struct{}, 1)
 	payload := make([]byte, 64)

@@ -112,7 +112,7 @@ func (h hookHandler) Open(s tunnel.Session)                      { h.r.onOpen(s)
 func (h hookHandler) Data(ch uint32, _ uint64, p []byte, _ bool) { h.r.onData(ch, p) }
 func (h hookHandler) Closed(_ uint32, _ uint64, _ wire.Code)     {}
 
-// newFlowPair connects both ends and closes them when the test ends.
+// newFlowPair opens a flow over loopback, and closes it when the test ends.
 func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
 	r := &flowPair{ready: make(chan struct{})}
 	hooks(r)

@@ -84,7 +84,7 @@ func TestBroadcastToManyDoesNotStopTheReader(t *testing.T) {
 	})
 }
 
-// The tunnel's reader waits if background flushes fall too far behind. That limits the clients' queues.
+// The tunnel's reader waits if background flushes fall too far behind, so that the clients' write queues stay bounded.
 func TestReaderWaitsWhileBroadcastsAreWritten(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")

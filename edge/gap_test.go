@@ -210,8 +210,8 @@ func TestCreateAboveTheBackendsLimitIsTooBig(t *testing.T) {
 	})
 }
 
-// A client's node must report a gap if the backend attaches to another node while the flow to its owner node is stalled. The
-// backend cannot know which messages the former owner node failed to forward.
+// A flow stalls, and then the backend attaches to another node. The client's node must report a gap, because the backend
+// cannot know which messages its former owner node failed to forward.
 func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		w[0].attachBackend(tunnel.Native, secret, "s1")

@@ -62,7 +62,7 @@ func TestBackendReachesItsOwnAppOnly(t *testing.T) {
 	})
 }
 
-// Only the backend that a room is assigned to can confirm the room's tentative row.
+// A backend cannot confirm the tentative row of a room that is assigned to another backend.
 func TestOnlyItsOwnBackendConfirmsARoom(t *testing.T) {
 	for _, kind := range []tunnel.Kind{tunnel.Legacy, tunnel.Native} {
 		withNode(t, nil, func(w *testNode) {

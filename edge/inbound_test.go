@@ -234,7 +234,8 @@ func TestBackendDropsARoomThatAnUnreachableNodeRolledBack(t *testing.T) {
 	})
 }
 
-// A client floods a blocked room with empty messages. The other sessions of its node keep working.
+// A client floods a blocked room with empty messages. The owner node must pause that client instead of closing the flow,
+// which other clients share.
 func TestClientWithALongBacklogIsPaused(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")

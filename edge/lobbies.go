@@ -69,7 +69,7 @@ func (l *lobbyStore) makeSpaceLocked() {
 	}
 }
 
-// pruneLocked drops the lobbies of an app's ended rooms, and returns the remaining lobbies.
+// pruneLocked drops each of the app's lobbies whose room has ended, and returns the remaining lobbies.
 func (l *lobbyStore) pruneLocked(app wire.AppID) []api.Lobby {
 	list := l.byApp[app]
 	kept := list[:0]
@@ -93,7 +93,7 @@ func (l *lobbyStore) replaceLocked(app wire.AppID, kept []api.Lobby) {
 	}
 }
 
-// listPublic returns up to limit public lobbies, newest first. It also drops the lobbies of the app's ended rooms.
+// listPublic returns up to limit public lobbies, newest first. As a side effect, it drops lobbies whose room has ended.
 func (l *lobbyStore) listPublic(app wire.AppID, region string, limit int) []api.Lobby {
 	l.mu.Lock()
 	defer l.mu.Unlock()

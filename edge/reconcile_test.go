@@ -105,12 +105,12 @@ func TestAbandonedJoinsLeaveNothingBehind(t *testing.T) {
 	})
 }
 
-// A user opens two sessions on a peer while the backend is disconnected, and leaves during its next disconnect. The backend
-// must receive UNSUBSCRIBE.
+// A user opens two sessions on a peer while the backend is disconnected. The backend reconnects and disconnects again, and
+// then the user leaves. The backend must receive UNSUBSCRIBE on its next tunnel.
 func TestUserThatJoinedDuringAGraceIsUnsubscribed(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b := w[0].attachBackend(tunnel.Legacy, secret, "s1")
-		bob, zoe := w[0].join(secret, 7, "bob"), w[1].join(secret, 8, "zoe") // creates a room and a flow
+		bob, zoe := w[0].join(secret, 7, "bob"), w[1].join(secret, 8, "zoe") // bob places room 7, and zoe opens a flow from the peer
 		awaitRoomLoad()
 		w[0].breakTunnel(b)
 		one, two := w[1].join(secret, 7, "ann"), w[1].join(secret, 7, "ann")

@@ -133,7 +133,7 @@ func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 	}
 }
 
-// A draining node refuses tunnels, and counts none of them as open.
+// A draining node refuses new tunnels, and the refused connections do not count as open.
 func TestDrainingNodeRefusesTunnels(t *testing.T) {
 	r, dial := startTunnelPort(t, nil)
 	r.Drain()
@@ -290,7 +290,7 @@ func TestListedAppsShareAnAddress(t *testing.T) {
 	})
 }
 
-// Server SDK 0.5.0 crashes if another frame arrives in one segment with the greeting.
+// Hathora's server SDK 0.5.0 crashes if the greeting and another frame arrive in the same TCP segment.
 func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.placer.apply(&placement.SetApp{

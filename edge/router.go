@@ -53,7 +53,7 @@ type Deps struct {
 	OnAttached func(app wire.AppID)
 	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
 	Links *link.Config
-	// Memory limits the buffers of tunnels, flows and broadcasts. It defaults to no limit.
+	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *pipe.Budget
 }
 

@@ -374,7 +374,7 @@ func TestForeignSecretsAreRefused(t *testing.T) {
 	})
 }
 
-// The client's details reach the backend from any node, and again after a reconnect.
+// The backend receives a client's details whichever node the client is on, and receives them again on each new tunnel.
 func TestBackendsReceiveClientDetails(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")

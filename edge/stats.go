@@ -11,12 +11,12 @@ import (
 
 // Attachment describes a backend's tunnel and sessions on this node.
 type Attachment struct {
-	Connected bool   // the tunnel ends at this node
+	Connected bool   // whether the backend has a tunnel to this node
 	Remote    string // the backend's address
 	Version   string // reported by the backend
 	RTT       time.Duration
 	Queued    int // bytes queued for the backend
-	Sessions  int // this node's sessions in the backend's rooms
+	Sessions  int // number of this node's sessions in the backend's rooms
 }
 
 // Attachment returns the state of a backend's tunnel and sessions on this node.

@@ -31,7 +31,8 @@ type Config struct {
 	// PublicURL is the URL advertised to clients, such as "https://edge.example.com:8443". The default is the request's
 	// Host.
 	PublicURL string
-	// LoginsPerSecond limits logins per IPv4 address or IPv6 /64. The burst is twice the rate. The default is DefaultLogins.
+	// LoginsPerSecond limits the rate of logins and app registrations from one IPv4 address or IPv6 /64. The burst is twice
+	// the rate. The default is DefaultLogins.
 	LoginsPerSecond float64
 	// ExemptLoopback exempts loopback addresses from LoginsPerSecond.
 	ExemptLoopback bool

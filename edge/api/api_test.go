@@ -240,7 +240,7 @@ func TestChunkedBodyIsCut(t *testing.T) {
 }
 
 func TestBodyProblems(t *testing.T) {
-	// Package net returns this error when a deadline expires.
+	// Read past a deadline to obtain a real timeout error.
 	client, server := net.Pipe()
 	defer func() { _, _ = client.Close(), server.Close() }()
 	if err := server.SetReadDeadline(time.Now().Add(-time.Second)); err != nil {

@@ -17,7 +17,7 @@ const (
 	initialBodyBuffer = 16 << 10
 )
 
-// readBody reads a request body of at most max bytes. A request that announces a larger body is rejected unread, and its
+// readBody reads a request body of at most max bytes. If Content-Length exceeds max, the request is rejected unread and its
 // connection is closed. The buffer grows as bytes arrive and counts against the memory budget. On success, the caller must
 // call release.
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, max int) (body []byte, release func(), err error) {
@@ -75,8 +75,9 @@ func bodyProblem(err error) error {
 	return problemBody
 }
 
-// minRateReader enforces a minimum upload rate. Each byte extends the read deadline, up to maxBodyPause from now, so a
-// client cannot send quickly and then stall. Connection deadlines use real time, so the reader ignores Deps.Clock.
+// minRateReader enforces a minimum upload rate by extending the read deadline for each byte received. The deadline is never
+// more than maxBodyPause away, so a client cannot bank time with a fast start. Connection deadlines use real time, so the
+// reader ignores Deps.Clock.
 type minRateReader struct {
 	body     io.Reader
 	control  *http.ResponseController

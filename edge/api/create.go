@@ -131,8 +131,8 @@ func (a *API) lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
 	}
 }
 
-// handleCreateLobby creates a room, sends initialConfig to its backend, and lists the room as a lobby. The listing omits an
-// initialConfig above MaxLobbyConfig bytes.
+// handleCreateLobby creates a room, sends initialConfig to the room's backend, and records the room as a lobby. The lobby
+// keeps initialConfig only if the lobby is public and the value fits in MaxLobbyConfig bytes.
 func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
 	app, err := a.appFromPath(r)
 	if err != nil {

@@ -36,7 +36,7 @@ type Providers interface {
 
 // Logins stores user identities. *logins.Store implements it.
 type Logins interface {
-	Put(app string, id auth.Identity) bool // false if the queue is full
+	Put(app string, id auth.Identity) bool // returns false if the write queue is full
 	Get(app, id string) (auth.Identity, bool)
 	Find(id string) (auth.Identity, bool) // succeeds if the ID exists in exactly one app
 }
@@ -97,7 +97,7 @@ type Deps struct {
 	Logins    Logins
 	Apps      Apps
 	Rooms     Rooms
-	Keys      func() map[string]ed25519.PublicKey // public keys by kid, for JWKS
+	Keys      func() map[string]ed25519.PublicKey // returns the token verification keys by key ID
 	Ready     func() error                        // returns nil when the node is ready
 	Regions   func() []Region                     // returns the regions that have a ready node
 	Clock     func() time.Time                    // must include a monotonic reading

@@ -47,7 +47,8 @@ func newIdempotencyCache(max int) *idempotencyCache {
 	return &idempotencyCache{max: max, byKey: make(map[[sha256.Size]byte]*list.Element), order: list.New()}
 }
 
-// hashParts prefixes each part with its length before hashing, so that ("ab", "c") and ("a", "bc") have different hashes.
+// hashParts returns the SHA-256 hash of parts. Each part is prefixed with its length, so ("ab", "c") and ("a", "bc") hash
+// differently.
 func hashParts(parts ...[]byte) [sha256.Size]byte {
 	h := sha256.New()
 	var n [8]byte

@@ -36,7 +36,7 @@ type peerLobbies struct {
 	cache map[LobbyQuery]cachedLobbies
 }
 
-// LobbyQuery selects the lobbies of an app in a region.
+// LobbyQuery selects an app's public lobbies. An empty Region matches all regions.
 type LobbyQuery struct {
 	App    wire.AppID `json:"app"`
 	Region string     `json:"region"`

@@ -149,7 +149,7 @@ func (d *headerRecorder) Header() http.Header         { return d.header }
 func (d *headerRecorder) Write(b []byte) (int, error) { return len(b), nil }
 func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
 
-// counters counts responses by endpoint and status. Clients cannot add new keys, so the map stays small.
+// counters holds the API's metrics. Endpoint names and statuses come from fixed sets, so the responses map stays small.
 type counters struct {
 	responses       sync.Map // responseKey -> *atomic.Uint64
 	panics          atomic.Uint64

@@ -18,7 +18,7 @@ type module struct {
 	etag          string
 }
 
-// modules maps URL paths to the modules of the JavaScript client.
+// modules returns the modules of the JavaScript client, keyed by URL path.
 var modules = sync.OnceValue(func() map[string]module {
 	return map[string]module{"/trunkline.js": newModule(js.Client()), "/auto.js": newModule(js.Auto)}
 })

@@ -15,9 +15,9 @@ import (
 
 const (
 	maxNameLength = 128
-	// minSecretLength is the length of 128 bits in base64.
+	// minSecretLength is the number of base64 characters needed to encode 128 bits.
 	minSecretLength = 22
-	// maxSecretLength is the longest secret that fits in a backend's registration.
+	// maxSecretLength is the length in bytes of the longest secret that a backend can register with.
 	maxSecretLength = 1024
 )
 

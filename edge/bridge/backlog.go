@@ -13,13 +13,13 @@ import (
 const (
 	// tableTimeout is how long a peer's request waits for this node's table to catch up.
 	tableTimeout = 5 * time.Second
-	// pauseThreshold is the number of queued requests from one client at which this node asks the peer to pause that client.
+	// pauseThreshold is the number of requests that one client can queue before this node asks the peer to pause the client.
 	pauseThreshold = 1024
-	// maxBacklogRequests and maxBacklogBytes limit the total backlog of one flow. A peer that obeys flow control stays far
-	// below both limits.
+	// maxBacklogRequests and maxBacklogBytes cap the combined backlog of all rooms on a flow. The node closes a flow that
+	// exceeds either limit.
 	maxBacklogRequests = 100_000
 	maxBacklogBytes    = 64 << 20
-	// requestOverhead approximates the memory of a request without its payload.
+	// requestOverhead is the approximate size in bytes of a queued request, excluding its payload.
 	requestOverhead = 160
 )
 
@@ -72,7 +72,7 @@ func (rr *remoteRoom) handleOrEnqueue(q request) {
 
 func (rr *remoteRoom) enqueue(q request) {
 	in := rr.in
-	in.unflushed.flush() // earlier acknowledgements must precede those that drain sends
+	in.unflushed.flush() // send pending acknowledgements now, so that drain cannot overtake them
 	q.payload, q.queuedAt = slices.Clone(q.payload), time.Now()
 	in.charge(len(q.payload), 1)
 	rr.mu.Lock()

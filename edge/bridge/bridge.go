@@ -35,7 +35,7 @@ import (
 )
 
 const (
-	// unreachableAfter is how long a link may lack a connection before its peer counts as unreachable.
+	// unreachableAfter is how long a link must be disconnected before its peer counts as unreachable.
 	unreachableAfter = time.Second
 	probeTimeout     = time.Second
 )
@@ -164,7 +164,8 @@ func (b *Bridge) signalPeersChanged() {
 	b.changed = make(chan struct{})
 }
 
-// Sweep closes idle flows and the links to expired peers. The router calls it once per second.
+// Sweep closes idle flows and the links to expired peers. It also records which peers are unreachable, and rechecks the
+// rooms that peers are creating. The router calls Sweep once per second.
 func (b *Bridge) Sweep() {
 	unreachable := b.UnreachablePeers()
 	for _, node := range unreachable {

@@ -81,8 +81,9 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 // once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
 
-// RowChanged checks a room that a peer is creating on one of this node's backends. If the room's row was removed or
-// reassigned, the backend is asked to drop the room. If the peer has disappeared, this node confirms the pending row.
+// RowChanged follows up on a room that a peer is creating on one of this node's backends. If the room's row was removed or
+// reassigned, the backend is asked to drop the room. If the peer has disappeared while the row is pending, this node
+// confirms the row.
 func (b *Bridge) RowChanged(key room.Key) {
 	value, ok := b.creates.Load(key)
 	if !ok {

@@ -19,7 +19,8 @@ import (
 const (
 	// ackDelay is how long acknowledgements are delayed so that they can share a write with a message.
 	ackDelay = time.Millisecond
-	// throttleTimeout is how long a tunnel's reader waits for slow peers. It is far below the tunnel's heartbeat timeout.
+	// throttleTimeout is the longest time that a tunnel's reader waits for slow peers before closing their flows. It must
+	// stay well below the tunnel's heartbeat timeout.
 	throttleTimeout = 3 * time.Second
 	throttlePoll    = 5 * time.Millisecond
 )
@@ -29,7 +30,7 @@ type Inbound struct {
 	bridge *Bridge
 	env    *env.Env
 	node   wire.LeaseID
-	target owner.Attachment // the backend's tunnel according to the peer, at the time the flow opened
+	target owner.Attachment // the backend and generation that the peer named when it opened the flow
 	flow   meteredFlow
 	far    *tunnel.Far
 	output room.Output
@@ -216,8 +217,8 @@ func (rr *remoteRoom) ToAll(b *room.Batch, except owner.Client, payload []byte, 
 // throttle blocks while the queue to the peer is full, which slows the backend down. It closes the flow if the deadline
 // passes or the link is disconnected. A link's reader must not call throttle.
 //
-// A zero deadline is set to throttleTimeout from the start of the wait. The deadline is returned, so that the caller can
-// apply the same deadline to other flows.
+// If deadline is zero, throttle waits for at most throttleTimeout. It returns the deadline that it used, so that the caller
+// can share one deadline among several flows.
 func (in *Inbound) throttle(deadline time.Time) time.Time {
 	limit := in.env.Tunnel.MaxMessage + in.env.Tunnel.TunnelMark/2
 	for in.far.Queued() > limit && !in.ended.Load() {

@@ -43,7 +43,7 @@ type syncKey struct {
 	owner.Attachment
 }
 
-// SendSynced notifies the owner node of a reattached legacy backend that this node has reopened all its sessions.
+// SendSynced tells a legacy backend's owner node that this node has reopened its sessions after the backend reconnected.
 func (b *Bridge) SendSynced(entry *placement.Backend) {
 	if entry.Native || entry.Gen == 1 || !b.IsPeer(entry.Node) {
 		return

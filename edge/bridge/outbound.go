@@ -55,7 +55,7 @@ type channel struct {
 	session *room.Session
 	number  uint32
 	next    uint64      // sequence number of the client's next message
-	ready   atomic.Bool // the owner node accepts messages; written under the room's lock
+	ready   atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
 	closed  bool
 
 	// unreportedGap is set if a flow may have lost messages while the tunnel kept working. The backend is unaware of such a

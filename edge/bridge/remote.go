@@ -17,7 +17,8 @@ import (
 
 // This file opens and closes inbound flows, and the rooms and sessions on them.
 
-// reopenTimeout is how long sessions outlive their flow, so that the peer can reopen them without the backend seeing a leave.
+// reopenTimeout is how long the owner node keeps a peer's sessions after their flow ends. If the peer reopens the sessions
+// within that time, the backend does not see the users leave.
 const reopenTimeout = 2 * time.Second
 
 // remoteRoom holds a peer's sessions in one room, for one epoch. It implements owner.Audience.
@@ -43,7 +44,7 @@ type remoteSession struct {
 	parent         *remoteRoom
 	channel        uint32 // the session's channel number on the flow
 	member         *owner.Member
-	room           atomic.Pointer[room.Room] // nil until the table has confirmed the room
+	room           atomic.Pointer[room.Room] // nil until the session's OPEN has passed checkTable
 	backlog        atomic.Int32              // number of this session's requests in the room's backlog
 	pauseRequested bool                      // the peer was asked to pause the client; guarded by backlog.mu
 
@@ -73,7 +74,7 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 // they may have missed messages.
 func (in *Inbound) Cut() { in.Ended(errCut) }
 
-// Ended removes the flow's sessions after reopenTimeout, or as soon as the peer's lease has ended.
+// Ended shuts down the flow. The flow's sessions are removed after reopenTimeout, or earlier if the peer's lease ends.
 func (in *Inbound) Ended(err error) {
 	if in.ended.Swap(true) {
 		return

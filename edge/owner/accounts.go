@@ -16,7 +16,7 @@ const (
 	confirmDelay = 10 * time.Second
 	// leaveTTL is how long the node keeps trying to notify an unreachable backend that a user has left.
 	leaveTTL = 10 * time.Minute
-	// maxLeaves limits the undelivered leave notifications per backend.
+	// maxLeaves is the maximum number of pending leaves per backend process. Further leaves are not recorded.
 	maxLeaves = 100_000
 	// maxLedgers limits the number of backend processes with pending leaves. Above the limit, the node drops the leaves of
 	// backends that are gone.
@@ -82,8 +82,8 @@ func (as *Accounts) updateAccount(p Process, id wire.RoomID, change func(l *ledg
 	change(l, a)
 }
 
-// reindex updates the ledger's leave count and maps after an account has changed. leavesBefore is the account's previous
-// count.
+// reindex updates the ledger's leave count and maps after an account has changed. leavesBefore is the number of leaves that
+// the account had before the change.
 func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
 	l.leaves += len(a.leaves) - leavesBefore
 	if len(a.leaves) > 0 {
@@ -164,8 +164,8 @@ func (as *Accounts) setLoading(p Process, id wire.RoomID, loading bool) {
 	as.updateAccount(p, id, func(_ *ledger, a *account) { a.loading = loading })
 }
 
-// filterLeaves calls keep for each leave of a process, and deletes the leave if keep returns false. It skips rooms that are
-// loading. A non-nil room ID restricts the call to that room.
+// filterLeaves calls keep for each leave that is pending for p, and deletes the leave if keep returns false. It skips rooms
+// that are loading. A non-nil room ID restricts the call to that room.
 func (as *Accounts) filterLeaves(p Process, only *wire.RoomID, keep func(*leave) bool) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
@@ -186,8 +186,8 @@ func (as *Accounts) filterLeaves(p Process, only *wire.RoomID, keep func(*leave)
 	}
 }
 
-// MarkUnsent makes the next SendLeaves call resend the leaves of a process. A non-nil room ID restricts the call to that
-// room.
+// MarkUnsent makes the next SendLeaves call resend the leaves that are pending for p. A non-nil room ID restricts the call
+// to that room.
 func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
 	as.filterLeaves(p, only, func(lv *leave) bool {
 		lv.sentTo = Attachment{}

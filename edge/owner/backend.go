@@ -53,7 +53,7 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	b.owner.Accounts.sendLeavesOnTunnel(t, nil) // a late leave could remove a user who has rejoined
+	b.owner.Accounts.sendLeavesOnTunnel(t, nil) // send leaves before sessions reopen, or a leave could remove a user who has rejoined
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
 			return false
@@ -148,8 +148,8 @@ func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
 	}
 }
 
-// startMissingGraces starts a grace period for each detached backend that has no grace period running. That state follows a
-// failed commit. Without a new grace period, the backend's rooms would never move.
+// startMissingGraces starts a grace period for each detached backend that has no grace period running, which can happen
+// after a failed commit. Without a new grace period, the backend's rooms would never move.
 func (o *Owner) startMissingGraces() {
 	if o.env.Draining.Load() {
 		return

@@ -20,8 +20,8 @@ const (
 	handshakeTimeout = 5 * time.Second
 	acceptBackoff    = 50 * time.Millisecond
 	tlsHandshakeByte = 0x16
-	// maxPendingBytes limits the write queue of a tunnel. It exceeds tunnel.Config.TunnelMark by several maximum-size
-	// messages, because several rooms may each queue a message just before the mark is reached.
+	// maxPendingBytes is the maximum size of a tunnel's write queue. It leaves space for several maximum-size messages above
+	// tunnel.Config.TunnelMark, because several rooms can each be admitted just before the queue reaches TunnelMark.
 	maxPendingBytes = 64 << 20
 )
 

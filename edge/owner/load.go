@@ -19,8 +19,8 @@ import (
 // a third crash, the node removes all rooms that were loading.
 
 const (
-	// loadTimeout limits the wait for the backend's first message in a room. Some backends stay silent until a client sends
-	// a message.
+	// loadTimeout is how long the host waits for the backend's first message before assuming that the room has loaded. Some
+	// backends stay silent until a client sends a message.
 	loadTimeout     = time.Second
 	crashTTL        = 10 * time.Minute
 	maxCrashedRooms = 100_000

@@ -30,9 +30,9 @@ type Client interface {
 type memberState uint8
 
 const (
-	memberWaiting memberState = iota // not announced on the current tunnel
-	memberLoading                    // announced, but its messages wait until the backend has loaded the room
-	memberOpen                       // its messages reach the backend
+	memberWaiting memberState = iota // the session has not been opened on the current tunnel
+	memberLoading                    // the session is open, but its messages wait until the backend has loaded the room
+	memberOpen                       // the session's messages are forwarded to the backend
 	memberClosed
 )
 
@@ -49,7 +49,8 @@ type Member struct {
 	progress       room.Progress
 }
 
-// memberKey identifies a session. The ConnID alone is ambiguous, because a node forwards other nodes' leaves under its own lease.
+// memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay the leave of another node's
+// session. The relayed ConnID then carries the peer's lease ID and can collide with one of the peer's own sessions.
 type memberKey struct {
 	conn   wire.ConnID
 	client wire.ClientID
@@ -88,8 +89,8 @@ func (h *Host) Add(m *Member) {
 	}
 }
 
-// closeSuperseded removes m after a newer member has replaced it. The session continues, so m must not record a leave for later
-// delivery.
+// closeSuperseded removes m after a newer member has replaced it. No leave is queued for later delivery, because the session
+// continues with the newer member.
 func (m *Member) closeSuperseded() {
 	if m.state != memberOpen {
 		m.Discard()

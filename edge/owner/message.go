@@ -26,8 +26,8 @@ func (m *Member) Downlink() *room.Downlink {
 	return m.host.downlink
 }
 
-// ShouldDrop reports whether the caller must drop message seq. That is the case if the member is closed, or if the client has
-// been asked to resend the message.
+// ShouldDrop reports whether the caller must drop message seq, either because the member is closed or because the client
+// will resend the message.
 func (m *Member) ShouldDrop(seq uint64) bool {
 	return m.state == memberClosed || m.state == memberOpen && m.awaitingResend && seq != m.progress.Sent+1
 }
@@ -109,7 +109,7 @@ func (t *Tunnel) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payload 
 	t.batch.RecordDelivery(payload, n)
 }
 
-// Flush flushes all clients that have received messages since the last call.
+// Flush writes the queued messages and acknowledgements to clients and peers.
 func (t *Tunnel) Flush() { t.batch.Flush() }
 
 // lockHost returns the host that a frame addresses, with its room locked. It returns nil if the caller must drop the frame.

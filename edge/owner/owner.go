@@ -54,8 +54,8 @@ type Attachment struct {
 	Gen     wire.Gen
 }
 
-// Process identifies a backend process by app, name and incarnation. A backend that reconnects after its grace period gets a
-// new ID but keeps its Process.
+// Process identifies a backend process by app, name and incarnation. Unlike the backend ID, the Process value stays the same
+// if the backend reconnects after its grace period.
 type Process struct {
 	App         wire.AppID
 	Name        string

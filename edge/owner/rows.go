@@ -89,8 +89,8 @@ func (o *Owner) removeUnknownRoom(key room.Key, epoch wire.Epoch) {
 	})
 }
 
-// ExpireIfTentative schedules an unused tentative row for removal after Config.TentativeTTL, unless the row's owner node is
-// a peer.
+// ExpireIfTentative schedules a tentative row for removal if the room is still unused after Config.TentativeTTL. It does
+// nothing if the room's backend is on a peer, because the peer then removes the row.
 func (o *Owner) ExpireIfTentative(key room.Key, row room.Row) {
 	if row.Tentative && !o.Remote.IsPeer(row.Node) {
 		o.mu.Lock()

@@ -28,7 +28,7 @@ type Tunnel struct {
 	channels   room.Channels[Member]
 	creates    PendingCreates
 	superseded atomic.Bool
-	isolation  chan struct{} // semaphore for retrying, one at a time, the rooms and messages that may have crashed a backend
+	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.IsolationTimeout
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
 
 	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves are delayed meanwhile, because the
@@ -52,8 +52,8 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	}
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {
-		// If the cluster has lost its table, the backend may have a newer epoch than the row, and would ignore the row's
-		// epoch. NOT_OWNER makes the backend drop the room.
+		// After the cluster has lost its table, the backend can hold a newer epoch than the row. The backend would then
+		// ignore the node's frames as stale, so send NOT_OWNER to make it drop the room.
 		if row := t.row(h.Room); row.Backend != b.id || row.Epoch < h.Epoch {
 			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
@@ -173,7 +173,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	notFound := false
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 		if h := hostOf(r); h != nil && h.tunnel == t && h.epoch == epoch {
-			notFound = h.tentative.Load() && code.Reconnect() == wire.ReconnectNever // other codes invite a retry
+			notFound = h.tentative.Load() && code.Reconnect() == wire.ReconnectNever // a code that allows reconnecting indicates a temporary failure
 			h.KickAll(code, cmp.Or(string(reason), code.Reason()))
 			h.leaveTunnel() // later sessions get a new downlink
 		}

@@ -17,8 +17,9 @@ import (
 // only if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy
 // backend also resends it after each SUBSCRIBE.
 
-// IsolationTimeout limits the wait for a backend's isolation semaphore. After a backend crashes, the node retries the
-// affected messages and rooms one at a time to find the cause. The semaphore enforces that order.
+// IsolationTimeout is the longest time to wait for a backend's isolation semaphore, and the longest time that a session
+// holds the semaphore. After a backend crashes, the node uses the semaphore to retry the affected messages and rooms one at
+// a time, which reveals the cause.
 const IsolationTimeout = 3 * time.Second
 
 // delivery tracks which of a session's messages the backend has acknowledged.
@@ -34,17 +35,17 @@ type delivery struct {
 
 // Progress tracks how many of a client's messages were sent to the backend, and how many were acknowledged.
 type Progress struct {
-	Sent  uint64        // the last message sent; guarded by the room's lock
-	Acked atomic.Uint64 // the last message acknowledged
+	Sent  uint64        // sequence number of the last message sent; guarded by the room's lock
+	Acked atomic.Uint64 // sequence number of the last message acknowledged
 }
 
-// Start sets the number of the next message, and treats all earlier messages as acknowledged.
+// Start sets the sequence number of the next message, and treats all earlier messages as acknowledged.
 func (p *Progress) Start(next uint64) {
 	p.Sent = max(next, 1) - 1
 	p.Acked.Store(p.Sent)
 }
 
-// Unacked returns the first unacknowledged message number and the count of unacknowledged messages.
+// Unacked returns the sequence number of the first unacknowledged message, and how many messages are unacknowledged.
 func (p *Progress) Unacked() (first, count uint64) {
 	acked := p.Acked.Load()
 	return acked + 1, p.Sent - min(p.Sent, acked)

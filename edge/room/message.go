@@ -25,8 +25,8 @@ const (
 	// InlineFlushes is the maximum number of broadcast recipients that a Batch flushes synchronously. Each write blocks the
 	// tunnel's or link's reader for about 10 µs, and a link also carries the traffic of other apps.
 	InlineFlushes = 64
-	// MaxReadAhead is how many bytes a Batch may deliver while its background flushes are running. The limit keeps the
-	// clients' write queues bounded.
+	// MaxReadAhead is the number of bytes after which Batch.Flush waits for unfinished background flushes. The limit keeps
+	// the clients' write queues bounded.
 	MaxReadAhead = 512 << 10
 
 	// minSharedSize is the message size at which the recipients of a broadcast start to share one buffer. Smaller messages
@@ -56,7 +56,7 @@ type Flusher interface{ Flush() }
 type Downlink struct {
 	tunnel.Downlink
 	Conn       Flusher
-	MaxMessage int  // the largest message that the backend accepts, or 0 if unknown
+	MaxMessage int  // the backend's message size limit in bytes, or 0 if unknown
 	NoAcks     bool // set for a legacy backend's tunnel; the node then acknowledges messages itself
 }
 
@@ -82,7 +82,7 @@ func (s *Session) Down(payload []byte) error {
 	for !s.trySend(payload, &a) {
 		if why := a.Refusal; why != nil {
 			s.room.Update(func() { s.remove(why) })
-			s.out.Close(why.Code, why.Reason) // close here, because the caller does not know the reason
+			s.out.Close(why.Code, why.Reason) // close the connection here, because the caller does not know the close code
 			return errClosed
 		}
 		s.Flush()
@@ -120,8 +120,8 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	return false
 }
 
-// Admit reports whether the caller may send a reliable message on downlink now. When Admit returns false, the Attempt holds
-// a refusal or describes the event to wait for. The same rules apply to local and remote clients.
+// Admit reports whether a reliable message can be sent on downlink now. If Admit returns false and a.Refusal is set, the
+// caller must close the session. Otherwise a false result means that the caller must wait and retry.
 func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
@@ -273,7 +273,8 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 // Output is a connection that a Batch flushes.
 type Output struct {
 	To Flusher
-	// Throttle, if set, may block after the flush to slow the backend down. All outputs of a flush share one deadline.
+	// Throttle, if set, is called after the flush and can block to slow the backend down. The deadline that it returns is
+	// passed to the next output, so that the waits do not add up.
 	Throttle func(deadline time.Time) time.Time
 
 	dirty atomic.Bool // the output is already in a Batch and awaits a flush

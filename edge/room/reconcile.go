@@ -16,8 +16,8 @@ const (
 	maxBackoff = time.Second
 )
 
-// reconcile makes at most one change so that the room matches the table and the backend's tunnel. Callers repeat the
-// call until it returns false.
+// reconcile takes one step toward making the room match the table and the backend's tunnel. It returns false when no step is
+// left, so callers run it in a loop.
 //
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {
@@ -53,7 +53,8 @@ func (r *Room) reconcile() bool {
 	case !held && !r.heldSince.IsZero():
 		r.endHold()
 
-	// Find a backend. The room retries after subscribing, so it cannot miss a backend that attaches in between.
+	// Find a backend. tryOpenRoute runs again after the room subscribes, in case a backend attached just before the
+	// subscription.
 	case unbound && r.tryOpenRoute(row):
 	case unbound != r.subscribed:
 		r.setSubscribed(unbound)

@@ -14,7 +14,8 @@ import (
 
 const (
 	shardBits = 6
-	// maxPlacements limits the concurrent placements per app, so that one app's failover cannot delay other apps.
+	// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
+	// other apps.
 	maxPlacements = 64
 	maxDenied     = 100_000
 	burstSeconds  = 4
@@ -42,7 +43,7 @@ type Registry struct {
 	lastConn atomic.Uint64
 	denied   env.Expiring[Key, struct{}]
 
-	// These buckets limit joins to unknown rooms, because each such join costs a commit.
+	// These buckets limit the rate of joins to rooms that are not in the table, because each such join costs a commit.
 	perAddr *ratelimit.Buckets[netip.Prefix]
 	perUser *ratelimit.Buckets[appUser]
 	perApp  *ratelimit.Buckets[wire.AppID]
@@ -146,10 +147,10 @@ func (g *Registry) remove(r *Room, row Row) {
 	delete(sh.rooms, r.Key)
 }
 
-// Deny rejects joins to a room with close code 4000 for Config.DeniedTTL.
+// Deny makes Join reject the room's clients with wire.CodeRoomNotFound until Config.DeniedTTL has passed.
 func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.DeniedTTL) }
 
-// Sweep frees the memory of denials that are older than Config.DeniedTTL.
+// Sweep deletes the expired entries that Deny added.
 func (g *Registry) Sweep() { g.denied.Sweep() }
 
 // Subscribe registers s for changes to the app's backends.

@@ -55,8 +55,8 @@ type Route interface {
 	Stale(row Row) bool
 	// Open announces a session to the backend. previous is the session's last channel in the same epoch, or nil.
 	Open(s *Session, previous Channel) Channel
-	// Isolation returns the semaphore that serializes the messages that may have crashed a previous backend. The route must
-	// be ready.
+	// Isolation returns the semaphore that sessions acquire before resending a message that may have crashed a previous
+	// backend. The route must be ready.
 	Isolation() chan struct{}
 	// Close ends the route. Its channels stop carrying messages, but each still needs its own Close or Discard.
 	Close()
@@ -68,11 +68,12 @@ type Host interface {
 	Stale(row Row) bool
 	// Idle reports whether the host has no members, has no local route and is not loading the room.
 	Idle() bool
-	// TunnelChanged reports whether the backend's tunnel has closed or been replaced since the last SwitchTunnel.
+	// TunnelChanged reports whether SwitchTunnel must be called, because the backend's tunnel has changed or the room was
+	// frozen or unfrozen.
 	TunnelChanged() bool
 	// SwitchTunnel moves the sessions to the backend's current tunnel. It pauses the sessions if the backend has no tunnel.
 	SwitchTunnel()
-	// KickAll closes the sessions of all nodes.
+	// KickAll disconnects all of the room's clients, including clients on other nodes.
 	KickAll(code wire.Code, reason string)
 	// End evicts the remaining sessions and frees the host.
 	End()
@@ -91,16 +92,16 @@ type Room struct {
 	name     string // empty if clients address the room by ID
 	removed  bool   // the room has left the registry
 
-	joining  []*Session          // joins that wait for a ready route, oldest first
-	sessions []*Session          // joined sessions
+	joining  []*Session // joins that wait for a ready route, oldest first
+	sessions []*Session
 	users    map[string]*Session // head of each user's list of sessions
 
 	route      Route // nil while the room has no backend to send to
 	row        Row   // the row that the latest route was opened for
 	frozen     bool  // the row is being removed
 	subscribed bool  // the registry notifies the room of backend changes
-	placing    bool  // a placement is in progress
-	placeTried bool  // a placement has started since the app's backends last changed
+	placing    bool
+	placeTried bool // a placement has started since the app's backends last changed
 
 	timer      *time.Timer
 	heldSince  time.Time // when the sessions lost their backend

@@ -36,7 +36,7 @@ type Session struct {
 
 	// Only the goroutine that reads from the client uses these fields.
 	unflushed Flusher // the connection that the next Flush must write to
-	ackDue    uint64  // the message to acknowledge on behalf of a legacy backend, or 0
+	ackDue    uint64  // sequence number to acknowledge on behalf of a legacy backend, or 0
 }
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
@@ -161,10 +161,11 @@ func (s *Session) open(previous Channel) {
 	env.Wake(s.wake)
 }
 
-// Accepted records that the backend has accepted the session.
+// Accepted subscribes the session to the room's broadcasts. It is called once the backend has accepted the session.
 func (s *Session) Accepted(*Batch) { s.accepted = true }
 
-// Pause records that the backend has lost its tunnel. The backend must accept the session again.
+// Pause excludes the session from broadcasts until the backend accepts the session again. It is called when the session
+// loses its tunnel or route.
 func (s *Session) Pause() {
 	s.accepted = false
 	env.Wake(s.wake)

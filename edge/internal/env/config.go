@@ -12,33 +12,37 @@ type Config struct {
 	Region string
 	// OpenApps treats any unknown secret as a new app. If false, the node serves only the apps in the table.
 	OpenApps bool
-	// BackendWait is how long a join or create waits for a backend.
+	// BackendWait is the longest time that a join or create request waits for a backend to become available.
 	BackendWait time.Duration
 	// Hold is how long open sessions wait for a backend before the node closes them.
 	Hold time.Duration
-	// Grace and LegacyGrace are how long a backend keeps its rooms after its tunnel breaks.
+	// Grace and LegacyGrace are how long a native and a legacy backend, respectively, keep their rooms after the tunnel
+	// breaks.
 	Grace, LegacyGrace time.Duration
-	// TunnelStall is how long a backend may stop reading before the node closes its tunnel.
+	// TunnelStall is how long the node waits for a backend that has stopped reading before it closes the tunnel.
 	TunnelStall time.Duration
-	// AcceptWait is how long a native backend may take to accept a new room.
+	// AcceptWait is how long the node waits for a native backend to accept a new room.
 	AcceptWait time.Duration
-	// TentativeTTL is how long an unconfirmed room stays in the table after its last session ends.
+	// TentativeTTL is how long a tentative row stays in the table after the room's last session ends.
 	TentativeTTL time.Duration
-	// DeniedTTL is how long the node rejects joins to a room that its backend did not find.
+	// DeniedTTL is how long the node rejects joins to a room after the backend has reported that the room does not exist.
 	DeniedTTL time.Duration
-	// PlainFrom lists the networks that may open tunnels without TLS.
+	// PlainFrom lists the networks from which the node accepts tunnels without TLS.
 	PlainFrom []netip.Prefix
-	// UnknownRate limits joins to rooms that are not in the table.
+	// UnknownRate limits the rate of joins to rooms that are not in the table.
 	UnknownRate UnknownRate
 	// ExemptLoopback exempts loopback addresses from UnknownRate and TunnelsPerAddr.
 	ExemptLoopback bool
-	// MaxTunnels limits the connections on the tunnel port, including unregistered ones.
+	// MaxTunnels is the maximum number of connections on the tunnel port, including connections that have not registered
+	// yet.
 	MaxTunnels int
-	// TunnelsPerApp limits the registered tunnels of one app.
+	// TunnelsPerApp is the maximum number of tunnels that one app can have on this node.
 	TunnelsPerApp int
-	// TunnelsPerAddr limits the tunnels of unlisted apps from one IPv4 address or IPv6 /64.
+	// TunnelsPerAddr is the maximum number of tunnels from one IPv4 address or IPv6 /64. Only unlisted apps count toward the
+	// limit.
 	TunnelsPerAddr int
-	// MaxLobbies limits the stored lobbies across all apps. Every 256 bytes of initialConfig count as one more lobby.
+	// MaxLobbies is the maximum number of lobbies that the node stores across all apps. Every 256 bytes of initialConfig
+	// count as one more lobby.
 	MaxLobbies int
 }
 

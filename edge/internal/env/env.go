@@ -102,8 +102,8 @@ func (e *Env) CallWithRecover(f func()) {
 }
 
 // MayLog rate-limits log lines, so that untrusted peers cannot flood the log. It returns true at most once per logInterval
-// for each kind and key. Each kind tracks up to maxLogKeys keys, so a flood of one kind cannot silence the others. Kinds
-// must come from a fixed set.
+// for each kind and key. The limit of maxLogKeys keys applies to each kind separately, so a flood of one kind cannot silence
+// other kinds. Kinds must come from a fixed set.
 func (e *Env) MayLog(kind, key string) bool {
 	v, _ := e.logged.LoadOrStore(kind, &Expiring[string, struct{}]{Limit: maxLogKeys})
 	keys := v.(*Expiring[string, struct{}])

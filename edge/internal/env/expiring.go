@@ -45,7 +45,7 @@ func (e *Expiring[K, V]) Get(k K) (v V, ok bool) {
 	return v, false
 }
 
-// Take removes k and returns its value, or the zero value if k is absent.
+// Take removes k and returns its value, or the zero value if k is absent. Unlike Get, it ignores the entry's expiry time.
 func (e *Expiring[K, V]) Take(k K) V {
 	e.mu.Lock()
 	defer e.mu.Unlock()

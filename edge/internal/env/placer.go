@@ -12,7 +12,7 @@ import (
 type Placer interface {
 	// Table returns this node's copy of the table. Callers must not modify it.
 	Table() *placement.Table
-	// LeaseID returns this node's lease.
+	// LeaseID returns the ID of this node's lease.
 	LeaseID() wire.LeaseID
 	// Barrier returns nil once the cluster has a leader that can commit.
 	Barrier(ctx context.Context) error
