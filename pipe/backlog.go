@@ -12,7 +12,7 @@ const (
 	backlogOverhead = 1 << 10
 	// largeMessage is the size above which the peer gets extra time to read a message.
 	largeMessage = 64 << 10
-	// minReadRate is the lowest rate at which a peer may read large messages, in bytes per second.
+	// minReadRate is the rate, in bytes per second, from which the extra time for large messages is computed.
 	minReadRate = 16 << 10
 )
 
@@ -30,7 +30,7 @@ type backlog struct {
 	released  int // number of inserts already released
 	remaining int // bytes still to be written
 
-	charged  int // bytes that the Conn's Budget was charged for this backlog
+	charged  int // bytes charged to the Budget for this backlog
 	bytesDue int // bytes that the peer must read before the deadline
 	deadline time.Time
 }

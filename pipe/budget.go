@@ -33,8 +33,10 @@ func NewBudget(max int64) *Budget {
 }
 
 // Reserve reserves n bytes for an owner and reports whether it succeeded. To make space, it may close connections of owners
-// that use more memory than this owner. Reservations cannot be evicted, so they are limited to a quarter of the Budget per
-// owner and half in total.
+// that use more memory than this owner.
+//
+// Reservations cannot be evicted, so together they are limited to half of the Budget. Reserve also fails if the owner's
+// total usage would exceed a quarter of the Budget.
 func (b *Budget) Reserve(owner uint64, n int) bool {
 	if b == nil {
 		return true

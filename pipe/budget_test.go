@@ -124,7 +124,7 @@ func TestPeerThatFallsBehindIsDisconnected(t *testing.T) {
 	})
 }
 
-// The peer may take longer than MaxDelay to read a large message and the small messages queued behind it.
+// A peer gets more time than MaxDelay to read a large message and the small messages queued behind it.
 func TestLargeMessageMayTakeLonger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, peer := memoryConn(Options{Stall: 10 * time.Second, MaxDelay: 30 * time.Second})

@@ -16,13 +16,14 @@ var ErrSlow = errors.New("pipe: peer is reading too slowly")
 
 // Options limits the data that a Conn buffers for a slow peer.
 type Options struct {
-	// MaxPending limits the bytes that are buffered because the kernel has not accepted them yet. Values above 2 GiB are
-	// capped. A single Write may be larger, as long as its buffered remainder fits.
+	// MaxPending is the maximum number of bytes that the Conn buffers while the kernel's send buffer is full. Exceeding it
+	// closes the Conn with ErrSlow. Values above 2 GiB are capped. A single Write can be larger, as long as its buffered
+	// remainder fits.
 	MaxPending int
 	// Stall is how long the Conn waits for a peer that has stopped reading, before disconnecting the peer.
 	Stall time.Duration
-	// MaxDelay, if positive, is how long a peer may take to read a Writer's backlog before being disconnected. Large
-	// messages extend the limit. With MaxDelay set, a Writer holds back new bytes until the Conn has drained.
+	// MaxDelay, if positive, is the timeout for a peer to read a Writer's backlog. A peer that takes longer is disconnected.
+	// Large messages extend the timeout. With MaxDelay set, a Writer holds back new bytes until the Conn has drained.
 	MaxDelay time.Duration
 	// Budget limits the memory of all connections that share it. Nil means unlimited.
 	Budget *Budget
@@ -39,7 +40,7 @@ type Conn struct {
 	raw       syscall.RawConn // nil if the underlying connection has no file descriptor
 	writeFunc func(fd uintptr) bool
 
-	// out and outErr are the argument and result of writeSocket. Only the goroutine that set c.writing may use them.
+	// out and outErr are the argument and result of writeSocket. They are owned by the goroutine that set c.writing.
 	out    []byte
 	outErr syscall.Errno
 
@@ -239,7 +240,7 @@ func (c *Conn) KeepAlive(interval time.Duration, count int) {
 	}
 }
 
-// SetWriteDeadline does nothing, because Write never blocks. Options.Stall applies to queued bytes.
+// SetWriteDeadline does nothing, because Write never blocks. Options.Stall serves as the timeout for queued bytes.
 func (c *Conn) SetWriteDeadline(time.Time) error { return nil }
 
 // SetDeadline sets only the read deadline.
@@ -274,8 +275,8 @@ func (c *Conn) fail(cause error) error {
 // read until an error occurs and then call Close.
 //
 // If the peer has received everything but does not close its end, the Conn closes itself after linger. The Conn also closes
-// if the peer reads nothing for Options.Stall. Delivery cannot be confirmed without a file descriptor, so such a Conn always
-// waits for Stall.
+// if the peer reads nothing for Options.Stall. A Conn without a file descriptor cannot confirm delivery, so it waits for
+// Stall instead of linger.
 func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	c.mu.Lock()
 	if c.err != nil || c.closing {

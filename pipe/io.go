@@ -227,7 +227,7 @@ func (w *Writer) FlushShared() error {
 }
 
 // destinationFull reports whether the destination signals backpressure through an optional Full method. The Writer then
-// keeps its batch, and the destination's owner must call Flush once there is space.
+// keeps its batch, and the caller must flush again once there is space.
 func (w *Writer) destinationFull() bool {
 	if w.base != nil {
 		return false
@@ -251,8 +251,8 @@ func (w *Writer) skipAndUnlock() error {
 	return err
 }
 
-// writeAndUnlock writes until the batch is empty, a write fails, or the Writer has to pause. The caller must hold w.mu and
-// have set w.flushing.
+// writeAndUnlock writes until the batch is empty, a write fails, or the Writer has to pause. After maxWritesPerFlush writes,
+// it continues in a new goroutine. The caller must hold w.mu and have set w.flushing.
 func (w *Writer) writeAndUnlock() error {
 	for calls := 0; w.err == nil && !w.isEmptyLocked(); calls++ {
 		if calls == maxWritesPerFlush {

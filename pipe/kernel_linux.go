@@ -21,8 +21,9 @@ const (
 	maxNotSent      = 128 << 10
 )
 
-// limitUnsent limits the unsent bytes in the kernel's send buffer. By default the kernel keeps up to 4 MiB for a peer that
-// does not read. That memory is invisible to the Budget, and unreliable messages queued there can no longer be dropped.
+// limitUnsent caps the unsent data in the kernel's send buffer at maxNotSent bytes. By default the kernel keeps up to 4 MiB
+// for a peer that does not read. That memory is invisible to the Budget, and unreliable messages queued there can no longer
+// be dropped.
 func (c *Conn) limitUnsent() {
 	if c.raw != nil {
 		_ = c.raw.Control(func(fd uintptr) {

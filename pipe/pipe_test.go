@@ -477,7 +477,7 @@ func TestIdleMemory(t *testing.T) {
 	runtime.KeepAlive(keep)
 }
 
-// BenchmarkEcho sends one 512-byte batch each way. It must not allocate.
+// BenchmarkEcho sends one 512-byte batch each way per iteration. It should report zero allocations.
 func BenchmarkEcho(b *testing.B) {
 	for name, secure := range map[string]bool{"plain": false, "tls": true} {
 		b.Run(name, func(b *testing.B) {

@@ -117,7 +117,7 @@ func (w *Writer) resume() {
 	_ = w.writeAndUnlock()
 }
 
-// releaseBacklog returns the backlog to its pool after the last write or an error.
+// releaseBacklog frees the backlog's buffers, shared messages and Budget charge. It runs after the last write or an error.
 func (w *Writer) releaseBacklog() {
 	l := w.backlog
 	w.backlog = nil

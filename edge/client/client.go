@@ -53,10 +53,10 @@ type Out interface {
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out.
 	Heartbeat()
-	// Flush writes the queued frames. If the socket is full, writing continues in the background.
+	// Flush writes the queued frames. If the socket's send buffer is full, writing continues in the background.
 	Flush()
-	// Close sends the queued messages and then closes the connection with code and reason. An empty reason means the default
-	// reason of the code.
+	// Close sends the queued messages and then closes the connection with code and reason. An empty reason defaults to
+	// code.Reason().
 	Close(code wire.Code, reason string)
 	// Queued returns the number of unsent bytes.
 	Queued() int
@@ -131,7 +131,7 @@ type Authenticator interface {
 	Verify(token []byte) (Claims, error)
 }
 
-// AppPolicy reports whether the node serves an app, and returns the app's message size limit. It must not block.
+// AppPolicy reports whether the node serves an app, and returns the app's maximum message size in bytes. It must not block.
 type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
 
 // Clock is the time source of a Server. The default is the system clock.
@@ -150,7 +150,7 @@ type Deps struct {
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
 	Clock   Clock
-	// Memory limits the buffers of all connections. Nil means unlimited.
+	// Memory limits the total buffer memory of all connections. Nil means unlimited.
 	Memory *pipe.Budget
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
@@ -169,16 +169,17 @@ type Config struct {
 	ProxyHTTP, ProxyTCP bool
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
-	// Handshake is how long a client may take to send its request after connecting.
+	// Handshake is the timeout for receiving a client's request, measured from when the client connects.
 	Handshake time.Duration
-	// MinRate is the minimum average rate of a request body, in bytes per second.
+	// MinRate is the slowest upload rate that the server accepts for an HTTP request body, in bytes per second. The timeout
+	// for reading a body is Handshake plus the body's transfer time at this rate.
 	MinRate int
 	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the server closes a random half-open connection
 	// for each new connection.
 	MaxHalfOpen int
-	// ConnsPerIP limits the connections of one IPv4 address or IPv6 /64. Zero means unlimited.
+	// ConnsPerIP is the maximum number of connections from one IPv4 address or IPv6 /64. Zero means unlimited.
 	ConnsPerIP int
-	// ConnsPerApp limits the sessions of one app. Zero means unlimited.
+	// ConnsPerApp is the maximum number of sessions per app on this server. Zero means unlimited.
 	ConnsPerApp int
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
@@ -188,8 +189,8 @@ type Config struct {
 	Ping time.Duration
 	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
 	Stall time.Duration
-	// MaxDelay is how long queued messages may wait for a slow client before the server disconnects the client. Large
-	// messages extend the limit.
+	// MaxDelay is the timeout for a client to read its queued messages. The server disconnects a client that takes longer.
+	// Large messages extend the timeout.
 	MaxDelay time.Duration
 	// Linger is how long the server waits for the client to close the connection after a close frame.
 	Linger time.Duration

@@ -17,8 +17,8 @@ type closeInfo struct {
 	reason string
 }
 
-// transports maps each transport name to a function that joins the room "abc". That function returns another function, which
-// waits for the close code and reason.
+// transports holds a connect function for each transport. A connect function asks to join the room "abc", and returns a
+// function that waits for the close code and reason.
 var transports = map[string]func(w *fixture, token string) func() closeInfo{
 	"websocket": func(w *fixture, token string) func() closeInfo {
 		c := w.dial("/connect/" + testApp.String())

@@ -19,8 +19,8 @@ const (
 	readerBusy          // the reader is handling input, so the sweep sends no pings
 )
 
-// client is one client connection. It applies the policy that all protocols share, and implements [Out]. One goroutine
-// reads, and any goroutine may write.
+// client is one client connection. It implements [Out] and the logic that all protocols share, such as rate limiting and
+// closing. One goroutine, called the reader, reads from the connection. Any goroutine may write.
 type client struct {
 	srv           *Server
 	transport     transport
@@ -32,13 +32,13 @@ type client struct {
 	transportName string // for example "websocket"
 	addr          netip.Addr
 	app           wire.AppID   // the session counts against this app's Config.ConnsPerApp limit
-	expiry        *tokenExpiry // nil if the session may outlast the token
+	expiry        *tokenExpiry // nil for legacy clients, whose sessions outlast their tokens
 	throttle      throttle     // owned by the reader
 	maxMessage    int32        // in bytes
 	chargedBytes  int32        // bytes charged to the memory budget; owned by the reader
 	wheelIndex    int32        // position in the server's timing wheel, or -1
 
-	rateLimited   bool // the rate limit applies
+	rateLimited   bool
 	keepAliveOnly bool // use TCP keepalive instead of pings
 	missedPings   uint8
 
@@ -185,8 +185,8 @@ func (c *client) closeReasonLabel() string {
 
 // transport encodes and decodes one client protocol.
 //
-// Only the reader calls read and partialSize. The append methods and sendDatagram run under the lock of the client's Writer.
-// They must not block, and may call only the Writer's Append method.
+// Only the reader calls read and partialSize. The append methods and sendDatagram run while the client's Writer is locked.
+// They must not block or call any Writer method except Append.
 type transport interface {
 	// read handles the complete messages in b and returns their total size. The caller must buffer at least need bytes
 	// before the next call, or stop reading if ok is false. Until the client has joined, read passes messages to the
@@ -201,11 +201,11 @@ type transport interface {
 	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
 	// sendDatagram sends an unreliable message as a datagram. It returns false if the message must use the stream instead.
 	sendDatagram(payload []byte) bool
-	// appendControl appends a native control frame. It fills in the sequence numbers of a Gap.
+	// appendControl appends a native control frame. For a Gap frame, it also fills in the sequence numbers.
 	appendControl(b []byte, f wire.Frame) []byte
-	// appendPing appends a frame that the client must reply to.
+	// appendPing appends a frame that the client must reply to, if the protocol has pings.
 	appendPing(b []byte) []byte
-	// appendClose appends a close frame.
+	// appendClose appends a close frame, if the protocol has close frames.
 	appendClose(b []byte, code wire.Code, reason string) []byte
 
 	// repeatPending implements Out.RepeatPending.

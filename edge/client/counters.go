@@ -6,7 +6,6 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-// counters holds the server's metrics. Successfully forwarded messages are not counted here.
 type counters struct {
 	panics      atomic.Uint64
 	pings       atomic.Uint64

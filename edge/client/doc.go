@@ -14,7 +14,7 @@
 // Both ports detect TLS from the first byte. WebSocket compression is unsupported. Cookies are ignored, so every Origin is
 // accepted.
 //
-// The client type implements the policy that all protocols share. The encoding of each protocol is an implementation of the
+// The client type implements the logic that all protocols share. Each protocol provides its encoding by implementing the
 // transport interface. The code that runs for every native message is in read.go and write.go.
 //
 // # Rejections

@@ -68,8 +68,8 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// FuzzHead checks that the end of a request head does not depend on how the input is split. Accepted heads must have a valid
-// request line.
+// FuzzHead checks that headEnd finds the same offset however the input is split. It also checks that every accepted request
+// has a valid method and path.
 func FuzzHead(f *testing.F) {
 	f.Add([]byte("GET /connect/x?token=y HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nOrigin: null\r\n\r\n"))
 	f.Add([]byte("POST /a HTTP/1.0\nContent-Length: 5\n\nhello"))

@@ -33,7 +33,7 @@ type handshake struct {
 	isHTTP     bool       // the HTTP server owns the connection
 
 	c         *client
-	onMessage func(text bool, payload []byte) bool // handles a legacy WebSocket client's messages until it joins
+	onMessage func(text bool, payload []byte) bool // handles legacy WebSocket messages until the client joins
 	request   JoinRequest                          // request.Out is nil until the client has asked to join
 	revision  string                               // protocol revision, used as a metric label
 }
@@ -258,7 +258,8 @@ func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
 	return claims, hs.applyPolicy(claims)
 }
 
-// applyPolicy sets the client's app and message limit. It closes the client if the node does not serve the app.
+// applyPolicy sets the client's app and maximum message size. If the node does not serve the app, applyPolicy closes the
+// client and returns false.
 func (hs *handshake) applyPolicy(claims Claims) bool {
 	allowed, limit := hs.srv.deps.Policy(claims.App)
 	if !allowed {
@@ -290,7 +291,8 @@ func (s *Server) verifyToken(token []byte) (Claims, error) {
 
 const reasonWrongRoom = "The token is for another room"
 
-// requestRoom records the join request. It always returns false, which suspends reading until the client has joined.
+// requestRoom records the join request, or closes the client if its token is for another room. It always returns false, so
+// that the transport stops reading until the client has joined.
 func (hs *handshake) requestRoom(claims Claims, room wire.RoomID, revision string) bool {
 	if !claims.allowsRoom(room) {
 		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)

@@ -16,7 +16,7 @@ const (
 type requestHead struct {
 	method    []byte
 	path      []byte
-	query     []byte // after the first '?'
+	query     []byte // the part of the URL after the first '?'
 	isUpgrade bool   // the Upgrade header lists "websocket"
 	hasBody   bool
 	hasOrigin bool // the request has an Origin header, as browser requests do

@@ -57,7 +57,8 @@ func TestForgedAddressesAreNotCounted(t *testing.T) {
 	}
 }
 
-// Only the first request of a connection can be an upgrade. Its path is matched without decoding or cleaning.
+// Only the first request on a connection can be a WebSocket upgrade. The server matches the request path without decoding or
+// cleaning it.
 func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })

@@ -21,7 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// httpIdleTimeout is how long a kept-alive HTTP connection may wait for its next request.
+// httpIdleTimeout is how long the server keeps an idle HTTP connection open between requests.
 const httpIdleTimeout = time.Minute
 
 // serveHTTP reads the first request of a connection on the HTTP port. It handles WebSocket upgrades itself, and passes all
@@ -111,8 +111,8 @@ func (hs *handshake) rejectHTTP(status int, code, message string) {
 	hs.closeGracefully()
 }
 
-// switchProtocols completes or rejects the WebSocket upgrade request in raw. The result native reports whether the native
-// subprotocol was negotiated, which requires allowNative.
+// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts the native subprotocol only if
+// allowNative is true, and reports whether that subprotocol was negotiated.
 func (hs *handshake) switchProtocols(raw []byte, allowNative bool) (native, ok bool) {
 	up := ws.Upgrader{}
 	if allowNative {

@@ -68,7 +68,7 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	c.expect(0x82, "next")
 }
 
-// The sweep disconnects a client that is more than MaxDelay behind, even if its room sends no further messages.
+// The sweep disconnects a client that is more than MaxDelay behind, even if the backend sends no further messages.
 func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	clock := newManualClock()
 	w := newFixture(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay = time.Millisecond })

@@ -28,7 +28,7 @@ type writePhase uint8
 
 const (
 	phaseAwaitingFirstChunk writePhase = iota // nothing has been written
-	phasePaused                               // the first chunk was sent
+	phasePaused                               // the first chunk was sent, and later frames wait for Config.FirstPause
 	phaseFramed
 )
 
@@ -59,7 +59,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	}
 }
 
-// readHandshake authenticates the client and records its join request. The results are those of transport.read.
+// readHandshake authenticates the client and records its join request. See transport.read for the meaning of the results.
 func (t *legacyTCP) readHandshake(b []byte) (used, need int, ok bool) {
 	h, n, err := hathora.ParseTCPHandshake(b)
 	switch {
@@ -93,8 +93,8 @@ func (t *legacyTCP) startTimer(wait time.Duration, f func()) {
 	})
 }
 
-// appendFirstChunk appends the unframed first chunk, unless that chunk was already sent. If the result sent is false, the
-// caller must still send message in a frame.
+// appendFirstChunk appends the unframed first chunk and starts the pause. Later calls do nothing. It reports whether the
+// chunk carried message. If not, the caller must send message in a frame.
 func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != phaseAwaitingFirstChunk {
 		return b, false

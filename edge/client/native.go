@@ -22,7 +22,7 @@ type native struct {
 	// Owned by the reader.
 	expectedSeq uint64 // sequence number of the client's next message
 	repeatSent  bool   // a Repeat frame for expectedSeq was already sent
-	messageSize uint32 // size of the message under reassembly, or 0
+	messageSize uint32 // total size of the message being reassembled, or 0
 	part        []byte // pooled reassembly buffer
 
 	// Guarded by the client's Writer, between Acquire and Release.
@@ -75,7 +75,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	return used, 0, false
 }
 
-// handleConnect verifies a Connect frame and builds the join request.
+// handleConnect authenticates the client and builds the join request from its Connect frame.
 func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	c, hs := n.c, n.c.hs
 	if !body.App.IsZero() {

@@ -16,8 +16,8 @@ const (
 
 var errNoProxyHeader = errors.New("missing or malformed PROXY header")
 
-// readProxyHeader reads exactly one PROXY header of version 1 or 2 and returns the client's address. The address is zero if
-// the header has none, as in a health check.
+// readProxyHeader reads exactly one PROXY header of version 1 or 2 and returns the client's address. It returns the zero
+// Addr if the header carries no IP address, as in a health check.
 func readProxyHeader(r io.Reader) (netip.Addr, error) {
 	var space [maxProxyLine]byte
 	b := space[:len(proxySignature2)] // every valid header is at least this long

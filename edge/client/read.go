@@ -149,7 +149,8 @@ func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
 	return false
 }
 
-// assemble adds an unmasked payload to the current message.
+// assemble adds an unmasked payload to the current message, and returns the message once it is complete. Until then, the
+// result has the opcode opIncomplete. Control frames are returned immediately.
 func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage, wire.Code) {
 	switch {
 	case op.IsControl():
@@ -197,7 +198,7 @@ func (n *native) handleMessage(text bool, payload []byte) bool {
 	return ok
 }
 
-// readFrames handles the complete frames in b.
+// readFrames handles the complete native frames in b. See transport.read for the meaning of the results.
 func (n *native) readFrames(b []byte) (used, need int, ok bool) {
 	if n.c.hs != nil {
 		return n.readConnect(b)
@@ -251,8 +252,8 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	return true
 }
 
-// handleData forwards reliable messages strictly in sequence. It forwards unreliable messages unless they are duplicates or
-// out of order.
+// handleData forwards reliable messages strictly in sequence, and asks the client to resend any that are missing. It
+// forwards unreliable messages unless they are duplicates or out of order.
 func (n *native) handleData(f *wire.Frame) bool {
 	if f.Flags&wire.Unreliable != 0 {
 		if len(f.Payload) > int(n.c.maxMessage) {
@@ -401,7 +402,8 @@ func takeTokens(empty *int64, now int64, n, perSecond int) time.Duration {
 	return time.Duration(*empty - now)
 }
 
-// allowDatagram reports whether the client is within its rate. If so, it consumes the tokens for one datagram.
+// allowDatagram reports whether the client is within its rate limits. If so, allowDatagram consumes the tokens for one
+// datagram.
 func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 	if max(p.messages, p.size) > now.UnixNano() {
 		return false
@@ -411,7 +413,8 @@ func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 	return true
 }
 
-// pauseReading suspends reading from a client that exceeds its rate. TCP flow control then slows the client down.
+// pauseReading blocks the reader for the given time, so that TCP flow control slows the client down. It sends heartbeats in
+// the meantime, because a native client would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.throttled.Add(1)
 	for ; wait > 0 && c.closeCode.Load() == 0; wait -= time.Second {

@@ -56,7 +56,8 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 		hs.reportRTT(hs.pc.RTT())
 		hs.onMessage = hs.echo
 	case r == routeConnect:
-		// The WebSocket libraries of old game engines pass pings to the application, so only browsers are pinged.
+		// Only browsers, which send an Origin header, are pinged. The WebSocket libraries of old game engines would pass
+		// pings to the application.
 		c.keepAliveOnly, t.joinAck = !origin, revisionDJoinAck
 		hs.onMessage = hs.handleRevisionD
 	case r == routeApp:

@@ -129,8 +129,8 @@ func (s *Server) shutdown() {
 	}
 }
 
-// registerClient moves a connection from the handshakes to the joined clients. The move is atomic, so that shutdown sends a
-// close frame to every joined client.
+// registerClient moves a connection from s.handshakes to s.wheel. It holds s.mu throughout, so that shutdown cannot miss the
+// connection.
 func (s *Server) registerClient(hs *handshake) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -144,8 +144,8 @@ func (s *Server) isStopping() bool {
 	return s.stopping
 }
 
-// Drain closes all clients evenly over the spread duration, so that they reconnect to other nodes. Native clients first
-// receive a GoAway frame. Drain returns when all sessions have ended or ctx is done.
+// Drain disconnects all clients, so that they reconnect to other nodes. The disconnections are distributed evenly over
+// spread. Native clients first receive a GoAway frame. Drain returns when all sessions have ended or ctx is done.
 func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	all := s.wheel.all()
 	for _, c := range all {
@@ -253,7 +253,7 @@ func (s *Server) appFull(app wire.AppID) bool {
 	return s.cfg.ConnsPerApp > 0 && s.perApp.Used(app) >= s.cfg.ConnsPerApp
 }
 
-// connClosed removes a connection from the total and per-address counts.
+// connClosed removes a connection from the total and per-address counts. During shutdown, the last call closes s.stopped.
 func (s *Server) connClosed(addr netip.Addr) {
 	s.perHost.Release(ratelimit.Host(addr))
 	s.mu.Lock()
@@ -269,7 +269,7 @@ func (s *Server) logPanic(r any) {
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 
-// closeOnPanic closes the connection after a panic outside the reader. It must be deferred.
+// closeOnPanic recovers and logs a panic, and closes the connection. Goroutines other than the reader defer it.
 func (c *client) closeOnPanic() {
 	if p := recover(); p != nil {
 		c.srv.logPanic(p)

@@ -35,7 +35,7 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 			return
 		}
 		hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
-		c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller buffer, because an idle WebTransport client keeps its buffer
+		c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller size, because a WebTransport client holds its read buffer even while idle
 		c.app = info.App
 		n := newNative(c)
 		n.writeDatagram, c.transport = info.Send, n
@@ -61,8 +61,8 @@ func (n *native) sendDatagram(payload []byte) bool {
 	return true
 }
 
-// receiveDatagram forwards a datagram that holds exactly one unreliable Data frame. It drops other datagrams without closing
-// the connection.
+// receiveDatagram forwards a datagram that holds exactly one unreliable Data frame. It drops datagrams that are invalid, out
+// of order or over the rate limit, and leaves the connection open.
 func (n *native) receiveDatagram(datagram []byte) {
 	c := n.c
 	defer c.closeOnPanic()

@@ -89,7 +89,8 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	c.missedPings = 0
 }
 
-// handleSilence pings or disconnects a client that has sent nothing for a whole ping interval.
+// handleSilence pings or disconnects a client that has sent nothing for a whole ping interval. If the reader's stack may
+// have grown, handleSilence also restarts the reader goroutine to free that memory.
 func (s *Server) handleSilence(c *client) {
 	if c.stackGrown.Load() && c.wantRestart.CompareAndSwap(false, true) {
 		_ = c.pc.SetReadDeadline(time.Now())

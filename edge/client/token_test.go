@@ -41,7 +41,7 @@ func TestTokenForOneRoom(t *testing.T) {
 
 	c = w.dial("/" + testApp.String())
 	c.send(0x81, "for abc")
-	c.send(0x82, "init") // creates a room
+	c.send(0x82, "init") // asks to create a room
 	if reason := c.expectClose(wire.CodeBadToken); reason != reasonWrongRoom {
 		t.Errorf("closed with %q", reason)
 	}

@@ -18,8 +18,8 @@ const (
 
 // wsDecoder validates incoming WebSocket frames and reassembles messages. The zero value is ready to use.
 type wsDecoder struct {
-	op        ws.OpCode // opcode of the message under reassembly
-	fragments uint16    // number of fragments received, or 0
+	op        ws.OpCode // opcode of the message being reassembled
+	fragments uint16    // fragments received so far; 0 between messages
 	part      []byte    // pooled reassembly buffer
 }
 

@@ -11,8 +11,8 @@ import (
 
 // This file holds the functions that carry messages and control frames from Out to the socket.
 
-// minSharedSize is the size from which Deliver wraps a message in a pipe.Shared, even for a single recipient. Package pipe
-// then avoids further copies and gives the client more time to read the message.
+// minSharedSize is the size of the smallest message that Deliver wraps in a pipe.Shared, even for a single recipient.
+// Package pipe then avoids further copies and gives the client more time to read the message.
 const minSharedSize = 64<<10 + 1
 
 // unreliableDropThreshold is the number of unsent bytes above which the server drops unreliable messages for a client.
@@ -99,7 +99,8 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 	if n.ws == nil {
 		return b
 	}
-	// The WebSocket header has two or four bytes, depending on the final size.
+	// Fill in the four bytes reserved for the WebSocket header. A short message needs only two, so its payload is moved
+	// forward.
 	size := len(b) - start - 4 + extra
 	b[start] = 0x80 | byte(ws.OpBinary)
 	if size < 126 {
@@ -143,8 +144,8 @@ func (c *client) queueControl(f wire.Frame) {
 	c.queue(func(b []byte) []byte { return c.transport.appendControl(b, f) })
 }
 
-// queue lets add append frames to the client's write buffer, unless the client is closed. add runs under the Writer's lock
-// and must not block.
+// queue calls add to append frames to the client's write buffer, unless the client is closed. The callback runs under the
+// Writer's lock and must not block.
 func (c *client) queue(add func(b []byte) []byte) {
 	b := c.w.Acquire()
 	if c.closeCode.Load() == 0 {

@@ -5,8 +5,8 @@
 // restarts, or the ring overflows.
 //
 // A [Flow] carries the frames of one backend on a link. All flows and notices for a backend use the same link, which keeps
-// them in order. Sending never blocks, so senders must pause when [Flow.Pending] reports a full backlog. The code that runs
-// for every message is in send.go and receive.go.
+// them in order. Sending never blocks, so senders must check [Flow.Pending] and pause while the backlog is large. The code
+// that runs for every message is in send.go and receive.go.
 //
 // # Connection format
 //

@@ -23,11 +23,11 @@ type network struct {
 	t           testing.TB
 	mu          sync.Mutex
 	ports       map[wire.LeaseID]string
-	conns       []net.Conn // the dialing ends
+	conns       []net.Conn // the dialer's end of each connection
 	partitioned bool
 
 	tlsConfig *tls.Config      // if set, the nodes use TLS over a pipe.Conn
-	now       func() time.Time // if set, the clock of the nodes
+	now       func() time.Time // if set, replaces time.Now in all nodes
 }
 
 type node struct {

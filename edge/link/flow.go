@@ -30,10 +30,10 @@ type Receiver interface {
 	// Flush writes any output that Receive has queued. It is called when no more input is buffered, even if the flow has
 	// ended.
 	Flush()
-	// Writable is called when the link has space again after Flow.Pending reported a full backlog. It may run concurrently
-	// with the other methods.
+	// Writable is called when the sender can resume after pausing because of Flow.Pending. Spurious calls are possible. It
+	// may run concurrently with the other methods.
 	Writable()
-	// Resumed is called when the link has reconnected. It may run concurrently with the other methods.
+	// Resumed is called each time the link connects or reconnects. It may run concurrently with the other methods.
 	Resumed()
 	// Ended is called once when the flow ends, except after a local Flow.Close. Flush, Writable and Resumed may still be
 	// called afterwards.
@@ -82,7 +82,8 @@ func (l *Links) linkIndex(backend wire.BackendID) int {
 	return int((h ^ h>>32) % uint64(l.cfg.Links))
 }
 
-// Notify sends body to the peer's Deps.OnNotice. The notice arrives in order with the frames of the given backend's flows.
+// Notify sends body to the peer's Deps.OnNotice. The notice stays in order with the frames that this node sends to the given
+// backend.
 func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) error {
 	if len(body) > MaxNotice {
 		return fmt.Errorf("link: notice of %d bytes exceeds the limit of %d", len(body), MaxNotice)
@@ -90,8 +91,8 @@ func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) err
 	return l.outgoingStream(to, l.linkIndex(backend)).link.sendItem(itemNotice, 0, body)
 }
 
-// Close ends the flow. Frames that are already queued are still sent. A Receive call that is in progress completes, and is
-// followed by a Flush call.
+// Close ends the flow. Frames that are already queued are still sent. Close does not wait for a running Receiver.Receive
+// call, and Receiver.Flush is still called afterwards.
 func (f *Flow) Close() {
 	if f.closed.Swap(true) || f.link == nil {
 		return
@@ -121,7 +122,7 @@ const (
 	maxBatchSize   = 48 << 10 // largest payload of an itemFrames
 	itemBufferSize = 64 << 10 // read buffer size; fits the largest item
 	maxFlows       = 1 << 16  // open flows per link
-	pauseThreshold = 64 << 10 // backlog at which flows pause
+	pauseThreshold = 64 << 10 // backlog at which senders must pause, in bytes
 )
 
 // link multiplexes flows on a stream. Only the node that dialed the stream may open flows.
@@ -130,7 +131,7 @@ type link struct {
 
 	mu         sync.Mutex
 	flows      map[uint32]*Flow
-	lastFlowID uint32 // number of the last flow that this end opened
+	lastFlowID uint32
 	ended      bool
 
 	unflushed []*Flow // flows that need a flush; owned by the reader

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const finalRecord = 1<<64 - 1
 
 // sendRecords writes numbered records of random length. Once stop is closed and minCount records are written, it writes a
-// final record and returns. The capacity of window limits the records in transit.
+// final record and returns. At most cap(window) records are in transit at once.
 func sendRecords(s *stream, rng *rand.Rand, minCount int, stop <-chan struct{}, window chan<- struct{}) error {
 	for i := uint64(0); ; i++ {
 		window <- struct{}{}
@@ -147,7 +147,8 @@ func mustRead(t *testing.T, s *stream, want string) {
 
 // A stopping node sends its queued bytes and then the end of the stream.
 func TestShutdownSendsQueuedBytes(t *testing.T) {
-	// A delayed acknowledgement to the stopped node could fail, and drop the connection before the test has read the end.
+	// Disable delayed acknowledgements. Writing one to the stopped node could fail, which would drop the connection before
+	// the test has read the end record.
 	_, b, out, in := connectedPair(t, newNetwork(t), func(c *Config) { c.AckDelay = time.Hour })
 	mustWrite(t, out, "hello")
 	mustRead(t, in, "hello")

@@ -23,7 +23,8 @@ type Config struct {
 	Links int
 	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow.
 	Ring int
-	// A link sends a standalone acknowledgement once AckBytes of input are unacknowledged, or once AckDelay has passed.
+	// AckBytes and AckDelay control standalone acknowledgements. A link sends one when AckBytes of input are unacknowledged,
+	// or AckDelay after the input arrived.
 	AckBytes int
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout.
@@ -32,7 +33,7 @@ type Config struct {
 	Redial, MaxRedial time.Duration
 	// Handshake is the timeout for one connection attempt.
 	Handshake time.Duration
-	// Orphan is how long an accepted link may stay disconnected before it ends.
+	// Orphan is how long this node waits for a peer to reconnect an incoming link, before ending the link.
 	Orphan time.Duration
 }
 
@@ -116,7 +117,6 @@ type Links struct {
 	endedTotals Peer // accumulated traffic of the peers that End has removed
 }
 
-// streamKey identifies a stream by the node at its other end and the number of the link.
 type streamKey struct {
 	peer wire.LeaseID
 	link int
@@ -173,8 +173,8 @@ func (l *Links) spawn(f func(ctx context.Context)) bool {
 	return true
 }
 
-// outgoingStream returns the stream with the given link number to a peer. If there is no such stream, it creates one and
-// starts dialing.
+// outgoingStream returns the stream that this node opened for the given peer and link number. If there is no such stream, it
+// creates one and starts dialing.
 func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	key := streamKey{to, link}
 	l.mu.Lock()

@@ -303,7 +303,7 @@ func (l *link) deliver(receiver Receiver, batch []byte) (err error) {
 }
 
 // flushReceivers flushes every flow that has received frames since the last call, including flows that have ended. A panic
-// ends the link.
+// in Receiver.Flush ends the link.
 func (l *link) flushReceivers() {
 	if len(l.unflushed) == 0 {
 		return

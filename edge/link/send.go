@@ -185,7 +185,7 @@ func (s *stream) flush(ping bool) {
 	s.writing = false
 	more := wrote == maxWritesPerFlush || s.shuttingDown && wrote > 0 || len(s.pausedFlows) > 0 && s.pendingLocked() < pauseThreshold
 	s.mu.Unlock()
-	if more { // continue in writeLoop, because the caller may hold locks
+	if more { // leave the remaining work to writeLoop, because the caller may hold locks
 		s.wakeWriter()
 	}
 }
@@ -275,7 +275,7 @@ type ring struct {
 	writes      uint64
 	sampleStart time.Time // start of the current sample; zero if there is none
 	sampleEnd   uint64    // the sample ends when the peer acknowledges this position
-	pinged      bool      // an immediate acknowledgement was requested
+	pinged      bool      // a ping was sent for the current sample
 }
 
 // sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.

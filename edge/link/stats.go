@@ -8,7 +8,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// peerCounters holds the traffic counters of one peer.
 type peerCounters struct {
 	bytesOut, bytesIn, framesOut, framesIn, breaks, resumed atomic.Uint64
 }
@@ -24,7 +23,7 @@ type Peer struct {
 	Flows int
 	// Pending is the number of unsent bytes, and Unacked the number of unacknowledged bytes.
 	Pending, Unacked int
-	// The traffic totals exclude TLS overhead.
+	// BytesOut, BytesIn, FramesOut and FramesIn are running totals. The byte counts exclude TLS overhead.
 	BytesOut, BytesIn, FramesOut, FramesIn uint64
 	// Breaks counts lost connections, and Resumed counts reconnects by the peer.
 	Breaks, Resumed uint64

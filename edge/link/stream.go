@@ -17,7 +17,8 @@ import (
 var (
 	// ErrOverflow means that the unacknowledged bytes exceeded Config.Ring.
 	ErrOverflow = errors.New("link: too many unacknowledged bytes")
-	// ErrLost means that the peer no longer has the stream. Unacknowledged bytes may not have arrived.
+	// ErrLost means that the link cannot be resumed, because the peer lost its state or did not reconnect within
+	// Config.Orphan. Unacknowledged bytes may not have arrived.
 	ErrLost = errors.New("link: stream cannot be resumed")
 	// ErrWrongLease means that the dialed node holds a different lease.
 	ErrWrongLease = errors.New("dial link: node lease mismatch")
@@ -57,7 +58,7 @@ type stream struct {
 	conn           *connection
 	connChanged    chan struct{} // closed when conn changes
 	reading        *connection   // the connection that Read is using, or nil
-	readDone       chan struct{} // created by detach and closed by endRead
+	readDone       chan struct{} // lets detach wait for Read; closed by endRead
 	err            error
 	pausedFlows    []*Flow // oldest first
 	disconnectedAt time.Time
@@ -69,10 +70,10 @@ type connection struct {
 	nc            net.Conn
 	base          *pipe.Conn // the pipe.Conn underneath nc
 	r             *pipe.Reader
-	endSent       bool          // the end of the stream was written; guarded by the stream's lock
-	dataRemaining int           // unread bytes of the current data record; owned by the reader
-	deadlineSet   time.Time     // when the read deadline was last set; owned by the reader
-	gotRecord     atomic.Bool   // at least one record has arrived
+	endSent       bool      // the end of the stream was written; guarded by the stream's lock
+	dataRemaining int       // unread bytes of the current data record; owned by the reader
+	deadlineSet   time.Time // when the read deadline was last set; owned by the reader
+	gotRecord     atomic.Bool
 	dropped       chan struct{} // closed when the stream drops the connection
 }
 
@@ -201,7 +202,7 @@ func (s *stream) endError() error {
 
 const (
 	readBuffer = 64 << 10
-	// maxWrite limits the data in one write. It leaves space for record headers in a 256 KiB buffer.
+	// maxWrite is the maximum number of data bytes in one write. It leaves space for record headers in a 256 KiB buffer.
 	maxWrite = 256<<10 - 64
 	// maxBacklog is the number of bytes buffered in the connection at which flush stops writing. maxBacklog+maxWrite must
 	// stay below the write buffer limit of a pipe.Conn.

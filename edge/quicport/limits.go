@@ -16,7 +16,7 @@ import (
 
 var errTooManyHandshakes = errors.New("accept QUIC connection: too many unfinished handshakes")
 
-// handshakeLimiter counts unfinished handshakes.
+// handshakeLimiter limits the number of unfinished handshakes, in total and per source.
 type handshakeLimiter struct {
 	mu       sync.Mutex
 	total    int
@@ -27,8 +27,8 @@ type handshakeLimiter struct {
 // attacker could forge a client's address and exhaust that client's limit.
 var unvalidatedAddr = netip.IPv4Unspecified()
 
-// limitPrefixes returns the prefix that identifies one host, and a wider prefix that contains the host. The port limits
-// handshakes for both, because a single IPv6 subscriber often controls 256 /64 networks.
+// limitPrefixes returns the prefix that identifies one host, and a wider prefix that contains the host. The port counts
+// handshakes under both prefixes, because a single IPv6 subscriber often controls hundreds of /64 networks.
 func limitPrefixes(a netip.Addr) (narrow, wide netip.Prefix) {
 	return ratelimit.Host(a), ratelimit.Network(a, 24, 48)
 }
@@ -129,8 +129,8 @@ func (p *Port) startStreamTimeout(conn *quic.Conn) {
 	})
 }
 
-// CompleteHandshake records that the client has opened its first stream. It returns false if the handshake has timed out or
-// was already complete.
+// CompleteHandshake stops conn's handshake timeout and frees its Config.MaxHalfOpen slot. Call it once the client has opened
+// its first stream. It returns false if the handshake has timed out or was already complete.
 func CompleteHandshake(conn *quic.Conn) bool {
 	a := pendingConnOf(conn)
 	a.release()

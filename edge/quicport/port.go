@@ -17,7 +17,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Native is the ALPN of the native protocol.
+// Native is the ALPN name of the native protocol.
 const Native = "trunkline/1"
 
 // Application error codes with which the node closes a QUIC connection.
@@ -36,13 +36,15 @@ type Config struct {
 	Node string
 	// Handshake is the timeout for the TLS handshake. The client then has the same amount of time to open its first stream.
 	Handshake time.Duration
-	// Idle is the idle timeout of a connection.
+	// Idle is how long the port keeps a connection open without receiving a packet.
 	Idle time.Duration
-	// MaxHalfOpen limits the unfinished handshakes. One address may use a third of the limit, and one network may use half.
+	// MaxHalfOpen is the maximum number of unfinished handshakes. One address is limited to a third of that number, and one
+	// network to half.
 	MaxHalfOpen int
-	// UnvalidatedPerSecond is the number of clients per second that may connect without address validation.
+	// UnvalidatedPerSecond is how many clients per second the port accepts without address validation. Further clients must
+	// first answer a Retry packet.
 	UnvalidatedPerSecond int
-	// Window is the receive window per client, in bytes.
+	// Window is the maximum receive window per client, in bytes.
 	Window int
 }
 

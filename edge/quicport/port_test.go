@@ -57,7 +57,7 @@ func TestClientWithoutAStreamIsClosed(t *testing.T) {
 	if n.count.streamTimeouts.Load() != 1 {
 		t.Error("the end was not counted")
 	}
-	for n.handshakes.count() > 0 { // the node may complete the handshake later than the client
+	for n.handshakes.count() > 0 { // the node may free the handshake slot after the client has seen the close
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -80,8 +80,8 @@ func TestFurtherStreamsAreFewAndDisturbNothing(t *testing.T) {
 	c.echo(first, "still here")
 }
 
-// A node may send an unvalidated address at most three times as many bytes as it received from that address (RFC 9000 §8.1).
-// quic-go checks the limit before each packet, so the last packet may cross it.
+// A node must not send an unvalidated address more than three times the bytes received from that address (RFC 9000 §8.1).
+// quic-go checks the limit before each packet, so the test lets the last packet exceed the limit.
 func TestAmplificationIsAtMostThreefold(t *testing.T) {
 	for name, unverified := range map[string]int{"handshake": 1000, "retry": 0} {
 		t.Run(name, func(t *testing.T) {

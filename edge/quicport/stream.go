@@ -45,7 +45,7 @@ func NewStream(conn *quic.Conn, s byteStream, d datagramConn) *Stream {
 	return &Stream{byteStream: s, conn: conn, datagrams: d, droppedDatagrams: &pendingConnOf(conn).count.dropped}
 }
 
-// sendQueueSize is the capacity of a client's datagram send queue.
+// sendQueueSize is the maximum number of datagrams queued for one client.
 const sendQueueSize = 64
 
 // LocalAddr returns the node's address.

@@ -21,8 +21,8 @@
 // The receiver immediately acknowledges every second datagram, and every duplicate or out-of-order datagram. Otherwise it
 // delays the acknowledgement by up to 20 ms. The node buffers out-of-order bytes, but a client is free to drop them.
 //
-// The sender retransmits from ack after a timeout or three duplicate acknowledgements. A client may have 64 KiB in flight, and
-// the node 128 KiB. The window shrinks after a loss.
+// The sender retransmits from ack after a timeout or three duplicate acknowledgements. The send window is at most 64 KiB for
+// a client and 128 KiB for the node. The window shrinks after a loss.
 //
 // # Without DTLS
 //

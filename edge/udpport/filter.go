@@ -58,7 +58,6 @@ func hasLateHandshakeRecord(b []byte) bool {
 // the epoch.
 func isLateRecordNumber(number uint64) bool { return number<<16>>16 >= maxHandshakeRecords }
 
-// offeredSuites lists the cipher suites that clients may use.
 var offeredSuites = []ciphersuite.ID{
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
 	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, ciphersuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,

@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
-// Native is the ALPN of the native protocol.
+// Native is the ALPN name of the native protocol.
 const Native = "trunkline/1"
 
 // Config holds the mode and limits of a Port.

@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// maxUnread limits the buffered bytes after the read position.
+	// maxUnread is the maximum number of bytes that the receiver buffers past the read position.
 	maxUnread = 128 << 10
 	// maxAhead limits how far past the first missing byte the receiver buffers data. It equals a client's maximum window.
 	maxAhead = 64 << 10
-	// maxSpans limits the buffered out-of-order ranges.
+	// maxSpans is the maximum number of out-of-order ranges that the receiver buffers.
 	maxSpans = 32
 )
 

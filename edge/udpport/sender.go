@@ -44,7 +44,7 @@ func newSender() sender {
 	return sender{window: initialWindow, threshold: maxWindow, windowLimit: maxWindow}
 }
 
-// enqueue buffers as much of p as the window allows.
+// enqueue buffers as much of p as the window allows, and returns the number of bytes buffered.
 func (s *sender) enqueue(p []byte, now time.Time) int {
 	n := min(len(p), s.window-len(s.buf))
 	if n <= 0 {
@@ -57,7 +57,8 @@ func (s *sender) enqueue(p []byte, now time.Time) int {
 	return n
 }
 
-// nextSegment returns the next segment to send, which may be empty.
+// nextSegment returns the next segment and marks it as sent. The segment is empty if the window is full or there is nothing
+// to send.
 func (s *sender) nextSegment(now time.Time) (offset uint64, b []byte) {
 	ahead := int(s.next - s.acked)
 	if ahead >= s.window {

@@ -21,9 +21,9 @@ const (
 
 const (
 	segmentHeaderSize = 1 + 8 + 8
-	// readBufferSize is the size of a read buffer. It exceeds the size of any valid datagram.
+	// readBufferSize exceeds the size of any valid datagram.
 	readBufferSize = 2048
-	// ackDelay is how long an acknowledgement may wait to be piggybacked on outgoing data.
+	// ackDelay is how long the stream delays an acknowledgement, so that outgoing data can carry it.
 	ackDelay = 20 * time.Millisecond
 )
 

@@ -24,8 +24,8 @@ func (w *testPort) checkStreamLimit(open func(ctx context.Context) error) {
 	w.t.Error("the client has opened 5 streams")
 }
 
-// quic-go frees a stream that ends right after its header, but webtransport-go retains it. Such streams must still count
-// against the stream limit.
+// If a stream ends right after its header, quic-go frees the stream but webtransport-go keeps a reference. Such streams must
+// still count against the stream limit.
 func TestFloodOfEmptyStreamsIsStopped(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // keeps each stream's header and FIN in one packet
 	for name, c := range map[string]struct {

@@ -26,8 +26,7 @@ const (
 	// ALPN is the protocol name of HTTP/3. Use it as the key for Server.Serve in quicport.Deps.Handlers.
 	ALPN = "h3"
 	// protocol is the subprotocol that a client requests.
-	protocol = "trunkline.v1"
-	// maxHeaderBytes limits the size of a request's headers, in bytes.
+	protocol       = "trunkline.v1"
 	maxHeaderBytes = 8 << 10
 )
 
