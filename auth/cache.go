@@ -18,7 +18,7 @@ type cacheSlot struct {
 	cachedToken
 }
 
-// tokenCache is a bounded cache of verified tokens, keyed by SHA-256. It evicts with the CLOCK algorithm.
+// tokenCache holds up to max verified tokens, keyed by the token's SHA-256. It evicts with the CLOCK algorithm.
 type tokenCache struct {
 	max int
 

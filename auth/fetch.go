@@ -148,7 +148,7 @@ func (f *fetcher) get(ctx context.Context, address string) ([]byte, error) {
 	return body, nil
 }
 
-// fetchKeySet downloads an issuer's keys from address. An empty address selects the URL in the issuer's discovery document.
+// fetchKeySet downloads an issuer's keys from address. If address is empty, it finds the URL through OIDC discovery.
 func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[string]issuerKey, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()

@@ -9,7 +9,7 @@ const (
 	TypeGoogle    = "google"
 )
 
-// Identity is an authenticated user. Nodes may store Type, ID and Name. Email, Locale and Picture appear only in the token.
+// Identity is an authenticated user. Nodes store only Type, ID and Name. Email, Locale and Picture appear only in the token.
 type Identity struct {
 	Type, ID, Name         string
 	Email, Locale, Picture string

@@ -12,13 +12,13 @@ import (
 const (
 	maxRoom      = 64
 	maxDataClaim = 1 << 10
-	// maxCachedData bounds the cache's memory use. A token with a larger data claim bypasses the cache and is verified on
-	// every use.
+	// maxCachedData is the size in bytes of the largest data claim that is cached. To save memory, a token with a larger
+	// claim is verified on every use.
 	maxCachedData = 128
 )
 
-// appKey returns the public key for a token from an app's own server. An app has few secrets, so appKey ignores kid and
-// tries each key. It returns the last key unchecked, because the JWT parser verifies the signature anyway.
+// appKey returns the public key for a token that an app's own server signed. An app has few secrets, so appKey ignores kid
+// and tries each key. It returns the last key unchecked, because the JWT parser verifies the signature anyway.
 func (t *Tokens) appKey(token *jwt.Token, c *claims) (ed25519.PublicKey, error) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return nil, RefusedClaims

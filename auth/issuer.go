@@ -19,7 +19,7 @@ const (
 	keyRefreshAge    = time.Hour      // a key set is refetched after this time
 	maxKeyAge        = 24 * time.Hour // how long a key set stays in use while refreshes fail
 	minFetchInterval = time.Minute    // minimum interval between fetches from one issuer
-	maxCachedIssuers = 1024           // limits the cached keys to 64 MiB
+	maxCachedIssuers = 1024           // at 64 KiB per key set, the cache holds about 64 MiB
 	maxFetchRate     = 10             // maximum number of key fetches per second, across all issuers
 	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in allowApp
 	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
@@ -160,8 +160,8 @@ func (s *issuerCache) validClaims(c *idClaims, src issuerConfig) bool {
 	return len(c.Audience) == 1 || accepted(c.Party)
 }
 
-// publicKey returns the issuer's public key with the given kid. It refetches a key set that is stale or lacks kid, at most
-// once a minute.
+// publicKey returns the issuer's public key with the given kid. If the cached key set is stale or lacks kid, publicKey
+// fetches the set again. Each issuer's set is fetched at most once a minute.
 func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid string) (issuerKey, error) {
 	if !s.contains(src) && !s.allowApp(src.app) {
 		return issuerKey{}, ErrUnavailable
@@ -213,7 +213,8 @@ func (is *issuer) findKey(kid string) (issuerKey, bool) {
 	return key, ok
 }
 
-// refreshKeys fetches the key set once. It ignores the cancellation of ctx, because other logins may wait for the result.
+// refreshKeys fetches the key set and wakes the logins that are waiting for it. Those logins share the result, so the fetch
+// continues even if ctx is canceled.
 func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerConfig) {
 	s.fetches.Add(1)
 	keys, err := s.fetcher.fetchKeySet(context.WithoutCancel(ctx), src.names[0], src.keysURL)

@@ -15,7 +15,8 @@ import (
 
 const maxKeys = 64
 
-// issuerKey is a public key of an issuer and its algorithm. The algorithm comes from the key, never from a token.
+// issuerKey is an issuer's public key. The key determines the signing algorithm, so that a forged token cannot choose a
+// different algorithm.
 type issuerKey struct {
 	public crypto.PublicKey
 	alg    string

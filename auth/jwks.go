@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// KeyID returns the kid of a node's key, in the form "node.boot".
+// KeyID returns the JWT key ID (kid) for a node's signing key. It joins the node's name and boot count, as in "node-a.7".
 func KeyID(node string, boot uint64) string { return node + "." + strconv.FormatUint(boot, 10) }
 
 // JWKS encodes keys, a map from kid to public key, as a JSON Web Key Set (RFC 7517). The output is sorted by kid.

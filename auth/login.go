@@ -83,7 +83,7 @@ func isEnabled(raw json.RawMessage) bool {
 //
 //	{"anonymous":{"separator"}, "nickname":{}, "google":{"clientId"}, "oidc":{name:{"issuer","clientId","jwks"}}}
 //
-// For empty input, null or {}, ParseLogin returns the zero value. Otherwise the input must be a JSON object of at most 1
+// For empty input, null, false or {}, ParseLogin returns the zero value. Any other input must be a JSON object of at most 1
 // MiB. Unknown keys are ignored. Invalid parts are skipped and listed in Ignored.
 func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	raw = bytes.TrimSpace(raw)

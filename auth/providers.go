@@ -58,7 +58,7 @@ const (
 	numLoginOutcomes
 )
 
-// NewProviders checks the configuration and returns the providers.
+// NewProviders returns a Providers for cfg. It returns an error if a required field is missing.
 func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.MACKey == ([32]byte{}) {
 		return nil, errors.New("auth: ProvidersConfig.MACKey is required")

@@ -43,8 +43,8 @@ type Config struct {
 	MaxTTL time.Duration
 	// Clock returns the current time. Required.
 	Clock func() time.Time
-	// Public returns the node public key with the given kid. Verify also calls Public for cached tokens, so removing a key
-	// revokes its tokens immediately. Required.
+	// Public looks up a node's public key by kid. Verify also calls Public for cached tokens, so removing a key revokes its
+	// tokens immediately. Required.
 	Public func(kid string) (ed25519.PublicKey, bool)
 	// AppKeys returns one public key for each secret of an app. These keys verify tokens from the app's own servers. Verify
 	// also calls AppKeys for cached tokens, so removing a secret revokes its tokens immediately. Required.
@@ -121,7 +121,7 @@ type Tokens struct {
 	refused [numRefusals]atomic.Uint64
 }
 
-// NewTokens validates cfg and returns a Tokens.
+// NewTokens returns a Tokens that signs with cfg.Private. It returns an error if cfg is invalid.
 func NewTokens(cfg Config) (*Tokens, error) {
 	if err := cfg.checkAndSetDefaults(); err != nil {
 		return nil, err
@@ -143,8 +143,8 @@ func NewTokens(cfg Config) (*Tokens, error) {
 	}, nil
 }
 
-// Mint returns a token for a user of the app. It fails if an ID is invalid or the token exceeds [MaxToken]. It omits an
-// e-mail address, locale or picture that is too long.
+// Mint returns a signed token for a user of the app. It fails if the app ID or user ID is invalid, the name is too long, or
+// the token exceeds [MaxToken]. It omits an e-mail address, locale or picture URL that is too long.
 func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if !isAppID(app) {
 		return "", errors.New("mint token: app ID must be 64 lowercase hexadecimal digits")
@@ -262,7 +262,8 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	return v, nil
 }
 
-// recheckCached verifies that a cached token is unexpired and that its key is still trusted.
+// recheckCached returns the claims of a cached token. It evicts and rejects the token if the token has expired or its
+// signing key is no longer trusted.
 func (t *Tokens) recheckCached(sum [32]byte, e *cachedToken) (Verified, error) {
 	if !t.cfg.Clock().Before(e.verified.Expires.Add(Leeway)) {
 		t.cache.drop(sum)

@@ -41,8 +41,8 @@ var (
 const (
 	// sweepBatch is the number of identities that a sweep reads per transaction.
 	sweepBatch = 4096
-	// maxFileSize limits the file's size, excluding free pages. Nickname logins need no credentials, so without a limit any
-	// client could fill the disk. At the limit, the least recently changed identities are evicted.
+	// maxFileSize is the maximum size of the file in bytes, excluding free pages. Nickname logins need no credentials, so
+	// without a limit any client could fill the disk. At the limit, the least recently changed identities are evicted.
 	maxFileSize = 4 << 30
 )
 
@@ -185,7 +185,7 @@ func (b *boltStorage) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.evictOldest(tx, 2*changed) // evicting twice as many identities as were written compensates for fragmented pages
+		return b.evictOldest(tx, 2*changed) // evict extra identities, because a partly empty page frees no space
 	})
 	return changed, err
 }
@@ -276,7 +276,7 @@ func (b *boltStorage) changesSince(seq uint64, max int) (out []record, reached u
 	return out, reached, err
 }
 
-// removeExpired works in short transactions, so that writes wait only briefly.
+// removeExpired deletes the records last seen before the given time. It uses short transactions, to avoid blocking writes.
 func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed int, err error) {
 	var from []byte
 	for done := false; !done; {

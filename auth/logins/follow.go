@@ -36,8 +36,8 @@ const (
 // ErrPeerJoining is returned by Peer.Poll while the peer is still joining the cluster. Follow retries without a warning.
 var ErrPeerJoining = errors.New("peer is still joining the cluster")
 
-// ServePoll responds to a poll from another store's Follow. The request is a cursor, initially empty. The call waits up to
-// 10 s for a change.
+// ServePoll handles a poll from another store. The request is a cursor, or is empty for the first poll. The response is the
+// next cursor, followed by a batch of changes, if any. If the peer is up to date, ServePoll waits up to 10 s for a change.
 func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	if len(request) != 0 && len(request) != cursorLength {
 		return nil, fmt.Errorf("serve login poll: %w: cursor has %d bytes, want 0 or %d", errBatch, len(request), cursorLength)
@@ -146,7 +146,7 @@ func (s *Store) follow(ctx context.Context, p Peer) {
 	}
 }
 
-// pollOnce imports one batch and returns the next cursor.
+// pollOnce polls p and imports the response. It saves and returns the next cursor.
 func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()

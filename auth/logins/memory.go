@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// maxMemoryLogins limits an in-memory store. At the limit, the least recently changed identity is evicted.
+// maxMemoryLogins is the maximum number of identities in an in-memory store. At the limit, the least recently changed
+// identity is evicted.
 const maxMemoryLogins = 1 << 20
 
 // sequencedRecord is a record with the sequence number of its last change.

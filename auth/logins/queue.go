@@ -2,7 +2,7 @@ package logins
 
 import "slices"
 
-// queue is a bounded set of identities that are not written yet.
+// queue holds up to maxQueue identities that are waiting to be written.
 type queue struct {
 	records map[key]record
 	byID    map[string][][32]byte // maps a user ID to its apps

@@ -60,7 +60,8 @@ func (r *record) identity() auth.Identity {
 	return auth.Identity{Type: r.kind, ID: r.id, Name: r.name}
 }
 
-// newerThan orders two records by login time. Ties are broken by content, so that all stores keep the same record.
+// newerThan reports whether r has a later login time than old. Ties are broken by content, so that all stores keep the same
+// record.
 func (r *record) newerThan(old *record) bool {
 	if r.lastSeen != old.lastSeen {
 		return r.lastSeen > old.lastSeen
@@ -82,7 +83,7 @@ type storage interface {
 	removeExpired(ctx context.Context, before int64) (removed int, err error)
 	// storeID returns the store's random ID. Sequence numbers are valid only within one store.
 	storeID() [16]byte
-	// cursor returns the saved position in a peer's store, or nil.
+	// cursor returns the position up to which the peer's changes have been imported, or nil if no position is saved.
 	cursor(peer string) []byte
 	saveCursor(peer string, cursor []byte) error
 	close() error
@@ -291,7 +292,8 @@ func (s *Store) flush() error {
 	}
 }
 
-// removeExpired returns an error only if the file is corrupt, and logs other errors.
+// removeExpired deletes the identities that are older than Config.Retention. It returns an error only if the file is
+// corrupt, and logs other errors.
 func (s *Store) removeExpired(ctx context.Context) error {
 	n, err := s.storage.removeExpired(ctx, s.retentionCutoff())
 	s.removed.Add(uint64(n))
