@@ -54,7 +54,7 @@ func heapInUse() uint64 {
 	return m.HeapAlloc
 }
 
-// A room uses at most 100 bytes. TRUNKLINE_BIG=1 also measures 10 million rooms.
+// The table must use at most 100 bytes per room. Set TRUNKLINE_BIG=1 to also test with 10 million rooms.
 func TestMemoryPerRoom(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector keeps memory of its own")

@@ -4,7 +4,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// defaultCapacity applies to backends that declare no capacity.
+// defaultCapacity is the number of rooms assumed for a backend that declares no capacity.
 const defaultCapacity = 1000
 
 // Candidate is a live backend that Choose may select.
@@ -51,9 +51,11 @@ type Inputs struct {
 	Random     uint64         // random number that selects the two candidates to compare
 }
 
-// Choose selects a backend for a room deterministically. It excludes draining backends, and returns ErrNoBackend if none
-// remains. It then filters by taint, Avoid, spare capacity and region, skipping any filter that would exclude all
-// candidates. Finally it picks the less loaded of two random candidates.
+// Choose selects a backend for a room. Equal inputs yield the same choice.
+//
+// Choose excludes draining backends, and returns ErrNoBackend if no candidate remains. It then filters by Taint, Avoid,
+// spare capacity and Region, skipping any filter that would exclude all candidates. Finally it uses Random to draw two
+// candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool { return !c.Draining })
 	if len(left) == 0 {

@@ -10,7 +10,8 @@ type Command interface {
 	apply(c *tableState, index uint64) Result
 }
 
-// Kind identifies the type of a command in a log entry. The values are stored on disk, so they must never be reused.
+// Kind identifies the type of a command in a log entry. The values are stored on disk, so they must never be changed or
+// reused.
 type Kind uint8
 
 // Each Kind identifies the command type of the same name.
@@ -58,7 +59,7 @@ const (
 	Full              // a limit is reached
 	Again             // the command conflicts with an earlier command in its entry, and can be retried
 	Refused           // the command is invalid, or the cluster is not formed
-	Denied            // the node is revoked, or bound to another key
+	Denied            // the node is revoked, or has a different pinned key
 )
 
 // Result is the result of a command. Each field after Outcome is set only by some commands.

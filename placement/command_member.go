@@ -2,8 +2,8 @@ package placement
 
 import "slices"
 
-// checkNodeKey checks whether a node may use key, and returns Done, Denied or Full. After Done, the caller stores the
-// returned record to pin the key.
+// checkNodeKey checks key against the node's pinned key. It returns Denied if the keys differ or the node is revoked, and
+// Full if the table has no space for a new node. On Done, the caller pins the key by storing the returned record.
 func (c *tableState) checkNodeKey(id string, key [32]byte) (nodeRecord, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
@@ -98,8 +98,9 @@ func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Recover starts a new generation of a cluster that may have lost recent entries. It ends all leases, which frees all rows.
-// New epochs exceed all earlier epochs. The outcome is Stale unless the generation increases.
+// Recover starts a new generation of a cluster that may have lost recent entries. It ends all leases, so all backends are
+// marked as gone and their rooms can be placed again. New epochs exceed all earlier epochs. The outcome is Stale unless the
+// generation increases.
 type Recover struct {
 	Generation  uint32
 	Incarnation [16]byte // the cluster's new random ID, never zero

@@ -116,7 +116,8 @@ func (w *fixture) addNodeWithRoom(id string, key [32]byte, room wire.RoomID) (wi
 	return n, inst
 }
 
-// wantEnded checks that a lease has ended. The lease's room must be free, its key retired and its requests dropped.
+// wantEnded checks that a lease created by addNodeWithRoom has ended. Its room must be free, its token key retired and its
+// remembered requests dropped.
 func (w *fixture) wantEnded(id wire.LeaseID, room wire.RoomID, at int64) {
 	w.t.Helper()
 	if _, ok := w.table.Lease(id); ok {
@@ -174,7 +175,7 @@ func TestUnboundNodeKeepsItsNumber(t *testing.T) {
 	}
 }
 
-// Recover ends all leases, drops their remembered requests and frees their rows. Epochs keep increasing afterwards.
+// Recover ends all leases, drops their remembered requests and marks all rows as free. Epochs keep increasing afterwards.
 func TestRecoverStartsANewGeneration(t *testing.T) {
 	w := newFixture(t)
 	first, inst := w.addNodeWithRoom("n1", keyA, 1)
@@ -235,7 +236,7 @@ func TestHashIsThatOfTheSnapshot(t *testing.T) {
 	}
 }
 
-// A node's record has the region of its newest lease, and the last time that any of its leases ended.
+// NodeInfo.Region comes from the node's newest lease. NodeInfo.Ended is updated whenever any of the node's leases ends.
 func TestNodeRecordsLeaseEnd(t *testing.T) {
 	w := newFixture(t)
 	first := w.mustApply(&OpenLease{NodeID: "n1", Region: "eu"}).Node

@@ -100,8 +100,8 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Node: id}
 }
 
-// EndLease ends a node lease. It marks the lease's backends as gone, retires its keys, releases its locks and drops its
-// requests.
+// EndLease ends a node lease and marks the attached backends as gone. It also retires the lease's token keys, releases its
+// locks and discards its remembered request results.
 type EndLease struct {
 	Lease wire.LeaseID
 	At    int64 // the proposer's Unix time

@@ -7,7 +7,7 @@ import (
 )
 
 // Record is a named value that the nodes share, such as a certificate. The proposer encrypts Data, so logs and snapshots do
-// not reveal it. Data is shared and must not be changed.
+// not reveal it. Data aliases the table's memory and must not be modified.
 type Record struct {
 	Name    string // slash-separated path
 	Version uint64 // index of the entry that wrote the record

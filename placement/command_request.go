@@ -13,8 +13,8 @@ const (
 	// if that request was applied.
 	MaxRequests = 128
 
-	// maxResultBytes limits the size of the results remembered per lease. Large results reduce the number of remembered
-	// requests.
+	// maxResultBytes is the maximum total size of the encoded results remembered per lease. If results are large, the table
+	// remembers fewer than MaxRequests requests.
 	maxResultBytes = 128 << 10
 )
 
@@ -38,7 +38,7 @@ func (q *Request) append(dst []byte) []byte { return appendU64(appendU64(dst, q.
 
 func (q *Request) decode(r *reader) { q.Lease, q.Counter = r.lease(), r.u64() }
 
-// requestGroup is the state of a Request while the table applies its commands.
+// requestGroup tracks the current Request while the table applies the commands that follow it.
 type requestGroup struct {
 	mode      groupMode
 	request   Request
@@ -87,14 +87,14 @@ func (g *requestGroup) nextResult() Result {
 	return result
 }
 
-// requestLog holds the results of a lease's recent requests, so that retries return the same results.
+// requestLog remembers the recent requests made under one lease, so that a retry returns the original results.
 type requestLog struct {
 	list       []appliedRequest // sorted by counter
 	bytes      int              // total size of the results
 	maxEvicted uint64           // highest evicted counter, or 0
 }
 
-// appliedRequest is the immutable record of an applied request.
+// appliedRequest holds the encoded results of a request. It is immutable, because snapshots share the results slice.
 type appliedRequest struct {
 	counter uint64
 	epoch   wire.Epoch
@@ -105,7 +105,7 @@ func (q *requestLog) find(counter uint64) (int, bool) {
 	return slices.BinarySearchFunc(q.list, counter, func(m appliedRequest, c uint64) int { return cmp.Compare(m.counter, c) })
 }
 
-// add stores a request, and evicts the lowest counters to stay within the limits.
+// add stores a request, and then evicts the requests with the lowest counters until MaxRequests and maxResultBytes are met.
 func (q *requestLog) add(m appliedRequest) {
 	at, _ := q.find(m.counter)
 	q.list = slices.Insert(q.list, at, m)
@@ -124,7 +124,7 @@ func (q *requestLog) add(m appliedRequest) {
 const (
 	resultOutcome = 0x0f
 	resultEpoch   = 0x10
-	resultBackend = 0x20 // includes gen
+	resultBackend = 0x20 // the backend ID is followed by its Gen
 	resultNode    = 0x40
 	resultKnown   = 0x80
 )

@@ -135,7 +135,7 @@ func TestRequestWithoutALeaseIsStale(t *testing.T) {
 	if rs := w.applyEntry(&Request{Lease: n}, bind); rs[0].Outcome != Refused || rs[1].Outcome != Stale {
 		t.Errorf("counter 0: %+v", rs)
 	}
-	// If a request ends its own lease, its duplicate is stale.
+	// If a request ends its own lease, a retry of that request returns Stale.
 	end := []Command{&Request{Lease: n, Counter: 1}, &EndLease{Lease: n}, bind}
 	if rs := w.applyEntry(end...); rs[1].Outcome != Done || rs[2].Outcome != Done {
 		t.Errorf("%+v", rs)
@@ -217,7 +217,8 @@ func TestRequestsLikeAMap(t *testing.T) {
 	})
 }
 
-// The table enforces maxResultBytes for a full entry of tiny commands, and for a full entry of commands with large results.
+// Remembered results must fit in maxResultBytes, whether an entry is filled with many tiny commands or with commands that
+// have large results.
 func TestRememberedResultsAreBounded(t *testing.T) {
 	w := newFixture(t)
 	n := w.openLease()

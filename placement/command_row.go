@@ -90,7 +90,8 @@ func (m *Move) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Epoch: c.moveRow(m.App, row, slot, index)}
 }
 
-// moveRow assigns row to the backend in slot and returns the new epoch.
+// moveRow assigns row to the backend in slot and returns the new epoch. If the backend's name changes, the old name becomes
+// the row's taint.
 func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
 	from, was := row.backend, row.taint
 	if left := c.backends.get(from).BackendName; left != c.backends.get(slot).BackendName {

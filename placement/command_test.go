@@ -494,7 +494,7 @@ func TestLoginUnion(t *testing.T) {
 	login(`{"pinned":{}}`)
 }
 
-// Every login reads the merged configuration, so without a size limit an app could overload a node.
+// Every login reads the merged configuration. Without a size limit, an app with many backends could overload a node.
 func TestLoginOfManyBackendsIsBounded(t *testing.T) {
 	w := newFixture(t)
 	n := w.openLease()

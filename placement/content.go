@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// MaxBackends limits the backends of an app. A backend that has ended counts until its last row is moved or removed.
+	// MaxBackends is the maximum number of backends per app. A backend that is gone counts until its last row is moved or
+	// removed.
 	MaxBackends = 10_000
 
 	maxLeases = 4096
 	maxNodes  = 1 << 16
-	// When more than maxIdle apps are idle, the table evicts the apps that have been idle longest. It evicts idleEvictBatch
-	// extra apps, so that it rarely has to scan all apps.
+	// maxIdle is the maximum number of idle apps (see retireIfUnused). Above the limit, the table evicts the apps that have
+	// been idle longest. It evicts idleEvictBatch extra apps, so that it rarely has to scan all apps.
 	maxIdle        = 4096
 	idleEvictBatch = 256
 )
@@ -64,7 +65,7 @@ type tableState struct {
 	index     uint64
 	byID      map[wire.BackendID]uint32
 	byName    map[backendKey]uint32
-	rowCounts []int // row counts by backend slot
+	rowCounts []int // indexed by backend slot
 	taintRefs map[string]*taintRef
 	leases    []Lease // oldest first
 	nodes     map[string]nodeRecord
@@ -72,14 +73,14 @@ type tableState struct {
 	requests  map[wire.LeaseID]*requestLog
 	records   map[string]Record
 	locks     map[string]wire.LeaseID // holders by lock name
-	idleApps  int                     // number of idle apps
+	idleApps  int
 	rows      int
 
 	recordBytes int // total size of all record names and data
 
 	lastLeaseIndex, lastRegisterIndex uint64 // last indexes used as a lease ID and as a backend ID
 	changes                           []Change
-	group                             requestGroup // the current Request of the entry being applied
+	group                             requestGroup // the Request that is being applied
 	results                           []byte       // encoded results of the current Request
 }
 
@@ -215,7 +216,7 @@ type appEntry struct {
 	appData
 	rooms int
 	live  []uint32 // slots of the app's live backends, oldest first
-	gone  int      // number of ended backends that still have rows
+	gone  int      // number of backends that are gone but still have rows
 }
 
 // appData is the part of an appEntry that snapshots store.

@@ -1,8 +1,8 @@
 // Package placement is the replicated table. It maps rooms to backends and backends to nodes, and stores apps, node leases,
 // keys and records.
 //
-// The table is deterministic, so the same log yields identical snapshots on every node. It uses no clock, randomness or I/O.
-// Times and random numbers arrive as fields of commands or as inputs of Choose.
+// The table is deterministic, so the same log yields identical snapshots on every node. It uses no clock, randomness, files
+// or network. Callers pass times and random numbers in commands, or as inputs to Choose.
 //
 // # Rows
 //

@@ -143,7 +143,7 @@ func FuzzRestore(f *testing.F) {
 	})
 }
 
-// checkUsable applies commands that release all rows and end all leases. They must work on any table that Restore accepts.
+// checkUsable releases all rows and ends all leases. This must succeed on any table that Restore accepts.
 func checkUsable(t *testing.T, table *Table) {
 	rooms := table.Rooms(appA, 0, 10)
 	cmds := []Command{&OpenLease{NodeID: "n9"}, &DeleteApp{App: appA}}

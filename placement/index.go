@@ -37,7 +37,7 @@ func (d *appIndex) find(id wire.AppID) *appEntry {
 	}
 }
 
-// hasID compares the ID word by word, which is measurably faster in Lookup than comparing arrays.
+// hasID reports whether e.id equals id. Comparing word by word makes Lookup measurably faster than comparing arrays.
 func (e *appEntry) hasID(id *wire.AppID) bool {
 	le := binary.LittleEndian
 	return e.key == le.Uint64(id[:8]) && le.Uint64(e.id[8:16]) == le.Uint64(id[8:16]) &&
@@ -64,7 +64,8 @@ func (d *appIndex) insert(places []atomic.Pointer[appEntry], e *appEntry) {
 	places[i&mask].Store(e)
 }
 
-// rebuild drops the tombstones and leaves space for twice as many apps.
+// rebuild rehashes the live apps into new buckets, dropping tombstones. The number of apps can then double before the next
+// rebuild.
 func (d *appIndex) rebuild() {
 	size := 16
 	for size < 4*(d.live+1) {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Every command added after version 0.1.0 must require a higher feature level. Otherwise it would stop older nodes during an
-// upgrade.
+// Every command added after version 0.1.0 must require a higher feature level. Otherwise, during an upgrade, older nodes
+// would fail to decode the command and stop.
 func TestNewCommandsNeedANewLevel(t *testing.T) {
 	first := []Kind{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 16, 17, 18, 32, 33, 34, 35, 36, 37, 38, 48, 49, 64, 65, 66, 67} // the commands of level 1 are frozen, so never extend this list
 	for _, cmd := range sampleCommands() {

@@ -250,8 +250,12 @@ func (m *tableModel) drawRecordCommand(rt *rapid.T, name string, lease wire.Leas
 	}
 }
 
-// For any sequence of entries, replicas agree and their counters match their rows. Epochs only increase, and a live backend
-// keeps its rooms. Requests apply once, and a restored table equals the original.
+// Random sequences of entries must preserve these invariants:
+//   - Replicas agree, and their counters match their rows.
+//   - A room's epoch only increases.
+//   - A room never moves away from a live backend.
+//   - Each request is applied at most once.
+//   - A restored table equals the original.
 func TestInvariants(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		m := newTableModel(rt)

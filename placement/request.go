@@ -8,9 +8,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the arguments and errors of cluster.Proposer, so that its callers need not import package cluster.
+// The arguments and errors of cluster.Proposer are defined here, so that callers need not import package cluster.
 
-// These errors are returned by proposals to change the table.
+// The methods of cluster.Proposer return these errors.
 var (
 	ErrNoBackend    = errors.New("the app has no backend that accepts new rooms")
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
@@ -58,7 +58,7 @@ type PlaceRequest struct {
 	Avoid  wire.BackendID
 }
 
-// RegisterRequest is a backend's registration on a tunnel.
+// RegisterRequest asks for a backend to be attached to the node that holds its tunnel.
 type RegisterRequest struct {
 	App         wire.AppID
 	Key         [32]byte // public token key, stored only if the registration creates the app
@@ -79,5 +79,5 @@ type RegisterRequest struct {
 type Attached struct {
 	Backend    wire.BackendID
 	Gen        wire.Gen
-	Reattached bool // an existing backend has reattached
+	Reattached bool // the backend was already in the table, and keeps its rooms
 }

@@ -50,7 +50,7 @@ type restorer struct {
 	apps      []*appEntry
 	backends  []uint32
 	taints    []string
-	lastTag   byte // tag of the last section
+	lastTag   byte
 	version   byte
 }
 

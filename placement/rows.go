@@ -32,7 +32,7 @@ const (
 	allFlags = flagPending | flagTentative
 )
 
-// storedRow is the compact form of a row, with slots in place of pointers.
+// storedRow is the compact form of a row. It refers to its app, backend and taint by slot number (see slots).
 type storedRow struct {
 	room    wire.RoomID
 	epoch   wire.Epoch
@@ -58,8 +58,9 @@ func newBlock(groups int) *block {
 	return &block{rows: words[:n:n], fingerprints: words[n:]}
 }
 
-// shard holds a part of the rows behind a sequence lock. The single writer keeps version odd during a change, and readers
-// retry if version has changed. A replaced block is never written again, so late readers still see consistent rows.
+// shard holds a subset of the rows, guarded by a sequence lock. The single writer keeps version odd during a change, and
+// readers retry if version has changed. A replaced block is never written again, so readers that still hold it see
+// consistent rows.
 type shard struct {
 	version atomic.Uint64
 	block   atomic.Pointer[block]
@@ -79,7 +80,7 @@ func (s hashSeed) hash(app uint64, room wire.RoomID) uint64 {
 
 func shardOf(hash uint64) int { return int(hash >> (64 - shardBits)) }
 
-// startGroup returns the first of n groups to search for a hash.
+// startGroup returns the index of the group at which the search for hash starts, in a block of n groups.
 func startGroup(hash uint64, n int) int {
 	hi, _ := bits.Mul64(hash<<shardBits, uint64(n))
 	return int(hi)
@@ -97,7 +98,8 @@ const (
 // zeroBytes sets the high bit of every zero byte of w. Bytes above the lowest zero byte may be false positives.
 func zeroBytes(w uint64) uint64 { return (w - lowBits) &^ w & highBits }
 
-// load reads the row at a position. The row may be torn if the shard's version has changed.
+// load reads the row at a position. A concurrent write can tear the row, so lock-free callers must check the shard's version
+// afterwards.
 func (b *block) load(place int) storedRow {
 	w := b.rows[place*rowWords : place*rowWords+rowWords : place*rowWords+rowWords]
 	refs := atomic.LoadUint64(&w[wordRefs])
@@ -259,7 +261,8 @@ func (b *block) findOverflowed(c *tableState, group int) (place int, ok bool) {
 	return 0, false
 }
 
-// writableBlock returns a block that the writer may change in place.
+// writableBlock returns a block that is safe to modify in place. If a snapshot shares the current block, writableBlock
+// replaces that block with a copy.
 func (s *shard) writableBlock() *block {
 	b := s.block.Load()
 	switch {

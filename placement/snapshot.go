@@ -179,7 +179,7 @@ func sortSlots(n int, used func(int) bool, compare func(a, b int) int) (slots []
 	return slots, place
 }
 
-// maxSectionItems bounds the size of the buffer that holds one section.
+// maxSectionItems is the maximum number of apps, backends or taints per section. It keeps the write buffer small.
 const maxSectionItems = 1024
 
 func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
@@ -319,7 +319,6 @@ func (s *Snapshot) appendRecords(dst []byte) []byte {
 	return dst
 }
 
-// snapshotRequests is a snapshot's copy of the requests of one lease.
 type snapshotRequests struct {
 	lease      wire.LeaseID
 	maxEvicted uint64

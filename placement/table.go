@@ -34,7 +34,7 @@ type Table struct {
 // New returns an empty table at index 0. Its first command must be Form.
 func New() *Table { return NewWithMaxLevel(MaxLevel) }
 
-// NewWithMaxLevel is like New, but the table supports feature levels only up to the given level.
+// NewWithMaxLevel is like New, but the table rejects entries and snapshots with a feature level above known.
 func NewWithMaxLevel(known uint16) *Table {
 	t := &Table{maxLevel: known}
 	t.state.Store(newTableState())
@@ -148,7 +148,8 @@ func (c *tableState) applyCommand(cmd Command, index uint64) Result {
 	return r
 }
 
-// endGroup ends the current Request. If its commands were applied, endGroup stores their results for replay to a duplicate.
+// endGroup ends the current Request. If its commands were applied, endGroup stores their results, so that a retry gets the
+// same results.
 func (c *tableState) endGroup() {
 	g := c.group
 	c.group = requestGroup{}
@@ -186,7 +187,7 @@ func (c *tableState) recordChange(ch Change) {
 	c.changes = append(c.changes, ch)
 }
 
-// maxChanges limits the history that Changes can return.
+// maxChanges is the number of recent changes that the table keeps for [Table.Changes].
 const maxChanges = 1 << 16
 
 // history is a ring buffer of recent changes, ordered by index.
@@ -208,7 +209,7 @@ func (h *history) add(changes []Change) {
 	}
 }
 
-// reset discards the history up to index.
+// reset discards all changes and restarts the history at index.
 func (h *history) reset(index uint64) { *h = history{since: index} }
 
 func (h *history) at(i int) *Change { return &h.ring[(h.next+i)%len(h.ring)] }

@@ -25,7 +25,7 @@ type Row struct {
 	Taint string
 }
 
-// Backend is one run of a backend process. Login is shared and must not be changed.
+// Backend describes a registered backend process. Login aliases the table's memory and must not be modified.
 type Backend struct {
 	ID          wire.BackendID
 	App         wire.AppID
@@ -126,7 +126,7 @@ func SecretOf(secret string) Secret {
 	return Secret{Hash: wire.AppIDOf(secret), Key: [32]byte(public)}
 }
 
-// App is a tenant. Secrets and Settings.PinnedLogin are shared and must not be changed.
+// App is a tenant. Secrets and Settings.PinnedLogin alias the table's memory and must not be modified.
 type App struct {
 	ID       wire.AppID
 	Listed   bool     // created by an operator, rather than by a backend's registration
@@ -159,14 +159,14 @@ type ChangeKind uint8
 
 // Table.Changes reports these kinds of change.
 const (
-	RowChanged     ChangeKind = iota + 1 // a room was created, moved or confirmed
-	RowRemoved                           // a room was removed
-	BackendChanged                       // a backend registered, reattached or changed its drain state
-	BackendLeft                          // a backend has ended, so its rooms can move
-	AppChanged                           // an app was created or updated
-	AppRemoved                           // an app was removed
-	NodesChanged                         // a lease opened or ended, or a node was bound, unbound or revoked
-	KeysChanged                          // a token key was added, retired or removed
+	RowChanged ChangeKind = iota + 1 // a row was created, moved or confirmed, or its taint was cleared
+	RowRemoved
+	BackendChanged // a backend registered, reattached or changed its drain state
+	BackendLeft    // a backend has ended, so its rooms can move
+	AppChanged     // SetApp created or updated an app
+	AppRemoved     // an app was deleted by an operator, or dropped as unused
+	NodesChanged   // a lease opened or ended, or a node was bound, unbound or revoked
+	KeysChanged    // a token key was added, retired or removed
 )
 
 // Change describes one effect of the entry at Index.

@@ -18,7 +18,7 @@ func (c *tableState) backend(slot uint32) Backend {
 	return backend
 }
 
-// Backend returns a backend by ID. A backend that has ended stays in the table while it has rows.
+// Backend returns a backend by ID. A backend that is gone stays in the table while it has rows.
 func (t *Table) Backend(id wire.BackendID) (Backend, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -92,7 +92,7 @@ func (t *Table) backends(want func(*Backend) bool) []Backend {
 	return out
 }
 
-// App returns the app with the given ID. An app that is being deleted counts as missing.
+// App returns the app with the given ID. It returns false if the app is unknown or being deleted.
 func (t *Table) App(id wire.AppID) (App, bool) {
 	c, done := t.readLock()
 	defer done()
@@ -144,7 +144,7 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 	return out
 }
 
-// maxMergedLogin limits the total size of the backend configurations that Login merges.
+// maxMergedLogin is the maximum total size in bytes of the backend configurations that Login merges.
 const maxMergedLogin = 4 * MaxLogin
 
 // Login returns the login configuration of an app as a JSON object, or nil. AppSettings.PinnedLogin takes precedence.
@@ -260,8 +260,8 @@ type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
 }
 
-// Stats returns the table's current counts. Stats.Backends counts live backends. Stats.Gone counts ended backends that still
-// have rows.
+// Stats returns the table's current counts. Stats.Backends counts live backends. Stats.Gone counts backends that are gone
+// but still have rows.
 func (t *Table) Stats() Stats {
 	c, done := t.readLock()
 	defer done()
