@@ -7,11 +7,11 @@ const (
 	MaxSecret      = 1 << 10
 	MaxBackendName = 256
 	MaxRegion      = 64
-	MaxLogin       = 16 << 10 // limits the login configuration as JSON
-	MaxHeld        = 1 << 20  // limits the number of rooms that a registration lists
-	MaxVersionText = 64       // limits the program version of a backend or client
-	MaxName        = 256      // limits a user's display name
-	MaxJoinData    = 1 << 10  // limits the data claim of a token
+	MaxLogin       = 16 << 10 // maximum size of the JSON login configuration
+	MaxHeld        = 1 << 20  // maximum number of rooms that a registration lists
+	MaxVersionText = 64       // maximum size of a backend's or client's version string
+	MaxName        = 256      // maximum size of a user's display name
+	MaxJoinData    = 1 << 10  // maximum size of a token's data claim
 	MaxAddr        = 64
 	MaxTransport   = 32
 )
@@ -77,7 +77,7 @@ type RegisteredBody struct {
 	Gen         Gen
 	HeartbeatMs uint32 // how often the backend sends a Heartbeat, in milliseconds
 	Credit      uint32 // the node's initial receive window per room, in bytes
-	LeaseMs     uint32 // how long the backend may run without contact with its node; 0 is unlimited
+	LeaseMs     uint32 // reserved, always 0
 }
 
 // Append appends the encoded body to dst.
@@ -178,7 +178,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 
 // ConnectedBody is the Payload of a Connected frame, which confirms a client's session.
 type ConnectedBody struct {
-	Room RoomID // the ID of the room, see RoomOf
+	Room RoomID // derived from ConnectBody.Room by RoomOf
 	Next uint64 // sequence number from which the client must send or resend
 	Down uint64 // sequence number of the first Data frame to the client
 }
@@ -204,7 +204,7 @@ type JoinBody struct {
 	Data      []byte // the token's data claim, at most MaxJoinData bytes
 	Addr      []byte // the client's IP address, as text
 	Transport []byte // the client's transport, such as "websocket" or "tcp"
-	RTTMs     uint32 // the client's round trip at join time, in milliseconds; 0 if unknown
+	RTTMs     uint32 // the client's round-trip time when it joined, in milliseconds; 0 if unknown
 	Version   []byte // version of the client program, at most MaxVersionText bytes
 }
 

@@ -52,7 +52,8 @@ func TestUnknownCodes(t *testing.T) {
 	}
 }
 
-// Clients in other languages are tested with testdata/codes.json. Each "reconnect" entry applies up to the next listed code.
+// Clients in other languages are tested with testdata/codes.json. Each "reconnect" entry gives the policy for a range of
+// codes, which ends before the next entry.
 func TestGoldenCodesForOtherLanguages(t *testing.T) {
 	all := struct {
 		Reconnect map[Code]Reconnect `json:"reconnect"`

@@ -33,8 +33,8 @@ var (
 	ErrField    = errors.New("frame has an invalid field value")
 )
 
-// Frame is a native frame. Type selects the encoded fields, as the package comment shows. AppendFrame ignores the other
-// fields, and Decode zeroes them. After Decode, User and Payload alias the input.
+// Frame is a frame of the native protocol. Type and Flags determine which fields are encoded (see the package comment).
+// AppendFrame ignores the other fields, and Decode zeroes them. After Decode, User and Payload alias the input.
 type Frame struct {
 	Type    Type
 	Flags   Flags
@@ -150,7 +150,8 @@ func (f *Frame) Decode(body []byte) error {
 	return f.decodePayload(rest, fields)
 }
 
-// decodeFields reads the fixed-size fields. The caller has checked the length of b.
+// decodeFields reads the fixed-size fields and returns the rest of b. The caller must ensure that b has at least
+// fields.minSize() bytes.
 func (f *Frame) decodeFields(b []byte, fields fieldSet) []byte {
 	be := binary.BigEndian
 	if fields&fChannel != 0 {
@@ -338,7 +339,6 @@ func fieldsOf(t Type, flags Flags) (fieldSet, error) {
 // fixedSize lists the encoded size of each field, indexed by bit position. For fUser, it counts only the length prefix.
 var fixedSize = [...]uint8{4, 8, 8, 8, 20, 16, 2, 8, 4, 2, 0, 0, 0}
 
-// minSize returns the minimum encoded size of the fields.
 func (f fieldSet) minSize() int {
 	n := 0
 	for ; f != 0; f &= f - 1 {

@@ -45,7 +45,7 @@ func hexDigit(c byte) byte {
 	return 255
 }
 
-// AppIDOf derives the ID of the app that has this secret.
+// AppIDOf returns the SHA-256 of secret. For an app's first secret, the result is the app's ID.
 func AppIDOf(secret string) AppID { return sha256.Sum256([]byte(secret)) }
 
 // String returns the ID as 64 lowercase hex digits.
@@ -155,7 +155,8 @@ func (e Epoch) Generation() uint32 { return uint32(e >> epochIndexBits) }
 // Index returns the log index of the assignment.
 func (e Epoch) Index() uint64 { return uint64(e) & maxEpochIndex }
 
-// ConnID identifies a session by the lease of the client's node and a counter. IDs are never reused.
+// ConnID identifies a session across the cluster. Node is the lease of the node that accepted the client, and Seq is a
+// counter on that node. IDs are never reused.
 type ConnID struct {
 	Node LeaseID
 	Seq  uint64

@@ -24,7 +24,7 @@ const (
 	maxAppText = 128
 )
 
-// ErrFirstMessage means that a client's first message is malformed or has an unknown revision.
+// ErrFirstMessage means that a client's first message is malformed or matches no known protocol revision.
 var ErrFirstMessage = errors.New("client handshake: malformed first message")
 
 // FirstMessage is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.

@@ -17,7 +17,7 @@ var (
 	// ErrBareText means that the backend registered with plain text instead of JSON, as the Hathora builder did in July
 	// 2021.
 	ErrBareText = errors.New("bare-text registration is not supported: upgrade the backend's Hathora SDK")
-	// ErrNotRegistration means that the first bytes are neither a JSON object nor a frame.
+	// ErrNotRegistration means that the connection starts with neither a JSON object nor printable text.
 	ErrNotRegistration = errors.New("connection does not begin with a registration")
 	// ErrRegistrationTooBig means that the JSON exceeds MaxRegistration.
 	ErrRegistrationTooBig = errors.New("registration is longer than 64 KiB")
@@ -34,7 +34,8 @@ type Registration struct {
 	AuthInfo    json.RawMessage `json:"authInfo,omitempty"`
 }
 
-// maxDepth limits the nesting of untrusted JSON, because the decoder allocates for each level.
+// maxDepth is the maximum nesting depth of untrusted JSON. It bounds memory use, because encoding/json allocates for each
+// level.
 const maxDepth = 32
 
 // RegistrationScanner finds the end of a registration that arrives in pieces. It examines each byte only once. The zero

@@ -7,7 +7,8 @@ import (
 // MaxUVarint is the largest value that bin-serde can write.
 const MaxUVarint = 1<<42 - 1
 
-// maxUVarintBytes limits the encoded size of a UVarint, because bin-serde accepts leading zero groups.
+// maxUVarintBytes is the maximum encoded size of a UVarint. The format allows leading zeros, so MaxUVarint alone does not
+// bound the size.
 const maxUVarintBytes = 8
 
 // The decoders in this package return these errors for malformed input.

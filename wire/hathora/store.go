@@ -38,7 +38,7 @@ type StoreFrame struct {
 	Data  []byte
 }
 
-// AppendNewState appends NEW_STATE with the unmodified body of the create request.
+// AppendNewState appends NEW_STATE, which announces a new room. data is the body of the client's create request.
 func AppendNewState(dst []byte, state wire.RoomID, user string, data []byte) []byte {
 	return appendStore(dst, NewState, state, user, data)
 }
