@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxResponseBytes limits a JSON response. The limit is large enough for a full page of rooms.
+// maxResponseBytes is the maximum size of a JSON response. It is large enough for a full page of rooms.
 const maxResponseBytes = 16 << 20
 
 // Client calls a node's admin API. It is safe for concurrent use.
@@ -41,7 +41,7 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 	return &Client{base: u, token: token, http: &http.Client{Transport: transport}}, nil
 }
 
-// ForNode returns a copy of c that has its read requests forwarded to the named node. An empty name disables forwarding.
+// ForNode returns a copy of c whose read requests are forwarded to the named node. An empty name disables forwarding.
 func (c *Client) ForNode(node string) *Client {
 	at := *c
 	at.node = node
@@ -51,7 +51,8 @@ func (c *Client) ForNode(node string) *Client {
 // Host returns the host name or IP address that the client connects to.
 func (c *Client) Host() string { return c.base.Hostname() }
 
-// send sends a request with an optional JSON body. It returns a [*Failure] unless the response status is 2xx or extraStatus.
+// send sends a request with an optional JSON body. If the response status is neither 2xx nor extraStatus, send returns a
+// [*Failure].
 func (c *Client) send(ctx context.Context, method, path string, query url.Values, body any, extraStatus int) (*http.Response, error) {
 	if strings.Contains(path+"/", "/../") { // JoinPath would resolve ".." and reach a different endpoint
 		return nil, errors.New(`invalid name or ID "..": check the command's arguments`)
@@ -226,7 +227,7 @@ func (c *Client) RemoveSecret(ctx context.Context, app, fingerprint string) erro
 	return c.do(ctx, http.MethodDelete, "/v1/apps/"+url.PathEscape(app)+"/secrets/"+url.PathEscape(fingerprint), nil, nil, nil)
 }
 
-// DeleteApp deletes an app with its secrets and rooms.
+// DeleteApp deletes an app, including its secrets and rooms.
 func (c *Client) DeleteApp(ctx context.Context, app string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/apps/"+url.PathEscape(app), nil, nil, nil)
 }

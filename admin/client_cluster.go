@@ -69,7 +69,7 @@ func (c *Client) AddKey(ctx context.Context, req AddKeyRequest) (k KeyID, err er
 	return k, c.do(ctx, http.MethodPost, "/v1/keys", nil, req, &k)
 }
 
-// UseKey switches all nodes to the cluster secret with the given ID as their primary secret.
+// UseKey makes the cluster secret with the given ID the primary secret on all nodes.
 func (c *Client) UseKey(ctx context.Context, id string) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys/"+url.PathEscape(id)+"/use", nil, nil, &k)
 }

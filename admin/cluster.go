@@ -59,7 +59,7 @@ type NodeStatus struct {
 	LastIndex     uint64 `json:"lastIndex"`
 	CommitIndex   uint64 `json:"commitIndex"`
 	AppliedIndex  uint64 `json:"appliedIndex"`
-	Lag           uint64 `json:"lag"`               // committed entries that this node has not applied
+	Lag           uint64 `json:"lag"`               // number of committed entries that this node has not applied
 	ContactMillis int64  `json:"lastContactMillis"` // time since the last contact with the leader; -1 if there was none
 	LeaseHeld     bool   `json:"leaseHeld"`
 	LeaseMillis   int64  `json:"leaseLeftMillis"`

@@ -32,7 +32,7 @@ func TestAdminReadsAreForwarded(t *testing.T) {
 	}
 }
 
-// Forwarded requests are read-only, make a single hop and must fit in one RPC.
+// Only some read endpoints can be forwarded. A request is forwarded at most once, and its response must fit in one RPC.
 func TestRequestsBetweenNodesAreBounded(t *testing.T) {
 	f := newFakeNode()
 	s := newServer(t, f, func(c *Config) { c.NodeID, c.Pprof = "n2", true })

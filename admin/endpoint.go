@@ -9,8 +9,8 @@ import (
 	"net/http"
 )
 
-// An Endpoint handles one API request. The server sends the result as JSON with status 200. A nil result has status 204.
-// Errors from [Code.Errorf] set their own status, and all other errors have status 500.
+// An Endpoint handles one API request. The server sends the result as JSON with status 200, or sends status 204 if the
+// result is nil. An error from [Code.Errorf] determines the response status. Any other error results in status 500.
 type Endpoint func(*http.Request) (result any, err error)
 
 // Created wraps the result of an Endpoint so that the server responds with status 201.
@@ -53,7 +53,8 @@ type errorBody struct {
 	Error Failure `json:"error"`
 }
 
-// Decode reads a JSON request body into v. It rejects unknown fields and trailing data. An empty body leaves v unchanged.
+// Decode reads a JSON request body into v. It requires the content type application/json, and rejects unknown fields and
+// trailing data. An empty body leaves v unchanged.
 func Decode(r *http.Request, v any) error {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return Code{http.StatusUnsupportedMediaType, "content_type"}.Errorf("content type must be application/json")

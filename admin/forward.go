@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// maxForwardedBytes keeps a forwarded response small enough to fit in one RPC.
+// maxForwardedBytes is the maximum body size of a forwarded response, which must fit in one RPC.
 const maxForwardedBytes = 1<<20 - 4<<10
 
 // serveOrForward serves a read request locally, unless ?node= selects another node.

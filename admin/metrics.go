@@ -13,8 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// Emit reports one sample. The name omits the trunkline_ prefix, and labels alternate between key and value. Names that
-// end in _total are counters, and other names are gauges.
+// Emit reports one sample. The name omits the trunkline_ prefix, and labels alternate between key and value. Names that end
+// in _total are counters. Samples named NAME_bucket and NAME_sum form a histogram. All other names are gauges.
 type Emit = func(name string, value float64, labels ...string)
 
 const metricPrefix = "trunkline_"

@@ -81,7 +81,7 @@ type Server struct {
 	token          atomic.Pointer[wire.Secret]
 	crossOrigin    http.CrossOriginProtection
 	mux            http.ServeMux
-	forwardableMux http.ServeMux // the routes that can be forwarded
+	forwardableMux http.ServeMux
 }
 
 // New validates cfg and returns a server. Call [Server.Run] to start serving.

@@ -153,7 +153,7 @@ type Room struct {
 	NodeID      string `json:"nodeId,omitempty"` // owner node of the backend
 	Region      string `json:"region,omitempty"` // region of the backend
 	Epoch       uint64 `json:"epoch"`
-	Tainted     string `json:"taintedBackendName,omitempty"` // previous backend, which may have a stale copy of the room
+	Tainted     string `json:"taintedBackendName,omitempty"` // name of the previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
 }
 

@@ -158,8 +158,8 @@ func (n *node) handleAdmin(ctx context.Context, _ nodeport.Peer, path []byte) ([
 	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), body...), nil
 }
 
-// apiError converts err to an admin API error. Most known errors get a suggested next step. Unrecognized errors get the code
-// [admin.Refused].
+// apiError converts err to an admin API error, and appends a suggested next step to most known errors. It uses the code
+// [admin.Refused] for unrecognized errors.
 func apiError(err error) error {
 	is := func(target error) bool { return errors.Is(err, target) }
 	switch {

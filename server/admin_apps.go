@@ -15,8 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// withApp wraps an endpoint that takes the app ID from the {app} path parameter. The wrapped endpoint fails until the node
-// has joined.
+// withApp returns an endpoint that parses the {app} path parameter and passes the app ID to the given function. The endpoint
+// fails until the node has joined.
 func (n *node) withApp(endpoint func(*http.Request, wire.AppID) (any, error)) admin.Endpoint {
 	return n.requireJoined(func(r *http.Request) (any, error) {
 		id, err := parseHexID("app ID", r.PathValue("app"))
@@ -76,8 +76,8 @@ func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
-// secretOrGenerated returns the given secret, or a new secret if given is empty. The second result is set only for a new
-// secret, so that responses never echo the operator's input.
+// secretOrGenerated returns the given secret, or generates a secret if given is empty. The second result is set only for a
+// generated secret, so that responses never echo the operator's input.
 func secretOrGenerated(given string) (secret, generated string) {
 	if given == "" {
 		generated = string(wire.NewSecret())
@@ -85,8 +85,8 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
-// appChangeError converts the error from a validated app change to an admin API error. Unlike apiError, it returns
-// unrecognized errors unchanged, so that they cause status 500.
+// appChangeError converts an error from committing an app change to an admin API error. The request has already been
+// validated, so an unrecognized error is an internal failure. Such errors are returned unchanged and result in status 500.
 func appChangeError(err error) error {
 	converted := apiError(err)
 	if f, ok := errors.AsType[*admin.Failure](converted); ok && f.Code == admin.Refused.Name && !errors.Is(err, placement.ErrFull) {
@@ -185,7 +185,8 @@ func (n *node) mintToken(r *http.Request, app wire.AppID) (any, error) {
 	}
 	var token string
 	if n.dev != nil && app == wire.AppIDOf(DevSecret) {
-		// Sign the token with the app's key, because a dev node loses its own key when it restarts.
+		// Sign the token with the app's key, so that the token stays valid after a restart. An in-memory node loses its
+		// signing keys when it stops.
 		token, err = sdk.IssueToken(DevSecret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: n.cfg.TokenTTL.Duration()})
 	} else {
 		token, err = n.tokens.Mint(app.String(), id)

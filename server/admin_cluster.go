@@ -222,7 +222,8 @@ func (n *node) addKey(r *http.Request) (any, error) {
 
 var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 
-// withKey validates the {id} path parameter, which identifies a cluster secret, and passes it to the endpoint.
+// withKey returns an endpoint that validates the {id} path parameter and passes it to the given function. The parameter
+// identifies a cluster secret.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id := r.PathValue("id")

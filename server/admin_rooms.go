@@ -179,7 +179,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 	return admin.RoomLocationList{Where: out}, nil
 }
 
-// maxCountedBackends is the number of backends that fit in one sessionsRequest.
+// maxCountedBackends is the maximum number of backends in a sessionsRequest, which must fit in one RPC.
 const maxCountedBackends = 40_000
 
 // sessionsRequest asks a node to count its local sessions for the given rooms and backends.

@@ -129,7 +129,7 @@ func TestUnexpectedAppChangeErrorsAreInternal(t *testing.T) {
 	}
 }
 
-// A dead voter must stay visible, because it still counts toward the quorum size.
+// A dead voter must appear in the cluster status, because it still counts toward the quorum size.
 func TestStatusShowsNodesThatAreGone(t *testing.T) {
 	got := describeDeadServers([]cluster.Member{
 		{Node: "n1", Lease: 4, Role: "voter", Status: "live"},

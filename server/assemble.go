@@ -89,7 +89,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if s.Profile == "multi-region" {
 		cfg.Profile = placement.MultiRegion
 	}
-	// Keep each old signing key until all tokens signed with it have expired.
+	// Keep each old public key until all tokens that it verifies have expired.
 	cfg.KeyRetention = max(cfg.KeyRetention, s.TokenTTL.Duration()+time.Hour)
 	if s.KeyFile != "" {
 		if cfg.Keys, err = trust.LoadKeys(s.KeyFile); err != nil {
@@ -221,7 +221,7 @@ func (n *node) initDNS() (err error) {
 	return err
 }
 
-// publicKeys returns the token keys that the JWKS endpoint publishes.
+// publicKeys returns the keys for verifying user tokens, by key ID. The JWKS endpoint publishes these keys.
 func (n *node) publicKeys() map[string]ed25519.PublicKey {
 	out := make(map[string]ed25519.PublicKey)
 	for _, k := range n.cluster.Keys() {

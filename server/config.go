@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
-// Config holds the settings of a node. Its struct tags define the flags, environment variables, YAML keys and
-// docs/configuration.md. A dev tag overrides the default for `trunkline dev`.
+// Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/configuration.md
+// are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`.
 type Config struct {
 	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
 
@@ -129,7 +129,7 @@ func (s *Config) LoadFiles() (err error) {
 	return err
 }
 
-// maxSecretFileBytes is generous, because a PEM key file may also contain a certificate chain.
+// maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.
 const maxSecretFileBytes = 1 << 20
 
 // ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.

@@ -33,8 +33,7 @@ type DevConfig struct {
 
 // Check validates the settings. It also adjusts the default listen addresses according to --bind-addr and --allow-remote.
 func (c *DevConfig) Check() error {
-	// Let the default admin address follow --bind-addr. That flag alone is then enough to run a second dev node without port
-	// conflicts.
+	// Bind the default admin port on --bind-addr, so that a second dev node needs only that flag to avoid port conflicts.
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
@@ -49,7 +48,7 @@ func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 		return err
 	}
 	if c.LogLevel == "info" {
-		proc.LogLevel.Set(slog.LevelWarn) // keeps startup logs out of the banner
+		proc.LogLevel.Set(slog.LevelWarn) // hide startup logs, which would clutter the banner
 	}
 	if r.cert == nil && (c.TLS != "off" || c.QUIC) {
 		ca, remove, err := c.openCA(proc)

@@ -58,8 +58,8 @@ func (c *DevConfig) checkNodes() error {
 	return nil
 }
 
-// nodeConfigs returns the configuration of each node. Node i binds 127.0.0.i, counting from 1. The first node forms the
-// cluster, and the others join it.
+// nodeConfigs returns the configuration of each node. If there are several nodes, they bind 127.0.0.1, 127.0.0.2 and so on.
+// The first node forms the cluster, and the other nodes join that cluster.
 func (c *DevConfig) nodeConfigs() []Config {
 	if c.Nodes == 1 {
 		return []Config{c.Config}

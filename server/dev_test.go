@@ -65,7 +65,7 @@ func TestDevAlsoListensOnHTTPSPort(t *testing.T) {
 	if len(b.tcp["client"]) != 1 || d.httpsError != "address already in use" {
 		t.Errorf("a taken port: listens on %v, %q", b.addresses(), d.httpsError)
 	}
-	s.ClientAddr = ":8081" // an explicit port disables the extra listener
+	s.ClientAddr = ":8081" // a non-default port disables the extra listener
 	d.listenHTTPS(s, b, "0")
 	if len(b.tcp["client"]) != 1 {
 		t.Errorf("listens on %v despite an explicit port", b.addresses())

@@ -83,7 +83,8 @@ type borrowedListener struct{ *net.TCPListener }
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
 // adminListeners returns the listeners for the admin API. They use TLS if the node has TLS enabled and at least one listener
-// is reachable from other machines. Loopback clients may still use plain HTTP, so `trunkline health` works without flags.
+// is reachable from other machines. Plain HTTP is still accepted from loopback, so that `trunkline health` works without
+// flags.
 func (n *node) adminListeners() []net.Listener {
 	isLoopback := func(addr net.Addr) bool { return addr.(*net.TCPAddr).IP.IsLoopback() }
 	list := slices.Clone(n.sockets.tcp["admin"])
@@ -119,7 +120,8 @@ func (l tlsListener) Accept() (net.Conn, error) {
 	})}, nil
 }
 
-// optionalTLSConn detects TLS on first use, so that a silent client cannot block Accept.
+// optionalTLSConn detects whether the client uses TLS. Detection waits until the first Read or Write, so that a silent
+// client cannot block Accept.
 type optionalTLSConn struct {
 	net.Conn
 	detect func() net.Conn

@@ -22,7 +22,7 @@ import (
 type listenFlag struct {
 	flag          string
 	addr          string // [HOST]:PORT
-	tcp, udp      string // socket names in the ports file and in status; empty if the protocol is unused
+	tcp, udp      string // socket names in the ports file and `trunkline status`; empty if the protocol is unused
 	firstHostOnly bool
 }
 
@@ -53,7 +53,7 @@ func (s *Config) listenFlags() []listenFlag {
 
 type bindHost struct {
 	host     string
-	optional bool // whether to skip the host if the machine lacks its address
+	optional bool // whether to skip this host if the address is unavailable on this machine
 }
 
 // hosts returns the hosts to listen on. If l.addr has only a port, the hosts come from the bind argument (--bind-addr).
@@ -157,7 +157,7 @@ func portsInUseError(inUse []listenFlag, bind []string) error {
 	return fmt.Errorf("ports %s are in use, probably by another node; stop it or use --bind-addr%s", strings.Join(ports, ", "), example)
 }
 
-// freePortAttempts limits the search for a port that is free on all hosts, for both TCP and UDP.
+// freePortAttempts is the maximum number of attempts to find a port that is free on all hosts, for both TCP and UDP.
 const freePortAttempts = 32
 
 // listen binds the sockets of l and adds them to b. On error, b is unchanged.
@@ -181,7 +181,8 @@ func (b sockets) listen(l listenFlag, bind []string) error {
 	return err
 }
 
-// bindHosts binds the same port on every host. With port 0, the first socket determines the port.
+// bindHosts binds the same port on every host. If the port is 0, the kernel picks a port for the first socket, and the other
+// sockets reuse that port.
 func (b sockets) bindHosts(l listenFlag, hosts []bindHost) error {
 	port := portOf(l.addr)
 	bind := func(host string) error {

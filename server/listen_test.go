@@ -30,7 +30,7 @@ func TestPortZeroIsOnePortOnAllHosts(t *testing.T) {
 }
 
 func TestMissingHosts(t *testing.T) {
-	// 192.0.2.1 is reserved for documentation, so no machine has it.
+	// 192.0.2.1 is reserved for documentation, so it is never a local address.
 	b, l := newSockets(), listenFlag{tcp: "client", addr: "192.0.2.1:0"}
 	if err := b.listen(l, nil); err == nil || !strings.Contains(err.Error(), "does not have the address 192.0.2.1") {
 		t.Errorf("required host: %v", err)

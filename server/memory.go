@@ -9,10 +9,11 @@ import (
 	"strconv"
 )
 
-// minBufferMemory is the lower bound for the default of --buffer-memory. It also applies if the memory limit is unknown.
+// minBufferMemory is the smallest default value for --buffer-memory. It is also the default if the memory limit is unknown.
 const minBufferMemory = 128 << 20
 
-// bufferMemory returns --buffer-memory, which defaults to a quarter of the process's memory limit.
+// bufferMemory returns --buffer-memory in bytes. The default is a quarter of the process's memory limit, but at least
+// minBufferMemory.
 func (s *Config) bufferMemory() int64 {
 	if s.BufferMemory > 0 {
 		return int64(s.BufferMemory)

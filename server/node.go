@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// stopTimeout limits the wait for components to stop after the drain.
+	// stopTimeout is how long shutdown waits for the components to stop after the drain.
 	stopTimeout = 10 * time.Second
 	// handOverTimeout is the time limit for transferring leadership during shutdown.
 	handOverTimeout = 3 * time.Second
@@ -41,8 +41,7 @@ var (
 	errNoLease  = errors.New("the node has no lease; check that it can reach the leader")
 )
 
-// node holds the components of a running node, from binding its ports to shutdown. Each in-process restart creates a new
-// node value.
+// node holds the sockets and components of a running node. Each in-process restart creates a new node value.
 type node struct {
 	runner
 	started    time.Time
@@ -60,7 +59,8 @@ type node struct {
 	logins  *logins.Store
 	admin   *admin.Server
 
-	// joined reports whether the fields below are initialized. Check it before using them.
+	// joined is set once initAfterJoin has succeeded. Code that can run earlier must check joined before using the fields
+	// below.
 	joined      atomic.Bool
 	keyID       string
 	publicKey   ed25519.PublicKey

@@ -75,8 +75,7 @@ func TestDrainingNodeIsNotReady(t *testing.T) {
 	}
 }
 
-// After serveWhileJoining stops, the listener must still accept connections, even if an idle client was connected at the
-// time.
+// Stopping serveWhileJoining must leave the listener open, even while an idle client is connected.
 func TestJoiningServerLeavesListenersOpen(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

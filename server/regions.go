@@ -18,7 +18,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/api"
 )
 
-// maxClientURLBytes is the maximum length of the client URL that a peer reports.
 const maxClientURLBytes = 300
 
 // publicNodes returns the cluster's nodes for DNS and region discovery. It includes dead nodes, marked as not ready, so that
@@ -64,7 +63,7 @@ func (n *node) regions() []api.Region {
 	switch {
 	case n.checkReady() != nil:
 	case n.cfg.DNSZone == "":
-		urls[n.cfg.Region] = "" // the API substitutes the request's host
+		urls[n.cfg.Region] = "" // package api replaces an empty URL with the URL of this node
 	default:
 		urls[n.cfg.Region] = n.clientURL()
 	}

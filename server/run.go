@@ -18,7 +18,7 @@ const (
 	// duplicateSignalWindow is the period after the first stop signal in which further signals are ignored. Supervisors
 	// often signal both the process and its process group, and the duplicate signal must not force the shutdown.
 	duplicateSignalWindow = 200 * time.Millisecond
-	// forceTimeout is how long the shutdown may continue after a second stop signal.
+	// forceTimeout is how long to wait for the shutdown to finish after a second stop signal.
 	forceTimeout = 2 * time.Second
 
 	// stableUptime is how long a node must run before its restart backoff is reset.
@@ -89,7 +89,8 @@ func (r runner) run(ctx context.Context) error {
 	})
 }
 
-// restartLoop calls runOnce again each time the cluster expires the node's lease, with exponential backoff.
+// restartLoop calls runOnce, and calls it again with exponential backoff whenever it fails because the node lease expired.
+// Any other result, or a stop request, ends the loop.
 func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested bool, err error)) error {
 	var backoff time.Duration
 	for {

@@ -26,7 +26,7 @@ func TestStoppedNodeDoesNotRestart(t *testing.T) {
 	}
 }
 
-// The first restart is immediate, so that a node returns quickly after a partition.
+// The first restart is immediate, so that a node rejoins quickly after a network partition.
 func TestRestartsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := runner{log: discardLog}

@@ -15,7 +15,7 @@ func (n *node) initQUIC() (err error) {
 	if len(n.sockets.udp["quic"]) == 0 {
 		return nil
 	}
-	// Disable quic-go's warning about small UDP buffers, because it bypasses the node's logger. See
+	// Disable the quic-go warning about small UDP buffers, because quic-go prints it without using the node's logger. See
 	// docs/operations/sizing.md for the buffer settings.
 	if err := os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true"); err != nil {
 		return err

@@ -11,13 +11,14 @@ import (
 // Duration is a non-negative duration flag. It accepts Go durations and whole days, such as 365d.
 type Duration time.Duration
 
-// maxDuration is low enough that sums of durations cannot overflow.
+// maxDuration is the largest accepted Duration. It is low enough that adding two durations cannot overflow.
 const maxDuration = 100 * 365 * 24 * time.Hour
 
 // Duration converts s to a time.Duration.
 func (s Duration) Duration() time.Duration { return time.Duration(s) }
 
-// String formats s like a time.Duration, except that two or more whole days use the "d" suffix.
+// String formats s in days, such as 365d, if s is a whole number of days and at least 48h. Otherwise it formats s like a
+// time.Duration.
 func (s Duration) String() string {
 	const day = 24 * time.Hour
 	if d := time.Duration(s); d >= 2*day && d%day == 0 {
@@ -101,7 +102,7 @@ func (s *ConnLimit) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// resolve returns the number of connections for the given file descriptor limit.
+// resolve returns the maximum number of connections, given the process's file descriptor limit.
 func (s ConnLimit) resolve(descriptors uint64) int {
 	if s == halfOfDescriptors {
 		return int(max(1, min(descriptors/2, math.MaxInt32)))

@@ -134,7 +134,7 @@ func parseArgs(t *testing.T, term *testCLI, args ...string) (*commands, *flagRes
 	return &g, src, err
 }
 
-// writeCertificate writes a new self-signed certificate for localhost and its key.
+// writeCertificate generates a self-signed certificate for localhost, and writes the certificate and its key as PEM files.
 func writeCertificate(t *testing.T, certFile, keyFile string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

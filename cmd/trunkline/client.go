@@ -38,7 +38,7 @@ func (f *queryFlags) targetNode() string { return f.Node }
 // appID is the full ID of the app selected on the command line. An empty ID means all apps.
 type appID = string
 
-// bindAdmin resolves the *admin.Client and appID parameters of the selected command's Run method.
+// bindAdmin supplies the admin clients and the app ID as arguments for the Run method of the selected command.
 func bindAdmin(ctx context.Context, k *kong.Context) error {
 	command := k.Selected().Target.Addr().Interface()
 	remote, ok := command.(interface {

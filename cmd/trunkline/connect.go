@@ -106,7 +106,8 @@ func dropTimeAndLevel(_ []string, a slog.Attr) slog.Attr {
 	return a
 }
 
-// wrapClientError wraps the client's final error with the room name. It returns nil if the user canceled the command.
+// wrapClientError adds the room name to the client's final error. It returns nil if the client stopped because ctx was
+// canceled.
 func (c *connectCommand) wrapClientError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled) {
 		return nil

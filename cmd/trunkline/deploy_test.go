@@ -129,7 +129,7 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 	}
 }
 
-// The dashboard and the alert rules may use only labels from our metrics or from Prometheus.
+// Every label in the dashboard and the alert rules must come from Trunkline's metrics or from Prometheus.
 func TestDeployUsesLabelsThatExist(t *testing.T) {
 	t.Parallel()
 	known := []string{"job", "instance", "le", "peer", "status", "direction", "reason", "result"}

@@ -52,7 +52,7 @@ var fakeMembers = []admin.Member{
 	{NodeID: "n4", Status: "live", Role: "joining", GossipAddr: "10.0.0.4:7946", LeaseMillis: -1, Lag: -1},
 }
 
-// fakeCluster returns a cluster in which n4 does not respond, and n2 and n3 have no link.
+// fakeCluster returns a cluster status in which n4 does not respond and the link between n2 and n3 is down.
 func fakeCluster() admin.ClusterStatus {
 	status := admin.ClusterStatus{
 		Cluster: "shop", Incarnation: "0123456789abcdef0123456789abcdef", Generation: 1, Profile: "one-region", Region: "eu", AskedAt: "n1",

@@ -51,7 +51,8 @@ func main() {
 	}))
 }
 
-// installSignalHandlers installs signal handlers for long-running commands. Other commands keep the default handling.
+// installSignalHandlers routes signals to the given channels if the command is long-running. Other commands keep the default
+// signal handling.
 func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":

@@ -176,7 +176,8 @@ func startEcho(t *testing.T, a *testNode) {
 	}
 }
 
-// The fastest start counts. Other processes can delay some starts, but a slow step in the node delays all of them.
+// The test checks only the fastest of several starts. A busy machine delays some starts, but a regression delays every
+// start.
 func TestDevStartsWithinASecond(t *testing.T) {
 	var took []time.Duration
 	for range 20 {
@@ -236,7 +237,7 @@ func TestConnectTalksToABackend(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\nworld\n", "abc")
-	// The reply can arrive before the room's assignment is confirmed, so poll while the status is "tentative".
+	// The reply can arrive while the room is still tentative, so poll until the status changes.
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); {
 		if !strings.Contains(a.mustRun(t, "", "where", "abc"), "tentative") {
 			break
@@ -448,7 +449,7 @@ func servedCertificate(t *testing.T, address string) []byte {
 	return conn.(*tls.Conn).ConnectionState().PeerCertificates[0].Raw
 }
 
-// A restart in the same process reuses the data directory, so no file may stay locked.
+// A node must release its file locks on shutdown, because an in-process restart reopens the same data directory.
 func TestNodeThatNeverJoinedReleasesItsFiles(t *testing.T) {
 	t.Parallel()
 	args := []string{"serve", "--tls", "off", "--data-dir", t.TempDir(), "--key-file", writeKeyFile(t), "--node-id", "n1"}

@@ -101,7 +101,7 @@ func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 	var typed string
 	_, err := fmt.Fscanln(w.stdin, &typed)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		_, _ = fmt.Fprintln(w.stderr) // the input ended without a newline
+		_, _ = fmt.Fprintln(w.stderr) // end the prompt line, because the terminal echoed no newline
 	}
 	if typed != word {
 		return errors.New("canceled: the confirmation did not match; try again, or pass --yes to skip the confirmation")

@@ -59,7 +59,7 @@ func TestHangupReloadsCertificateTokenAndLogLevel(t *testing.T) {
 	}
 }
 
-// SIGHUP makes the serve command reload its configuration. Other long-running commands shut down gracefully.
+// On SIGHUP, the serve command reloads its configuration, and other long-running commands shut down gracefully.
 func TestOnlyServeReloadsOnHangup(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	if err != nil {

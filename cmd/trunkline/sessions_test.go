@@ -47,7 +47,8 @@ func TestSessionsAreCountedOverAllNodes(t *testing.T) {
 // sessionCounts holds the number of sessions that each command reports.
 type sessionCounts struct{ rooms, where, whereOwner, backends int }
 
-// countSessions returns zero counts unless the node lists exactly one room and one backend.
+// countSessions returns the session counts from the rooms, where and backends commands. All counts are zero unless the node
+// lists exactly one room and one backend.
 func (a *testNode) countSessions(t *testing.T) sessionCounts {
 	t.Helper()
 	var rooms admin.RoomList

@@ -140,7 +140,7 @@ func TestConfigCheckShowsSources(t *testing.T) {
 	}
 }
 
-// Command lines are visible to all users of a machine, so flags must refer to secrets by file.
+// Command lines are visible to all users of a machine, so secrets must be passed in files.
 func TestNoFlagTakesASecret(t *testing.T) {
 	t.Parallel()
 	parser, _ := newParser(new(commands), &newTestCLI("").cli)

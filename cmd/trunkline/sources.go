@@ -15,8 +15,8 @@ import (
 
 const maxConfigBytes = 1 << 20
 
-// flagResolver is a kong resolver. It fills unset flags from the environment, and then from the configuration file. Empty
-// variables count as unset.
+// flagResolver is a kong resolver that fills unset flags from environment variables and the configuration file. A non-empty
+// environment variable takes precedence over the file.
 type flagResolver struct {
 	env       map[string]string
 	variables map[*kong.Flag]string // environment variable names by flag

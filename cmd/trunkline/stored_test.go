@@ -62,7 +62,7 @@ func TestNoGameDataIsStored(t *testing.T) {
 	checkDocumentedFiles(t, files)
 }
 
-// checkDocumentedFiles checks that docs/what-is-stored.md lists exactly these files.
+// checkDocumentedFiles checks that docs/what-is-stored.md lists exactly the given files.
 func checkDocumentedFiles(t *testing.T, files map[string]bool) {
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join(repository, "docs/what-is-stored.md"))

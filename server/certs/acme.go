@@ -226,7 +226,7 @@ func (a *ACME) renewCheckInterval() time.Duration {
 	return max(every, time.Second)
 }
 
-// leaf returns the domain's certificate, or nil if it has not been issued.
+// leaf returns the domain's certificate, or nil if none has been issued yet.
 func (a *ACME) leaf(domain string) *x509.Certificate {
 	if r := a.state.Load(); r != nil {
 		for _, found := range r.cache.AllMatchingCertificates(domain) {
@@ -248,7 +248,7 @@ func (a *ACME) Certificates() (out []Info) {
 	return out
 }
 
-// Collect emits the order counters.
+// Collect emits the number of successful and failed certificate orders.
 func (a *ACME) Collect(emit func(name string, value float64, labels ...string)) {
 	emit("certificate_orders_total", float64(a.ordered.Load()), "result", "done")
 	emit("certificate_orders_total", float64(a.failed.Load()), "result", "failed")
@@ -260,8 +260,8 @@ func (a *ACME) managesName(name string) bool {
 	return slices.Contains(a.cfg.Domains, name) || slices.Contains(a.cfg.Domains, "*."+parent)
 }
 
-// certificate returns the certificate for a ClientHello, or nil if it has not been issued. Unknown names get the first
-// domain's certificate.
+// certificate returns the certificate for the server name in hello, or nil if that certificate has not been issued yet. For
+// an unknown name, it uses the first configured domain.
 func (a *ACME) certificate(hello *tls.ClientHelloInfo) *tls.Certificate {
 	r := a.state.Load()
 	if r == nil {

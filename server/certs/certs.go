@@ -36,8 +36,8 @@ type Reloader struct {
 	failed    uint64
 }
 
-// isSameVersion reports whether a and b describe the same, unmodified file. Size and modification time alone could miss a
-// replaced file.
+// isSameVersion reports whether a and b describe the same, unmodified file. It also compares file identity, because a
+// replacement file can have the same size and modification time.
 func isSameVersion(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
 }
@@ -137,8 +137,8 @@ func LoadFiles(certFiles, keyFiles []string, log *slog.Logger) (Files, error) {
 	return files, nil
 }
 
-// GetCertificate returns the first certificate that the client supports. If the client supports none of them, it returns the
-// certificate of f[0].
+// GetCertificate returns the first certificate that matches the client's requested server name and algorithms. If none
+// matches, it returns the first certificate in f.
 func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	for _, r := range f {
 		if pair := r.Certificate(); hello.SupportsCertificate(pair) == nil {
@@ -180,7 +180,7 @@ type Info struct {
 	Expires time.Time // zero until the certificate is issued
 }
 
-// Collect emits the reload counters.
+// Collect emits the number of successful and failed certificate reloads.
 func (f Files) Collect(emit func(name string, value float64, labels ...string)) {
 	var reloads, failed uint64
 	for _, r := range f {

@@ -80,7 +80,7 @@ func TestChangedFilesAreReadAgain(t *testing.T) {
 		t.Error("the changed certificate is not served")
 	}
 
-	// The last valid certificate must survive a partial update and missing files.
+	// The last valid certificate must stay in use if a file becomes invalid or is deleted.
 	if err := errors.Join(os.WriteFile(cert+".next", []byte("no certificate"), 0o600), os.Rename(cert+".next", cert)); err != nil {
 		t.Fatal(err)
 	}

@@ -25,13 +25,13 @@ import (
 
 const (
 	caLifetime = 10 * 365 * 24 * time.Hour
-	// minCAValidity is the remaining validity below which OpenDevCA replaces the CA.
+	// minCAValidity is how long a stored CA must remain valid to be reused. OpenDevCA replaces a CA that expires sooner.
 	minCAValidity = 365 * 24 * time.Hour
-	// lockTimeout limits the wait for other processes that are opening the same CA.
+	// lockTimeout is how long OpenDevCA waits for another process to unlock the CA directory.
 	lockTimeout = 5 * time.Second
 	// leafLifetime stays below 14 days, the limit for certificates that WebTransport clients trust by hash.
 	leafLifetime = 13 * 24 * time.Hour
-	// renewBefore is the remaining validity at which the leaf certificate is reissued.
+	// renewBefore is how long before its expiry the leaf certificate is reissued.
 	renewBefore = 24 * time.Hour
 )
 
@@ -163,7 +163,7 @@ func (d *DevCA) GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	return d.pair, nil
 }
 
-// Hash returns the base64 SHA-256 of the leaf certificate, which WebTransport clients can pin.
+// Hash returns the base64-encoded SHA-256 hash of the leaf certificate. WebTransport clients can pin this hash.
 func (d *DevCA) Hash() (string, error) {
 	pair, err := d.GetCertificate(nil)
 	if err != nil {

@@ -24,7 +24,7 @@ func openDev(t *testing.T, dir string, hosts ...string) (*DevCA, string) {
 	return d, string(text)
 }
 
-// checkTrusted checks that d's leaf certificate verifies for host against the given CA.
+// checkTrusted checks that d's leaf certificate is valid for host and signed by the given CA.
 func checkTrusted(t *testing.T, ca string, d *DevCA, host string) {
 	t.Helper()
 	pool := x509.NewCertPool()

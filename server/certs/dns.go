@@ -19,7 +19,7 @@ const dnsRecordPrefix = "acme-dns"
 // an order never deletes its record.
 const challengeTTL = time.Hour
 
-// Challenges returns the TXT records of a name such as _acme-challenge.play.example.com.
+// Challenges returns the TXT values of the unexpired DNS-01 challenges for a name such as _acme-challenge.play.example.com.
 func Challenges(table Table, name string) (out []string) {
 	for _, record := range table.Records(path.Join(dnsRecordPrefix, name)) {
 		if data, ok := table.Record(record); ok && !isStaleChallenge(record) {
@@ -37,7 +37,7 @@ func isStaleChallenge(record string) bool {
 // dnsSolver solves DNS-01 challenges through the nodes' own name servers.
 type dnsSolver struct{ Table }
 
-// Present stores the challenge record in the table.
+// Present stores the challenge record in the table, and deletes expired challenge records for the same name.
 func (s dnsSolver) Present(ctx context.Context, c acme.Challenge) error {
 	root := path.Join(dnsRecordPrefix, c.DNS01TXTRecordName())
 	for _, record := range s.Records(root) {

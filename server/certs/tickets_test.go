@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// connect performs a handshake and reads one byte, so that the client processes the session ticket.
+// connect performs a handshake and reports whether the session was resumed. It reads until EOF, so that the client processes
+// the new session ticket.
 func connect(t *testing.T, server, client *tls.Config) (resumed bool) {
 	t.Helper()
 	ln, err := tls.Listen("tcp", "127.0.0.1:0", server)

@@ -18,7 +18,7 @@ type client struct {
 
 	sent         int
 	replies      int    // replies received, excluding duplicates
-	handled      int    // messages that a backend has handled, in order
+	handled      int    // number of messages that the backends have handled, excluding duplicates
 	repeated     int    // messages that were handled a second time
 	highestReply int    // highest message number in any reply
 	backend      string // name of the backend that sent the latest reply

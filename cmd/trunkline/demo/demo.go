@@ -102,7 +102,6 @@ func (d *demo) keepRunning(ctx context.Context) error {
 	return nil
 }
 
-// appID derives the app ID by hashing the app secret.
 func (d *demo) appID() string { return fmt.Sprintf("%x", sha256.Sum256([]byte(d.secret))) }
 
 // crashBackend crashes the backend that hosts the first client's room.
