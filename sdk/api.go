@@ -56,7 +56,7 @@ func (e *APIError) Error() string {
 	return fmt.Sprintf("HTTP %d: %s", e.Status, cmp.Or(e.Message, http.StatusText(e.Status)))
 }
 
-// LoginAnonymous creates a new anonymous user and returns its token.
+// LoginAnonymous creates an anonymous user and returns the user's token.
 func (a API) LoginAnonymous(ctx context.Context) (token string, err error) {
 	return a.Login(ctx, "anonymous", Credentials{})
 }

@@ -15,7 +15,7 @@ import (
 type attachment struct {
 	b              *Backend
 	tun            *tunnel.Attachment
-	flushRequests  chan struct{} // requests a flush from controlLoop
+	flushRequests  chan struct{} // received by controlLoop
 	goAway         chan struct{} // signaled when the node sends GoAway
 	flushTimer     *time.Timer   // flushes the output of slow handlers
 	flushScheduled atomic.Bool   // flushTimer is running
@@ -46,14 +46,15 @@ func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
 	return att
 }
 
-// scheduleFlush flushes the tunnel within flushAfter, even if handlers are still running.
+// scheduleFlush arranges for the tunnel to be flushed within flushAfter, even if handlers are still running.
 func (att *attachment) scheduleFlush() {
 	if !att.flushScheduled.Load() && att.flushScheduled.CompareAndSwap(false, true) {
 		att.flushTimer.Reset(flushAfter)
 	}
 }
 
-// serve runs the tunnel until it closes. When ctx is canceled, it notifies the node of the shutdown and closes the tunnel.
+// serve runs the tunnel until the tunnel closes. When ctx is canceled, serve notifies the node of the shutdown and closes
+// the tunnel.
 func (att *attachment) serve(ctx context.Context) error {
 	ended := make(chan struct{})
 	loopDone := make(chan struct{})
@@ -178,7 +179,8 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 	r.returnCredit(att, len(payload))
 }
 
-// Closed ends a session once its earlier messages have been handled.
+// Closed ends a session once its earlier messages have been handled. If the session has another open channel, it continues
+// on that channel instead.
 func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	in := att.inputs[channel]
 	if in == nil {
@@ -240,7 +242,7 @@ func (att *attachment) GoAway() {
 	}
 }
 
-// flushOutput flushes the tunnel. While other rooms are running handlers, it leaves the flush to controlLoop, so that
+// flushOutput flushes the tunnel. If other rooms are running handlers, controlLoop performs the flush instead, so that
 // several rooms share one write.
 func (att *attachment) flushOutput(otherRoomsBusy bool) {
 	if !otherRoomsBusy {

@@ -15,8 +15,9 @@ import (
 // Handlers are a backend's callbacks. The handlers of one room run one at a time and in order. Different rooms run
 // concurrently, so a handler that blocks only delays its own room. All handlers are optional.
 //
-// Messages that a handler sends are written within a millisecond, or immediately by [Room.Flush]. If a handler panics, the
-// backend logs the stack trace and releases the room. Other rooms are unaffected.
+// Messages that a handler sends are buffered for up to a millisecond. Call [Room.Flush] to write them immediately.
+//
+// If a handler panics, the backend logs the stack trace and gives up the room. Other rooms are unaffected.
 type Handlers struct {
 	// NewRoom initializes a new room. It receives the creator's user ID and the data of the create request. data is only
 	// valid during the call. If NewRoom returns an error, the room is offered to another backend.
@@ -26,23 +27,22 @@ type Handlers struct {
 	// default with code 4000. If Load is nil, NewRoom is called with an empty user and no data.
 	Load func(r *Room) error
 	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
-	// Join. Returning an error closes the session, and a *CloseError sets the code and reason. After a node failure, a user
-	// may rejoin a few seconds before Leave is called for the old session.
+	// Join. Returning an error closes the session. Return a *CloseError to choose the code and reason. After a node failure,
+	// a user may rejoin a few seconds before Leave is called for the old session.
 	Join func(r *Room, session *Session) error
 	// Leave is called when a session ends, once for each Join that returned nil. If the whole room leaves this backend, Gone
 	// is called instead.
 	Leave func(r *Room, session *Session)
 	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
-	// Gone is called after the room has been released or has moved to another backend. It is the last handler to run for the
-	// room.
+	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
+	// last handler to run for the room.
 	Gone func(r *Room)
 }
 
 // BackendConfig configures a backend.
 type BackendConfig struct {
-	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn, starting with a
-	// random one.
+	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn.
 	Addrs []string
 	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
@@ -55,7 +55,9 @@ type BackendConfig struct {
 	Region string
 	// Version is the optional version of the backend program, at most 64 bytes.
 	Version string
-	// Capacity is the maximum number of sessions that the backend should receive. Zero leaves it unspecified.
+	// Capacity is a soft limit on both the number of sessions and the number of rooms. Once either number reaches Capacity,
+	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the limit on sessions. Zero
+	// means 1,000 rooms and any number of sessions.
 	Capacity int
 	// Login optionally sets the app's login providers.
 	Login *Login
@@ -109,8 +111,8 @@ type GoogleLogin struct {
 	ClientID string `json:"clientId"`
 }
 
-// CloseError is a close code with a reason. Handlers.Join can return a CloseError to choose how the session is closed. After
-// codes 4100 to 4399, the client reconnects with a delay. After codes 4600 to 4999, it does not reconnect.
+// CloseError is a close code with a reason. Handlers.Join can return a CloseError to choose how the session is closed. Codes
+// 4100 to 4399 make the client reconnect after a delay. Codes 4600 to 4999 stop the client from reconnecting.
 type CloseError struct {
 	Code   wire.Code
 	Reason string
@@ -119,7 +121,7 @@ type CloseError struct {
 func (e *CloseError) Error() string { return fmt.Sprintf("closed with code %d: %q", e.Code, e.Reason) }
 
 var (
-	// ErrDetached means that the backend is not connected to a node, so the message was not sent.
+	// ErrDetached means that a message was not sent, because the tunnel is down or the session has not resumed yet.
 	ErrDetached = errors.New("the backend is not connected to a node")
 	// ErrGone means that the room, the session or the client has ended.
 	ErrGone = errors.New("the room or session has ended")

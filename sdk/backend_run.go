@@ -21,13 +21,14 @@ import (
 const (
 	// maxMessage is the default and the upper bound for MaxMessage.
 	maxMessage = 15 << 20
-	// writeTimeout is how long a write may make no progress before the connection is closed.
+	// writeTimeout is the time after which a stalled write closes the connection.
 	writeTimeout = 10 * time.Second
 	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
 	// timeout.
 	dialTimeout = 10 * time.Second
-	// initialDialTimeout limits a backend's first dial. Dialing and registration together may take twice as long. That total
-	// must stay below 7.5 seconds, after which the backend of a failed node loses its rooms.
+	// initialDialTimeout is the timeout of a backend's first dial. The whole attempt, including registration, times out
+	// after twice this duration. That total must stay below 7.5 seconds, because a backend loses its rooms that long after
+	// its node fails.
 	initialDialTimeout = 3 * time.Second
 	defaultRejoinWait  = 10 * time.Second
 )
@@ -49,7 +50,7 @@ type Backend struct {
 
 	mu           sync.Mutex
 	rooms        map[wire.RoomID]*Room
-	closingRooms map[wire.RoomID]<-chan struct{} // Room.finished of each removed room, until its Gone handler returns
+	closingRooms map[wire.RoomID]<-chan struct{} // Room.finished channels of removed rooms whose handlers are still running
 	att          *attachment                     // nil while detached
 }
 
@@ -105,8 +106,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	return b, nil
 }
 
-// Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, it detaches, waits for
-// running handlers and returns nil. It returns an error if the node permanently rejects the backend.
+// Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run closes the tunnel,
+// calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an error if the node permanently
+// rejects the backend.
 func (b *Backend) Run(ctx context.Context) error {
 	b.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
 	defer b.wg.Wait()
@@ -302,8 +304,8 @@ func (b *Backend) markFinished(r *Room) {
 	}
 }
 
-// findOrCreateRoom returns the room with the given ID and epoch, and creates it if necessary. It evicts a room with the same ID from an
-// earlier epoch.
+// findOrCreateRoom returns the room with the given ID and epoch, creating the room if necessary. An existing room with the
+// same ID but a different epoch is evicted.
 func (b *Backend) findOrCreateRoom(att *attachment, id wire.RoomID, epoch wire.Epoch) (r *Room, created bool) {
 	b.mu.Lock()
 	old := b.rooms[id]

@@ -17,7 +17,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// recordingHandlers returns handlers that record their calls in j.
 func recordingHandlers(j *eventLog) Handlers {
 	return Handlers{
 		NewRoom: func(r *Room, user string, data []byte) error {

@@ -22,15 +22,15 @@ const (
 	maxBackoff = 5 * time.Second
 )
 
-// backoff chooses the address and the delay of each connection attempt. The delay doubles after each round of failures and
-// after each ReconnectLater code, up to maxBackoff. Jitter keeps the clients of a failed node from reconnecting all at once.
+// backoff chooses the address and the delay of each connection attempt. A round tries each address once. The delay between
+// rounds doubles up to maxBackoff. Jitter keeps the clients of a failed node from reconnecting all at once.
 type backoff struct {
 	addrs    []string
 	index    int
 	attempts int // addresses dialed in the current round
 	delay    time.Duration
-	// timeout limits a backend's dial. Dialing and registration together may take twice as long. The timeout grows after
-	// each failed round, in case the network or DNS is slow.
+	// timeout is the backend's dial timeout. It doubles after each failed round, up to dialTimeout, in case the network or
+	// DNS is slow. Clients do not use it.
 	timeout time.Duration
 }
 
@@ -62,8 +62,8 @@ func (b *backoff) prefer(addr string, others []string) {
 	b.addrs, b.index = append([]string{addr}, others...), 0
 }
 
-// adaptTimeout derives the next timeout from the duration of a successful dial. A backend on a slow network can then reconnect
-// on its first attempt.
+// adaptTimeout sets the dial timeout to twice the duration of a successful dial, clamped between initialDialTimeout and
+// dialTimeout. A backend on a slow network can then reconnect on its first attempt.
 func (b *backoff) adaptTimeout(took time.Duration) {
 	b.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
 }
@@ -121,7 +121,7 @@ func addPortHint(addr string, err error) error {
 	return fmt.Errorf("%w; %s", err, portHints[scheme])
 }
 
-// failureLogInterval is the minimum time between two logged failures of one address.
+// failureLogInterval is the minimum time between log messages about the same failing address.
 const failureLogInterval = time.Minute
 
 // loggedFailures maps each address to the time at which its failure was last logged.

@@ -17,11 +17,10 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ClientConfig configures a client. All callbacks are optional. They run one at a time and finish before [Client.Run]
-// returns.
+// ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap and OnDisconnected are optional. They run
+// one at a time and finish before [Client.Run] returns.
 type ClientConfig struct {
-	// Addrs lists the URLs of one or more nodes. The client tries them in turn, starting with a random one. The scheme
-	// selects the transport:
+	// Addrs lists the URLs of one or more nodes. The client tries them in turn. The scheme selects the transport:
 	//   - "wss://host[:port]" or "ws://host[:port]" for WebSocket
 	//   - "quic://host:port" for QUIC, usually on port 443
 	//   - "tls://host:port" or "tcp://host:port" for TCP, usually on port 7148
@@ -45,7 +44,7 @@ type ClientConfig struct {
 	// token is about to expire. Calls do not overlap.
 	//
 	// Return the same token until renew is true, which means that the token was rejected or is about to expire. If the node
-	// also rejects the new token, Run returns.
+	// also rejects the new token, Run returns an error.
 	//
 	// All tokens must belong to the same user, because the backend detects duplicate messages per user. Each anonymous login
 	// creates a new user, so log in once and keep the token.
@@ -78,7 +77,7 @@ type Connected struct {
 	Addr string
 	// Room is the ID of the room that the client joined.
 	Room wire.RoomID
-	// Resumed is true if the client was connected before.
+	// Resumed is true for every connection after the client's first.
 	Resumed bool
 }
 
@@ -113,7 +112,7 @@ type Client struct {
 
 	// Owned by the goroutine that calls Run.
 	lastReceived  uint64 // sequence number of the last received message
-	everConnected bool   // the client has connected at least once
+	everConnected bool
 	tokenRejected bool   // the node rejected the most recent token
 	user          string // user ID in the last token from TokenSource, if known
 	nearest       string // address in a nearer region to try next, if any
@@ -205,7 +204,7 @@ func checkAddr(addr string) error {
 	return nil
 }
 
-// Send queues a copy of data for the backend. While the client is disconnected, it buffers up to ClientConfig.Keep bytes.
+// Send queues a copy of data for the backend. Up to ClientConfig.Keep bytes are buffered while the client is disconnected.
 // Call [Client.Flush] before you stop the client.
 //
 // Send is safe for concurrent use. It can return [ErrTooBig] or [ErrFull]. After Run has returned, it returns [ErrGone].
@@ -239,8 +238,8 @@ func (c *Client) Send(data []byte) error {
 // SendUnreliable sends a message that may be lost, such as a position update. The message is never resent and skips the
 // queue of reliable messages. On QUIC, it is sent as a datagram. It may be dropped if the connection is slow or down.
 //
-// Messages of up to 1,000 bytes fit on every transport. SendUnreliable returns [ErrTooBig] above 32 KiB, and [ErrGone] after
-// Run has returned.
+// Messages of up to 1,000 bytes fit on every transport. SendUnreliable returns [ErrTooBig] if data exceeds 32 KiB or
+// ClientConfig.MaxMessage. It returns [ErrGone] after Run has returned.
 func (c *Client) SendUnreliable(data []byte) error {
 	if len(data) > min(c.cfg.MaxMessage, wire.MaxFragment) {
 		return ErrTooBig
@@ -317,8 +316,7 @@ func (c *Client) startAt(seq uint64) {
 	c.resendFrom(seq)
 }
 
-// countUpTo returns how many of the first limit pending messages have a sequence number of at most seq. The caller holds
-// c.mu.
+// countUpTo counts the messages in c.pending[:limit] whose sequence number is at most seq. The caller holds c.mu.
 func (c *Client) countUpTo(seq uint64, limit int) (n int) {
 	for n < limit && c.pending[n].seq <= seq {
 		n++

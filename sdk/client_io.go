@@ -72,8 +72,8 @@ func (o *outbox) renewToken(ctx context.Context) {
 	}
 }
 
-// writeLoop writes queued frames until the connection closes. When ctx is canceled, it sends a Close frame. After a write error it
-// closes the transport, which stops the reader.
+// writeLoop writes queued frames and heartbeats until the connection closes. When ctx is canceled, writeLoop sends a Close
+// frame. After a write error it closes the transport, which stops the reader.
 func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()

@@ -68,8 +68,8 @@ func (c *Client) Run(ctx context.Context) error {
 	}
 }
 
-// shouldReconnect reports whether to reconnect after a close code, and updates the backoff. If the token was rejected, the client
-// immediately retries once with a new token.
+// shouldReconnect reports whether to reconnect after a close code, and updates the backoff. If the token was rejected and
+// TokenSource is set, the client retries once with a new token.
 func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
 	policy := code.Reconnect()
 	if code.NewToken() && c.cfg.TokenSource != nil && !c.tokenRejected {
@@ -80,7 +80,7 @@ func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
 	return policy != wire.ReconnectNever
 }
 
-// connect opens one connection and serves it until it closes. It reports whether the node accepted the connection.
+// connect dials addr and serves the connection until it closes. accepted reports whether the handshake succeeded.
 func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err error) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()

@@ -31,7 +31,7 @@ type UserToken struct {
 	// Lifetime is how long the token is valid. The default is one hour. Nodes reject tokens that expire in more than 24
 	// hours.
 	Lifetime time.Duration
-	// App is the app's ID. By default it is derived from the secret, which only works for the app's first secret.
+	// App is the app's ID. By default it is derived from the secret. Set App if the secret is not the app's original secret.
 	App string
 }
 

@@ -45,7 +45,7 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1})
 	a.Flush()
 	j.expect(t, "join 2 u")
-	c.awaitLine(t, "joined 1") // an unconfirmed session would join again after the reconnect
+	c.awaitLine(t, "joined 1") // if the tunnel broke earlier, Join could run again after the reconnect
 	a.resetConn()
 	<-detached
 	turn()

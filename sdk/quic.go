@@ -17,13 +17,13 @@ import (
 
 const (
 	quicProtocol = "trunkline/1"
-	// quicAckTimeout is the minimum time that the client waits for any packet after a write. If none arrives, the client
-	// tries to reach the node from a new socket for up to migrationTimeout.
+	// quicAckTimeout is the minimum time that the client waits for any packet after a write or ping. If no packet arrives,
+	// the client tries to reach the node from a new socket for up to migrationTimeout.
 	quicAckTimeout   = 400 * time.Millisecond
 	migrationTimeout = 1100 * time.Millisecond
 	// quicHandshakeTimeout is the idle timeout during the handshake.
 	quicHandshakeTimeout = 2 * time.Second
-	// maxSockets limits the number of sockets that one connection opens for migration.
+	// maxSockets is the maximum number of UDP sockets per connection. Each migration attempt opens a new socket.
 	maxSockets         = 16
 	maxQueuedDatagrams = 64
 )
@@ -130,8 +130,8 @@ func (t *quicTransport) newCheckpoint() checkpoint {
 
 func (t *quicTransport) packetsReceived() uint64 { return t.conn.ConnectionStats().PacketsReceived }
 
-// requestPing makes monitor ping the node. Otherwise a client that only reads would not detect a dead node until its next
-// heartbeat.
+// requestPing asks the monitor goroutine to ping the node. Without these pings, a client that only reads would not detect a
+// dead node until the next heartbeat.
 func (t *quicTransport) requestPing() {
 	select {
 	case t.pingRequests <- struct{}{}:
@@ -202,7 +202,7 @@ func (t *quicTransport) migrate() error {
 		return err
 	}
 	if err := path.Probe(ctx); err != nil {
-		_ = path.Close() // frees one of the node's few connection IDs
+		_ = path.Close() // frees the path's connection ID, because the node issues only a few
 		return err
 	}
 	return path.Switch()

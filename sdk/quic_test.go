@@ -16,7 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// quicNode is a fake node for QUIC clients.
 type quicNode struct {
 	t      *testing.T
 	socket *faultySocket
@@ -252,7 +251,7 @@ func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
 	}
 }
 
-// The client must not mistake packet loss for an address change, because it can only migrate a few times.
+// The client must not mistake packet loss for an address change, because the number of migrations is limited.
 func TestQUICClientKeepsItsSocketWhenPacketsAreLost(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

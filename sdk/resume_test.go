@@ -137,7 +137,7 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	}
 }
 
-// Messages that a room sends while the tunnel is down are lost, so the backend must report a gap to their recipients.
+// Messages that a room sends while the tunnel is down are lost, so the backend must report a gap to the affected sessions.
 func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
@@ -189,7 +189,7 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	}
 }
 
-// If the tunnel breaks during Join, Leave is called. Join runs again when the client returns.
+// If the tunnel breaks during Join, Leave is called. Join runs again when the node reopens the session.
 func TestLeaveFollowsAJoinDuringWhichTheTunnelBroke(t *testing.T) {
 	for _, back := range []bool{true, false} {
 		c, j := newTunnelNode(t), newEventLog()

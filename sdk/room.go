@@ -45,7 +45,7 @@ type Room struct {
 	name           string // empty if only the ID is known
 	phase          phase
 	att            *attachment   // nil while detached
-	up             tunnel.Uplink // sends the room's frames on the tunnel uplinkAtt
+	up             tunnel.Uplink // belongs to uplinkAtt, which stays set while the room is detached
 	uplinkAtt      *attachment
 	sessions       map[clientKey]*Session
 	broadcasted    bool           // Broadcast or SendUser has been called since the tunnel last closed
@@ -94,8 +94,10 @@ func (r *Room) Name() string {
 func (r *Room) Context() context.Context { return r.ctx }
 
 // Do runs f and waits for it to return. f never runs concurrently with the room's handlers, so it needs no lock. Use Do from
-// timers and other goroutines. Calling Do from one of the room's handlers deadlocks. If the room has left this backend, Do
-// returns [ErrGone] without running f.
+// timers and other goroutines. Calling Do from one of the room's handlers deadlocks.
+//
+// If the room has left this backend, Do returns [ErrGone] without running f. If f panics, Do releases the room and returns
+// [ErrGone].
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
 	first, queued := r.push(event{kind: evDo, do: f, done: done}, nil)
@@ -108,7 +110,7 @@ func (r *Room) Do(f func()) error {
 	return <-done
 }
 
-// Sessions returns the room's sessions in unspecified order. During Join, it includes the joining session.
+// Sessions returns the room's sessions in unspecified order. During Join, the result includes the joining session.
 func (r *Room) Sessions() []*Session {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -164,8 +166,10 @@ func (r *Room) Flush() {
 }
 
 // Release removes the room from this backend. Save the room's data first. No further Join or Message handlers run, and Gone
-// is called once the node confirms the release. When a client connects to the room again, any of the app's backends may load
-// it.
+// is called once the node confirms the release. When a client connects again, any of the app's backends may load the room.
+//
+// Release returns [ErrDetached] while the tunnel is down. It returns [ErrGone] if the room is still loading or has already
+// left.
 func (r *Room) Release() error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -185,8 +189,8 @@ func (r *Room) Release() error {
 }
 
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
-// cannot change. Broadcast and SendUser pass a nil session. Unreliable messages never wait, and are dropped if the tunnel is
-// full.
+// cannot change. The recipient to is nil for Broadcast and SendUser. For an unreliable message, send does not wait, and a
+// congested tunnel drops the message.
 func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
@@ -294,7 +298,8 @@ func (r *Room) resume(att *attachment) {
 	r.channels = nil
 }
 
-// suspend detaches the room from a closed tunnel and reports whether the backend should keep it.
+// suspend detaches the room from a closed tunnel, and marks the sessions that may have missed messages. If the room is not
+// active, suspend evicts it and returns false.
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
 	if r.att != nil {

@@ -22,7 +22,7 @@ const (
 	evGone                            // the room was evicted
 )
 
-// event is one entry of a room's inbox. Its payload is arena[from:to].
+// event is one entry of a room's inbox. Its payload is Room.arena[from:to].
 type event struct {
 	kind        eventKind
 	confirmed   bool // evOpen: the join was already confirmed to the node
@@ -44,7 +44,7 @@ const backlogThreshold = 1024
 // maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped.
 const maxUnreliableBytes = 64 << 10
 
-// maxSpareArena is the size of the largest payload buffer that a room keeps for reuse.
+// maxSpareArena is the capacity in bytes of the largest payload buffer that a room keeps for reuse.
 const maxSpareArena = 64 << 10
 
 func (r *Room) drainInbox() {
@@ -169,8 +169,8 @@ func (r *Room) joinOrResume(e *event) {
 	if !joined {
 		before, ok := r.findEndedSession(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
-		// Report a gap if the client stayed connected after its previous session ended, because it missed the broadcasts in
-		// between. Also report a gap if the record of that session may have been dropped from r.ended.
+		// If the client stayed connected after its previous session ended, it has missed the broadcasts since then, so
+		// report a gap. Also report a gap if the previous session may have been dropped from r.ended.
 		if current && (ok && before.conn == s.conn || !ok && r.endedTruncated && s.resumed) {
 			r.up.Gap(e.channel, s.lastSent+1)
 		}
@@ -240,7 +240,8 @@ func (r *Room) rejectSession(s *Session, err error) {
 	_ = s.Close(code, reason)
 }
 
-// handleMessage calls the Message handler, unless the message is a duplicate.
+// handleMessage calls the Message handler, unless the message is a duplicate or its session is no longer active. For a
+// reliable message, it also schedules the acknowledgement and returns the flow control credit.
 func (r *Room) handleMessage(e *event, payload []byte) {
 	s := e.session
 	r.mu.Lock()
@@ -286,7 +287,7 @@ func (r *Room) handleDo(f func()) error {
 	return nil
 }
 
-// returnCredit gives the node back the flow control credit for a message of n bytes, even if the room has ended.
+// returnCredit returns the flow control credit for an n-byte message to the node, even if the room has ended.
 func (r *Room) returnCredit(att *attachment, n int) {
 	r.mu.Lock()
 	up, same := r.up, r.uplinkAtt == att
@@ -315,7 +316,7 @@ func (r *Room) sendAcks() {
 	r.pendingAcks = r.pendingAcks[:0]
 }
 
-// handleClose ends a session, unless it has resumed on another channel.
+// handleClose closes the event's channel. It also ends the session, unless the session has resumed on another channel.
 func (r *Room) handleClose(e *event) {
 	s := e.session
 	r.mu.Lock()

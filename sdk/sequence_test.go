@@ -162,8 +162,8 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	}
 }
 
-// An acknowledged heartbeat confirms that all earlier messages reached the node. After a reconnect, the backend reports a
-// gap only in rooms that sent messages after that heartbeat.
+// The backend uses acknowledged heartbeats to learn which messages have reached the node. After a reconnect, it reports a
+// gap only in rooms whose messages may not have arrived.
 func TestQuietSessionsMissNothing(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)

@@ -33,7 +33,7 @@ type Session struct {
 	resumed    bool // the client was reconnecting when it opened this session
 
 	// Owned by the tunnel's reader.
-	newestChannel *inboundChannel // the most recently opened channel
+	newestChannel *inboundChannel // head of the list of open channels, linked by prev
 	sentData      bool            // the client has sent a reliable message
 
 	// Owned by the worker that runs the room's handlers.
@@ -50,8 +50,8 @@ type clientKey struct {
 	id   wire.ClientID
 }
 
-// bindSession finds or creates a client's session and assigns it a channel. If the session has already joined, bindSession confirms the
-// join to the node and returns true.
+// bindSession finds or creates a client's session and binds the session to o.Channel. If the session has already joined,
+// bindSession confirms the join to the node and returns true.
 func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, confirmed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,8 +84,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, conf
 	return s, true
 }
 
-// skipSession discards a closed session that has not joined yet, if the room has a backlog. This bounds the room's memory while a
-// handler hangs. It reports whether it discarded the session.
+// skipSession discards a session that closed before its Join handler ran, but only if the room has a backlog. This bounds
+// the room's memory while a handler hangs. skipSession reports whether the session was discarded.
 func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,8 +99,8 @@ func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	return true
 }
 
-// trimInbox removes the events of sessions that skipSession discarded. It scans the inbox only when the slice is about to
-// grow. The caller holds r.mu.
+// trimInbox removes the evOpen events of sessions that skipSession discarded. It scans the inbox only when the slice is
+// about to grow. The caller holds r.mu.
 func (r *Room) trimInbox() {
 	n := len(r.inbox)
 	if n < backlogThreshold || n < cap(r.inbox) {
@@ -112,8 +112,8 @@ func (r *Room) trimInbox() {
 	}
 }
 
-// endedSession records a past session. Its client may still be connected to a node, or may reconnect and resend messages that were
-// already handled.
+// endedSession records a past session. If the same client joins again, the room uses the record to drop duplicate messages
+// and to report a gap.
 type endedSession struct {
 	client      clientKey
 	conn        wire.ConnID
@@ -122,7 +122,7 @@ type endedSession struct {
 }
 
 const (
-	// A room remembers at most maxEndedSessions past sessions, each for endedSessionTTL.
+	// maxEndedSessions and endedSessionTTL limit the number and the age of the entries in Room.ended.
 	maxEndedSessions = 4096
 	endedSessionTTL  = 10 * time.Minute
 )

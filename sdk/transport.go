@@ -23,19 +23,19 @@ import (
 
 const (
 	subprotocol = "trunkline.v1"
-	// readChunk is the minimum free buffer space for a read.
+	// readChunk is the minimum number of free buffer bytes for a read.
 	readChunk = 16 << 10
-	// writeBatch is the target size of a write. The last message of a batch may exceed it.
+	// writeBatch is the target size of a write in bytes. Messages are not split across batches, so a batch can be larger.
 	writeBatch = 64 << 10
-	// maxWSWrite is the size limit for outgoing WebSocket messages.
+	// maxWSWrite is the maximum size of an outgoing WebSocket message in bytes. writeAll also uses it as its chunk size.
 	maxWSWrite = 4 * wire.MaxFrame
-	// maxWSRead is the size limit for incoming WebSocket frames.
+	// maxWSRead is the maximum size of an incoming WebSocket frame in bytes.
 	maxWSRead = 1 << 20
 )
 
 // transport is a byte stream that carries native frames.
 type transport interface {
-	// read appends received bytes to b. It fails after readTimeout without data.
+	// read appends received bytes to b. It fails if no data arrives within readTimeout.
 	read(b []byte) ([]byte, error)
 	// write writes whole frames. It must not be called concurrently.
 	write(b []byte) error
@@ -109,7 +109,7 @@ func extendWriteDeadline(nc deadlineWriter) error {
 	return nc.SetWriteDeadline(time.Now().Add(writeTimeout))
 }
 
-// writeAll sets a new deadline for each chunk of b, so that a large message does not time out on a slow network.
+// writeAll writes b in chunks. Each chunk gets a new deadline, so that a large message does not time out on a slow network.
 func writeAll(nc deadlineWriter, b []byte) error {
 	for part := range slices.Chunk(b, maxWSWrite) {
 		if err := extendWriteDeadline(nc); err != nil {
@@ -236,7 +236,7 @@ func (t *wsTransport) write(b []byte) error {
 	return nil
 }
 
-// writeFrame writes one masked frame.
+// writeFrame writes one WebSocket frame. It masks the payload, as RFC 6455 requires of clients.
 func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

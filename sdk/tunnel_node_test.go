@@ -20,10 +20,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// testTimeout limits every wait for an expected event.
 const testTimeout = 20 * time.Second
 
-// refusingAddr refuses connections. The kernel never assigns this port to the listener of another test.
+// refusingAddr is an address on which nothing listens. Port 1 is outside the ephemeral range, so no other test can be
+// assigned it.
 const refusingAddr = "127.0.0.1:1"
 
 // eventLog records events as lines of text that tests can wait for.
