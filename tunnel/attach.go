@@ -42,7 +42,7 @@ type Attachment struct {
 }
 
 // Dial connects to a node's tunnel port at addr. It uses plain TCP if tlsConfig is nil. The TLS server name defaults to the
-// host in addr. The connection closes if a write makes no progress for writeTimeout.
+// host in addr. The connection closes if a write stalls for longer than writeTimeout.
 func Dial(ctx context.Context, addr string, tlsConfig *tls.Config, writeTimeout time.Duration, cfg Config) (net.Conn, error) {
 	var d net.Dialer
 	nc, err := d.DialContext(ctx, "tcp", addr)
@@ -176,8 +176,8 @@ func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.findOrCreateRoom(room, epoch)}
 }
 
-// AllDelivered reports whether all frames sent on u are known to have reached the node. This requires the node to have
-// acknowledged the second heartbeat after the last frame. Call AllDelivered only after the tunnel has ended.
+// AllDelivered reports whether the frames sent on u are known to have reached the node. A frame counts as delivered once the
+// node has acknowledged two later heartbeats. Call AllDelivered only after the tunnel has ended.
 func (a *Attachment) AllDelivered(u Uplink) bool {
 	b := a.w.Acquire()
 	lastSent := u.room.lastSent

@@ -44,7 +44,7 @@ func (d *drainingCarrier) Pending() int {
 	return highWater
 }
 
-// The carrier drains just as Admit finds it full. The sender must not miss that wakeup.
+// The carrier drains right after Admit has seen that the carrier is full. The sender must still be woken.
 func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark

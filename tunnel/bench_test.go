@@ -41,7 +41,6 @@ func (s *loopConn) Close() error                     { return nil }
 func (s *loopConn) SetReadDeadline(time.Time) error  { return nil }
 func (s *loopConn) SetWriteDeadline(time.Time) error { return nil }
 
-// discardCarrier is a Carrier that always has space.
 type discardCarrier struct{}
 
 func (discardCarrier) Send([]byte) error { return nil }

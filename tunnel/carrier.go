@@ -16,8 +16,8 @@ type Carrier interface {
 	// Pending returns the number of bytes queued or in transit. If it returns 64 KiB or more, the Near or Far stops sending.
 	// The Carrier's owner must then call Flush once there is space, without holding any lock.
 	Pending() int
-	// Charge counts n more bytes against the memory budget, for queues and partly received messages. A negative n releases
-	// bytes.
+	// Charge counts n more bytes against the memory budget. The tunnel calls it when a queue or a partly received message
+	// grows. A negative n releases bytes.
 	Charge(n int)
 }
 
@@ -37,8 +37,8 @@ func (c carrierTransport) Write(b []byte) (int, error) {
 // Close does nothing, because the code that created the Carrier closes it.
 func (c carrierTransport) Close() error { return nil }
 
-// Full makes the Writer keep its batch while the Carrier is congested. Otherwise the Carriers that share a link could all
-// send at once and overflow the link.
+// Full reports whether the Carrier is congested, in which case pipe.Writer holds back its batch. Otherwise the Carriers that
+// share a link could all send at once and overflow the link.
 func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
 func (c carrierTransport) charge(n int) { c.Charge(n) }
@@ -123,7 +123,7 @@ type NearSink interface {
 
 var _ End = (*Near)(nil)
 
-// NewNear returns a Near that sends over c. It uses only the size limits and Counters of cfg.
+// NewNear returns a Near that sends over c. The timeouts in cfg are ignored.
 func NewNear(c Carrier, cfg Config) *Near {
 	return &Near{newCarrierMux(c, cfg)}
 }

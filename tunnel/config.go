@@ -17,22 +17,21 @@ type Config struct {
 	Now func() time.Time
 	// RegisterTimeout limits the duration of Accept and Attach.
 	RegisterTimeout time.Duration
-	// MaxSkip is how many bytes of frames a legacy tunnel may send before its
-	// registration.
+	// MaxSkip is the maximum number of bytes that Accept discards if a legacy backend sends frames before its registration.
 	MaxSkip int
 	// MaxMessage is the maximum payload size in bytes. It must not exceed 16 MiB minus 2 KiB, so that the length prefix of
 	// every legacy frame starts with 0x00.
 	MaxMessage int
 	// MaxAssembly limits the total size of the fragmented messages that a tunnel reassembles at once, in bytes.
 	MaxAssembly int
-	// MaxHolds limits the number of rooms that a reconnecting native backend may list in its registration.
+	// MaxHolds is the maximum number of rooms in Registration.Holds. Accept rejects a registration that lists more.
 	MaxHolds int
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read Registration.Holds, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
-	// RoomMark is the number of bytes that one room may queue before Admit applies backpressure.
+	// RoomMark is the size of one room's queue, in bytes, above which Admit makes senders wait.
 	RoomMark int
-	// TunnelMark is the number of bytes that all rooms together may queue before Admit applies backpressure.
+	// TunnelMark is the combined size of all room queues, in bytes, above which Admit makes senders wait.
 	TunnelMark int
 	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
 	LegacyIdle time.Duration
@@ -45,9 +44,9 @@ type Config struct {
 }
 
 const (
-	// maxLegacyFrame is the exclusive upper bound of a legacy frame's length.
+	// maxLegacyFrame is the length in bytes at which a legacy frame becomes too large.
 	maxLegacyFrame = 16 << 20
-	// maxLegacyHeader is an upper bound for a legacy frame's header, including its IDs.
+	// maxLegacyHeader is an upper bound for the size of a legacy frame's header in bytes, including the room and user IDs.
 	maxLegacyHeader = 2 << 10
 )
 

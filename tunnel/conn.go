@@ -50,7 +50,7 @@ func (c *core) Queued() int { return c.w.Queued() }
 // Done returns a channel that is closed when the tunnel ends.
 func (c *core) Done() <-chan struct{} { return c.done }
 
-// markClosed marks the tunnel as ended by err. It returns false if the tunnel had already ended.
+// markClosed ends the tunnel and records err as the cause. It returns false if the tunnel had already ended.
 func (c *core) markClosed(err *Error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -208,8 +208,9 @@ func (c *conn) setKeepAlive(idle, interval time.Duration, count int) {
 	}
 }
 
-// Probe triggers a TCP keepalive and waits for an acknowledgement or any input. If TCP_INFO is unavailable, only input
-// counts. Probe also succeeds if the peer has stopped reading, because the peer's kernel still acknowledges window probes.
+// Probe triggers a TCP keepalive and waits for an acknowledgement or any incoming data. If TCP_INFO is unavailable, it waits
+// only for data. Probe also succeeds if the peer has stopped reading, because the peer's kernel still acknowledges window
+// probes.
 func (c *conn) Probe(ctx context.Context) error {
 	began, input := time.Now(), c.lastRead.Load()
 	c.setKeepAlive(probeIdle, probeIdle, 2*keepAliveCount)

@@ -76,7 +76,7 @@ func (c *Counters) countDropped(reason dropReason) {
 	}
 }
 
-// Collect emits all metrics. Names have no prefix, and labels alternate between key and value.
+// Collect calls emit for each metric. The caller adds any prefix to the names. labels holds alternating keys and values.
 func (c *Counters) Collect(emit func(name string, value float64, labels ...string)) {
 	if c == nil {
 		return

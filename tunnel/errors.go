@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Reasons for rejecting or ending a tunnel. They are metric labels, so the set must stay small. Callers of Close may add
-// their own. If a reason is the name of a wire.Code, a native tunnel sends that code.
+// These constants are the reasons for rejecting or ending a tunnel. They are used as metric labels, so the set must stay
+// small. Callers of Close may pass other reasons. If a reason is the name of a wire.Code, a native tunnel sends that code.
 const (
 	ReasonPeer             = "peer"              // the peer closed the connection, or the connection broke
 	ReasonContext          = "context"           // the context of Run or Accept was canceled

@@ -6,7 +6,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file limits and reassembles fragmented messages.
+// This file reassembles fragmented messages and bounds the memory that they use.
 //
 // The receiver buffers fragments until a message is complete. The sender therefore keeps the total size of its unfinished
 // messages within half of Config.MaxAssembly.
@@ -45,7 +45,8 @@ type partialMessage struct {
 	buf     []byte
 }
 
-// addFragment adds f to the room's partial message. It drops fragments of abandoned messages.
+// addFragment adds f to the room's partial message and reports whether the message is complete. If so, f.Payload holds the
+// whole message. Fragments of abandoned messages are dropped.
 func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	p := &r.part
 	if f.Flags&wire.Cont == 0 {
@@ -78,8 +79,8 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	return true, nil
 }
 
-// startReassembly stores the first fragment of a message. Exceeding MaxMessage or MaxAssembly is a protocol error, because the
-// sender knows both limits.
+// startReassembly stores the first fragment of a message. It returns a protocol error if the announced size would exceed
+// MaxMessage or MaxAssembly.
 func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
 	if size > m.cfg.MaxMessage {
@@ -101,7 +102,7 @@ func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	return nil
 }
 
-// abortReassembly drops a partial message that the sender has abandoned, and gives the sender back the message's credit.
+// abortReassembly drops a partial message that the sender has abandoned, and returns the message's credit to the sender.
 func (m *mux) abortReassembly(r *muxRoom) {
 	if r.part.buf != nil {
 		m.cfg.Counters.countDropped(dropAssembly)

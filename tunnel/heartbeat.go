@@ -61,7 +61,8 @@ func (m *connMux) runTimers() {
 	}
 }
 
-// queueHeartbeat uses a timestamp as the sequence number, so that the acknowledgement reveals the round-trip time.
+// queueHeartbeat adds a heartbeat to the batch. The sequence number is a timestamp, so that recordRTT can compute the
+// round-trip time from the acknowledgement.
 func (m *connMux) queueHeartbeat() {
 	f := wire.Frame{Type: wire.Heartbeat, Seq: uint64(m.c.age())}
 	if m.load != nil {
@@ -81,7 +82,7 @@ func (m *connMux) recordRTT(seq uint64) {
 	}
 }
 
-// Probe sends a heartbeat and waits for its acknowledgement. The acknowledgement of a later heartbeat also counts.
+// Probe sends a heartbeat and waits until the peer acknowledges that heartbeat or a later one.
 func (m *connMux) Probe(ctx context.Context) error {
 	sentAt := int64(m.c.age())
 	m.queueHeartbeat()

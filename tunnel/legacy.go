@@ -125,7 +125,8 @@ func (t *legacy) deliver(body []byte, sink Sink) (ping bool, err error) {
 	return false, nil
 }
 
-// runTimers polls the connection while senders are blocked, and wakes them when their bytes have drained.
+// runTimers polls the connection while senders are blocked, and wakes the senders once enough queued bytes have been
+// written.
 func (t *legacy) runTimers() {
 	drain := time.NewTimer(time.Hour)
 	defer drain.Stop()
@@ -149,7 +150,8 @@ func (t *legacy) runTimers() {
 	}
 }
 
-// wakeDrained wakes the senders of each room that has drained. It reports whether any sender is still blocked.
+// wakeDrained wakes a room's senders if both the room and the tunnel have drained to half of their queue limits. It reports
+// whether any sender is still blocked.
 func (t *legacy) wakeDrained() bool {
 	b := t.w.Acquire()
 	defer t.w.Release(b)

@@ -123,8 +123,8 @@ func TestLegacyIdleBeginsWithTheFirstPing(t *testing.T) {
 	}
 }
 
-// fillSocket sends messages for one room, so that atLeast bytes stay queued until the backend reads. It counts the sent bytes,
-// because Queued includes bytes that the kernel may still accept.
+// fillSocket sends messages on l until the kernel's buffers are full and the tunnel has queued atLeast bytes. It cannot rely
+// on Queued, which includes bytes that the kernel may still accept.
 func fillSocket(t *testing.T, tun Tunnel, backend *net.TCPConn, l Downlink, s *Session, atLeast int) {
 	t.Helper()
 	const socketBuffer = 256 << 10

@@ -49,7 +49,7 @@ type transport interface {
 	// flushWhenWritable arranges for Flush to be called once the transport has space. It returns false if the transport
 	// already has space and the caller should retry now.
 	flushWhenWritable() bool
-	// charge adds n bytes to the memory budget's usage. n may be negative.
+	// charge counts n more bytes against the memory budget. A negative n releases bytes.
 	charge(n int)
 }
 

@@ -153,8 +153,8 @@ func (m *mux) creditOf(room wire.RoomID) int {
 	return m.rooms[room].credit
 }
 
-// awaitAdmission waits until l admits n bytes, and returns nil. If the room's credit falls below cost first, it gives up and
-// returns the channel from Admit. l must be the Downlink of room 1.
+// awaitAdmission waits until l admits n bytes, and returns nil. If the room's credit falls below cost first, awaitAdmission
+// returns the channel from Admit instead. l must be the Downlink of room 1.
 func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 	for {
 		// Read the credit first. While credit remains, the queue can shrink and close the channel from Admit.
@@ -566,7 +566,7 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	await(sent - limit)
 }
 
-// A message counts as arrived once the node acknowledges the second heartbeat sent after the message.
+// A message counts as delivered once the node has acknowledged two later heartbeats.
 func TestHeartbeatAcksConfirmArrival(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	beat := int64(testConfig().Heartbeat)

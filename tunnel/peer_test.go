@@ -76,7 +76,7 @@ func (n *recorder) all() []string {
 	return append([]string(nil), n.lines...)
 }
 
-// await waits for count lines and returns them.
+// await waits for at least count lines and returns all lines.
 func (n *recorder) await(t testing.TB, count int) []string {
 	t.Helper()
 	deadline := time.After(testTimeout)
@@ -168,7 +168,7 @@ type backgroundRun struct {
 	err    chan error
 }
 
-// runInBackground runs one end of a tunnel in the background until the test finishes.
+// runInBackground calls run in a new goroutine. When the test ends, it cancels the context and waits for run to return.
 func runInBackground(t testing.TB, run func(ctx context.Context) error) *backgroundRun {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &backgroundRun{cancel: cancel, err: make(chan error, 1)}
@@ -245,7 +245,7 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	return p
 }
 
-// legacyTunnel returns the running node end of a legacy tunnel, and the socket on which the test plays the backend.
+// legacyTunnel starts the node's end of a legacy tunnel. The test acts as the backend on the returned socket.
 func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *backgroundRun) {
 	t.Helper()
 	ours, theirs := socketPair(t)

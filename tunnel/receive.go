@@ -268,8 +268,7 @@ func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
 	return ch.room, !ch.closedLocal
 }
 
-// checkChannel reports whether the channel of an incoming frame is open. If the channel is closed, it counts the frame as
-// dropped.
+// checkChannel reports whether the channel of an incoming frame is open. If not, the frame is counted as dropped.
 func (m *mux) checkChannel(channel uint32) bool {
 	_, live := m.channelRoom(channel)
 	if !live {
@@ -286,15 +285,15 @@ func (m *mux) assemble(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	return m.addFragment(r, f)
 }
 
-// creditMessage gives the peer back the credit for a complete message. Unreliable messages cost no credit.
+// creditMessage returns the credit for a complete message to the peer. Unreliable messages cost no credit.
 func (r *muxRoom) creditMessage(f *wire.Frame) {
 	if f.Flags&wire.Unreliable == 0 {
 		r.returnCredit(withheldCredit(len(f.Payload)) + messageOverhead)
 	}
 }
 
-// returnCredit accumulates n consumed bytes, and sends a Credit frame once they reach an eighth of the window. It is safe
-// for concurrent use.
+// returnCredit adds n bytes to the credit that is owed to the peer. It sends a Credit frame once the total reaches an eighth
+// of the window. It is safe for concurrent use.
 func (r *muxRoom) returnCredit(n int) {
 	if n <= 0 || r.uncredited.Add(int32(n)) < window/8 {
 		return

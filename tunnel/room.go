@@ -98,8 +98,8 @@ func (r *muxRoom) dropQueue() {
 	r.queue, r.head = nil, 0
 }
 
-// shutdown drops the queue and rejects further frames. The room may stay in the ready list with nothing to send. The caller
-// holds the lock.
+// shutdown marks the room as ended, drops its queue and wakes its blocked senders. The room may stay in the ready list with
+// nothing to send. The caller holds the write lock.
 func (r *muxRoom) shutdown() {
 	r.ended.Store(true)
 	if r.head < len(r.queue) {

@@ -117,7 +117,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	b = r.appendOrQueue(b, f, len(payload))
 }
 
-// appendOrQueue appends a frame to the batch if it can be sent now, and to the room's queue otherwise. The caller holds the
+// appendOrQueue appends f to the batch if f can be sent now, and to the room's queue otherwise. The caller holds the write
 // lock.
 func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	size, total := maxFrameHeader+len(f.User)+len(f.Payload), 0
@@ -183,7 +183,7 @@ func lossCausesGap(t wire.Type) bool { return t != wire.Accept && t != wire.Room
 
 // appendUnreliable appends an unreliable message to the batch, or drops the message if the unsent bytes have reached
 // 2*highWater. Reliable messages start to queue at highWater, so unreliable messages can overtake them. The caller holds the
-// lock.
+// write lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	if !r.m.hasSpace(len(b) - highWater) {
 		r.m.cfg.Counters.countDropped(dropUnreliable)
@@ -213,8 +213,8 @@ func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	m.w.Release(b)
 }
 
-// markUrgent makes the next FlushUrgent write the batch. The caller holds the lock, so a concurrent Flush cannot clear the
-// flag and miss the caller's frame.
+// markUrgent makes the next FlushUrgent write the batch. The caller holds the write lock, so a concurrent Flush cannot clear
+// the flag and miss the caller's frame.
 func (m *mux) markUrgent() {
 	if !m.urgent.Load() {
 		m.urgent.Store(true)

@@ -50,7 +50,8 @@ type Registration struct {
 	Region string
 	// Version is the optional version of the backend program.
 	Version string
-	// Capacity is the backend's session limit, or 0 if unspecified.
+	// Capacity is a soft limit on the backend's sessions and on its rooms, or 0 if unspecified. Once either number reaches
+	// Capacity, the cluster prefers other backends for new rooms.
 	Capacity uint32
 	// MaxMessage is the backend's message size limit in bytes, or 0 if unspecified. Attach ignores this field and sends
 	// Config.MaxMessage.
@@ -105,12 +106,13 @@ type Downlink interface {
 	// Data sends one message of a session. Unreliable messages bypass Admit, are numbered separately, and are dropped under
 	// congestion.
 	Data(s *Session, seq uint64, payload []byte, unreliable bool)
-	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the sequence number of its last message plus one.
+	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the sequence number that the session's next message
+	// would have had.
 	Close(s *Session, seq uint64, code wire.Code)
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})
-	// Released confirms to a native backend that the room was released.
+	// Released confirms to a native backend that the room was released, and removes the room from the tunnel.
 	Released()
 	// NotOwner notifies a native backend that the room has moved, and drops the room's queued frames.
 	NotOwner()
@@ -138,7 +140,7 @@ type Session struct {
 
 // Load is a native backend's load report.
 type Load struct {
-	// Permille is the backend's utilization, from 0 (idle) to 1000 (full).
+	// Permille is the backend's utilization in thousandths. A value of 1000 or more means that the backend is full.
 	Permille uint32
 	// Sessions is the number of sessions on the backend.
 	Sessions uint64
@@ -171,7 +173,7 @@ type Sink interface {
 	Repeat(channel uint32, seq uint64)
 	// Gap is called when messages to a session may have been lost.
 	Gap(channel uint32)
-	// Load receives the load report of each heartbeat.
+	// Load is called for each heartbeat with the backend's load report.
 	Load(load Load)
 	// Leaving is called when a native backend announces its shutdown.
 	Leaving()

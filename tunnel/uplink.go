@@ -6,7 +6,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // nothing after the tunnel has ended.
 type Uplink struct{ room *muxRoom }
 
-// Accept confirms that the backend has created the room.
+// Accept confirms that the backend has created or loaded the room.
 func (u Uplink) Accept() {
 	u.room.sendFrame(&wire.Frame{Type: wire.RoomAccept, Room: u.room.id, Epoch: u.room.epoch})
 }
@@ -91,7 +91,7 @@ func (u Uplink) Pause(channel uint32) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Pause, Channel: channel})
 }
 
-// Consumed gives the node back the credit for a reliable message of n bytes. Call it after handling a message from
+// Consumed returns the credit for a reliable message of n bytes to the node. Call it after handling a message from
 // Handler.Data.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageOverhead) }
 
