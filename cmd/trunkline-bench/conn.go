@@ -16,7 +16,7 @@ const (
 	// it, but grows beyond maxBuffer only to fit a single large message.
 	minBuffer = 2 << 10
 	maxBuffer = 64 << 10
-	// maxMessage is the default message size limit of a node.
+	// maxMessage is a node's default limit on message size, in bytes.
 	maxMessage = 1 << 20
 )
 
@@ -30,7 +30,7 @@ type conn struct {
 	buf       []byte
 	unread    []byte // the part of buf that is not parsed yet
 	full      bool   // whether the last read filled buf
-	fragments []byte // the start of a fragmented WebSocket message
+	fragments []byte // payload received so far for a fragmented WebSocket message
 
 	out     []byte // queued frames
 	seq     uint64 // sequence number of the last queued native frame
@@ -116,7 +116,7 @@ func (c *conn) receive(handle func(message []byte) error) error {
 	}
 }
 
-// discardMessages reads until the connection fails, and keeps responding to heartbeats.
+// discardMessages reads and discards messages until the connection fails. It still responds to heartbeats.
 func (c *conn) discardMessages() error {
 	for {
 		if err := c.receive(func([]byte) error { return nil }); err != nil {

@@ -19,8 +19,8 @@ func (c *createCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// measure times clients that each log in, create a room and join it. All connections stay open until the last client has
-// joined.
+// measure records how long each client takes to log in, create a room and join it. All connections stay open until the last
+// client has joined.
 func (c *createCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err := t.warmUp(ctx, int(c.Conns)); err != nil {
 		return sample{}, err

@@ -19,7 +19,8 @@ const (
 	streamHeaderSize = 1 + 8 + 8
 )
 
-// dtlsConn is a connection to the UDP port. It never retransmits, so its stream is only used to join a room.
+// dtlsConn is a connection to a node's UDP port. It does not implement retransmission, so the benchmark uses the stream only
+// to join a room.
 type dtlsConn struct {
 	net.Conn
 	sent, received uint64 // stream offsets

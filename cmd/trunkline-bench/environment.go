@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// setupTimeout limits each step of the setup, such as starting a process or opening a connection.
+// setupTimeout is the timeout for each setup step, such as starting a process or opening a connection.
 const setupTimeout = time.Minute
 
 // environment owns the processes and the temporary directory of one measurement.
@@ -46,7 +46,7 @@ func newEnvironment(name string) (*environment, error) {
 // server is a running cluster, baseline server or proxy.
 type server struct {
 	name       string // prefix for the names of profile files
-	clientAddr string // HTTP, WebSocket, QUIC and WebTransport
+	clientAddr string // address for HTTP, WebSocket, QUIC and WebTransport
 	tcpAddr    string
 	udpAddr    string
 	tunnelAddr string
@@ -61,8 +61,8 @@ type clusterConfig struct {
 	disk   bool
 }
 
-// startCluster starts nodes. Backends connect to the first node and clients to the last, so that
-// every message crosses a link if there are several nodes.
+// startCluster starts the nodes and waits for them to form a cluster. Backends connect to the first node and clients to the
+// last, so that every message crosses a link if there are several nodes.
 func (e *environment) startCluster(ctx context.Context, cfg clusterConfig) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
@@ -125,7 +125,7 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 	return newTarget(s, tr, ""), nil
 }
 
-// startChild runs a hidden command of this program and waits for its first line of output.
+// startChild runs a hidden subcommand of this program in a child process, and waits for the child's first line of output.
 func (e *environment) startChild(ctx context.Context, args []string, env ...string) (*process.Process, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()

@@ -33,7 +33,8 @@ func (c *fanoutCommand) Run(ctx context.Context, out io.Writer) error {
 	return c.run(ctx, out, rows)
 }
 
-// measure counts deliveries, so a broadcast to 1,000 clients counts 1,000 times.
+// measure runs the broadcast workload. The reported rate counts deliveries, so a broadcast to 1,000 clients counts 1,000
+// times.
 func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) {
 	conns, err := t.connectAll(ctx, int(c.Conns), int(c.Conns))
 	if err != nil {
@@ -58,7 +59,7 @@ func (c *fanoutCommand) measure(ctx context.Context, t *target) (sample, error) 
 // fanout is a workload in which the first connection sends and all connections receive.
 type fanout struct {
 	*workload
-	joined   atomic.Int64   // connections that have received a probe
+	joined   atomic.Int64   // number of connections that have received a probe
 	pending  []atomic.Int64 // outstanding deliveries, indexed by sequence number modulo the window
 	inFlight chan struct{}  // semaphore with one slot per broadcast in the window
 }

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// quietApps is the number of low-traffic apps for which latency is measured. Using several apps makes it likely that one
-	// shares a link with the broadcasting app.
+	// quietApps is the number of low-traffic apps for which latency is measured. With several apps, at least one is likely
+	// to share a link with the broadcasting app.
 	quietApps         = 4
 	quietConns        = 10 // connections per app
 	quietRate         = 20 // messages per second per connection

@@ -163,7 +163,8 @@ func (l *workload) waitAndProfile(s *server) error {
 	return sleep(l.ctx, end-l.elapsed())
 }
 
-// drain stops the senders and waits for the messages in flight. It returns the number of lost datagrams.
+// drain stops the senders and waits for the messages in flight. It returns the number of lost datagrams, or an error if a
+// reliable message was lost.
 func (l *workload) drain() (lost int64, err error) {
 	l.draining.Store(true)
 	check := func() error {
@@ -200,7 +201,7 @@ func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (s
 	}, err
 }
 
-// latencyHistogram is sharded by connection to reduce lock contention.
+// latencyHistogram records latencies. It is sharded by connection to reduce lock contention.
 type latencyHistogram [8]struct {
 	mu        sync.Mutex
 	histogram *hdrhistogram.Histogram
@@ -219,7 +220,7 @@ func newLatencyHistogram() *latencyHistogram {
 	return &l
 }
 
-// record adds one latency sample for each start time, measured up to now.
+// record adds the latency now-start to the histogram for each start in starts.
 func (l *latencyHistogram) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

@@ -70,7 +70,6 @@ type loadFlags struct {
 	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Output directory for the nodes' CPU profiles. Default: no profiling."`
 }
 
-// positiveInt is an integer flag that rejects values below 1.
 type positiveInt int
 
 func (c positiveInt) Validate() error {

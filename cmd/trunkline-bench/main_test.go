@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// TestMain runs the real program if the test binary is started with a command.
+// TestMain calls main if the first argument is a subcommand. This lets TestSmoke run the test binary as trunkline-bench.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
 		main()

@@ -4,7 +4,7 @@ package main
 
 import "time"
 
-// ticker is a periodic timer with the precision of Go's timers.
+// ticker falls back to time.Ticker on systems without timerfd.
 type ticker struct{ t *time.Ticker }
 
 func newTicker(every time.Duration) (*ticker, error) { return &ticker{time.NewTicker(every)}, nil }

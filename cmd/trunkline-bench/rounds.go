@@ -70,8 +70,8 @@ func (f *commonFlags) binaryPath() string {
 	return filepath.Join(filepath.Dir(self), "trunkline")
 }
 
-// run measures all rows and writes the report. Each round starts with a different row, so that
-// a drift in the machine's speed affects all rows equally.
+// run measures all rows and writes the report. Each round starts with a different row, so that drift in the machine's speed
+// does not always favor the same row.
 func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error {
 	debug.SetGCPercent(800) // collect garbage less often, to leave more CPU time to the nodes
 	for round := range int(f.Rounds) {

@@ -46,7 +46,7 @@ func (t *target) ensureUsersAndRooms(ctx context.Context, users, rooms int) erro
 	})
 }
 
-// growList appends results of next to list until the list has n elements.
+// growList extends list to n elements, calling next concurrently to produce the missing elements.
 func growList(ctx context.Context, list *[]string, n int, next func(context.Context) (string, error)) error {
 	added := make([]string, max(n-len(*list), 0))
 	err := runParallel(ctx, len(added), func(ctx context.Context, i int) (err error) {

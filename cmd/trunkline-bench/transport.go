@@ -78,7 +78,8 @@ func (tr transport) scheme() string {
 	return "http"
 }
 
-// checkSize verifies that a message fits in one frame, because conn does not fragment messages.
+// checkSize returns an error if a message of size bytes cannot hold the header or does not fit in one frame. The benchmark's
+// clients do not fragment messages.
 func (tr transport) checkSize(size int) error {
 	limit := wire.MaxFragment
 	switch {

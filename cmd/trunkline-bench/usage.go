@@ -23,7 +23,8 @@ type usage struct {
 	memoryBytes float64
 }
 
-// readUsage returns the combined CPU time and memory of the server's processes.
+// readUsage returns the combined CPU time and memory of the server's processes. It reads /proc for local processes, and the
+// metrics endpoint for a remote node.
 func (s *server) readUsage(ctx context.Context) (usage, error) {
 	var u usage
 	for _, pid := range s.pids {
@@ -91,7 +92,7 @@ func numberAfter(text []byte, label string) float64 {
 	return sumFields(rest, 0)
 }
 
-// writeProfiles records a CPU profile of each of the server's Go processes.
+// writeProfiles records a CPU profile of each Go process in s and saves the profiles in dir.
 func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration) error {
 	prefix := strings.NewReplacer(",", "", " ", "-").Replace(s.name)
 	return runParallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {

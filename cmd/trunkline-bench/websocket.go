@@ -25,7 +25,7 @@ func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 		dialer.Protocols = []string{nativeSubprotocol}
 	}
 	nc.SetDeadline(time.Now().Add(setupTimeout))
-	// The client sends the first frame, so Upgrade has no buffered frames to return.
+	// The server sends no frames until the client does, so the buffered reader from Upgrade can be ignored.
 	if _, _, err := dialer.Upgrade(nc, &url.URL{Scheme: "ws", Host: t.clientAddr, Path: "/connect/" + t.api.App}); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("upgrade to WebSocket: %w", err)
@@ -95,8 +95,8 @@ type frame struct {
 	payload []byte
 }
 
-// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the frame is incomplete. The
-// gobwas/ws parser needs an io.Reader, which would cost two extra copies.
+// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the frame is incomplete. It
+// avoids the gobwas/ws parser, which needs an io.Reader and would copy the data twice more.
 func splitFrame(b []byte) (f frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil
