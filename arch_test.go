@@ -18,12 +18,13 @@ import (
 
 const module = "github.com/trunkline-edge/trunkline"
 
-// An importRule limits the imports of a folder. It also applies to subfolders without their own rule.
+// importRule lists the packages of this module that a folder can import. It also applies to subfolders without their own
+// rule.
 type importRule struct {
 	folder string
 	// allowed lists the folders of this module that may be imported. "*" allows any folder.
 	allowed []string
-	// reason is printed with a violation.
+	// reason explains the rule in the test's failure message.
 	reason string
 }
 
@@ -250,7 +251,7 @@ var importRules = []importRule{
 	},
 }
 
-// A dependency is a third-party module and the folders that may import it. Unlisted modules are forbidden.
+// dependency names a third-party module and the folders that are allowed to import it. Unlisted modules are forbidden.
 type dependency struct {
 	module  string
 	folders []string
@@ -309,7 +310,7 @@ var bannedCalls = []struct {
 	{"placement", "time.Since", "the table gives the same result on every node and at any time; clocks are inputs"},
 }
 
-// Size limits, in lines.
+// These are the maximum lengths of a file and a function, in lines.
 const (
 	maxFile     = 600
 	maxFunction = 80
@@ -522,8 +523,8 @@ func ruleFor(folder string) (importRule, bool) {
 	}
 }
 
-// testMayImport reports whether s may import folder because s is a test file. Tests may import their own package, its
-// subpackages and the test libraries.
+// testMayImport reports whether s is a test file with extra permission to import folder. Tests can import their own package,
+// its subpackages and test/testenv. Tests under cluster can also import cluster/clustertest.
 func testMayImport(s source, folder string) bool {
 	rig := folder == "cluster/clustertest" && hasPathPrefix(s.folder, "cluster")
 	return s.test && (hasPathPrefix(folder, s.folder) || rig || folder == "test/testenv")

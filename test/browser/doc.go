@@ -1,3 +1,3 @@
-// Package browser tests the JavaScript client against trunkline processes. It uses only headless Chromium. Each test stops
-// the processes that it starts.
+// Package browser tests the JavaScript client in headless Chromium against trunkline processes. Other browsers are not
+// covered. Each test stops the processes that it starts.
 package browser

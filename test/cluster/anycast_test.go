@@ -153,8 +153,8 @@ func TestAnycastQueriesReachAnotherRegion(t *testing.T) {
 	reaches(w.nodes[2])
 }
 
-// firstResponseExcept queries the anycast address every 10 ms until a node other than except responds. It returns the time
-// of that response.
+// firstResponseExcept queries the anycast address every 10 ms, ignoring responses from the given node. It returns the time
+// at which another node first responded.
 func firstResponseExcept(t *testing.T, client *faultnet.Host, except *harness.Node) time.Time {
 	t.Helper()
 	var responses eventlog.Log[time.Time]

@@ -106,7 +106,8 @@ func (l *workload) checkCreates() {
 	}
 }
 
-// checkControlPlane checks the history of rooms and apps against the models. A check that times out is a failure.
+// checkControlPlane checks that the recorded operations on rooms and apps are linearizable. The test also fails if the
+// checker times out.
 func (l *workload) checkControlPlane() {
 	t := l.t
 	t.Helper()
@@ -246,8 +247,8 @@ func TestCheckerRejectsInvalidHistories(t *testing.T) {
 	}
 }
 
-// checkPlayers checks that players received only their own replies, in order. It also checks that backends handled the
-// messages of SDK clients once and in order.
+// checkPlayers checks that players received only their own replies, in order. It also checks that, within each session, the
+// backend handled an SDK client's messages in order and without duplicates.
 func (l *workload) checkPlayers() {
 	l.t.Helper()
 	type session struct{ backend, room, user string }

@@ -10,7 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Each new leader is killed and restarted. Players that do not depend on that node are unaffected.
+// The current leader is repeatedly killed and restarted. Players must be unaffected unless their messages pass through the
+// killed node.
 func TestLeadersDieInARow(t *testing.T) {
 	w := startScenario(t)
 	l := w.startWorkload(workloadConfig{backends: 3, players: 9, killsNodes: true})
@@ -76,7 +77,7 @@ func TestTunnelsFailOverToAnotherNode(t *testing.T) {
 	l.verify()
 }
 
-// A legacy backend knows only one address. When that address moves from a dead node to a live one, the backend keeps its
+// A legacy backend knows only one address. When that address moves from a dead node to a live node, the backend keeps its
 // rooms.
 func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 	w := startScenario(t)

@@ -23,7 +23,7 @@ import (
 type workloadConfig struct {
 	backends     int
 	kind         string          // backend protocol; defaults to native
-	players      int             // split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
+	players      int             // number of players, split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
 	tunnels      []string        // tunnel addresses that the backends dial; defaults to all running nodes
 	clientNodes  harness.Cluster // nodes that the players connect to; defaults to all running nodes
 	sendInterval time.Duration   // interval between a player's messages; defaults to 100 ms
@@ -116,7 +116,8 @@ func (l *workload) startRequests() {
 	})
 }
 
-// record adds a completed request to the history. It omits requests that never reached a node.
+// record adds a completed request to the history. It omits the request if the connection was refused, because such a request
+// cannot have had an effect.
 func (l *workload) record(e event, err error) {
 	e.Ret = time.Now().UnixNano()
 	failure, _ := errors.AsType[*admin.Failure](err)
@@ -135,7 +136,8 @@ func (l *workload) record(e event, err error) {
 	l.history.Add(e)
 }
 
-// createRoom creates a room with a unique key as its data. It returns "" on failure.
+// createRoom creates a room with a unique key as its data, and records the request in the history. It returns the room ID,
+// or "" on failure.
 func (l *workload) createRoom(at *harness.Node) (room string) {
 	token, err := at.AdminAPI().MintToken(l.t.Context(), l.app.ID, admin.TokenRequest{User: "creator"})
 	if err != nil {

@@ -32,7 +32,7 @@ var (
 	threeRegions = []string{"n1:eu", "n2:us", "n3:ap"}
 )
 
-// newScenario configures a node on each of nodeHosts without starting it. It marks the test as parallel.
+// newScenario configures one node on each host in nodeHosts, but does not start the nodes. It calls t.Parallel.
 func newScenario(t *testing.T, nodeHosts []string, otherHosts ...string) *scenario {
 	t.Helper()
 	t.Parallel()

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// All nodes are killed at once. They restart with the complete table.
+// After all nodes are killed at once, no node may report ready with a table older than before the crash.
 func TestAllDieAtOnce(t *testing.T) {
 	w := startScenario(t)
 	l := w.startWorkload(workloadConfig{backends: 3, players: 9, killsNodes: true})

@@ -41,8 +41,8 @@ func TestLoginIsFoundWhenItsNodeIsGone(t *testing.T) {
 	}
 }
 
-// The key commands replace the cluster's secret under load without breaking a connection. Afterwards the old secret is
-// rejected.
+// The `trunkline key` commands rotate the cluster's secret under load without breaking a connection. Afterwards, a node with
+// the old secret cannot join.
 func TestKeyCommandsBreakNoConnection(t *testing.T) {
 	w := startScenario(t)
 	l := w.startWorkload(workloadConfig{backends: 2, players: 9, roomsMayMove: true})

@@ -20,7 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// replyTimeout is the longest time that a sending client may go without a reply.
+// replyTimeout is how long a soak client waits for a reply before it reports a failure.
 const replyTimeout = 90 * time.Second
 
 // soakClients is a child process with many SDK clients that send numbered messages and check the replies. Clients leave at
@@ -30,7 +30,7 @@ type soakClients struct {
 	App      string
 	Clients  int
 	Rooms    []string
-	Hosts    []string // addresses of the nodes
+	Hosts    []string // IP addresses of the nodes
 	Pace     time.Duration
 	Lifetime time.Duration // a client's average lifetime
 	Seed     uint64
@@ -68,14 +68,14 @@ type soakClient struct {
 	room   string
 
 	mu                sync.Mutex
-	sent              int            // number of the last message
+	sent              int            // number of messages sent so far
 	answered          int            // highest message number that the backend has answered
-	lastAnswerAt      time.Time      // time of the last answer, or of the first message
+	lastAnswerAt      time.Time      // time of the last new answer; initially the client's start time
 	gapSinceAnswer    bool           // whether OnGap has been called since the last answer
 	gapSinceBroadcast bool           // whether OnGap has been called since the last broadcast
 	broadcasts        map[string]int // the last broadcast number, by soakRoom ID
 	gaps              int            // number of OnGap calls
-	lost              int            // messages that the SDK reported as lost
+	lost              int            // number of messages that the SDK reported as lost
 	addr              string         // address of the node that the client last connected to
 }
 
@@ -226,8 +226,8 @@ func (c *soakClient) onMessage(data []byte) {
 	}
 }
 
-// soakBackend is a backend process that replies to every message. After every tenth message from a client, it also sends a
-// numbered broadcast.
+// soakBackend is a backend process that replies to every message. After every tenth message from a client, the backend also
+// sends a numbered broadcast.
 type soakBackend struct {
 	Name   string
 	Addrs  []string
@@ -266,7 +266,7 @@ func (r *soakBackend) Run() error {
 				r.Broadcast(fmt.Appendf(nil, "broadcast %s %d", room.id, room.broadcasts))
 			}
 		},
-		// Empty rooms are released, so that rooms are created and removed during the whole soak.
+		// Release empty rooms, so that the soak keeps creating and removing rooms.
 		Leave: func(r *sdk.Room, _ *sdk.Session) {
 			if len(r.Sessions()) == 0 {
 				r.Release()

@@ -13,13 +13,13 @@ import (
 type soakLedger struct {
 	mu             sync.Mutex
 	roomNumbers    map[string]uint32   // maps each soakRoom ID to a nonzero number
-	handled        map[string][]uint32 // per client, the number of the soakRoom that handled each message, or 0 if unhandled
-	finished       []event             // clients that have left and are not checked yet
-	backendStats   map[string]event    // each backend's latest report of its rooms and sessions
-	attached       map[string]bool     // backends that have attached
-	finishedGroups int                 // client processes that have finished
+	handled        map[string][]uint32 // handled[client][n-1] identifies the soakRoom that first handled message n, or is 0
+	finished       []event             // "done" events of clients that have not been checked yet
+	backendStats   map[string]event    // latest room and session counts, keyed by backend name
+	attached       map[string]bool     // keyed by backend name
+	finishedGroups int                 // number of soakClients processes that have finished
 	violations     []string
-	reported       int // violations already reported to the test
+	reported       int // number of violations already reported to the test
 
 	clients, messages, repeated, lostInMoves, gaps int
 }
@@ -71,8 +71,8 @@ func (l *soakLedger) recordHandled(e event) {
 	l.handled[e.User] = all
 }
 
-// checkFinishedClients verifies the messages of clients that left before a given time. The backends' events up to that time
-// must have arrived.
+// checkFinishedClients verifies the messages of clients that left before the given time. The caller must ensure that all
+// backend events up to that time have been recorded.
 func (l *soakLedger) checkFinishedClients(before time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,8 +88,8 @@ func (l *soakLedger) checkFinishedClients(before time.Time) {
 	l.finished = rest
 }
 
-// checkClient looks for messages that no backend has handled. Such a loss is allowed only if the SDK reported it, or if the
-// room may have been reloaded at that point.
+// checkClient looks for messages from one client that no backend has handled. A loss is a violation if the SDK did not
+// report it and the same soakRoom handled the surrounding messages.
 func (l *soakLedger) checkClient(e event) {
 	l.clients++
 	l.messages += e.N

@@ -47,8 +47,8 @@ func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 	l.verify()
 }
 
-// Two followers cannot reach each other. The cluster status must list them as unreachable, and the sessions that cross their
-// link must resume once it is restored.
+// The link between two followers is cut. The cluster status must report the pair as unreachable. Sessions that use the link
+// must resume after the cut is healed.
 func TestSessionsSurviveACutLink(t *testing.T) {
 	w := startScenario(t)
 	leader := w.nodes.WaitLeader()

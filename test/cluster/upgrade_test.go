@@ -13,8 +13,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Three nodes are upgraded under load from the last release to the current code, one at a time. They are then downgraded
-// again.
+// Three nodes are upgraded under load from the last release to the current code, one at a time. They are then rolled back in
+// the same way.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	released, commit := buildRelease(t) // build before the parallel tests start, so that the compiler does not slow them down
 	w := newScenario(t, oneRegion)

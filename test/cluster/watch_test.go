@@ -12,7 +12,7 @@ func (l *workload) events(op string) []event {
 	return l.history.Filter(func(e event) bool { return e.Op == op })
 }
 
-// waitForReplies waits until every player has received the reply to a new message.
+// waitForReplies waits until every player has received a reply to a message sent after this call began.
 func (l *workload) waitForReplies() {
 	l.t.Helper()
 	now := time.Now()
@@ -75,8 +75,8 @@ func (l *workload) checkNoDisconnect(since time.Time) {
 	}
 }
 
-// checkNoMove checks that every room with the status "firm" has kept its epoch. It skips other rooms, because a pending
-// create may have been rolled back.
+// checkNoMove checks that every confirmed room in before has kept its epoch. It skips other rooms, because a pending create
+// may have been rolled back.
 func (l *workload) checkNoMove(n *harness.Node, before map[string]admin.Room) {
 	l.t.Helper()
 	after := n.Rooms(l.app)

@@ -53,7 +53,8 @@ func resolve(t *testing.T, host *faultnet.Host, name string) string {
 	return queryIPv4(t, host, "udp", "127.0.0.1", name, 5*time.Second)
 }
 
-// startBrowser starts Chromium on a host, with the host's resolver. It returns a function that runs JavaScript in the page.
+// startBrowser starts Chromium on host, configured to use the resolver from startResolver. It returns a function that runs
+// JavaScript in the page.
 func startBrowser(t *testing.T, host *faultnet.Host) func(code string) string {
 	file := filepath.Join(t.TempDir(), "resolv.conf")
 	harness.Check(t, os.WriteFile(file, []byte("nameserver 127.0.0.1\n"), 0o644))
@@ -70,8 +71,8 @@ func startBrowser(t *testing.T, host *faultnet.Host) func(code string) string {
 	}
 }
 
-// trainRoute repeatedly connects from a host to a node. It returns once all nodes have learned that this node's region is
-// the nearest to addr.
+// trainRoute repeatedly connects to the given node, so that the node can measure the round-trip time. It returns once all
+// nodes direct addr to that node's region.
 func (w *scenario) trainRoute(from *faultnet.Host, addr netip.Addr, to *harness.Node) {
 	w.t.Helper()
 	client := http.Client{Timeout: harness.Timeout, Transport: &http.Transport{DialContext: from.Dial, DisableKeepAlives: true}}
@@ -131,7 +132,7 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 		t.Errorf("room, backend and user are %q, want %q", after, want)
 	}
 	harness.WaitFor(t, "the lease of the dead node to end", func() bool { return us.Members()[eu.Name].Status == "gone" })
-	time.Sleep(200 * time.Millisecond) // the name server keeps its list of nodes for 100 ms
+	time.Sleep(200 * time.Millisecond) // the name server caches its list of nodes for 100 ms
 	if got := queryIPv4(t, laptop, "tcp", us.IP, "eu."+zone, harness.Timeout); got == "" || got == eu.IP {
 		t.Errorf("the dead region's name resolves to %q", got)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// @hathora/client-sdk 1.3.1 logs in, creates lobbies, connects and disconnects. It uses TLS with the development CA.
+// This test uses @hathora/client-sdk 1.3.1 to log in, create lobbies, connect and disconnect over TLS.
 func TestClientSDKFromLoginToDisconnect(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

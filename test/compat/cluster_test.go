@@ -30,7 +30,7 @@ func TestThreeNodesActAsOne(t *testing.T) {
 	bob.expect(t, "together")
 	alice.checkEcho(t, "alone")
 
-	// A user with tabs at two nodes stays subscribed until the last tab closes.
+	// A user who is connected through two nodes stays subscribed until both connections have closed.
 	second := a.joinAs(t, three, room, token, user)
 	second.checkEcho(t, "both here")
 	alice.Close()
@@ -42,7 +42,6 @@ func TestThreeNodesActAsOne(t *testing.T) {
 	backend.await(t, "unsubscribeUser", isUserEvent("unsubscribe", room, user))
 }
 
-// Every node lists the lobbies that were created at the others.
 func TestLobbiesOfAllNodesAreListed(t *testing.T) {
 	t.Parallel()
 	nodes, a := harness.NewCluster(t, 3, harness.NewServe).Start(), newApp()

@@ -147,7 +147,8 @@ func (p *player) expect(t *testing.T, want string) {
 	}
 }
 
-// expectSkipping waits for the message want. Any other message fails the test, unless skip returns true for it.
+// expectSkipping waits for a message that equals want. It ignores messages for which skip returns true, and fails the test
+// on any other message.
 func (p *player) expectSkipping(t *testing.T, want string, skip func(string) bool) {
 	t.Helper()
 	for {
@@ -174,7 +175,7 @@ func (p *player) backendName(t *testing.T) string {
 	return string(p.next(t, "the storeId").Data)
 }
 
-// awaitClose discards messages until the connection ends.
+// awaitClose discards messages until the connection ends, and returns the close error.
 func awaitClose(t *testing.T, c conn) *legacyclient.CloseError {
 	t.Helper()
 	ctx := harness.Context(t)
@@ -190,7 +191,8 @@ func awaitClose(t *testing.T, c conn) *legacyclient.CloseError {
 	}
 }
 
-// expectClose checks the close code. It also requires a reason, which old SDKs use as their error text.
+// expectClose waits for c to close with the given code. The close reason must not be empty, because Hathora's SDKs use it as
+// their error text.
 func expectClose(t *testing.T, c conn, code int) {
 	t.Helper()
 	end := awaitClose(t, c)

@@ -69,7 +69,8 @@ func TestRegistrationsThatAreRefused(t *testing.T) {
 	}
 }
 
-// A registration has no delimiter. It may share a TCP segment with frames, or arrive one byte at a time.
+// A registration has no delimiter. The node must parse it even if it shares a TCP segment with frames or arrives one byte at
+// a time.
 func TestRegistrationHasNoEndMark(t *testing.T) {
 	t.Parallel()
 	n := startTarget(t, harness.NewDev)
@@ -122,7 +123,7 @@ func (a app) checkRoom(t *testing.T, n *target, b *legacybackend.Backend) {
 	}
 }
 
-// The node does not reply to a PING, because the SDK would misread the reply.
+// The node must not reply to a PING, because Hathora's server SDK would misread the reply.
 func TestPingsAreNotAnswered(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()
@@ -133,7 +134,8 @@ func TestPingsAreNotAnswered(t *testing.T) {
 	a.checkRoom(t, n, b)
 }
 
-// In each of many concurrent rooms, the backend receives NEW_STATE, SUBSCRIBE, the messages in order, and UNSUBSCRIBE.
+// Many rooms run concurrently. For each room, the backend must receive NEW_STATE, SUBSCRIBE, the messages and UNSUBSCRIBE,
+// in that order.
 func TestOrderInEveryRoom(t *testing.T) {
 	t.Parallel()
 	const roomsCount, messages = 40, 50
@@ -224,7 +226,6 @@ func TestUsersAfterAReconnect(t *testing.T) {
 	stays.expect(t, "hello")
 }
 
-// An incomplete registration times out after 10 seconds.
 func TestIncompleteRegistrationTimesOut(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

@@ -19,15 +19,15 @@ type program struct {
 	next int // index in log at which await resumes
 }
 
-// event is one output line of a program. Event determines which other fields are set.
+// event is one line of a program's output. The Event field determines which other fields are set.
 type event struct {
 	Event string
 
 	Room, User, Hex string // the arguments of a backend's callback
 	Users           []string
-	Text            string // a log line of the SDK
+	Text            string // a line that the SDK logged
 
-	Did, Error string // the result of a command
+	Did, Error string // name of the completed command, and its error if it failed
 
 	Token   string
 	Claims  map[string]any

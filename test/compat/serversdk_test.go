@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// The test uses every call and callback of the server SDK.
+// This test exercises the callbacks and send methods of Hathora's server SDK in a room with three users.
 func TestServerSDKRunsARoom(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()
@@ -83,7 +83,8 @@ func TestServerSDKKickDoesNotMoveTheRoom(t *testing.T) {
 	}
 }
 
-// A backend is killed while it is sending. Its clients notice only a pause.
+// A backend is killed while it is sending, and restarts with the same storeId. Its clients stay connected and are subscribed
+// again.
 func TestServerSDKKilledComesBackUnderTheSameName(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()
@@ -129,7 +130,7 @@ func TestServerSDKFramesBeforeTheRegistration(t *testing.T) {
 	p.expectSkipping(t, "again", isChatter)
 }
 
-// Tokens, user identities, rooms and backends survive a restart of the node.
+// After the node restarts, existing tokens remain valid and every room stays on its backend.
 func TestNodeRestartsUnderLiveClients(t *testing.T) {
 	t.Parallel()
 	t.Run("stopped", func(t *testing.T) { checkRestart(t, syscall.SIGTERM) })
@@ -197,7 +198,7 @@ func TestTwoProcessesWithOneBackendName(t *testing.T) {
 	p.checkEcho(t, "after")
 }
 
-// One of three backends dies. Its rooms move to the others, and their clients stay connected.
+// One of three backends dies. Its rooms move to the surviving backends, and all clients stay connected.
 func TestRoomsOfADeadServerSDKMove(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

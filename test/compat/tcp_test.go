@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// joinTCP joins a room over TCP. Real tokens are longer than 127 bytes, so their length takes two bytes.
+// joinTCP logs a new user in and joins room over TCP. It requires a token longer than 127 bytes, so that the handshake
+// exercises the two-byte length encoding.
 func (a app) joinTCP(t *testing.T, n *target, room string) *player {
 	t.Helper()
 	token, user := a.Login(t, n.web, "")
@@ -23,8 +24,8 @@ func (a app) joinTCP(t *testing.T, n *target, room string) *player {
 	return &player{conn: c, user: user}
 }
 
-// If the backend's first message begins with 0x00, as builder snapshots do, the node sends it without a length prefix. The
-// client's first read must return only that message.
+// Snapshots from Hathora's builder begin with 0x00. If the backend's first message begins with that byte, the node omits the
+// length prefix. The client's first read must return only that message.
 func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()
@@ -42,7 +43,7 @@ func TestTCPFirstMessageThatBeginsWithZeroIsRaw(t *testing.T) {
 	p.checkEcho(t, "and back")
 }
 
-// If the backend's first message does not begin with 0x00, the node sends a lone 0x00 byte ahead of it.
+// If the backend's first message does not begin with 0x00, the node first sends a lone 0x00 byte.
 func TestTCPFirstMessageThatBeginsOtherwise(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()
@@ -54,7 +55,8 @@ func TestTCPFirstMessageThatBeginsOtherwise(t *testing.T) {
 	p.checkEcho(t, "hello")
 }
 
-// The client's connect() returns even if the backend sends nothing.
+// The connect() call of Hathora's TCP client blocks until the first byte arrives. The node must therefore send 0x00 even if
+// the backend is silent.
 func TestTCPBackendThatNeverSpeaksFirst(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

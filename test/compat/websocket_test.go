@@ -81,7 +81,7 @@ func openAndSend(t *testing.T, d legacyclient.Dialer, path, first string, text b
 	return c, c.Send([]byte(first))
 }
 
-// Revisions A and B create rooms over the WebSocket. The first message is the room ID, as text.
+// Revisions A and B create rooms over the WebSocket. The node replies with the new room's ID in a text message.
 func TestWebSocketRevisionsThatCreate(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

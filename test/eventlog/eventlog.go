@@ -12,7 +12,7 @@ type Log[T any] struct {
 	mu      sync.Mutex
 	events  []T
 	err     error
-	changed chan struct{} // closed at the next change; nil if no goroutine is waiting
+	changed chan struct{} // created on demand by Wait, and closed by the next Add or Close
 
 	next int // index of the event that the next call to Next returns
 }
@@ -25,8 +25,8 @@ func (l *Log[T]) Add(event T) {
 	l.notify()
 }
 
-// Close marks the end of the log. Wait and Next then return err instead of blocking for more events. Only the first call has
-// an effect.
+// Close marks the end of the log. Wait and Next then return err, which must not be nil, instead of blocking for more events.
+// Only the first call has an effect.
 func (l *Log[T]) Close(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,3 +1,3 @@
-// Package examples runs the programs in examples against a development node. Package browser tests the chat page. Each
-// test stops the processes that it starts.
+// Package examples tests the example programs against a development node. Package browser tests the examples' web pages.
+// Each test stops the processes that it starts.
 package examples

@@ -5,5 +5,5 @@
 //
 // [TCPProxy] and [UDPProxy] need no privileges. They inject faults into the traffic to a single loopback port.
 //
-// The package runs one goroutine for each host and each proxied socket. They end with the test.
+// Each host and each proxied socket has one goroutine, which exits when the test ends.
 package faultnet

@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// Host is a network namespace with an address.
+// Host is a simulated machine on a Network. Each host has its own network namespace.
 type Host struct {
 	Name, Region string
 	Addr         netip.Addr
@@ -110,7 +110,7 @@ func (h *Host) openTUN() error {
 	return err
 }
 
-// Command returns a command that runs on the host. A nil Host is the local machine.
+// Command returns a command that runs in h's network namespace. If h is nil, the command runs in the test's own namespace.
 func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	if h == nil {
 		return exec.Command(name, args...)
@@ -118,7 +118,7 @@ func (h *Host) Command(name string, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", h.namespace, name}, args...)...)
 }
 
-// Dial connects from the host to an IP address and port. A nil Host is the local machine.
+// Dial connects from h to an IP address and port. If h is nil, Dial uses the test's own network namespace.
 func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	err = h.runInNamespace(func() (err error) {
 		conn, err = (&net.Dialer{Timeout: 5 * time.Second}).DialContext(ctx, network, address)
@@ -127,7 +127,7 @@ func (h *Host) Dial(ctx context.Context, network, address string) (conn net.Conn
 	return conn, err
 }
 
-// Listen listens on a TCP address of the host. A nil Host is the local machine.
+// Listen opens a TCP listener on h. If h is nil, Listen uses the test's own network namespace.
 func (h *Host) Listen(address string) (ln net.Listener, err error) {
 	err = h.runInNamespace(func() (err error) {
 		ln, err = net.Listen("tcp", address)

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/netsim"
 )
 
-// Network connects hosts in 10.77.0.0/16.
+// Network is a simulated IPv4 network that can delay and drop packets. Its hosts have addresses in 10.77.0.0/16.
 type Network struct {
 	Hosts []*Host
 
@@ -25,7 +25,7 @@ type link struct {
 	reset atomic.Bool
 }
 
-// New creates a network of hosts, each given as "name:region". The seed determines which packets are lost.
+// New creates a network of hosts, each given as "name" or "name:region". The seed determines which packets are lost.
 func New(t testing.TB, seed uint64, hosts ...string) *Network {
 	t.Helper()
 	n := &Network{links: map[[2]*Host]*link{}}
@@ -48,7 +48,7 @@ func New(t testing.TB, seed uint64, hosts ...string) *Network {
 	return n
 }
 
-// forward routes the IPv4 packets of a host until its device is closed.
+// forward routes the IPv4 packets that a host sends, until the host's TUN device is closed.
 func (n *Network) forward(from *Host) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -92,7 +92,7 @@ func (n *Network) SetPaths(path func(from, to *Host) netsim.Path) {
 	}
 }
 
-// Cut drops all packets between a host and the others, in both directions.
+// Cut drops all packets between h and each host in others, in both directions, until Heal is called.
 func (n *Network) Cut(h *Host, others ...*Host) {
 	for _, other := range others {
 		n.links[[2]*Host{h, other}].SetCut(true)
@@ -114,7 +114,7 @@ func (n *Network) Heal() {
 	}
 }
 
-// Dropped returns the number of packets that all links have dropped.
+// Dropped returns the total number of packets dropped on all links.
 func (n *Network) Dropped() (packets int) {
 	for _, l := range n.links {
 		packets += l.Dropped()

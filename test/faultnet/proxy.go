@@ -19,7 +19,8 @@ type proxy struct {
 	mu sync.Mutex
 }
 
-// start runs serve until the test ends, and then closes the socket.
+// start creates the links and runs serve in a goroutine. When the test ends, it closes socket and waits for the proxy's
+// goroutines.
 func (p *proxy) start(t *testing.T, addr net.Addr, socket io.Closer, serve func()) {
 	p.Addr, p.Up, p.Down = addr.String(), netsim.NewLink(1), netsim.NewLink(2)
 	p.wg.Go(serve)
@@ -29,8 +30,8 @@ func (p *proxy) start(t *testing.T, addr net.Addr, socket io.Closer, serve func(
 	})
 }
 
-// TCPProxy forwards TCP connections to a target. Its links can be cut, but their delay and loss are ignored. A cut discards
-// bytes from the middle of the streams, so call Reset before restoring a link.
+// TCPProxy forwards TCP connections to a target. It honors cuts of the Up and Down links, but ignores their delay and loss.
+// A cut discards bytes from the middle of the streams, so call Reset before restoring a link.
 type TCPProxy struct {
 	proxy
 	conns []net.Conn

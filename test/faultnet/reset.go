@@ -8,7 +8,8 @@ const (
 	flagRST   = 0x04
 )
 
-// isResettableTCP reports whether an IPv4 packet without options carries a TCP segment that is not itself a reset.
+// isResettableTCP reports whether packet is a TCP segment without the RST flag. It returns false for packets with IPv4
+// options, which resetPackets cannot parse.
 func isResettableTCP(packet []byte) bool {
 	return len(packet) >= ipHeader+tcpHeader && packet[0] == 0x45 && packet[9] == 6 && packet[ipHeader+13]&flagRST == 0
 }
@@ -43,7 +44,7 @@ func buildResetPacket(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
 	return p
 }
 
-// checksum returns the RFC 1071 checksum of an even number of bytes, starting from sum.
+// checksum returns the RFC 1071 checksum of data, using sum as the initial value. The length of data must be even.
 func checksum(data []byte, sum uint32) uint16 {
 	for i := 0; i < len(data); i += 2 {
 		sum += uint32(binary.BigEndian.Uint16(data[i:]))

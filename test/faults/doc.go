@@ -6,7 +6,7 @@
 //
 //   - The history of each room is linearizable and agrees with the final table.
 //   - Every row was requested by the workload.
-//   - Epochs increase in the order of the responses.
+//   - Each new epoch exceeds all epochs that were acknowledged before its request.
 //   - All nodes have identical tables.
 //
 // Faults that need real processes are left to test/cluster. Each test stops its own goroutines, and TestMain checks for

@@ -77,7 +77,7 @@ type history struct {
 
 	mu              sync.Mutex
 	entries         []entry
-	unknownCreates  int // creates with an unknown outcome, each of which may have added a row
+	unknownCreates  int // number of creates with an unknown outcome; each may have added a row
 	highest         wire.Epoch
 	uncheckedPlaces []entry // place operations that the model does not check
 	failures        []string
@@ -133,7 +133,8 @@ func (h *history) ackCount() int {
 	return n
 }
 
-// check compares the history and the final rows with the model.
+// check verifies that the history is linearizable and explains the final table. The rows argument maps each room in that
+// table to its epoch.
 func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	t.Helper()
 	h.mu.Lock()
@@ -245,7 +246,7 @@ func (h *history) checkEpochs(t *testing.T) {
 	}
 }
 
-// checkModel checks that the entries are linearizable. A check that times out is a failure.
+// checkModel checks that the entries are linearizable. The test also fails if the checker times out.
 func checkModel(t *testing.T, entries []entry) {
 	t.Helper()
 	var ops []porcupine.Operation

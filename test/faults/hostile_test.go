@@ -25,11 +25,12 @@ var (
 
 func isRPCError(err error) bool { return errors.As(err, new(*rpc.Error)) }
 
-// proposalRejected reports whether the leader rejected a batch of one proposal. Such a response starts with the batch size,
-// 1, followed by the rejection status, 6.
+// proposalRejected reports whether response is the rejection of a single proposal. Such a response starts with the batch
+// size (1) and the rejection status (6).
 func proposalRejected(response []byte) bool { return bytes.HasPrefix(response, []byte{1, 6}) }
 
-// An attacker has the key of a non-voter. The nodes reject its impersonations and forged proposals, and keep working.
+// An attacker has stolen the key of a non-voter. The cluster must reject forged proposals and attempts to impersonate other
+// nodes, and must keep working.
 func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.stopWorkload()
@@ -74,7 +75,7 @@ type attack struct {
 	body   []byte
 }
 
-// impersonations returns requests that act on behalf of another node.
+// impersonations returns requests that every node must reject. Most of them try to act on behalf of victim.
 func (h *impostor) impersonations(leases map[string]wire.LeaseID, victim *clustertest.Node) map[string]attack {
 	lease := uint64(leases[victim.Name])
 	server := victim.Get().OwnStatus().Server

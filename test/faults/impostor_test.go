@@ -18,7 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// impostor calls nodes from its own host with a stolen node key. It can send requests that a real node never would.
+// impostor is an RPC client that authenticates with a stolen node key. It can send requests that a real node never would.
 type impostor struct {
 	nodeID string
 	host   *clustertest.Host

@@ -46,7 +46,7 @@ func (w *scenario) allHoldLeases(nodes ...*clustertest.Node) bool {
 	return true
 }
 
-// An isolated node stops using its lease before the leader expires it.
+// An isolated node must stop using its lease before the leader declares the lease expired.
 func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader, n := w.leases(), w.Leader(), w.Follower()
@@ -62,7 +62,7 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 		})
 		took := time.Since(began)
 		w.t.Logf("the node held its lease for %v, which ended after %v", heldUntil, took)
-		// The last renewal may have arrived one interval and one tick before the cut.
+		// The last renewal may have arrived as much as times.Renew plus times.Tick before the cut.
 		if soonest := times.ExpireAfter - times.Renew - times.Tick - 100*time.Millisecond; took < soonest {
 			w.t.Errorf("the lease expired after %v, want at least %v", took, soonest)
 		}

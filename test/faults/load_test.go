@@ -19,13 +19,13 @@ var app = wire.AppIDOf("faults")
 
 const (
 	creators, placers, movers, backends = 4, 3, 1, 3
-	// maxPending limits the pending requests per node.
+	// maxPending is the maximum number of requests in flight to each node.
 	maxPending = 3
 	// hotRooms is the number of rooms that the actors place and move concurrently, to provoke conflicts.
 	hotRooms = 24
 	// maxPause is an actor's longest pause between requests.
 	maxPause = 50 * time.Millisecond
-	// requestTimeout is an actor's longest request timeout.
+	// requestTimeout is the upper bound for request timeouts, most of which are randomized.
 	requestTimeout = 4 * time.Second
 )
 
@@ -34,7 +34,7 @@ type workload struct {
 	w      *scenario
 	stop   context.CancelFunc
 	actors sync.WaitGroup
-	busy   map[string]*atomic.Int64 // pending requests by node
+	busy   map[string]*atomic.Int64 // number of requests in flight, keyed by node name
 }
 
 func newWorkload(w *scenario) *workload {
@@ -84,8 +84,9 @@ func (a *actor) run(ctx context.Context, act func(*actor)) {
 	}
 }
 
-// pickNode reserves a request slot at a random node. It returns the node and a function that releases the slot, or nil if
-// the node is stopped or busy. Limiting the slots keeps an isolated node from blocking all actors.
+// pickNode reserves a request slot at a random node, and returns the node and a function that releases the slot. Both
+// results are nil if the node is stopped, has no lease or has no free slot. Limiting the slots keeps an isolated node from
+// blocking all actors.
 func (a *actor) pickNode() (*cluster.Node, func()) {
 	all := a.All()
 	node := all[a.rand.IntN(len(all))]
@@ -115,7 +116,7 @@ func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e
 	return e, err
 }
 
-// createRoom creates a room, and then randomly confirms it, removes it, or does both or neither.
+// createRoom creates a room. It then decides at random whether to confirm the room and whether to delete it.
 func (a *actor) createRoom() {
 	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})
@@ -200,7 +201,7 @@ func (a *actor) moveRoom() {
 	a.history.add(e, err)
 }
 
-// backend is an actor's view of the backend that it registers.
+// backend holds the expected state of the backend that an actor registers.
 type backend struct {
 	backendName          string
 	incarnation          [16]byte

@@ -93,7 +93,7 @@ func nextStates(r row, e entry) []row {
 		if !r.exists {
 			return []row{r}
 		}
-		if matches { // remove also deletes a confirmed row if its backend is gone
+		if matches { // the model does not track backends, so it also lets remove delete a confirmed row
 			return []row{known.afterRemoval()}
 		}
 	case lookup:

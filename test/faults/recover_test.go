@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Two of three voters fail, along with log entries that only they had. The third voter is recovered into a new generation.
-// When the failed voters return with their data, they must adopt the new table even though they were a majority.
+// Two of three voters fail after committing log entries that the third voter lacks. The third voter is recovered into a new
+// generation. When the failed voters return with their data, they must adopt the new table even though they were a majority.
 func TestLostVotersRejoinAfterRecovery(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		w.waitAcks(100)

@@ -39,8 +39,8 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.checkLeasesKept(before, w.All()...)
 	w.WaitUntil("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
 
-	// Most elections must be shorter than a lease. Raft's timers are random, and a split vote occasionally makes an election
-	// slow. Each slow election therefore requires one more fast election.
+	// Most elections must finish within the lease duration, but a split vote occasionally makes an election slow. Keep
+	// killing leaders until fast elections outnumber slow elections by two.
 	lease := cluster.TimesOf(placement.MultiRegion).Lease
 	for fast, slow := 0, 0; fast < slow+2; {
 		if slow == 5 {
@@ -63,8 +63,8 @@ func threeRegionsWithLoss(t *testing.T) {
 	w.verify()
 }
 
-// All nodes in the leader's region die at once. A node in another region becomes the leader before the surviving nodes'
-// leases expire.
+// All nodes in the leader's region die at once. A node in another region becomes the leader, and the surviving nodes keep
+// their leases.
 func TestRegionsDieInTurn(t *testing.T) {
 	clustertest.Bubble(t, regionsDieInTurn)
 }

@@ -17,7 +17,7 @@ type scenario struct {
 	t             *testing.T
 	history       *history
 	workload      *workload
-	workloadCount int // workloads started so far
+	workloadCount int
 	impostor      *impostor
 	// registrations counts the backend registrations that the cluster has acknowledged.
 	registrations atomic.Int64
@@ -92,7 +92,7 @@ func (w *scenario) kill(n *clustertest.Node) {
 	}
 }
 
-// leases returns the lease IDs of the running nodes.
+// leases returns the lease ID of each running node, keyed by node name.
 func (w *scenario) leases() map[string]wire.LeaseID {
 	out := map[string]wire.LeaseID{}
 	for _, n := range w.Running() {

@@ -86,8 +86,8 @@ func TestOneWayCuts(t *testing.T) {
 	})
 }
 
-// cutOneWay cuts one direction between a follower and the leader until the follower's lease expires. It returns false if the
-// leader changed, because the follower can then renew its lease despite the cut.
+// cutOneWay blocks traffic in one direction between a follower and the leader until the follower's lease expires. It returns
+// false if the leader changed, because the follower can then renew its lease despite the cut.
 func (w *scenario) cutOneWay(towards bool) bool {
 	w.t.Helper()
 	leader, n := w.Leader(), w.Follower()

@@ -127,7 +127,7 @@ func TestSecretsAreRecognised(t *testing.T) {
 	}
 }
 
-// Every rule in these documents names at least one test, and all named tests exist.
+// Every rule in docs/guarantees.md and docs/security.md must name at least one test, and all named tests must exist.
 func TestGuaranteesNameTheirTests(t *testing.T) {
 	tests := testNames(t)
 	named := regexp.MustCompile("`((?:Test|Fuzz|Example|Benchmark)[A-Za-z0-9_]+)")
@@ -246,7 +246,8 @@ func parseTestFuncs(t *testing.T, name string) []*ast.FuncDecl {
 	return functions
 }
 
-// Every fuzz target has seeds, from f.Add or in testdata/fuzz. Together the targets fit the time budget of CI.
+// Every fuzz target must have seeds, either from f.Add or in testdata/fuzz. The total fuzzing time must fit within the CI
+// budget.
 func TestFuzzTargetsHaveACorpus(t *testing.T) {
 	// The budget is in CPU time. `make fuzz` runs one target per core.
 	const budget = 100 * time.Second
@@ -350,7 +351,8 @@ func TestDocumentLinksResolve(t *testing.T) {
 	})
 }
 
-// walkFiles calls visit with the path of each file, relative to the module.
+// walkFiles calls visit with the path of each file, relative to the module root. It skips hidden directories and
+// node_modules.
 func walkFiles(t *testing.T, visit func(name string)) {
 	t.Helper()
 	err := fs.WalkDir(os.DirFS(root), ".", func(name string, d fs.DirEntry, err error) error {
@@ -371,7 +373,8 @@ func walkFiles(t *testing.T, visit func(name string)) {
 	}
 }
 
-// resultsDir returns the directory with the results of an earlier make target.
+// resultsDir returns the directory that the given environment variable names. If the variable is unset, it calls SkipOrFail
+// with a hint to run step.
 func resultsDir(t *testing.T, variable, step string) string {
 	t.Helper()
 	dir := os.Getenv(variable)

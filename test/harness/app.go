@@ -17,7 +17,8 @@ import (
 // App holds the name and credentials of a test app.
 type App struct{ Name, Secret, ID string }
 
-// NewApp returns an app with a random secret that matches testenv.SecretPattern.
+// NewApp returns an app with a random secret. The secret matches testenv.SecretPattern, so that tests detect leaks into
+// logs.
 func NewApp(name string) App {
 	secret := "canary-secret-" + rand.Text()
 	return App{name, secret, wire.AppIDOf(secret).String()}
@@ -54,12 +55,12 @@ func (a App) CreateRoom(t *testing.T, n *Node, token string, data []byte) string
 	return room
 }
 
-// Registration returns the first bytes that a backend with @hathora/server-sdk 0.5.1 sends.
+// Registration returns the JSON registration that @hathora/server-sdk 0.5.1 would send for the named backend.
 func (a App) Registration(backend string) []byte {
 	return fmt.Appendf(nil, `{"appSecret":%q,"storeId":%q,"authInfo":{"anonymous":{"separator":"-"},"nickname":{}}}`, a.Secret, backend)
 }
 
-// UserIDFromToken returns the user ID in a token.
+// UserIDFromToken returns the user ID in token without verifying the signature.
 func UserIDFromToken(t *testing.T, token string) string {
 	t.Helper()
 	var claims struct{ ID string }

@@ -30,11 +30,12 @@ const (
 //	block         blocks the handler forever
 //	exit          exits the process
 //
-// The backend emits the events attached, detached, created, loaded, handled, left and gone.
+// The backend emits the events "attached", "detached", "created" and "handled". A native backend also emits "loaded", "left"
+// and "gone".
 type Backend struct {
 	App          App
 	Name, Region string
-	Kind         string      // defaults to Native
+	Kind         string      // Legacy or Native; defaults to Native
 	Addrs        []string    // tunnel addresses; a legacy backend uses only the first
 	RejectAll    bool        // whether the backend rejects every room
 	OnEvent      func(Event) `json:"-"` // called in the test process; may be nil
@@ -151,7 +152,7 @@ func (b Backend) runNative() error {
 	return backend.Run(context.Background())
 }
 
-// runLegacyTunnel serves one connection and returns the error that ended it.
+// runLegacyTunnel connects to the node and serves the tunnel until it breaks. It always returns a non-nil error.
 func (b Backend) runLegacyTunnel() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 	defer cancel()

@@ -105,7 +105,7 @@ func (c Cluster) TunnelAddrs() (addrs []string) {
 	return addrs
 }
 
-// URLs returns the HTTP addresses of all nodes.
+// URLs returns the HTTP URL of each node's client port.
 func (c Cluster) URLs() (urls []string) {
 	for _, n := range c {
 		urls = append(urls, "http://"+n.Client)
@@ -143,7 +143,8 @@ func (c Cluster) AllLive() bool {
 	})
 }
 
-// WaitHealthy waits until every node is a live voter. The cluster must have an odd size.
+// WaitHealthy waits until every node is a live voter. The cluster must have an odd number of nodes, or one node would remain
+// a non-voter.
 func (c Cluster) WaitHealthy() {
 	c[0].t.Helper()
 	WaitFor(c[0].t, "all nodes to be live", c.AllLive)

@@ -68,7 +68,7 @@ func LogPath(t *testing.T, name string) string {
 	return filepath.Join(logDir, strings.NewReplacer("/", "_", " ", "_").Replace(file))
 }
 
-// Binary returns the path of the trunkline binary.
+// Binary returns the path of the trunkline binary. It builds the binary on first use, unless TRUNKLINE_BINARY is set.
 func Binary(t *testing.T) string {
 	t.Helper()
 	if path := os.Getenv("TRUNKLINE_BINARY"); path != "" {

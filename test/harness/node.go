@@ -48,7 +48,7 @@ var (
 	usedIPs atomic.Uint32
 )
 
-// NewIP returns an unused loopback address.
+// NewIP returns a different loopback address on each call.
 func NewIP() string {
 	n := firstIP + usedIPs.Add(1)
 	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256%190, n/254%256, 1+n%254)
@@ -107,7 +107,7 @@ func (n *Node) command(args ...string) *exec.Cmd {
 	return cmd
 }
 
-// CLI runs a trunkline command on the node's host and returns its output.
+// CLI runs a trunkline command on the node's host and returns the command's standard output.
 func (n *Node) CLI(args ...string) ([]byte, error) {
 	out, err := n.command(args...).Output()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
@@ -169,7 +169,8 @@ func (n *Node) HTTPClient() *http.Client {
 
 var loopback = &http.Transport{MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Second, ResponseHeaderTimeout: Timeout}
 
-// Do sends a request and returns the response. If the request fails, the status is 0 and the body is the error.
+// Do sends an HTTP request and returns the response's status and body. If the request fails, Do returns 0 and the error
+// text.
 func (n *Node) Do(method, url string, header http.Header, body string) (status int, response string) {
 	req, err := http.NewRequest(method, url, strings.NewReader(body))
 	Check(n.t, err)
@@ -230,7 +231,7 @@ func (n *Node) Metric(name string) (sum float64) {
 	return sum
 }
 
-// Rooms returns an app's rooms by ID.
+// Rooms returns an app's rooms, keyed by room ID.
 func (n *Node) Rooms(app App) map[string]admin.Room {
 	n.t.Helper()
 	rooms := map[string]admin.Room{}
@@ -249,7 +250,7 @@ func (n *Node) Rooms(app App) map[string]admin.Room {
 	}
 }
 
-// Backends returns an app's backends by name.
+// Backends returns an app's backends, keyed by name.
 func (n *Node) Backends(app App) map[string]admin.Backend {
 	n.t.Helper()
 	backends := map[string]admin.Backend{}
@@ -263,7 +264,7 @@ func (n *Node) Backends(app App) map[string]admin.Backend {
 	return backends
 }
 
-// Members returns the cluster's members by name, or an empty map if the request fails.
+// Members returns the cluster's members, keyed by node ID. The map is empty if the request fails.
 func (n *Node) Members() map[string]admin.Member {
 	list, _ := n.AdminAPI().Members(n.t.Context())
 	members := map[string]admin.Member{}

@@ -21,7 +21,7 @@ import (
 //go:embed page.html
 var pageHTML string
 
-// Page is a page in headless Chromium that runs JavaScript for a test. page.html defines its helper functions.
+// Page is a headless Chromium tab that runs JavaScript for a test. Scripts can call the helper functions in page.html.
 type Page struct {
 	t       *testing.T
 	mux     *http.ServeMux
@@ -84,7 +84,7 @@ func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...strin
 	return p
 }
 
-// ServeHTML serves a document from the page's origin.
+// ServeHTML serves html at the given path on the page's origin.
 func (p *Page) ServeHTML(path, html string) {
 	p.mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/html")

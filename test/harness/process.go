@@ -22,8 +22,8 @@ type Process struct {
 	isNode    bool // whether cleanUp checks for crashes and, if the test failed, requests a goroutine dump
 }
 
-// Start starts a process and kills it when the test ends. Output goes to a log file, except that a non-nil onLine receives
-// the lines of standard output. The test fails if the log contains a secret or a data race report.
+// Start starts a process and kills it when the test ends. Output goes to a log file. If onLine is not nil, it receives each
+// line of standard output instead. The test fails if the log contains a secret or a data race report.
 func Start(t *testing.T, name string, cmd *exec.Cmd, onLine func(string)) *Process {
 	t.Helper()
 	p := &Process{t: t, name: name, log: LogPath(t, name+".log")}
@@ -56,7 +56,7 @@ func (p *Process) cleanUp() {
 	if i := strings.Index(log, "DATA RACE"); i >= 0 {
 		p.t.Errorf("%s: %.6000s", p.name, log[i:])
 	}
-	// Most checks of a cluster skip the nodes that are not running, so they would miss a crash.
+	// Look for crashes here, because most Cluster methods silently skip nodes that have exited.
 	if at := crashPattern.FindStringIndex(log); at != nil && p.isNode {
 		p.t.Errorf("%s crashed: %.6000s", p.name, log[at[0]:])
 	}
@@ -95,7 +95,7 @@ func (p *Process) Wait() error {
 }
 
 // WatchMemory records the current memory use of the process. The returned function fails the test if peak memory use has
-// exceeded that baseline by more than mib MiB.
+// exceeded that baseline by more than mib MiB. The limit is eight times higher with the race detector.
 func (p *Process) WatchMemory(mib int) (check func()) {
 	if Race {
 		mib *= 8

@@ -46,8 +46,8 @@ type Client struct {
 	Stop     func()
 }
 
-// Connect starts a client without waiting for its connection. The client records the events for which cfg has no
-// callback.
+// Connect starts a client and returns without waiting for it to connect. The client records connections, messages and gaps,
+// unless cfg sets the corresponding callback.
 func (a App) Connect(t *testing.T, cfg sdk.ClientConfig) *Client {
 	t.Helper()
 	c := new(Client)
@@ -74,7 +74,7 @@ func (a App) Connect(t *testing.T, cfg sdk.ClientConfig) *Client {
 	return c
 }
 
-// SendText sends one message.
+// SendText sends text as one message, and fails the test on error.
 func (c *Client) SendText(t *testing.T, text string) {
 	t.Helper()
 	Check(t, c.Send([]byte(text)))

@@ -31,7 +31,7 @@ func Context(t *testing.T) context.Context {
 	return ctx
 }
 
-// Poll reports whether done returns true within the timeout.
+// Poll calls done repeatedly and reports whether done returned true before the timeout.
 func Poll(timeout time.Duration, done func() bool) bool {
 	for deadline := time.Now().Add(timeout); !done(); time.Sleep(25 * time.Millisecond) {
 		if time.Now().After(deadline) {

@@ -38,7 +38,7 @@ const (
 
 // acmeServer is an in-process ACME server. Its name server resolves edgeName to each node in turn.
 type acmeServer struct {
-	roots        *x509.CertPool // roots of the issued certificates
+	roots        *x509.CertPool // root CAs for verifying the issued certificates
 	nodes        harness.Cluster
 	queries      atomic.Uint32
 	nodesStarted chan struct{} // closed once all nodes have started; ACME requests block until then
@@ -138,8 +138,8 @@ func (a *acmeServer) waitNewCertificate(t *testing.T, nodes harness.Cluster, old
 	return serial
 }
 
-// Three nodes share one certificate. It is renewed twice, with a different node solving each challenge. Meanwhile
-// existing clients keep sending and new ones connect.
+// Three nodes share one certificate, which is renewed twice. A different node solves each challenge. Existing clients must
+// stay connected throughout, and new clients must be able to connect.
 func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
 	t.Parallel()
 	a, nodes := startWithACME(t, plainPort, 8080, 3)
@@ -185,7 +185,8 @@ func TestCertificateIsRenewedWithoutDroppingAConnection(t *testing.T) {
 	}
 }
 
-// The ACME server cannot reach the TLS port, so it uses the HTTP challenge. Any node must be able to answer that challenge.
+// The ACME server cannot reach the TLS port, so the nodes must use the HTTP challenge. Any node must be able to answer that
+// challenge.
 func TestCertificateIsOrderedByHTTP(t *testing.T) {
 	t.Parallel()
 	a, nodes := startWithACME(t, plainPort, 9, 2, "--acme-http-addr", fmt.Sprint(":", plainPort))
@@ -204,7 +205,8 @@ func TestCertificateIsOrderedByHTTP(t *testing.T) {
 	}
 }
 
-// The nodes are the zone's name servers, so they can solve DNS challenges. The ACME server can reach no other port.
+// The nodes are the zone's name servers, so they can solve DNS challenges. The HTTP and TLS challenges are directed to a
+// closed port.
 func TestWildcardIsOrderedByDNS(t *testing.T) {
 	t.Parallel()
 	a, nodes := startWithACME(t, 9, 9, 2, "--dns-zone", edgeName, "--dns-addr", ":5353", "--acme-domain", "*."+edgeName)

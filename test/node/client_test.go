@@ -34,7 +34,7 @@ func join(t *testing.T, c *harness.Node, a harness.App, kind, user, room string)
 	return p
 }
 
-// joinPlayers connects native and legacy players and spreads them over the rooms.
+// joinPlayers connects count players, alternating between legacy and native clients, and spreads them evenly over rooms.
 func joinPlayers(t *testing.T, c *harness.Node, a harness.App, count int, rooms []string) (players []*player) {
 	t.Helper()
 	for i := range count {
@@ -137,7 +137,8 @@ func closeCode(err error) wire.Code {
 	return 0
 }
 
-// checkPauses checks that the player has never waited longer than limit between replies since a given time.
+// checkPauses fails the test if the player waited longer than limit between two replies. It ignores replies before the given
+// time.
 func (p *player) checkPauses(t *testing.T, since time.Time, limit time.Duration) {
 	t.Helper()
 	for _, r := range append(p.replies.All(), harness.Reply{At: time.Now()}) {

@@ -60,7 +60,7 @@ func TestNodesShareRoundTripTimes(t *testing.T) {
 	})
 }
 
-// A draining node disappears from all DNS answers immediately, and a dead node within ten seconds.
+// A draining node must disappear from all DNS answers within four seconds, and a dead node within ten seconds.
 func TestDNSLeadsClientsToNodesThatAreReady(t *testing.T) {
 	t.Parallel()
 	for _, profile := range []string{"one-region", "multi-region"} {

@@ -43,7 +43,8 @@ func startFailover(t *testing.T, kind string, grace time.Duration) *failoverFixt
 	return f
 }
 
-// One of three backends dies under load, or briefly loses its tunnel.
+// One of three backends dies or loses its tunnel under load. Its rooms must move only if it fails to reconnect within the
+// grace period.
 func TestKilledBackendKeepsItsClients(t *testing.T) {
 	t.Parallel()
 	for kind, grace := range map[string]time.Duration{native: time.Second, legacy: 3 * time.Second} {
@@ -71,8 +72,8 @@ func TestKilledBackendKeepsItsClients(t *testing.T) {
 	})
 }
 
-// checkRoomsMoved checks that only the victim's rooms move, soon after the grace period, and that all clients stay
-// connected.
+// checkRoomsMoved checks that the victim's rooms move soon after the grace period. All other rooms must keep their backend,
+// and all clients must stay connected.
 func (f *failoverFixture) checkRoomsMoved(t *testing.T, killed time.Time, grace time.Duration) {
 	for _, p := range f.affected {
 		reply := p.firstReply(t, func(r harness.Reply) bool { return r.Backend != f.victim.Name })

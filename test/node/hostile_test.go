@@ -106,8 +106,8 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 	}
 }
 
-// The node closes a connection that announces a 4 GiB frame, before or after registration. It does not allocate the
-// frame.
+// The node must close a connection that announces a 4 GiB frame, without allocating memory for the frame. This applies both
+// before and after the handshake.
 func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 	t.Parallel()
 	c := harness.NewDev(t).Start()
@@ -117,7 +117,7 @@ func TestLengthOf4GiBTakesNoMemory(t *testing.T) {
 	harness.Check(t, err)
 	registration := a.Registration("hostile")
 	hello := string(wire.AppendHello(nil, wire.OurHello()))
-	const maxLength = "\xff\xff\xff\xff" // the largest 32-bit length
+	const maxLength = "\xff\xff\xff\xff"
 	handshake := string(legacyclient.HandshakeTCP(a.IssueToken(t, c, "user-1"), a.ID, uint64(id)))
 	checkMemory := c.WatchMemory(32)
 	const rounds = 50

@@ -26,7 +26,7 @@ func nodeExample(t *testing.T) string {
 	return string(found[1])
 }
 
-// An app's own server issues tokens. All nodes accept them until the secret that signed them is removed.
+// An app's own server can issue tokens. Every node accepts such a token until its signing secret is removed.
 func TestAppIssuesItsOwnTokens(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, "node")
@@ -47,7 +47,7 @@ func TestAppIssuesItsOwnTokens(t *testing.T) {
 		return status
 	}
 	cmd := exec.Command("node", "--input-type=module", "-e", nodeExample(t)+`console.log(token)`)
-	cmd.Dir = "../../sdk/js/backend" // Node resolves a package's name inside its own directory
+	cmd.Dir = "../../sdk/js/backend" // Node.js lets code inside a package import that package by name
 	cmd.Env = append(os.Environ(), "APP_SECRET="+made.Secret)
 	out, err := cmd.Output()
 	harness.Check(t, err)

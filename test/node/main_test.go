@@ -36,7 +36,7 @@ func forEachKind(t *testing.T, test func(t *testing.T, kind string)) {
 	}
 }
 
-// attachBackends starts copies of a backend, named backend-1, backend-2, ...
+// attachBackends starts count copies of b and waits for them to attach. They are named backend-1, backend-2 and so on.
 func attachBackends(t *testing.T, c *harness.Node, count int, b harness.Backend) (all []*harness.Process) {
 	t.Helper()
 	for i := range count {
@@ -79,7 +79,8 @@ func checkRoomsUnchanged(t *testing.T, c *harness.Node, a harness.App, before ma
 	}
 }
 
-// dialFrom connects from a local IP address. The small receive buffer fills quickly if the caller stops reading.
+// dialFrom connects to addr from the IP address source. It sets a small receive buffer, which fills quickly if the caller
+// stops reading.
 func dialFrom(source, addr string) (net.Conn, error) {
 	d := net.Dialer{
 		Timeout:   harness.Timeout,
@@ -91,7 +92,7 @@ func dialFrom(source, addr string) (net.Conn, error) {
 	return d.Dial("tcp", addr)
 }
 
-// checkSequence checks that numbers counts up from first to last.
+// checkSequence checks that numbers holds exactly the integers from first to last, in order.
 func checkSequence(t *testing.T, user string, numbers []int, first, last int) {
 	t.Helper()
 	for i, n := range numbers {

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// A dev node loses its table when it restarts, while its backends still have their rooms.
+// A dev node loses its table when it restarts. Clients must still be able to reach the rooms that the backend has kept.
 func TestRoomsAnswerAfterADevelopmentNodeRestarts(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		c := harness.NewDev(t).Start()

@@ -35,7 +35,8 @@ func startProbe(t *testing.T, of *player) *probe {
 	return p
 }
 
-// finish stops the probe after 30 more round trips, and checks that all have succeeded.
+// finish waits for about 30 more round trips, stops the probe and checks that no round trip failed. It returns the median
+// and maximum round-trip times.
 func (p *probe) finish(t *testing.T) (median, worst time.Duration) {
 	t.Helper()
 	_, _, err := p.replies.Wait(harness.Context(t), len(p.replies.All())+30, func(harness.Reply) bool { return true })
@@ -151,7 +152,7 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	}
 }
 
-// A blocked handler of a native backend does not affect the backend's other rooms.
+// In a native backend, a handler that blocks in one room must not affect other rooms.
 func TestRoomThatNeverReadsStopsNoOther(t *testing.T) {
 	t.Parallel()
 	const clients = 10

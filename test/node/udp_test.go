@@ -86,7 +86,7 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 			if len(answers) < 1<<16 {
 				t.Fatalf("unexpected output %q", out)
 			}
-			for code, answer := range answers[len(answers)-1<<16:] { // the engine prints its version first
+			for code, answer := range answers[len(answers)-1<<16:] { // skip Godot's version banner
 				want := wire.Code(code).Reconnect()
 				if want == wire.ReconnectElsewhere {
 					want = wire.ReconnectNow // these clients have only one address, so they cannot switch nodes
@@ -99,7 +99,7 @@ func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 	}
 }
 
-// The C and Godot examples exchange messages. The Godot client's network loses packets.
+// The C and Godot example clients exchange messages through a lossy proxy. Every reliable message must arrive in order.
 func TestGodotClientLosesNothing(t *testing.T) {
 	t.Parallel()
 	c, a := harness.NewDev(t).Start(), harness.NewApp("lobby")

@@ -14,7 +14,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A connection to a random room ID is either rate-limited or rejected by the backend. Neither leaves a row in the table.
+// A connection to a random room ID is either rate-limited by the node or rejected by the backend. In both cases, no row may
+// remain in the table.
 func TestConnectionsToRandomIDsLeaveNoRows(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		const addresses, attempts = 5, 300

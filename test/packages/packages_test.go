@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The script runs in its own namespaces on an overlay file system, so it does not change the machine.
+// This test runs install.sh in separate namespaces on an overlay file system, so the host stays unchanged.
 func TestServiceOfThePackageStarts(t *testing.T) {
 	dist := os.Getenv("TRUNKLINE_DIST")
 	if dist == "" {

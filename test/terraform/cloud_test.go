@@ -26,12 +26,12 @@ func subnet(location string) string {
 	return fmt.Sprintf("198.19.%d", slices.Index(locations, location))
 }
 
-// cloud is a fake OpenStack that implements the API calls that the Terraform module uses. It simulates security groups with
-// routing rules.
+// cloud is a fake OpenStack with just enough of the API for the Terraform module. It simulates security groups with routing
+// rules.
 type cloud struct {
 	t          *testing.T
 	cgroupRoot string // mount point of the cgroup2 file system
-	emptyDir   string // empty directory that boot.sh needs
+	emptyDir   string // passed to testdata/boot.sh
 	sshDir     string // directory with one file for each machine that testdata/ssh can reach
 
 	mu       sync.Mutex

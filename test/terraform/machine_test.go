@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// gateway is the address of the test process's namespace, which routes between the machines.
+// gateway is the IP address of the test process. The test's network namespace routes packets between the machines.
 const gateway = "198.18.0.1"
 
 type machine struct {

@@ -23,8 +23,8 @@ const (
 	nodesSh     = "../../nodes.sh"
 )
 
-// secrets lists strings that must never appear in output. It starts with the prefixes of invites and key files, and
-// deployment.create adds the cluster secret.
+// secrets lists strings that must never appear in output. Initially it holds the prefixes of invites and key files. The
+// cluster secret is added by deployment.create.
 var secrets = []string{"trunkline-invite-", "trunkline-key "}
 
 func hasSecret(text string) bool {

@@ -15,7 +15,8 @@ import (
 )
 
 var (
-	// No ACME server is reachable, so the nodes use temporary certificates.
+	// insecureTLS skips verification, because the nodes cannot reach an ACME server and therefore use temporary
+	// certificates.
 	insecureTLS = &tls.Config{InsecureSkipVerify: true}
 	discardLog  = slog.New(slog.DiscardHandler)
 )
@@ -45,7 +46,7 @@ func connect(t *testing.T, app admin.CreatedApp, room string, urls ...string) *h
 	return harness.App{ID: app.ID}.Connect(t, sdk.ClientConfig{Addrs: urls, Room: room, Token: token, TLS: insecureTLS, Log: discardLog})
 }
 
-// checkEcho waits until the backend has echoed a new message.
+// checkEcho sends a unique message repeatedly until the backend echoes it.
 func checkEcho(t *testing.T, c *harness.Client) {
 	t.Helper()
 	text := rand.Text()

@@ -129,7 +129,7 @@ func (d *deployment) checkRoomsReachable(t *testing.T, nodes ...string) {
 	}
 }
 
-// verifyDelegation checks that a name server has exactly the records of the Terraform output "delegation".
+// verifyDelegation checks that the name server at addr serves exactly the records in the Terraform output "delegation".
 func verifyDelegation(addr, delegation string) error {
 	answer, _, err := (&dns.Client{Net: "tcp"}).Exchange(new(dns.Msg).SetQuestion(zone+".", dns.TypeNS), addr+":53")
 	if err != nil {
@@ -239,7 +239,8 @@ func (d *deployment) addTwoNodes(t *testing.T) {
 // lose the quorum.
 func (d *deployment) removeThreeVoters(t *testing.T) {
 	voters := slices.Sorted(slices.Values(d.status(t).Voters))
-	// Keep sgp-1, which sorts last, and one initial node for the backend and the first client.
+	// Keep sgp-1, which sorts last, for abandonRegion. Also keep the first voter, because the backend and d.firstClient know
+	// only the initial nodes.
 	going := voters[1:4]
 	d.setNodes(slices.DeleteFunc(d.nodeNames(), func(name string) bool { return slices.Contains(going, name) })...)
 	want := "DELETES the machines of: " + strings.Join(going, " ") + "\nnodes.sh: nothing was done"

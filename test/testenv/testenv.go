@@ -1,4 +1,4 @@
-// Package testenv reads the settings that all tests share from the environment. It starts no goroutines.
+// Package testenv reads the environment variables that configure all tests. It starts no goroutines.
 //
 //	TRUNKLINE_SOAK=1  longer scenarios and random seeds
 //	TRUNKLINE_SEED=N  the seed of a run to repeat
@@ -18,7 +18,7 @@ import (
 
 func isSoak() bool { return os.Getenv("TRUNKLINE_SOAK") != "" }
 
-// Scale returns soak during `make soak`, and normal otherwise.
+// Scale returns soak if TRUNKLINE_SOAK is set, and normal otherwise.
 func Scale[T any](normal, soak T) T {
 	if isSoak() {
 		return soak
@@ -26,7 +26,8 @@ func Scale[T any](normal, soak T) T {
 	return normal
 }
 
-// Seed logs and returns the seed for a test's random choices. By default it depends only on the test's name.
+// Seed logs and returns the seed for a test's random choices. The seed is derived from the test's name, unless
+// TRUNKLINE_SEED or TRUNKLINE_SOAK is set.
 func Seed(t testing.TB) uint64 {
 	t.Helper()
 	seed := uint64(Scale(crc32.ChecksumIEEE([]byte(t.Name())), rand.Uint32()))

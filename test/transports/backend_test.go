@@ -20,7 +20,7 @@ const (
 	busyRoom   = "busy"   // rejects only the first attempt
 )
 
-// backend records and echoes every message. A prefix changes the reply:
+// backend echoes messages and records the reliable ones. These message prefixes select a different kind of reply:
 //
 //	"*"   a broadcast
 //	"~"   an unreliable message
@@ -47,8 +47,8 @@ func startBackend(t *testing.T, l layout, clients []clientKind, addrs ...string)
 	return b
 }
 
-// startJavaScript runs testdata/backend.mjs and waits until it is attached. The program prints each event, and replies to the
-// client only after the test has confirmed the event.
+// startJavaScript runs testdata/backend.mjs and waits for it to attach. The script prints each event and waits for a
+// confirmation on standard input. This ensures that the test records the event before the client sees a reply.
 func (b *backend) startJavaScript(t *testing.T, addrs []string) {
 	cmd := exec.Command("node", append([]string{"testdata/backend.mjs"}, addrs...)...)
 	cmd.Env = append(os.Environ(), "APP_SECRET="+b.app.Secret)

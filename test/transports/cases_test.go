@@ -55,8 +55,8 @@ func checkJoin(ctx context.Context, p *player) error {
 	return nil
 }
 
-// checkSharedRoom checks that the player receives every client's reliable broadcasts in order. It must also receive at least
-// one unreliable broadcast from each client.
+// checkSharedRoom checks that the player receives every client's reliable broadcasts in order. The player must also receive
+// at least one unreliable broadcast from each client.
 func checkSharedRoom(ctx context.Context, p *player) error {
 	const count = 50
 	message := func(user string, i int) string { // the longer messages span several datagrams
@@ -118,7 +118,8 @@ func countSenders(messages []string, part string) int {
 	return len(users)
 }
 
-// checkLargeMessages sends 1 MiB in each direction, between small messages.
+// checkLargeMessages exchanges a 1 MiB message in each direction, surrounded by small messages. A client with a lower size
+// limit sends its largest possible message instead.
 func checkLargeMessages(ctx context.Context, p *player) error {
 	large := make([]byte, oneMiB)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(large)
@@ -185,7 +186,7 @@ func checkGap(ctx context.Context, p *player) error {
 	return p.roundTrip(ctx, "after the gap")
 }
 
-// failoverLimit is the time limit for reaching another node. The backend may have to reconnect too.
+// failoverLimit is the time limit for reaching another node. It includes time for the backend to reconnect.
 const failoverLimit = 10 * time.Second
 
 // checkFailover checks that the client reconnects to another node and can exchange messages again.

@@ -1,5 +1,5 @@
 // Package transports runs the same test cases with every client SDK on each of its transports. The cases run on a standalone
-// node and in a cluster, with the backend on the client's node and on another node.
+// node and in a cluster. In the cluster, the backend connects either to the client's node or to another node.
 //
 // Legacy clients are left to package compat. Each test stops the processes and goroutines that it starts.
 //

@@ -25,7 +25,7 @@ type clientKind struct {
 	// open starts a client that tries the nodes in turn.
 	open           func(w *fixture, at destination) driver
 	tools          []string // programs that must be installed
-	maxMessageSize int      // maximum message size in bytes, or 0 if the client can send 1 MiB
+	maxMessageSize int      // size in bytes of the largest message that the client can send; 0 means 1 MiB
 }
 
 // destination identifies the room and the nodes that a client connects to.

@@ -20,8 +20,8 @@ const (
 	oneWay = 50 * time.Millisecond
 )
 
-// Messages cross a lossy network in both directions. Reliable messages serve as a control: a lost packet must delay them,
-// which shows that the test can detect delays.
+// Messages cross a lossy network in both directions. Reliable messages serve as a control: their retransmissions show that
+// the test can detect delays.
 func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 	direct := harness.NewLocalDev(t).Start()
 	b := startBackend(t, layout{}, clients, direct.Tunnel)

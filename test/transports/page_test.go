@@ -17,7 +17,7 @@ var playerJS string
 type pageClient struct {
 	events
 	page *harness.Page
-	id   string // a JavaScript expression for the client
+	id   string // JavaScript expression that evaluates to this client
 }
 
 var lastPageClient atomic.Int32

@@ -16,8 +16,8 @@ import (
 // sendInterval is the interval between a client's messages during a fault.
 const sendInterval = 20 * time.Millisecond
 
-// player runs one case with one client. It checks that the backend handles each message once and in order. It also checks
-// that replies arrive in order, and that the client reports a gap if any are missing.
+// player runs one test case with one client. It checks that the backend handles each message once and in order. It also
+// checks that replies arrive in order, and that the client reports a gap if a reply is missing.
 type player struct {
 	clientKind
 	driver
@@ -32,7 +32,7 @@ type player struct {
 	sent       []string
 	replies    int      // the number of replies received or skipped
 	gap        bool     // whether the client has reported a gap since the last reply
-	broadcasts []string // messages to the whole room
+	broadcasts []string // reliable broadcasts received so far
 	unreliable []string
 	node       int // index of the connected node
 	closed     *event

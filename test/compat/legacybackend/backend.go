@@ -1,7 +1,7 @@
-// Package legacybackend implements a backend of the Hathora protocol, independently of the node's codec. It can send any
-// registration, and it records every frame that it receives.
+// Package legacybackend implements the backend side of the Hathora protocol, independently of the node's codec. A Backend
+// can send any registration, and records every frame that it receives.
 //
-// It rejects frames of unknown types, because the published backends crash on them.
+// A frame of an unknown type closes the connection, because such a frame would crash Hathora's published server SDKs.
 //
 // Each Backend owns one reading goroutine, which ends when the connection closes.
 package legacybackend

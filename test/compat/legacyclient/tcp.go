@@ -9,10 +9,11 @@ import (
 	"net"
 )
 
-// ErrFirstByte means that the node's first byte was not 0x00. The published client fails in that case too.
+// ErrFirstByte means that the first byte received from the node was not 0x00. Hathora's published client also treats this as
+// an error.
 var ErrFirstByte = errors.New("first byte from the node is not 0x00")
 
-// readBufferSize is the size of the published client's read buffer.
+// readBufferSize matches the read buffer of Hathora's published client.
 const readBufferSize = 64 << 10
 
 // TCP is a client connection that uses Hathora's TCP protocol. Send and Pong may be called concurrently.

@@ -142,7 +142,7 @@ func (w *WebSocket) write(f ws.Frame) error {
 	return nil
 }
 
-// readAll records messages until the connection ends, and returns the reason.
+// readAll records incoming messages until the connection ends. The returned error describes how the connection ended.
 func (w *WebSocket) readAll(r io.Reader) *CloseError {
 	var message []byte
 	var kind ws.OpCode
@@ -172,7 +172,7 @@ func (w *WebSocket) readAll(r io.Reader) *CloseError {
 	}
 }
 
-// maxPayload is the size limit of a received frame.
+// maxPayload is the maximum payload size of a received frame, in bytes.
 const maxPayload = 64 << 20
 
 func readFrame(r io.Reader) (ws.Frame, error) {
