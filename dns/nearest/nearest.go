@@ -113,7 +113,7 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	}
 	network, _ := addr.Prefix(bits)
 	rtt := time.Duration(rtts[best]) * rttUnit
-	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v regionRTT from %s, %s", m.regions[best].name, rtt, network, how), true
+	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true
 }
 
 // estimateRTTs returns a copy of measured, which holds each region's round trip to n. In the copy, the block median replaces
