@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
@@ -241,6 +242,10 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 		return t.recheckCached(sum, &e)
 	}
 	t.misses.Add(1)
+	// The base64 decoder skips line breaks, so one signature would have many valid encodings.
+	if bytes.ContainsAny(token, "\r\n") {
+		return Verified{}, t.refuse(RefusedMalformed)
+	}
 	var c claims
 	parsed, err := t.parser.ParseWithClaims(string(token), &c, t.verificationKey)
 	if err != nil {
