@@ -105,7 +105,7 @@ const (
 
 var refusalNames = [numRefusals]string{"size", "malformed", "key", "signature", "time", "claims"}
 
-// String returns the reason in one word.
+// String returns the refusal's name, such as "signature".
 func (r Refusal) String() string { return refusalNames[r] }
 
 func (r Refusal) Error() string { return "token refused: " + r.String() }

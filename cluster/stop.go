@@ -53,7 +53,7 @@ func (j *joiner) fatalError(results []joinResult) error {
 		case errors.Is(r.err, nodeport.ErrNoSharedSecret) && n.keys.HasOnlyInvite() && j.rejectionPersists(codeBadInvite, inviteTimeout):
 			return invalidInviteError("it was cancelled, expired long ago, or belongs to another cluster")
 		case (errors.Is(r.err, nodeport.ErrNoSharedSecret) || errors.Is(r.err, nodeport.ErrInvitesUnavailable)) && aboutToLeadAlone:
-			// The data may be a backup from before the other nodes joined and the secret was rotated.
+			// The data directory may come from an old backup. Since then, other nodes may have joined and rotated the secret.
 			return fmt.Errorf("the node at %s uses a different cluster secret: start with the current key file, or without --join to run alone", r.addr)
 		case errors.Is(r.err, errOtherCluster) && aboutToLeadAlone:
 			// This node probably formed a cluster by mistake, in an earlier run without --join.

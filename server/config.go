@@ -23,14 +23,14 @@ type Config struct {
 	DataDir string `help:"Directory for the node's persistent data. Required by 'trunkline serve'." placeholder:"DIR" group:"Node"`
 
 	KeyFile string   `help:"Cluster key file (mode 0600). Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
-	Join    []string `help:"Node addresses (--node-addr) of the cluster to join, or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
+	Join    []string `help:"Addresses of nodes to join (their --node-addr), or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
 
 	BootstrapExpect int `help:"Number of nodes, including this node, required to form a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
 	Profile   string `help:"Preset for cluster timeouts. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time until a dead node is removed from the cluster (at least 10m), or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time (at least 10m) after which the cluster removes a dead node, or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`
 
 	BindAddr      []string `help:"Bind addresses for listeners that specify only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
@@ -46,7 +46,7 @@ type Config struct {
 	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from the Host header." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
-	ProxyFrom     []string `help:"Networks of proxies that are trusted to report client addresses: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
+	ProxyFrom     []string `help:"Networks of trusted proxies, which may report client addresses: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
 	ProxyProtocol string   `help:"Client listeners that require a PROXY protocol header from trusted proxies." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`

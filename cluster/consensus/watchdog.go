@@ -14,7 +14,7 @@ const (
 
 	slowWriteThreshold = 500 * time.Millisecond         // the watchdog logs a warning if a write blocks this long
 	leaderDiskLimit    = 2 * time.Second                // a stalled leader stops if a write blocks this long
-	diskLimit          = 5 * time.Second                // any replica but a sole voter stops if a write blocks this long
+	diskLimit          = 5 * time.Second                // a replica stops if a write blocks this long, unless it is the only voter
 	stallLimit         = leaderDiskLimit + idleInterval // a leader transfers leadership after this long without a commit
 
 	transferTimeout = 2 * time.Second

@@ -94,7 +94,7 @@ func parseKeyring(text []byte) (*keyring, error) {
 	case len(r.secrets) == 0:
 		return nil, fmt.Errorf("file has no secret; create a key file with `trunkline keygen %s`", r.name)
 	case r.primary < 0:
-		return nil, fmt.Errorf("no secret is marked %q: add that word after the secret that the cluster encrypts with", primaryMark)
+		return nil, fmt.Errorf("no secret is marked %q: add the mark after the cluster's current encryption secret", primaryMark)
 	}
 	return r, nil
 }

@@ -143,7 +143,7 @@ func (c *conn) nextFrame(f *wire.Frame) (bool, error) {
 }
 
 func closeError(code int, reason string) error {
-	return fmt.Errorf("server closed the connection with code %d: %q", code, reason)
+	return fmt.Errorf("node closed the connection with code %d: %q", code, reason)
 }
 
 // join connects to a room and waits for the node's confirmation.
