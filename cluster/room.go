@@ -14,14 +14,19 @@ const bulkSize = 1000
 // Place ensures that a room is assigned to a live backend, and returns its row. An unknown room gets a tentative row, and a
 // free row gets a new backend and epoch. It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
+	placed := false
 	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid}
 	for range maxConflicts {
 		if row, ok := p.table.Lookup(r.App, r.Room); ok && !row.Free {
 			return row, nil
+		} else if !ok && placed && r.KeepRemoved {
+			return placement.Row{}, nil
 		}
-		if _, err := p.submit(ctx, place); err != nil {
+		resp, err := p.submit(ctx, place)
+		if err != nil {
 			return placement.Row{}, fmt.Errorf("place room %s: %w", r.Room, err)
 		}
+		placed = resp.Epoch != 0
 	}
 	return placement.Row{}, fmt.Errorf("place room %s: %w", r.Room, placement.ErrStale)
 }

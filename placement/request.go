@@ -56,6 +56,8 @@ type PlaceRequest struct {
 	Room   wire.RoomID
 	Region string
 	Avoid  wire.BackendID
+	// KeepRemoved makes Place return a zero row if the new row was removed in the meantime, instead of placing the room again.
+	KeepRemoved bool
 }
 
 // RegisterRequest asks for a backend to be attached to the node that holds its tunnel.

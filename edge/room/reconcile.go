@@ -142,7 +142,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, ref
 	case <-ctx.Done():
 		return false, nil
 	}
-	_, err := r.env.Placer.Place(ctx, placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region})
+	_, err := r.env.Placer.Place(ctx, placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, KeepRemoved: true})
 	switch {
 	case err == nil:
 		r.env.Stats.Placements.Add(1)
