@@ -118,7 +118,7 @@ func (s *Server) Run(ctx context.Context) error {
 	for _, ln := range s.cfg.Listeners {
 		g.Go(func() error {
 			if err := server.Serve(newLimitListener(ln, maxConnsPerPort)); !errors.Is(err, http.ErrServerClosed) {
-				return fmt.Errorf("serve the admin API on %s: %w", ln.Addr(), err)
+				return fmt.Errorf("serve admin API on %s: %w", ln.Addr(), err)
 			}
 			return nil
 		})

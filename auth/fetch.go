@@ -155,14 +155,14 @@ func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[
 	if address == "" {
 		raw, err := f.get(ctx, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration")
 		if err != nil {
-			return nil, fmt.Errorf("fetch the discovery document: %w", err)
+			return nil, fmt.Errorf("fetch discovery document: %w", err)
 		}
 		var doc struct {
 			Issuer string `json:"issuer"`
 			JWKS   string `json:"jwks_uri"`
 		}
 		if err := json.Unmarshal(raw, &doc); err != nil {
-			return nil, fmt.Errorf("parse the discovery document: %w", err)
+			return nil, fmt.Errorf("parse discovery document: %w", err)
 		}
 		if doc.Issuer != issuer {
 			return nil, fmt.Errorf("discovery document names issuer %q, want %q; correct the issuer URL in the login configuration", doc.Issuer, issuer)
@@ -174,7 +174,7 @@ func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[
 	}
 	raw, err := f.get(ctx, address)
 	if err != nil {
-		return nil, fmt.Errorf("fetch the key set: %w", err)
+		return nil, fmt.Errorf("fetch key set: %w", err)
 	}
 	return parseKeys(raw)
 }

@@ -15,7 +15,7 @@ var (
 	// ErrCredential means that the nickname or the ID token is invalid.
 	ErrCredential = errors.New("invalid credential")
 	// ErrUnavailable means that the issuer's keys could not be fetched and no usable keys are cached.
-	ErrUnavailable = errors.New("the identity provider cannot be reached")
+	ErrUnavailable = errors.New("identity provider is unavailable")
 )
 
 // MaxNickname is the maximum length of a nickname in bytes.

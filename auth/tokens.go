@@ -165,7 +165,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	b = append(b, '.')
 	b = base64.RawURLEncoding.AppendEncode(b, signature)
 	if len(b) > MaxToken {
-		return "", fmt.Errorf("mint token: token is %d bytes, which exceeds the limit of %d", len(b), MaxToken)
+		return "", fmt.Errorf("mint token: token has %d bytes, limit is %d", len(b), MaxToken)
 	}
 	t.minted.Add(1)
 	t.cacheIssued(b, app, id, now)

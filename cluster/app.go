@@ -59,7 +59,7 @@ func (p *Proposer) RemoveSecret(ctx context.Context, app wire.AppID, hash [32]by
 		case len(left) == len(a.Secrets):
 			return errors.New("the app has no such secret: see `trunkline apps list --json`")
 		case len(left) == 0:
-			return errors.New("this is the app's only secret: add another one first, or delete the app")
+			return errors.New("cannot remove the app's only secret; add another secret first, or delete the app")
 		}
 		a.Secrets = left
 		return nil
@@ -94,7 +94,7 @@ func checkSettings(s *placement.AppSettings) error {
 	case len(s.Name) > placement.MaxName:
 		return fmt.Errorf("app name must be at most %d bytes, got %d", placement.MaxName, len(s.Name))
 	case s.URLTokens > placement.Off:
-		return fmt.Errorf("invalid URLTokens setting %d: want on, off or default", s.URLTokens)
+		return fmt.Errorf("invalid AppSettings.URLTokens %d: want Default (0), On (1) or Off (2)", s.URLTokens)
 	}
 	return checkLogin(s.PinnedLogin)
 }

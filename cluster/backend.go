@@ -55,9 +55,9 @@ func checkRegistration(r *placement.RegisterRequest) error {
 	case len(r.Region) > placement.MaxRegion:
 		return fmt.Errorf("region must be at most %d bytes, got %d", placement.MaxRegion, len(r.Region))
 	case r.Native && r.Incarnation == [16]byte{}:
-		return errors.New("field Incarnation is required for a native backend")
+		return errors.New("native backend must have a nonzero incarnation")
 	case !r.Native && r.Incarnation != [16]byte{}:
-		return errors.New("field Incarnation must be zero for a legacy backend")
+		return errors.New("legacy backend must not have an incarnation")
 	}
 	return checkLogin(r.Login)
 }

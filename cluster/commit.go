@@ -209,7 +209,7 @@ func (l *Leader) writeBatch(b *batch) error {
 	}
 	if err != nil {
 		l.log.Error("failed to write the table", "err", err)
-		return fmt.Errorf("write the table: %w", err)
+		return fmt.Errorf("commit proposals: %w", err)
 	}
 	if l.commits.queueLen() == 0 {
 		select {

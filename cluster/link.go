@@ -49,7 +49,7 @@ func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) 
 func (n *Node) leaseOf(id wire.LeaseID) (placement.Lease, error) {
 	s, ok := n.table.Lease(id)
 	if !ok {
-		return s, fmt.Errorf("look up peer: node lease %d is not open: %w", id, placement.ErrStale)
+		return s, fmt.Errorf("look up peer: node lease %d is not in the table: %w", id, placement.ErrStale)
 	}
 	return s, nil
 }

@@ -59,11 +59,11 @@ type RecoverReport struct {
 func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	o, err := openOffline(cfg.DataDir, cfg.Log, cfg.Now)
 	if err != nil {
-		return RecoverReport{}, fmt.Errorf("recover the cluster: %w", err)
+		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
 	defer o.dir.close()
 	if err := o.restoreAside(); err != nil {
-		return RecoverReport{}, fmt.Errorf("recover the cluster: %w", err)
+		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
 	report, err := o.report()
 	if err == nil && cfg.Apply {
@@ -71,7 +71,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 		report.NewGeneration = o.state.Cluster.Generation
 	}
 	if err != nil {
-		return report, fmt.Errorf("recover the cluster: %w", err)
+		return report, fmt.Errorf("recover cluster: %w", err)
 	}
 	return report, nil
 }
@@ -81,7 +81,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 	report, err := restoreSnapshot(dataDir, src)
 	if err != nil {
-		return RestoreReport{}, fmt.Errorf("restore a snapshot: %w", err)
+		return RestoreReport{}, fmt.Errorf("restore snapshot: %w", err)
 	}
 	return report, nil
 }

@@ -39,7 +39,7 @@ func Open(cfg Config) (*Node, error) {
 func (n *Node) listen() (err error) {
 	if n.cfg.Listener == nil {
 		if n.cfg.Listener, err = n.cfg.Network.Listen(n.cfg.NodeAddr); err != nil {
-			return fmt.Errorf("bind the node port: %w", err)
+			return fmt.Errorf("listen on node port: %w", err)
 		}
 	}
 	bound := n.cfg.Listener.Addr().String()

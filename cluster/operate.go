@@ -35,7 +35,7 @@ func (n *Node) HandOver(ctx context.Context) error {
 // If Left reports true afterwards, the caller must stop the node, even if Leave returned an error.
 func (n *Node) Leave(ctx context.Context) error {
 	if err := n.removeSelf(ctx); err != nil {
-		return fmt.Errorf("leave the cluster: %w", err)
+		return fmt.Errorf("leave cluster: %w", err)
 	}
 	n.left.Store(true)
 	n.log.Info("this node has left the cluster")

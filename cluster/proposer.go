@@ -128,13 +128,13 @@ func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (place
 	for range maxConflicts {
 		resp, err := p.submit(ctx, create)
 		if err != nil {
-			return placement.Placed{}, fmt.Errorf("create a room: %w", err)
+			return placement.Placed{}, fmt.Errorf("create room: %w", err)
 		}
 		if resp.Status == statusDone {
 			return placement.Placed{Room: create.Room, Backend: resp.Backend, Epoch: resp.Epoch}, nil
 		}
 	}
-	return placement.Placed{}, fmt.Errorf("create a room: %w", placement.ErrStale)
+	return placement.Placed{}, fmt.Errorf("create room: %w", placement.ErrStale)
 }
 
 // randomRoomID returns an unguessable, nonzero ID.
@@ -170,7 +170,7 @@ func (p *Proposer) commit(ctx context.Context, cmd placement.Command) (placement
 			return resp.Results[0], nil
 		}
 	}
-	return placement.Result{}, fmt.Errorf("commit conflicted with concurrent changes %d times: try again", maxConflicts)
+	return placement.Result{}, fmt.Errorf("commit proposal: all %d attempts conflicted with concurrent changes; try again", maxConflicts)
 }
 
 // outcomeError converts a command's result to an error. A non-nil err takes precedence over the result.
@@ -294,7 +294,7 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 		return nil, errors.New("forward proposals: malformed response from the leader")
 	}
 	if !slices.EqualFunc(responses, batch, response.matches) {
-		return nil, fmt.Errorf("forward proposals: the leader's responses differ in number or content (%d responses, %d proposals)", len(responses), len(batch))
+		return nil, fmt.Errorf("forward proposals: the leader's %d responses do not match the %d proposals sent", len(responses), len(batch))
 	}
 	return responses, nil
 }

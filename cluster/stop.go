@@ -17,16 +17,16 @@ import (
 
 var (
 	// ErrRevoked is returned by Run after an operator has revoked the node.
-	ErrRevoked error = rpcErrorf(codeRevoked, "was revoked and cannot rejoin its cluster: keep it stopped, and see docs/operations/security.md")
+	ErrRevoked error = rpcErrorf(codeRevoked, "the node was revoked and cannot rejoin its cluster; keep it stopped, and see docs/operations/security.md")
 	// ErrNameTaken is returned by Run if a live node with another key has the same ID.
-	ErrNameTaken error = rpcErrorf(codeNameTaken, "is the name of another node that is running: choose another --node-id, "+
+	ErrNameTaken error = rpcErrorf(codeNameTaken, "node ID is in use by another node; choose another --node-id, "+
 		"or wait a few seconds if the other node has just stopped")
 
 	errRemoved error = rpcErrorf(codeRemoved, "this node's replica was removed from the cluster")
 )
 
-// nodeError prefixes ErrRevoked or ErrNameTaken with the node's name to form a sentence.
-func nodeError(node string, err error) error { return fmt.Errorf("node %q %w", node, err) }
+// nodeError adds the node ID to ErrRevoked or ErrNameTaken.
+func nodeError(node string, err error) error { return fmt.Errorf("run node %q: %w", node, err) }
 
 const (
 	// nameConflictTimeout is how long a new node retries joining while another node has the same name. It is long enough for

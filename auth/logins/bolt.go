@@ -65,7 +65,7 @@ func openBolt(path string) (*boltStorage, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open the login store %q: %w", path, err)
+		return nil, fmt.Errorf("open login store %q: %w", path, err)
 	}
 	return b, nil
 }
@@ -122,7 +122,7 @@ func (b *boltStorage) recoverCorrupt(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
 		aside := b.path + ".damaged"
-		*err = errors.Join(fmt.Errorf("%w and was renamed to %s (%s); restart the node to create a new store", errCorrupt, aside, panics.Text(p)), os.Rename(b.path, aside))
+		*err = errors.Join(fmt.Errorf("%w: %s; moved the file to %s; restart the node to create a new store", errCorrupt, panics.Text(p), aside), os.Rename(b.path, aside))
 	}
 }
 
@@ -179,7 +179,7 @@ func (b *boltStorage) write(records []record) (changed int, err error) {
 		for i := range records {
 			ok, err := b.put(tx, &records[i])
 			if err != nil {
-				return fmt.Errorf("write a login: %w", err)
+				return fmt.Errorf("write login: %w", err)
 			}
 			if ok {
 				changed++
@@ -288,7 +288,7 @@ func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed 
 			from, done = next, next == nil
 			for i := range old {
 				if err := deleteLogin(tx, &old[i]); err != nil {
-					return fmt.Errorf("remove an expired login: %w", err)
+					return fmt.Errorf("remove expired login: %w", err)
 				}
 			}
 			removed += len(old)

@@ -82,7 +82,7 @@ func (s *logStore) readSegment(seg *segment, newest bool) error {
 		return nil
 	}
 	if !newest || hasLaterBatch(b[at:]) || hasFlippedBit(b[at:]) {
-		return fmt.Errorf("verify log batch: %w at byte %d", ErrCorrupt, at)
+		return fmt.Errorf("verify log batch at byte %d: %w", at, ErrCorrupt)
 	}
 	// Zero the torn write. Otherwise a shorter batch written here would leave garbage after its end.
 	if _, err := seg.file.WriteAt(make([]byte, torn-at), int64(at)); err != nil {

@@ -66,7 +66,7 @@ func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
 			case <-time.After(backoff):
 			}
 		default:
-			return fmt.Errorf("node port: accept: %w", err)
+			return fmt.Errorf("accept on node port: %w", err)
 		}
 	}
 }

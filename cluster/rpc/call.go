@@ -172,7 +172,7 @@ func (b *requestBody) tryCancel() bool { return !b.claimed.Swap(true) }
 func readResponse(resp *http.Response, out any) error {
 	defer resp.Body.Close()
 	if resp.ContentLength > MaxBody {
-		return wrapUnknown(fmt.Errorf("read response: body of %d bytes exceeds the size limit", resp.ContentLength))
+		return wrapUnknown(fmt.Errorf("read response: body has %d bytes, limit is %d", resp.ContentLength, MaxBody))
 	}
 	body, err := readBody(resp.Body, resp.ContentLength)
 	if err != nil {

@@ -85,7 +85,7 @@ func (k *Keys) InstallKeyFile(file []byte) error {
 		err = osfile.WritePrivate(k.path, file)
 	}
 	if err != nil {
-		return fmt.Errorf("store the cluster's key file: %w", err)
+		return fmt.Errorf("write key file: %w", err)
 	}
 	k.setKeyring(next)
 	return nil

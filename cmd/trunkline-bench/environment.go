@@ -111,7 +111,7 @@ func (e *environment) startBaseline(ctx context.Context, tr transport, broadcast
 	}
 	var info baselineInfo
 	if err := json.Unmarshal([]byte(p.ReadyLine()), &info); err != nil {
-		return nil, fmt.Errorf("decode the baseline server's address: %w", err)
+		return nil, fmt.Errorf("decode baseline server address: %w", err)
 	}
 	s := &server{
 		name:       e.name,

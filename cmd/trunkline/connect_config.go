@@ -153,7 +153,7 @@ func clientURL(st admin.Status, adminHost string) (string, error) {
 	}
 	host, port, err := net.SplitHostPort(st.Addresses["client"][0])
 	if err != nil {
-		return "", fmt.Errorf("parse the node's client address: %w; set --url", err)
+		return "", fmt.Errorf("parse node's client address: %w; set --url", err)
 	}
 	if net.ParseIP(host).IsUnspecified() {
 		host = adminHost

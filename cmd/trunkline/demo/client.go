@@ -82,7 +82,7 @@ func (d *demo) startClients(ctx context.Context) error {
 		}
 	}
 	if err := d.waitForClients(ctx, func(c *client) bool { return c.replies > 0 }); err != nil {
-		return fmt.Errorf("wait for the first replies: %w", err)
+		return fmt.Errorf("wait for first replies: %w", err)
 	}
 	d.printf("%d clients in %d rooms are each sending %v messages per second", d.Clients, d.Rooms, d.Rate)
 	d.statusTick = time.Tick(time.Second)

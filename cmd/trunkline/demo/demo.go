@@ -119,7 +119,7 @@ func (d *demo) crashBackend(ctx context.Context) error {
 	victim.crash()
 	took, err := d.waitForReplies(ctx, survivor)
 	if err != nil {
-		return fmt.Errorf("recover from the backend crash: %w", err)
+		return fmt.Errorf("recover from backend crash: %w", err)
 	}
 	d.printf("RECOVERED in %.2f s: %s has all %d rooms, and no client was disconnected", took.Seconds(), survivor.name, survivor.Rooms())
 	return d.pause(ctx, d.After)
@@ -144,7 +144,7 @@ func (d *demo) killNode(ctx context.Context) error {
 	<-victim.Done()
 	took, err := d.waitForReplies(ctx, b)
 	if err != nil {
-		return fmt.Errorf("recover from the node failure: %w", err)
+		return fmt.Errorf("recover from node failure: %w", err)
 	}
 	d.printf("RECOVERED in %.2f s: %d clients reconnected, and %s kept its rooms and moved to node-%d", took.Seconds(), affected, b.name, b.node.Load()+1)
 	return d.pause(ctx, d.After)
@@ -153,7 +153,7 @@ func (d *demo) killNode(ctx context.Context) error {
 func (d *demo) summarize(ctx context.Context) error {
 	d.withLock(func() { d.stopped = true })
 	if err := d.waitForClients(ctx, func(c *client) bool { return c.highestReply == c.sent }); err != nil {
-		return fmt.Errorf("wait for the last replies: %w", err)
+		return fmt.Errorf("wait for last replies: %w", err)
 	}
 	var sent, handled, replies, repeated, unreported int
 	d.eachClient(func(c *client) {
