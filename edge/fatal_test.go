@@ -149,6 +149,24 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	})
 }
 
+func TestGracefulShutdownsDropNoMessage(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "first")
+		ann := edge.joinSDK(secret, 7, "ann")
+		defer ann.leave()
+		for _, name := range []string{"second", "third", "fourth"} {
+			ann.send("unhandled")
+			ann.takeFrames()
+			next := owner.attachBackend(tunnel.Native, secret, name)
+			owner.fromBackend(b, tunnel.Sink.Leaving)
+			owner.breakTunnel(b)
+			awaitTimers()
+			checkReceived(t, "client", ann.takeFrames(), "repeat 1; gap")
+			b = next
+		}
+	})
+}
+
 // After a panic while forwarding one client's message or leave, the room's other clients can still reach the backend.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {

@@ -112,7 +112,7 @@ func (c *carrierMux) Queued() int {
 // tunnel, without registration or heartbeats. All methods except Receive are safe for concurrent use.
 type Near struct{ carrierMux }
 
-// NearSink handles the frames that a Near receives. A Near never calls Load, Leaving, CloseUser or Flush.
+// NearSink handles the frames that a Near receives. A Near never calls Load, CloseUser or Flush.
 type NearSink interface {
 	Sink
 	// NotOwner is called when the peer does not have the room. The sink must look up the room's backend again.
@@ -156,7 +156,9 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 	case wire.NotOwner:
 		sink.NotOwner(f.Room, f.Epoch)
 	case wire.Pause:
-		if n.checkChannel(f.Channel) {
+		if f.Channel == 0 {
+			sink.Leaving()
+		} else if n.checkChannel(f.Channel) {
 			sink.Pause(f.Channel)
 		}
 	default:
@@ -185,6 +187,13 @@ func NewFar(c Carrier, cfg Config) *Far {
 // invalidates the previous sender and drops its queued frames.
 func (a *Far) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.findOrCreateRoom(room, epoch)}
+}
+
+// AnnounceShutdown notifies the peer that the backend is shutting down. It sends Pause on channel 0, because nodes of release
+// 0.1.0 ignore that frame but reject GoAway.
+func (a *Far) AnnounceShutdown() {
+	a.sendControl(&wire.Frame{Type: wire.Pause})
+	a.Flush()
 }
 
 // NotOwner removes a room and its sessions, and notifies the peer that this node does not have the room.

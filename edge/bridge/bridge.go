@@ -135,6 +135,15 @@ func (b *Bridge) Reachable(entry *placement.Backend) bool {
 	return b.IsPeer(entry.Node) && !slices.Contains(b.unreachable, entry.Node)
 }
 
+// AnnounceShutdown implements owner.Remote.
+func (b *Bridge) AnnounceShutdown(id wire.BackendID) {
+	for _, in := range b.Inbound() {
+		if in.target.Backend == id {
+			in.far.AnnounceShutdown()
+		}
+	}
+}
+
 // UnreachablePeers returns the peers that this node needs but cannot connect to.
 func (b *Bridge) UnreachablePeers() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
 

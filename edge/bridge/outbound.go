@@ -36,6 +36,7 @@ type Outbound struct {
 
 	state             atomic.Int32 // flowOpen, flowBroken or flowClosed
 	peerUnreachable   atomic.Bool
+	shuttingDown      atomic.Bool // the backend has announced its shutdown
 	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
 
 	lastUsed time.Time // guarded by Bridge.mu
@@ -261,9 +262,11 @@ func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 	out.bridge.owner.Accounts.MarkUnsent(out.Process, &id) // the peer has dropped the room's CLOSE frames
 }
 
+// Leaving records that the backend is shutting down, so its exit does not count as a crash.
+func (out *Outbound) Leaving() { out.shuttingDown.Store(true) }
+
 // The owner node handles these frames itself and never forwards them.
 
 func (*Outbound) CloseUser(wire.RoomID, []byte)        {}
 func (*Outbound) RoomReleased(wire.RoomID, wire.Epoch) {}
 func (*Outbound) Load(tunnel.Load)                     {}
-func (*Outbound) Leaving()                             {}

@@ -236,6 +236,8 @@ func (rt *route) Ready() bool { return !rt.out.peerUnreachable.Load() }
 
 func (rt *route) Isolation() chan struct{} { return rt.out.isolation }
 
+func (rt *route) ShuttingDown() bool { return rt.out.shuttingDown.Load() }
+
 // Stale implements room.Route. While the owner node is reachable, the route outlives a change of the row, so that the
 // backend's last messages still arrive. The owner node then ends the route with NOT_OWNER.
 func (rt *route) Stale(row room.Row) bool {

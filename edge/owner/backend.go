@@ -24,6 +24,7 @@ type backend struct {
 	id            wire.BackendID
 	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
 	runningGraces atomic.Int32
+	shuttingDown  atomic.Bool // the backend has announced its shutdown
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -59,6 +60,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 			return false
 		}
 	}
+	b.shuttingDown.Store(false)
 	if !b.isCurrent(t.Gen) { // check after the swap, because an earlier Reconcile call could not see t
 		return false
 	}
@@ -86,10 +88,10 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	close(t.ended)
 	e.BackendChanged(b.App, b.id)
 	e.Stats.TunnelsEnded.Add(reason, 1)
-	b.logger().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", t.shuttingDown)
+	b.logger().Info("backend detached", "gen", uint32(t.Gen), "reason", reason, "goodbye", b.shuttingDown.Load())
 	switch {
 	case e.Stopped() || !b.isCurrent(t.Gen):
-	case t.shuttingDown || !t.named: // the backend will not reconnect under this name
+	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
 		b.markGone(ctx, t.Gen)
 	case !e.Draining.Load(): // a draining node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)

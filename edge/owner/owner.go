@@ -44,6 +44,8 @@ type Remote interface {
 	Reachable(entry *placement.Backend) bool
 	// SendLeaves reports ended sessions to a backend on another node.
 	SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
+	// AnnounceShutdown notifies peers that a backend on this node is shutting down.
+	AnnounceShutdown(id wire.BackendID)
 	// AwaitSessions waits until all peers have reopened their sessions on a new tunnel, or until it times out.
 	AwaitSessions(ctx context.Context, to Attachment)
 }

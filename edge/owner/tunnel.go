@@ -36,9 +36,8 @@ type Tunnel struct {
 	syncing atomic.Bool
 
 	// Only the goroutine that reads the tunnel uses these fields.
-	batch        room.Batch
-	lastHost     *Host // caches the last lookup, because consecutive frames usually address the same room
-	shuttingDown bool  // the backend has announced its shutdown
+	batch    room.Batch
+	lastHost *Host // caches the last lookup, because consecutive frames usually address the same room
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
@@ -188,4 +187,8 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 func (t *Tunnel) Load(load tunnel.Load) { t.env.Placer.Report(t.Backend, load.Permille, load.Sessions) }
 
 // Leaving records that the backend is shutting down, so its rooms move without a grace period.
-func (t *Tunnel) Leaving() { t.shuttingDown = true }
+func (t *Tunnel) Leaving() {
+	if !t.backend.shuttingDown.Swap(true) {
+		t.owner.Remote.AnnounceShutdown(t.Backend)
+	}
+}

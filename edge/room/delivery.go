@@ -57,7 +57,7 @@ func (s *Session) reopen(previous Row) {
 	if !previous.Native { // messages to a legacy backend are never resent
 		s.progress.Acked.Store(s.progress.Sent)
 	}
-	if s.usesSDK && moved {
+	if s.usesSDK && moved && !s.room.gracefulShutdown {
 		s.markSuspects()
 	}
 	if s.usesSDK || !moved {

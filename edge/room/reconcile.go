@@ -39,6 +39,7 @@ func (r *Room) reconcile() bool {
 	case staleHost || r.Host != nil && r.Host.Idle():
 		r.Host.End()
 	case staleRoute || r.route != nil && !r.HasClients():
+		r.gracefulShutdown = r.route.ShuttingDown()
 		r.route.Close()
 		r.route = nil
 

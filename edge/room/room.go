@@ -58,6 +58,8 @@ type Route interface {
 	// Isolation returns the semaphore that sessions acquire before resending a message that may have crashed a previous
 	// backend. The route must be ready.
 	Isolation() chan struct{}
+	// ShuttingDown reports whether the backend has announced a graceful shutdown.
+	ShuttingDown() bool
 	// Close ends the route. Its channels stop carrying messages, but each still needs its own Close or Discard.
 	Close()
 }
@@ -102,6 +104,8 @@ type Room struct {
 	subscribed bool  // the registry notifies the room of backend changes
 	placing    bool
 	placeTried bool // a placement has started since the app's backends last changed
+
+	gracefulShutdown bool // the previous route's backend announced its shutdown
 
 	timer      *time.Timer
 	heldSince  time.Time // when the sessions lost their backend
