@@ -310,7 +310,7 @@ var bannedCalls = []struct {
 	{"placement", "time.Since", "the table gives the same result on every node and at any time; clocks are inputs"},
 }
 
-// These are the maximum lengths of a file and a function, in lines.
+// Maximum lengths of a file and a function, in lines.
 const (
 	maxFile     = 600
 	maxFunction = 80

@@ -22,7 +22,7 @@ type Code struct {
 	Name   string
 }
 
-// These are the error codes that endpoints return.
+// Error codes returned by endpoints.
 var (
 	BadRequest  = Code{http.StatusBadRequest, "bad_request"} // the request is malformed
 	Refused     = Code{http.StatusBadRequest, "refused"}     // the request is well-formed but not allowed

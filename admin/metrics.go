@@ -19,7 +19,7 @@ type Emit = func(name string, value float64, labels ...string)
 
 const metricPrefix = "trunkline_"
 
-// These constants limit the number of series in one scrape.
+// Limits on the number of series in one scrape.
 const (
 	maxSeries        = 20_000
 	maxSeriesPerName = 500

@@ -2,7 +2,7 @@ package auth
 
 import "time"
 
-// These are the built-in login types. A custom OIDC login uses its configured name as its type.
+// Built-in login types. A custom OIDC login uses its configured name as its type.
 const (
 	TypeAnonymous = "anonymous"
 	TypeNickname  = "nickname"

@@ -36,7 +36,7 @@ func (r *appRig) setKeys(app string, keys ...ed25519.PrivateKey) {
 	}
 }
 
-// claims returns valid claims with the given name-value pairs applied. A nil value removes a claim.
+// claims returns a valid set of claims, overridden by the name-value pairs in changes. A nil value removes a claim.
 func (r *appRig) claims(changes ...any) map[string]any {
 	c := map[string]any{"sub": "ann", "aud": testApp, "exp": r.clock.now.Add(time.Hour).Unix()}
 	for i := 0; i < len(changes); i += 2 {

@@ -231,8 +231,8 @@ func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerCon
 	is.fetchDone = nil
 }
 
-// allowApp reports whether the app's rate limit permits another fetch or another new issuer. Without the limit, one app
-// could evict the issuers of other apps and use up the shared fetch rate.
+// allowApp reports whether app is within its rate limit for fetching keys and adding issuers. Without the limit, one app
+// could evict the issuers of other apps and exhaust the shared fetch limit.
 func (s *issuerCache) allowApp(app string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

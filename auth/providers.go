@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// Login returns these errors.
+// Errors returned by Login.
 var (
 	ErrLoginDisabled = errors.New("login method is disabled for this app")
 	// ErrCredential means that the nickname or the ID token is invalid.
@@ -49,7 +49,7 @@ type Providers struct {
 	logins  [numLoginOutcomes]atomic.Uint64
 }
 
-// These outcomes index the login counters.
+// Login outcomes, used as indexes into the login counters.
 const (
 	loginDone = iota
 	loginDisabled

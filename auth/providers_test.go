@@ -110,7 +110,8 @@ func newProviderRig(t testing.TB, issuer *testIssuer) *providerRig {
 	return rig
 }
 
-// idToken signs an ID token with the given claim-value pairs applied. A nil value removes a claim.
+// idToken returns a signed ID token. The name-value pairs in changes override the default claims, and a nil value removes a
+// claim.
 func (r *providerRig) idToken(t testing.TB, method jwt.SigningMethod, key any, kid string, changes ...any) string {
 	t.Helper()
 	claims := jwt.MapClaims{

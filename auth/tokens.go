@@ -242,7 +242,7 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 		return t.recheckCached(sum, &e)
 	}
 	t.misses.Add(1)
-	// The base64 decoder skips line breaks, so one signature would have many valid encodings.
+	// Reject line breaks. The base64 decoder skips them, which would give one signature many valid encodings.
 	if bytes.ContainsAny(token, "\r\n") {
 		return Verified{}, t.refuse(RefusedMalformed)
 	}

@@ -144,7 +144,7 @@ func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (
 	if _, open := n.table.Lease(last.Lease); open && last.runID == req.RunID {
 		return last, nil
 	}
-	// Finish the commits even if the caller times out, so that its retry finds the admission.
+	// Finish the join even if the caller times out, so that a retry gets the same server ID and lease.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admitTimeout)
 	defer cancel()
 	a, err := n.commitJoin(ctx, from, req)

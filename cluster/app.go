@@ -160,7 +160,8 @@ const keyWait, keyPollInterval = 3 * time.Second, 50 * time.Millisecond
 // Key returns the public token key with the ID kid. The local table may not yet have the key of a node that has just
 // started. If kid could belong to such a node, Key waits up to 3 s for the key to arrive.
 func (p *Proposer) Key(kid string) (ed25519.PublicKey, bool) {
-	// Poll instead of watching the table. Otherwise every table change would wake one goroutine for each forged token.
+	// Poll instead of watching the table. Forged tokens can make many goroutines wait here, and a watch would wake them all
+	// on every change.
 	for deadline := time.Now().Add(keyWait); ; time.Sleep(keyPollInterval) {
 		k, ok := p.table.Key(kid)
 		if ok || !p.keyMayArrive(kid) || time.Now().After(deadline) {

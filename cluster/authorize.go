@@ -48,10 +48,10 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 	index := n.table.Index() // read the index first, so that info is at least as recent
 	info, known := n.table.NodeInfo(p.NodeID)
 	_, held := n.LeaseUntil()
-	joining := n.acceptorIsJoining(p) // read first, because a concurrent join response changes the keys and the incarnation
+	joining := n.acceptorIsJoining(p) // check this before authenticating, because a concurrent join changes the keys and the incarnation
 	authenticated, sameIncarnation := n.hasSecret(p) || n.hasMemberKey(p), n.sameIncarnation(p)
 	switch pinned := info.Key == p.KeyHash; {
-	case !authenticated && joining && p.Inbound && n.cfg.Invite != nil: // the secrets arrive with the join response
+	case !authenticated && joining && p.Inbound && n.cfg.Invite != nil: // an invited node has no cluster secret until it has joined
 		return nodeport.ErrJoining
 	case !authenticated:
 		return nodeport.ErrNoSharedSecret

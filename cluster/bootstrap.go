@@ -30,8 +30,8 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 	for _, r := range results {
 		if !r.failed() && r.resp.Cluster.exists() {
 			j.seenCluster = true
-			// Keep reporting the responder as the founder. The responder can then form the cluster again if it loses its
-			// disk before this node has joined.
+			// Keep reporting this peer as the founder, so that it can form the cluster again if it loses its disk before
+			// this node joins.
 			n.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
 			return nil
 		}

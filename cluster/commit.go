@@ -41,8 +41,7 @@ func (l *Leader) handlePropose(ctx context.Context, from nodeport.Peer, body []b
 	return encodeBatch(responses, codeResponse), err
 }
 
-// validateForwarded decodes and checks a proposal from another node. The check matters because an invalid log entry would stop every
-// node.
+// validateForwarded decodes and checks a proposal from another node. Committing an invalid proposal would stop every node.
 func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) {
 	if p.decoded, err = placement.DecodeEntry(append(placement.AppendEntry(nil), p.Commands...)); err != nil {
 		return err
@@ -261,8 +260,8 @@ func (l *Leader) tickLoop(ctx context.Context) {
 // A batch is a list of log entries that the leader commits together.
 type batch struct {
 	entries []*batchEntry
-	// plain and withRequests are the entries being filled. They are separate because a placement.Request covers all commands
-	// that follow it in an entry.
+	// plain and withRequests are the entries being filled. A placement.Request applies to all later commands in its entry,
+	// so commands without a Request need a separate entry.
 	plain, withRequests *batchEntry
 	candidates          map[wire.AppID][]placement.Candidate
 }

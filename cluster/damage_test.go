@@ -109,8 +109,8 @@ func TestNodeFetchesTheNewTableAfterADryRun(t *testing.T) {
 	})
 }
 
-// A node that has not rejoined must refuse to save a snapshot, because its stale table could replace a good backup. The node
-// must also refuse to list or change secrets.
+// A node that has not rejoined must reject snapshot requests, because its stale table could replace a good backup. It must
+// also reject requests to list or change secrets.
 func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -93,8 +93,8 @@ func (d *dataDir) checkFormat() error {
 	return osfile.WritePrivate(path, []byte(formatText))
 }
 
-// checkEmpty returns an error if the Raft directory has data. missing is the path of the required file that the caller did
-// not find, for use in the error.
+// checkEmpty returns an error if the Raft directory has data even though a required file is absent. The missing argument is
+// that file's path.
 func (d *dataDir) checkEmpty(missing string) error {
 	entries, err := os.ReadDir(d.path(raftDir))
 	for _, e := range entries {

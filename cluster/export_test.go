@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// ProposeUnknown proposes a command that only a later version knows.
+// ProposeUnknown proposes a command that this version does not recognize.
 func ProposeUnknown(ctx context.Context, n *Node) error {
 	_, err := n.submit(ctx, &proposal{Kind: proposeCommands, Commands: []byte{200, 0, 0, 0}})
 	return err

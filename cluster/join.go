@@ -20,7 +20,7 @@ const (
 	minJoinBackoff   = 100 * time.Millisecond
 	maxJoinBackoff   = time.Second
 	joinTimeout      = 5 * time.Second  // timeout of one round of join calls
-	probeTimeout     = 2 * time.Second  // timeout of a round of probes, and of the calls before the replica starts
+	probeTimeout     = 2 * time.Second  // replaces joinTimeout for probes, and before the replica has started
 	maxJoinPeers     = 8                // maximum number of randomly chosen peers to call per round
 	electionGrace    = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxProbeInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
@@ -290,10 +290,10 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 		return j.acceptAdmission(ctx, results[granted].resp)
 	case !n.state().Cluster.exists():
 		return j.bootstrap(ctx, results)
-	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow: // a copied replica must not vote
+	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow: // the node has no replica, or may be a clone of another node and must not vote
 		return nil
 	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.startTime) < probeTimeout:
-		return nil // before leading alone, give the other nodes time to report newer data
+		return nil // let peers report a newer log before this sole voter elects itself
 	}
 	return j.startReplicaOnce(ctx) // the cluster may need this replica's vote to elect a leader
 }
@@ -303,7 +303,7 @@ func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error 
 	n := j.node
 	j.admitted = true
 	n.bootstrap.Store(nil)
-	n.joinSeeds.Store(nil) // the table has the current addresses
+	n.joinSeeds.Store(nil) // from now on, gossip seeds come from the table
 	err := n.updateState(func(s *nodeState) {
 		s.Cluster, s.Server, s.PinnedAt = resp.Cluster, resp.Server, cmp.Or(s.PinnedAt, uint64(resp.Lease))
 		s.setPeerAddr(resp.Node, resp.NodeAddr, uint64(resp.Lease))

@@ -152,8 +152,8 @@ func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 	return wrapf(err, "drop secret %s", id)
 }
 
-// checkKeyStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. blocking returns the
-// nodes that are not ready, and reason describes them in the error.
+// checkKeyStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. The
+// blocking function lists the nodes that are not ready. The error message includes reason.
 func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
 	states, err := n.KeyStatus(ctx)
 	i := slices.IndexFunc(states, func(k KeyState) bool { return k.ID == id })

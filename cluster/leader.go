@@ -26,7 +26,7 @@ type Leader struct {
 	node     leaderNode
 	table    *placement.Table
 	replica  func() *consensus.Replica // returns nil until the node has a replica
-	proposer *Proposer                 // proposes changes that may be retried at the next leader
+	proposer *Proposer                 // used for changes that are safe to retry after a leader change
 
 	// holdFreeRowsUntil is the earliest time at which free rows are reassigned. The delay lets backends reclaim their rooms
 	// after a recovery.
@@ -136,7 +136,7 @@ func (l *Leader) expireLoop(ctx context.Context, term uint64) {
 	last := l.cfg.Now()
 	l.runPeriodically(ctx, checkInterval, slog.LevelError, "expiring leases", func(ctx context.Context) error {
 		now := l.cfg.Now()
-		if now.Sub(last) > pauseThreshold { // a paused process receives no renewals
+		if now.Sub(last) > pauseThreshold { // the process was paused and may have missed renewals
 			l.log.Warn("this leader was paused; all leases count as renewed", "for", now.Sub(last))
 			l.granter.renewAll(now)
 		}
@@ -213,7 +213,7 @@ type leaseState struct {
 	overdue      bool   // the leader is ending the lease and rejects its renewals
 }
 
-// A pendingRenewal receives true if the leader grants the renewal, and false otherwise.
+// A pendingRenewal delivers the result of a lease renewal: true if granted, false if rejected.
 type pendingRenewal chan bool
 
 func resolveRenewals(pending []pendingRenewal, granted bool) {
@@ -303,8 +303,7 @@ func (g *leaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.D
 	return now.Sub(state.renewedAt), known
 }
 
-// lag returns how many entries the lease holder was behind index at its last renewal, or -1 if the holder has not renewed in
-// this term.
+// lag returns how far the lease holder's last reported index trails index, or -1 if the holder has not renewed in this term.
 func (g *leaseGranter) lag(lease wire.LeaseID, index uint64) int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 // Times holds the lease timing of a cluster profile.
 type Times struct {
 	Renew       time.Duration // interval between renewals
-	Lease       time.Duration // how long a node holds its lease after sending a renewal that is granted
-	ExpireAfter time.Duration // how long after receiving the last renewal the leader ends a lease
+	Lease       time.Duration // lease duration on the node, measured from when it sent the renewal
+	ExpireAfter time.Duration // lease duration on the leader, measured from when it received the renewal
 	Tick        time.Duration // interval between the empty entries that confirm the leadership
 
 	FailOver     time.Duration // time allowed for electing a new leader
@@ -48,7 +48,7 @@ func (t Times) Validate() error {
 	const (
 		driftPercent = 1                      // assumed maximum drift of each clock
 		stopMargin   = time.Second            // time to stop the work that needs the lease
-		renewMargin  = 250 * time.Millisecond // lease time that remains in the worst case
+		renewMargin  = 250 * time.Millisecond // minimum time left on the lease after a worst-case failover
 	)
 	switch {
 	case t.Renew <= 0:

@@ -18,9 +18,9 @@ type Member struct {
 	Lease                wire.LeaseID // 0 if the node has no lease
 	Region               string
 	NodeAddr, GossipAddr string
-	Role                 string // voter, non-voter or joining
+	Role                 string // "voter", "non-voter" or "joining"
 	Version              string
-	Status               string // live, suspect (unreachable), left or gone (lease expired)
+	Status               string // "live", "suspect" (unreachable), "left" or "gone" (lease expired)
 	Draining             bool
 	Revoked              bool
 	DNS                  bool          // the node serves the cluster's DNS zone

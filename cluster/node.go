@@ -52,7 +52,7 @@ type Node struct {
 	leaving  atomic.Bool // set by HandOver and Leave
 	left     atomic.Bool // set when Leave has succeeded
 
-	joined   chan struct{} // closed when the node holds a lease and the local table has that lease
+	joined   chan struct{} // closed once the node holds a lease that appears in the local table
 	stopped  chan struct{} // closed by Close, which Run calls before it returns
 	stopOnce sync.Once
 
@@ -85,7 +85,7 @@ func newNode(cfg Config) *Node {
 	return n
 }
 
-// Errors of membership operations.
+// Errors returned by membership operations.
 var (
 	// ErrNoNode means that the cluster has no node with the given name.
 	ErrNoNode error = rpcErrorf(codeNoNode, "no such node")
@@ -121,7 +121,7 @@ func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
 // Table returns the local table for reading. It may be stale or empty until WaitJoined returns.
 func (n *Node) Table() *placement.Table { return n.table }
 
-// WaitJoined waits until the node holds a lease and its table has applied that lease. LeaseID, Lease and MACKey are valid
+// WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease and MACKey are valid
 // afterwards.
 func (n *Node) WaitJoined(ctx context.Context) error {
 	select {

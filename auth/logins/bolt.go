@@ -185,7 +185,7 @@ func (b *boltStorage) write(records []record) (changed int, err error) {
 				changed++
 			}
 		}
-		return b.evictOldest(tx, 2*changed) // evict extra identities, because a partly empty page frees no space
+		return b.evictOldest(tx, 2*changed) // evict twice as many as were written, because bbolt frees only whole pages
 	})
 	return changed, err
 }

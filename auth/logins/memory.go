@@ -82,8 +82,8 @@ func (m *memoryStorage) write(records []record) (changed int, err error) {
 	return changed, nil
 }
 
-// shouldOverwrite reports whether r should replace old. To save writes, a change to only the login time is stored at most
-// once a day.
+// shouldOverwrite reports whether r should replace old. If only the login time differs, the record is rewritten at most once
+// a day, to save writes.
 func shouldOverwrite(old, r *record) bool {
 	if !r.newerThan(old) {
 		return false

@@ -99,7 +99,7 @@ type Store struct {
 	queued  queue // identities that Run has yet to write
 	writing queue // identities that flush is currently writing
 	closed  bool
-	changed chan struct{} // closed at the next change; nil without waiters
+	changed chan struct{} // created on demand, closed at the next change
 
 	written, refused, failed, removed, imported, pollFailures atomic.Uint64
 }

@@ -22,8 +22,8 @@ const (
 	GossipPort = 7946
 )
 
-// LogVariable is the environment variable that names a file to which all node logs are appended. The file preserves the logs
-// of a test that panics.
+// LogVariable is the environment variable that names an optional log file. All nodes append to the file, so their logs
+// survive a panic in the test.
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
 // Cluster runs nodes in one process, each on its own host. It compares the tables of the running nodes when the test

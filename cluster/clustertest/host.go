@@ -247,7 +247,7 @@ func (h *Host) closeSockets(hostStaysUp bool) {
 	}
 }
 
-// Start powers a killed host on. If a peer sends data on a stream from before the Kill, the peer receives a reset.
+// Start powers the host on after Kill. A peer that writes to one of the host's old streams receives a reset.
 func (h *Host) Start() {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()

@@ -18,7 +18,7 @@ import (
 const (
 	snapshotDir = "snapshots"
 	wipeFile    = "wiping" // marks a wipe in progress
-	asideDir    = "aside"  // destination of SetAside; named "aside.new" until the move is complete
+	asideDir    = "aside"  // where SetAside moves the files; named "aside.new" during the move
 )
 
 // lastSnapshot returns the term and index of the newest snapshot, or zeros if there is none.

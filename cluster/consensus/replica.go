@@ -44,7 +44,7 @@ type Config struct {
 	// Dial connects to the current address of a replica. It is optional, and must return when ctx ends.
 	Dial   func(ctx context.Context, id string) (net.Conn, error)
 	Timing Timing
-	// SnapshotBytes is the number of bytes of log entries after which the replica takes a new snapshot.
+	// SnapshotBytes is how much the log may grow, in bytes, before the replica takes a new snapshot.
 	SnapshotBytes int64
 	Log           *slog.Logger
 	// Now is the clock for contact times and backups. It defaults to time.Now.
@@ -156,7 +156,7 @@ func (r *Replica) openStores() (err error) {
 		r.closeStores()
 		return err
 	}
-	r.logs, err = raft.NewLogCache(raftBatchLimit, r.log) // up-to-date followers read only the latest batch
+	r.logs, err = raft.NewLogCache(raftBatchLimit, r.log) // cache one batch, which is all that an up-to-date follower needs
 	return err
 }
 

@@ -51,7 +51,7 @@ type File interface {
 	Close() error
 }
 
-// segment is one file of the log.
+// segment is one preallocated file of the Raft log.
 type segment struct {
 	path  string
 	file  File

@@ -55,7 +55,7 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 	case !heartbeat && err != nil:
 		select {
 		case <-reached:
-		case <-time.After(maxFailureDelay): // the follower may have been removed
+		case <-time.After(maxFailureDelay): // stop waiting, because a removed follower gets no more heartbeats
 		case <-t.stream.ctx.Done():
 		}
 	}
@@ -92,7 +92,7 @@ func (t *transport) extendBatch(args *raft.AppendEntriesRequest) {
 		args.Entries = append(args.Entries, l)
 		size += entryOverhead + len(l.Data)
 	}
-	if t.term() != args.Term { // another leader may have replaced the entries
+	if t.term() != args.Term { // the term has changed, so a new leader may have overwritten these entries
 		args.Entries = full
 	}
 }

@@ -201,8 +201,8 @@ func (p *plan) grow(target int) {
 	}
 }
 
-// demoteLeaving demotes the voters that are leaving. If that leaves an even number of voters above target, it demotes
-// another voter to make the number odd.
+// demoteLeaving demotes the voters that are leaving. If the remaining voter count is even and exceeds target, it demotes one
+// more voter.
 func (p *plan) demoteLeaving(target int) {
 	leaving := func(q *Peer) bool { return q.Leaving }
 	// A previous leader may have demoted the leaving replica already.

@@ -30,7 +30,7 @@ import (
 
 const (
 	loadInterval   = time.Second
-	rejoinInterval = 10 * time.Second // a node without peers retries ten times as often
+	rejoinInterval = 10 * time.Second // time between attempts to join missing seeds; 1 s if the node has no peers
 	parallelJoins  = 8
 	reclaimDelay   = 10 * time.Second // time until a dead node's name is accepted at a new address
 )

@@ -23,7 +23,7 @@ import (
 const (
 	maxPacket     = 2 << 10 // memberlist sends at most 1,400 bytes
 	maxStream     = 1 << 20 // enough for the state of about 3,000 nodes
-	maxStreams    = 64      // concurrent inbound streams
+	maxStreams    = 64      // maximum number of concurrent inbound streams
 	receiveBuffer = 1 << 20
 	bindAttempts  = 10
 )
@@ -57,7 +57,7 @@ func newTransport(cfg *Config, log *loglimit.Logger) (*transport, error) {
 	if err != nil {
 		return nil, fmt.Errorf("invalid gossip address: %w", err)
 	}
-	for range bindAttempts { // a free TCP port may be in use for UDP
+	for range bindAttempts { // retry, because the chosen TCP port may be in use for UDP
 		if err = t.listen(host, port); err == nil || port != "0" {
 			break
 		}
@@ -239,7 +239,7 @@ const (
 	labelMarker       = 244
 	encryptedMarker   = 10
 	encryptionVersion = 1
-	minCiphertext     = 1 + 12 + 1 + 16 // version, nonce, one byte, tag
+	minCiphertext     = 1 + 12 + 1 + 16 // version + nonce + one byte of plaintext + tag
 	streamHeaderSize  = 1 + 4 + 1       // marker, length, version
 )
 

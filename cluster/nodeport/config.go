@@ -28,7 +28,7 @@ const (
 	Raft    Kind = "raft"    // replication of the table
 	Control Kind = "control" // calls between members
 	Link    Kind = "link"    // messages of clients and backends
-	Join    Kind = "join"    // the join call, which is also open to nodes that are not members yet
+	Join    Kind = "join"    // join requests, which non-members may also send
 )
 
 // Claims is the identity that a node presents in the handshake. Config.Authorize validates the claims.
