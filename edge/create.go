@@ -78,7 +78,7 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.Ro
 		return 0, api.ErrBusy
 	}
 	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region)}
-	failure := errNoTunnel // makes Create wait and retry, unless an attempt reaches a backend
+	failure := errNoTunnel // Create retries on this error; an attempt that reaches a backend overwrites it
 	for range createAttempts {
 		placed, err := r.env.Placer.Create(ctx, request)
 		if errors.Is(err, placement.ErrTooManyRooms) {

@@ -53,8 +53,7 @@ func TestRowsWaitForTheirBackendAfterARestart(t *testing.T) {
 	})
 }
 
-// A client joins right after the node restarts, before Run has processed the backends in the table. The client must wait for
-// its backend to reconnect instead of being refused.
+// A client that joins right after a node restart must wait for its backend to reconnect, even if Run has not started yet.
 func TestJoinWaitsForABackendThatIsNotKnownYet(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakePlacer(t)

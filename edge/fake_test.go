@@ -80,8 +80,8 @@ func (f *fakeTunnel) record(format string, args ...any) {
 	}
 }
 
-// block makes senders wait until the given channel is closed. A nonzero room ID blocks only that room's senders. With a nil
-// channel, new messages are admitted again.
+// block makes senders wait until full is closed. A nonzero room ID blocks only that room's senders. Passing a nil channel
+// stops blocking new messages.
 func (f *fakeTunnel) block(full chan struct{}, only wire.RoomID) {
 	f.mu.Lock()
 	f.full, f.blockedRoom = full, only
@@ -339,7 +339,7 @@ type player struct {
 	app, user string
 }
 
-// join adds a client to a room. It fails the test if the node refuses the client.
+// join adds a client to a room. It fails the test if the node rejects the client.
 func (w *testNode) join(secret string, id wire.RoomID, user string) *player {
 	w.t.Helper()
 	p, refusal := w.tryJoin(secret, id, user)

@@ -27,7 +27,7 @@ func (w *testNode) joinSDK(secret string, id wire.RoomID, user string) *player {
 }
 
 // onOneAndTwoNodes runs f on a one-node cluster and on a two-node cluster. Tests attach backends to owner and connect
-// clients to edge. With one node, both arguments are that node.
+// clients to edge. In the one-node cluster, owner and edge are the same node.
 func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode)) {
 	for n := 1; n <= 2; n++ {
 		t.Run(fmt.Sprint(n, " nodes"), func(t *testing.T) {

@@ -131,7 +131,7 @@ func TestNamesAreQuotedInTheLog(t *testing.T) {
 				time.Sleep(10 * time.Second)
 			})
 			lines := strings.Split(strings.TrimSuffix(log.String(), "\n"), "\n")
-			if len(lines) != 3 { // the node logs when the backend attaches, detaches and is gone
+			if len(lines) != 3 { // one line each for attached, detached and gone
 				t.Errorf("%d lines in the log: %q", len(lines), lines)
 			}
 			for _, line := range lines {

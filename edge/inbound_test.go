@@ -25,7 +25,7 @@ func (nullReceiver) Writable()            {}
 func (nullReceiver) Resumed()             {}
 func (nullReceiver) Ended(error)          {}
 
-// newInboundFlow returns a new inbound flow. The test acts as the peer by calling the flow's methods directly.
+// newInboundFlow returns a flow on which the test plays the peer by calling the flow's methods directly.
 func newInboundFlow(owner, other *testNode, entry placement.Backend) *bridge.Inbound {
 	return owner.r.bridge.Accept(other.placer.node, entry.ID, entry.Gen, nullFlow{})
 }

@@ -69,7 +69,7 @@ func (l *lobbyStore) makeSpaceLocked() {
 	}
 }
 
-// pruneLocked drops each of the app's lobbies whose room has ended, and returns the remaining lobbies.
+// pruneLocked drops the lobbies of the app's ended rooms and returns the rest.
 func (l *lobbyStore) pruneLocked(app wire.AppID) []api.Lobby {
 	list := l.byApp[app]
 	kept := list[:0]

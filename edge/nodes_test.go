@@ -129,8 +129,7 @@ func (c *testCluster) prober() func(context.Context, wire.LeaseID, wire.BackendI
 	}
 }
 
-// cut closes the connections that one node has dialed to another. New dials fail if down is true, and succeed again if down
-// is false.
+// cut closes the connections that one node has dialed to another. If down is true, later dials fail too.
 func (c *testCluster) cut(from, to int, down bool) {
 	c.mu.Lock()
 	key := [2]int{from, to}

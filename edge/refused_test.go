@@ -8,7 +8,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// The node must close the sessions of a refused room, because a native backend keeps each session until it receives CLOSE.
+// When a native backend rejects a room, the node must close the room's sessions. The backend keeps each session until it
+// receives CLOSE.
 func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
@@ -20,7 +21,7 @@ func TestSessionsOfARefusedRoomAreClosedAtTheBackend(t *testing.T) {
 	})
 }
 
-// The last client leaves before the backend refuses the room. The node still ends the room's downlink.
+// The node ends a rejected room's downlink, even if the last client has already left.
 func TestDownlinkOfARefusedRoomEndsWithoutClients(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")

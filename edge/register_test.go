@@ -71,7 +71,7 @@ func eventually(t *testing.T, what string, done func() bool) {
 	}
 }
 
-// refusalCount returns how many tunnels were refused with the given reason.
+// refusalCount returns the number of tunnels rejected for the given reason.
 func (r *Router) refusalCount(reason string) (count uint64) {
 	r.Collect(func(name string, n float64, labels ...string) {
 		if name == "edge_tunnels_refused_total" && labels[1] == reason {
@@ -81,8 +81,8 @@ func (r *Router) refusalCount(reason string) (count uint64) {
 	return count
 }
 
-// At MaxTunnels, the node evicts an unregistered connection to admit a new connection. If all connections have registered,
-// the node refuses the new connection.
+// At MaxTunnels, a new connection evicts an unregistered connection. If all connections have registered, the node rejects
+// the new connection.
 func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	const most = 4
 	r, dial := startTunnelPort(t, func(c *Config) { c.MaxTunnels = most })
@@ -133,7 +133,7 @@ func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 	}
 }
 
-// A draining node refuses new tunnels, and the refused connections do not count as open.
+// A draining node rejects new tunnels and does not count them as open.
 func TestDrainingNodeRefusesTunnels(t *testing.T) {
 	r, dial := startTunnelPort(t, nil)
 	r.Drain()
@@ -256,7 +256,7 @@ func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
 	eventually(t, "a free tunnel slot", func() bool { attach("three", "a"); return backends("three") == 1 })
 }
 
-// The node refuses registrations above an app's rate limit. Other apps are unaffected.
+// The node rejects registrations above an app's rate limit. Other apps are unaffected.
 func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
 	withNode(t, func(c *Config) { c.TunnelsPerApp = 200 }, func(w *testNode) {
 		for range 2 * 200 {

@@ -55,8 +55,8 @@ func (r *Router) applyChange(c *placement.Change) {
 	}
 }
 
-// reconcileAll reconciles all peers, backends and rooms with the table. The router calls it when the table's change history
-// no longer includes all unprocessed changes.
+// reconcileAll reconciles all peers, backends and rooms with the table. The router calls it after falling too far behind to
+// replay the table's individual changes.
 func (r *Router) reconcileAll() {
 	r.bridge.NodesChanged()
 	for _, id := range r.owner.Backends() {

@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// Path describes the delay and loss from one host to another. The zero value has neither.
+// Path describes the delay and loss from one host to another. The zero value has no delay or loss.
 type Path struct {
 	Delay  time.Duration
 	Jitter time.Duration // upper bound of a random additional delay
 	Loss   float64       // fraction of packets to drop, from 0 to 1
 }
 
-// ArrivalTime returns the arrival time of a packet that is sent now.
+// ArrivalTime returns when a packet sent now will arrive, including random jitter.
 func (p Path) ArrivalTime(random *rand.Rand) time.Time {
 	delay := p.Delay
 	if p.Jitter > 0 {

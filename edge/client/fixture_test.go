@@ -407,8 +407,7 @@ func (w *fixture) dial(path string, headers ...string) *wsConn {
 	return c
 }
 
-// appendMasked appends a masked WebSocket frame. The argument first is the frame's first byte, which holds the FIN bit and
-// the opcode.
+// appendMasked appends a masked WebSocket frame. first is the header byte with the FIN bit and the opcode.
 func appendMasked(dst []byte, first byte, payload []byte) []byte {
 	dst = append(dst, first)
 	switch n := len(payload); {

@@ -243,7 +243,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && s.isProxy(from.Addr()) {
 		client := forwardedClientAddr(from.Addr(), s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		w.Header().Set("Connection", "close") // prevent reuse by the proxy, because only a first request can be a WebSocket upgrade
+		w.Header().Set("Connection", "close") // stop the proxy from reusing the connection, because only its first request can upgrade
 	}
 	lines := 0
 	for _, values := range r.Header {
@@ -271,5 +271,5 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	s.deps.Handler.ServeHTTP(w, r)
 }
 
-// maxBody caps the body size that the read deadline is computed from. Handlers enforce their own size limits.
+// maxBody is the largest body size that the read deadline allows time for. Handlers enforce their own size limits.
 const maxBody = 16 << 20

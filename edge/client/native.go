@@ -14,7 +14,7 @@ const maxNativeMessage = 8 * wire.MaxFrame
 type native struct {
 	c             *client
 	ws            *webSocket            // nil unless the client uses a WebSocket
-	writeDatagram func(datagram []byte) // StreamInfo.Send; may be nil
+	writeDatagram func(datagram []byte) // nil if the transport has no datagrams
 	hello         wire.Hello
 	resumed       bool
 	earlyFrames   []byte // frames that followed Connect in the same WebSocket message

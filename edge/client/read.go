@@ -238,8 +238,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Heartbeat:
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 	case wire.HeartbeatAck, wire.Ack, wire.Repeat, wire.GoAway:
-		// These frames need no action. Reading them has marked the client as active, and the node keeps no messages to
-		// resend.
+		// These frames only keep the connection alive. The node stores no sent messages, so it has none to free or resend.
 	case wire.Token:
 		return c.refreshToken(f.Payload)
 	case wire.Close:

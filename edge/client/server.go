@@ -129,8 +129,8 @@ func (s *Server) shutdown() {
 	}
 }
 
-// registerClient moves a connection from s.handshakes to s.wheel. It holds s.mu throughout, so that shutdown cannot miss the
-// connection.
+// registerClient replaces a finished handshake with its client, and adds the client to the sweep. It holds s.mu throughout,
+// so that shutdown cannot miss the connection.
 func (s *Server) registerClient(hs *handshake) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -269,7 +269,8 @@ func (s *Server) logPanic(r any) {
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 
-// closeOnPanic recovers and logs a panic, and closes the connection. Goroutines other than the reader defer it.
+// closeOnPanic recovers and logs a panic, and closes the connection. Defer it in code that runs outside the client's reader
+// goroutine.
 func (c *client) closeOnPanic() {
 	if p := recover(); p != nil {
 		c.srv.logPanic(p)

@@ -74,7 +74,7 @@ func appendMessage[P ~string | ~[]byte](dst []byte, op ws.OpCode, payload P) []b
 	return append(appendFrameHead(dst, op, len(payload)), payload...)
 }
 
-// appendClose appends a close frame, truncating the reason if necessary.
+// appendClose appends a close frame. It truncates the reason to fit the size limit of control frames.
 func appendClose(dst []byte, code wire.Code, reason string) []byte {
 	reason = wire.ClipReason(reason)
 	dst = pipe.Grow(dst, maxWSHeader+2+len(reason))

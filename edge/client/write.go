@@ -99,8 +99,8 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 	if n.ws == nil {
 		return b
 	}
-	// Fill in the four bytes reserved for the WebSocket header. A short message needs only two, so its payload is moved
-	// forward.
+	// Fill in the four bytes reserved for the WebSocket header. A short message has a two-byte header, so shift its payload
+	// to close the gap.
 	size := len(b) - start - 4 + extra
 	b[start] = 0x80 | byte(ws.OpBinary)
 	if size < 126 {
@@ -139,7 +139,7 @@ func (c *client) Heartbeat() {
 	c.Flush()
 }
 
-// queueControl does nothing for legacy clients, because only the native protocol has control frames.
+// queueControl queues a control frame for a native client. It does nothing for legacy clients.
 func (c *client) queueControl(f wire.Frame) {
 	c.queue(func(b []byte) []byte { return c.transport.appendControl(b, f) })
 }

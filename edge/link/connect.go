@@ -49,7 +49,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 	}
 }
 
-// connect makes one attempt to give the stream a new connection, within Config.Handshake.
+// connect dials the peer once and performs the handshake. It times out after Config.Handshake.
 func (s *stream) connect(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.Handshake)
 	defer cancel()

@@ -30,8 +30,8 @@ type Receiver interface {
 	// Flush writes any output that Receive has queued. It is called when no more input is buffered, even if the flow has
 	// ended.
 	Flush()
-	// Writable is called when the sender can resume after pausing because of Flow.Pending. Spurious calls are possible. It
-	// may run concurrently with the other methods.
+	// Writable is called when the link's backlog has shrunk and a paused sender can resume; see Flow.Pending. Calls may be
+	// spurious, and may run concurrently with the other methods.
 	Writable()
 	// Resumed is called each time the link connects or reconnects. It may run concurrently with the other methods.
 	Resumed()

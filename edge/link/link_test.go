@@ -147,8 +147,8 @@ func mustRead(t *testing.T, s *stream, want string) {
 
 // A stopping node sends its queued bytes and then the end of the stream.
 func TestShutdownSendsQueuedBytes(t *testing.T) {
-	// Disable delayed acknowledgements. Writing one to the stopped node could fail, which would drop the connection before
-	// the test has read the end record.
+	// Disable delayed acknowledgements. A write to the stopped node could fail and drop the connection before the test reads
+	// the end record.
 	_, b, out, in := connectedPair(t, newNetwork(t), func(c *Config) { c.AckDelay = time.Hour })
 	mustWrite(t, out, "hello")
 	mustRead(t, in, "hello")
@@ -167,7 +167,7 @@ func TestShutdownSendsQueuedBytes(t *testing.T) {
 	}
 }
 
-// Queued bytes and blocked readers survive a period without a connection.
+// Queued bytes and blocked reads survive a disconnection.
 func TestQueuedBytesWaitForAConnection(t *testing.T) {
 	w := newNetwork(t)
 	a, _, out, in := connectedPair(t, w, nil)

@@ -23,8 +23,8 @@ type Config struct {
 	Links int
 	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow.
 	Ring int
-	// AckBytes and AckDelay control standalone acknowledgements. A link sends one when AckBytes of input are unacknowledged,
-	// or AckDelay after the input arrived.
+	// A link sends a standalone acknowledgement once AckBytes of input are unacknowledged, or AckDelay after the input
+	// arrived.
 	AckBytes int
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout.

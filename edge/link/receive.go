@@ -131,7 +131,7 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 			s.counts.bytesIn.Add(8)
 		case kindPing:
 			if s.received.Load() != s.ackSent.Load() {
-				s.wakeWriter() // sends an acknowledgement at once
+				s.wakeWriter() // acknowledge immediately
 			}
 		case kindEnd:
 			return 0, errPeerClosed

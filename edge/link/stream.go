@@ -204,7 +204,7 @@ const (
 	readBuffer = 64 << 10
 	// maxWrite is the maximum number of data bytes in one write. It leaves space for record headers in a 256 KiB buffer.
 	maxWrite = 256<<10 - 64
-	// maxBacklog is the number of bytes buffered in the connection at which flush stops writing. maxBacklog+maxWrite must
+	// maxBacklog is the number of bytes that a connection may buffer before flush stops writing. maxBacklog+maxWrite must
 	// stay below the write buffer limit of a pipe.Conn.
 	maxBacklog = 256 << 10
 )

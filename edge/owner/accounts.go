@@ -43,14 +43,14 @@ type Accounts struct {
 // ledger holds the accounts of one backend process.
 type ledger struct {
 	accounts map[wire.RoomID]*account
-	pending  map[wire.RoomID]*account // the accounts that have leaves
+	pending  map[wire.RoomID]*account // accounts with pending leaves
 	leaves   int
 }
 
 type account struct {
 	sessions map[string]int // open sessions per user
 	leaves   map[leaveKey]*leave
-	loading  bool // leaves wait while the backend loads the room
+	loading  bool // the backend is loading the room, so leaves stay queued
 }
 
 type leaveKey struct {

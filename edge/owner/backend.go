@@ -150,8 +150,8 @@ func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
 	}
 }
 
-// startMissingGraces starts a grace period for each detached backend that has no grace period running, which can happen
-// after a failed commit. Without a new grace period, the backend's rooms would never move.
+// startMissingGraces ensures that every detached backend has a grace period running. A failed commit can leave a backend
+// without a grace period, and its rooms would then never move.
 func (o *Owner) startMissingGraces() {
 	if o.env.Draining.Load() {
 		return

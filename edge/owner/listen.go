@@ -20,12 +20,12 @@ const (
 	handshakeTimeout = 5 * time.Second
 	acceptBackoff    = 50 * time.Millisecond
 	tlsHandshakeByte = 0x16
-	// maxPendingBytes is the maximum size of a tunnel's write queue. It leaves space for several maximum-size messages above
-	// tunnel.Config.TunnelMark, because several rooms can each be admitted just before the queue reaches TunnelMark.
+	// maxPendingBytes limits a tunnel's write queue. It exceeds tunnel.Config.TunnelMark because several rooms can each
+	// queue a maximum-size message just before the queue reaches that mark.
 	maxPendingBytes = 64 << 20
 )
 
-// These reasons for refusing a tunnel appear in logs and metric labels. Package tunnel defines more.
+// Reasons for rejecting a tunnel, used in logs and metric labels. Package tunnel defines additional reasons.
 const (
 	refusedPlain     = "plain_from"
 	refusedTLS       = "tls"

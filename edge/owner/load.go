@@ -34,7 +34,7 @@ type roomLoad struct {
 	done     chan struct{} // closed when finished is set
 }
 
-// finish stops waiting for the backend to load the room. It does nothing if l is nil.
+// finish marks the load as finished and wakes its waiters. It does nothing if l is nil.
 func (l *roomLoad) finish() {
 	if l != nil && !l.finished {
 		l.finished = true

@@ -105,7 +105,7 @@ func (m *Member) open(sendFrame bool) {
 	if m.announced {
 		m.info.Resumed = true
 		m.reportLosses()
-		if m.state == memberClosed { // the client was closed because it cannot resend lost messages
+		if m.state == memberClosed { // the client could not resend its lost messages and was disconnected
 			return
 		}
 	}

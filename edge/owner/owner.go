@@ -82,14 +82,14 @@ type Owner struct {
 	rooms      *room.Registry
 	lastMember atomic.Uint64
 	crashes    env.Expiring[room.Key, int]          // how many backends died while loading each room
-	duplicates env.Expiring[Process, time.Duration] // the last delay before rejecting a duplicate name
+	duplicates env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
 	unregistered  ratelimit.HalfOpen[net.Conn]
 	appTunnels    ratelimit.Quota[wire.AppID]
 	addrTunnels   ratelimit.Quota[netip.Prefix]
 	registrations *ratelimit.Buckets[wire.AppID]
-	registering   ratelimit.Quota[Process]  // registrations that wait for their commit
-	proposing     ratelimit.Quota[proposal] // row changes that wait for their commit
+	registering   ratelimit.Quota[Process]  // registrations being committed
+	proposing     ratelimit.Quota[proposal] // row changes being committed
 
 	mu        sync.Mutex
 	backends  map[wire.BackendID]*backend
@@ -160,8 +160,8 @@ func (o *Owner) find(id wire.BackendID) *backend {
 	return o.backends[id]
 }
 
-// findOrAdd returns the state of a backend, creating the state if necessary. It returns nil if the backend is gone. The
-// table is read under o.mu, so that a backend that Reconcile has just removed stays removed.
+// findOrAdd returns or creates the state of a backend. It returns nil if the backend is gone. It reads the table under o.mu
+// to avoid recreating a backend that Reconcile has just removed.
 func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -51,7 +51,8 @@ func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal 
 	hash := sha256.Sum256([]byte(secret))
 	app = wire.AppIDOf(secret)
 	if reg.AppID != (wire.AppID{}) && reg.AppID != app {
-		// An app's ID is the hash of its first secret only, so look up other secrets under the claimed ID.
+		// Only an app's first secret hashes to the app's ID. Check additional secrets against the app that the backend
+		// names.
 		if entry, ok := table.App(reg.AppID); ok && entry.HasSecret(hash) {
 			return reg.AppID, ""
 		}
@@ -167,7 +168,7 @@ func (o *Owner) commitRegistration(ctx context.Context, p Process, q placement.R
 	return o.env.Placer.Register(ctx, q)
 }
 
-// replacePreviousTunnel lets a new tunnel take over from the previous tunnel, or returns the reason to refuse the new tunnel.
+// replacePreviousTunnel lets a backend's new tunnel take over, or returns the reason to reject the new tunnel.
 //
 // A native backend proves its identity with its incarnation, so its previous tunnel is always replaced. Two legacy processes
 // may share a name, so a legacy tunnel is replaced only if it fails a probe.

@@ -119,8 +119,8 @@ func (t *Tunnel) Gap(channel uint32) {
 	t.updateMember(channel, func(m *Member) { m.client.Gap() })
 }
 
-// Repeat handles a backend's request to resend messages by closing the session. A working tunnel loses no messages, so the
-// request indicates a bug.
+// Repeat closes a session whose messages the backend has asked for again. A working tunnel loses no messages, so the request
+// indicates a bug.
 func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 	t.updateMember(channel, func(m *Member) {
 		t.env.Stats.StreamHoles.Add(1)
@@ -163,8 +163,8 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	}
 }
 
-// RoomRefused reports failure to the room's pending Create call. Without such a call, the backend has failed to load an
-// existing room, and RoomRefused closes the room's sessions.
+// RoomRefused fails the room's pending Create call. If no call is pending, the backend could not load an existing room, so
+// RoomRefused closes the room's sessions.
 func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte) {
 	if t.creates.Finish(id, epoch, wire.CodeTryLater) {
 		return

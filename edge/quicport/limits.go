@@ -23,8 +23,8 @@ type handshakeLimiter struct {
 	byPrefix map[netip.Prefix]int // handshakes per client address and per enclosing network
 }
 
-// unvalidatedAddr is a placeholder that stands for all unvalidated addresses in the handshake counts. Without it, an
-// attacker could forge a client's address and exhaust that client's limit.
+// unvalidatedAddr is the key under which all unvalidated addresses are counted. If they were counted separately, an attacker
+// could forge a client's address and exhaust that client's limit.
 var unvalidatedAddr = netip.IPv4Unspecified()
 
 // limitPrefixes returns the prefix that identifies one host, and a wider prefix that contains the host. The port counts
@@ -74,7 +74,7 @@ func (h *handshakeLimiter) count() int {
 
 type counters struct {
 	retries        atomic.Uint64 // Retry packets sent
-	refused        atomic.Uint64 // connections refused because of MaxHalfOpen
+	refused        atomic.Uint64 // connections rejected because of MaxHalfOpen
 	streamTimeouts atomic.Uint64 // connections that opened no stream in time
 	dropped        atomic.Uint64 // outgoing datagrams dropped from a full queue
 }

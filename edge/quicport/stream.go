@@ -95,7 +95,8 @@ func (s *Stream) SendDatagram(b []byte) {
 	}
 }
 
-// drainSendQueue runs in its own goroutine, because quic-go blocks while the client's path is congested.
+// drainSendQueue sends the queued datagrams. It runs in its own goroutine, because quic-go blocks while the client's path is
+// congested.
 func (s *Stream) drainSendQueue() {
 	for {
 		s.mu.Lock()

@@ -17,9 +17,8 @@ import (
 // only if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy
 // backend also resends it after each SUBSCRIBE.
 
-// IsolationTimeout is the longest time to wait for a backend's isolation semaphore, and the longest time that a session
-// holds the semaphore. After a backend crashes, the node uses the semaphore to retry the affected messages and rooms one at
-// a time, which reveals the cause.
+// IsolationTimeout limits both waiting for and holding a backend's isolation semaphore. After a backend crashes, the node
+// uses the semaphore to retry messages and rooms one at a time, to find which caused the crash.
 const IsolationTimeout = 3 * time.Second
 
 // delivery tracks which of a session's messages the backend has acknowledged.
@@ -51,7 +50,7 @@ func (p *Progress) Unacked() (first, count uint64) {
 	return acked + 1, p.Sent - min(p.Sent, acked)
 }
 
-// reopen moves the session to the room's new route. previous is the row of the old route.
+// reopen moves the session to the room's new route. previous is the table row for which the old route was opened.
 func (s *Session) reopen(previous Row) {
 	moved := previous.Epoch != s.room.row.Epoch
 	if !previous.Native { // messages to a legacy backend are never resent
@@ -106,8 +105,8 @@ func (s *Session) Gap() {
 	}
 }
 
-// RouteLost records that the session's route has ended. If gap is true, Gap is called when the session opens on its next
-// route.
+// RouteLost records that the session's route has ended. If gap is true, the client may have missed messages, and the session
+// calls Gap when it reopens.
 func (s *Session) RouteLost(gap bool) {
 	_, count := s.progress.Unacked()
 	s.room.env.Stats.Unacked.Add(count)

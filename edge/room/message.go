@@ -25,8 +25,8 @@ const (
 	// InlineFlushes is the maximum number of broadcast recipients that a Batch flushes synchronously. Each write blocks the
 	// tunnel's or link's reader for about 10 µs, and a link also carries the traffic of other apps.
 	InlineFlushes = 64
-	// MaxReadAhead is the number of bytes after which Batch.Flush waits for unfinished background flushes. The limit keeps
-	// the clients' write queues bounded.
+	// MaxReadAhead limits the bytes that a Batch delivers while background flushes are running. At the limit, Batch.Flush
+	// blocks, which keeps the clients' write queues bounded.
 	MaxReadAhead = 512 << 10
 
 	// minSharedSize is the message size at which the recipients of a broadcast start to share one buffer. Smaller messages
@@ -120,8 +120,8 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	return false
 }
 
-// Admit reports whether a reliable message can be sent on downlink now. If Admit returns false and a.Refusal is set, the
-// caller must close the session. Otherwise a false result means that the caller must wait and retry.
+// Admit reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
+// a.Refusal is set, and otherwise wait and retry.
 func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	stats := &r.env.Stats
 	if downlink == nil {
@@ -273,8 +273,8 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 // Output is a connection that a Batch flushes.
 type Output struct {
 	To Flusher
-	// Throttle, if set, is called after the flush and can block to slow the backend down. The deadline that it returns is
-	// passed to the next output, so that the waits do not add up.
+	// Throttle, if set, is called after the flush and can block to slow the backend down. It returns the deadline for the
+	// next output's Throttle, so all outputs share one timeout.
 	Throttle func(deadline time.Time) time.Time
 
 	dirty atomic.Bool // the output is already in a Batch and awaits a flush

@@ -55,8 +55,8 @@ type Route interface {
 	Stale(row Row) bool
 	// Open announces a session to the backend. previous is the session's last channel in the same epoch, or nil.
 	Open(s *Session, previous Channel) Channel
-	// Isolation returns the semaphore that sessions acquire before resending a message that may have crashed a previous
-	// backend. The route must be ready.
+	// Isolation returns the semaphore that serializes the resending of messages that may have crashed a previous backend.
+	// The route must be ready.
 	Isolation() chan struct{}
 	// ShuttingDown reports whether the backend has announced a graceful shutdown.
 	ShuttingDown() bool
@@ -94,7 +94,7 @@ type Room struct {
 	name     string // empty if clients address the room by ID
 	removed  bool   // the room has left the registry
 
-	joining  []*Session // joins that wait for a ready route, oldest first
+	joining  []*Session // sessions waiting for a ready route, oldest first
 	sessions []*Session
 	users    map[string]*Session // head of each user's list of sessions
 

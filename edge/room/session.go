@@ -15,8 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is one client's membership of a room. It implements client.Session. The methods of that interface acquire the
-// room's lock themselves.
+// Session is one client's membership of a room. Its client.Session methods acquire the room's lock themselves.
 type Session struct {
 	// Info describes the session to the backend. The room's current route sets Info.Channel and Info.Gen.
 	Info tunnel.Session

@@ -17,8 +17,8 @@ const (
 	// typeHandshake and typeWithID are the content types of handshake records and of records with a connection ID. In a
 	// record with an ID, the real content type is encrypted.
 	typeHandshake, typeWithID = 22, 25
-	// maxHandshakeRecords bounds the sequence numbers of handshake records. A record at or above this number counts as late
-	// and is dropped. A real handshake needs about ten records, plus retransmissions.
+	// maxHandshakeRecords bounds the sequence numbers of handshake records. The port drops late records, meaning those at or
+	// above this number. A real handshake needs about ten records, plus retransmissions.
 	maxHandshakeRecords = 64
 )
 

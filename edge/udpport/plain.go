@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
-// idSize is the size of a connection's ID, with and without DTLS.
+// idSize is the size of a connection ID in bytes, in both plain and DTLS mode.
 const idSize = 8
 
 // plainListener accepts unencrypted clients. It runs one goroutine, which reads datagrams until the socket is closed.

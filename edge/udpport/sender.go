@@ -30,7 +30,7 @@ type sender struct {
 	window, windowLimit int
 	threshold           int    // slow start threshold
 	recoveryEnd         uint64 // offset that ends loss recovery; 0 outside recovery
-	duplicateAckCount   int    // counts consecutive duplicates only
+	duplicateAckCount   int    // consecutive duplicate acknowledgements
 
 	sampleEnd                uint64 // the RTT sample ends when the peer acknowledges this offset
 	sampleStart              time.Time

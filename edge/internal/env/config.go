@@ -38,8 +38,8 @@ type Config struct {
 	MaxTunnels int
 	// TunnelsPerApp is the maximum number of tunnels that one app can have on this node.
 	TunnelsPerApp int
-	// TunnelsPerAddr is the maximum number of tunnels from one IPv4 address or IPv6 /64. Only unlisted apps count toward the
-	// limit.
+	// TunnelsPerAddr is the maximum number of tunnels from one IPv4 address or IPv6 /64. It applies only to the tunnels of
+	// unlisted apps, which OpenApps allows.
 	TunnelsPerAddr int
 	// MaxLobbies is the maximum number of lobbies that the node stores across all apps. Every 256 bytes of initialConfig
 	// count as one more lobby.

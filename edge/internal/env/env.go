@@ -81,8 +81,7 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// Recover stops a panic and logs it. After a panic, it also calls the optional cleanup function. The caller must defer
-// Recover directly.
+// Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
 func (e *Env) Recover(cleanup func()) {
 	p := recover()
 	if p == nil {
