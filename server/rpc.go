@@ -70,7 +70,7 @@ func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) 
 	}
 }
 
-// notifyingConn closes a channel when the connection is closed.
+// notifyingConn lets serveLink wait until the router closes the connection.
 type notifyingConn struct {
 	net.Conn
 	once   sync.Once

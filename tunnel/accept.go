@@ -14,7 +14,7 @@ import (
 // Accept reads a backend's registration from nc and returns it with the tunnel. It detects the protocol from the first byte.
 // On failure it closes nc and returns an *[Error].
 //
-// The caller is responsible for TLS. Accept wraps nc in a *pipe.Conn, unless nc is or already wraps a *pipe.Conn.
+// The caller is responsible for TLS. Accept wraps nc in a *pipe.Conn, unless nc is already backed by one.
 func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel, error) {
 	if pipe.Base(nc) == nil {
 		nc = pipe.NewConn(nc, cfg.PipeOptions(0))

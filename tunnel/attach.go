@@ -34,7 +34,7 @@ type Handler interface {
 }
 
 // Attachment is the backend's end of one native tunnel.
-// All methods but Run may be called from any goroutine.
+// All methods except Run are safe for concurrent use.
 type Attachment struct {
 	*connMux
 	backend wire.BackendID

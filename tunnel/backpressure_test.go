@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A room runs out of credit and then ends. Its queued CLOSE frame must still reach the peer.
+// A queued CLOSE frame must reach the peer even if its room runs out of credit and then ends.
 func TestSessionIsClosedAlthoughItsRoomEnds(t *testing.T) {
 	p := nativePair(t, testConfig(), Registration{})
 	p.handler.onData = func(uint32, []byte) {}
@@ -44,7 +44,7 @@ func (d *drainingCarrier) Pending() int {
 	return highWater
 }
 
-// The carrier drains right after Admit has seen that the carrier is full. The sender must still be woken.
+// The sender must be woken even if the carrier drains immediately after Admit finds it full.
 func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
 	cfg := testConfig()
 	cfg.TunnelMark = cfg.RoomMark

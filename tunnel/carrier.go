@@ -34,11 +34,11 @@ func (c carrierTransport) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Close does nothing, because the code that created the Carrier closes it.
+// Close does nothing. The Carrier's owner is responsible for closing the Carrier.
 func (c carrierTransport) Close() error { return nil }
 
-// Full reports whether the Carrier is congested, in which case pipe.Writer holds back its batch. Otherwise the Carriers that
-// share a link could all send at once and overflow the link.
+// Full reports whether the Carrier is congested, which makes pipe.Writer delay its batch. This keeps Carriers that share a
+// link from overflowing the link by all sending at once.
 func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
 func (c carrierTransport) charge(n int) { c.Charge(n) }

@@ -193,7 +193,7 @@ func TestClosingNearEndsFar(t *testing.T) {
 	}
 }
 
-// An ended tunnel wakes blocked senders, and neither sends nor delivers frames.
+// Ending a tunnel wakes its blocked senders. Afterwards, the tunnel must not send or deliver any frames.
 func TestEndedNearSendsNothing(t *testing.T) {
 	down := newMemoryCarrier()
 	near := NewNear(down, testConfig())

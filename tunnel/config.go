@@ -29,9 +29,9 @@ type Config struct {
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read Registration.Holds, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
-	// RoomMark is the size of one room's queue, in bytes, above which Admit makes senders wait.
+	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, Admit makes senders wait.
 	RoomMark int
-	// TunnelMark is the combined size of all room queues, in bytes, above which Admit makes senders wait.
+	// TunnelMark is the high-water mark of all room queues combined, in bytes. Above it, Admit makes senders wait.
 	TunnelMark int
 	// LegacyIdle is the read timeout of a legacy tunnel. It applies after the first PING.
 	LegacyIdle time.Duration
@@ -44,7 +44,7 @@ type Config struct {
 }
 
 const (
-	// maxLegacyFrame is the length in bytes at which a legacy frame becomes too large.
+	// maxLegacyFrame is the exclusive upper bound for the length of a legacy frame, in bytes.
 	maxLegacyFrame = 16 << 20
 	// maxLegacyHeader is an upper bound for the size of a legacy frame's header in bytes, including the room and user IDs.
 	maxLegacyHeader = 2 << 10

@@ -203,9 +203,8 @@ type legacyRoom struct {
 	wait        chan struct{}
 }
 
-// queueCheckpoint records how many bytes a room had sent when the tunnel's output reached offset. Once the tunnel has written past
-// offset, those bytes have left the queue. A room records a checkpoint about every checkpointInterval bytes, for use by
-// estimateQueued.
+// queueCheckpoint lets estimateQueued work out how much of a room's data is still queued. Once the tunnel has written offset
+// bytes, the room's first total bytes have left the queue. A room records a checkpoint about every checkpointInterval bytes.
 type queueCheckpoint struct{ offset, total uint64 }
 
 const (
@@ -282,7 +281,7 @@ func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	defer t.w.Release(b)
 	queued := len(b) + t.pending()
 	drained := t.appended - min(t.appended, uint64(queued))
-	// Even the largest message is admitted once half of TunnelMark is free.
+	// Count a message as at most half of TunnelMark, so that even the largest message is eventually admitted.
 	if t.closed.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.estimateQueued(drained) < t.cfg.RoomMark {
 		return nil
 	}

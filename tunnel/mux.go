@@ -27,8 +27,8 @@ type mux struct {
 	largeWaiters    []*muxRoom // rooms waiting to start a fragmented message
 
 	lastHeartbeat atomic.Int64 // sequence number of the last heartbeat sent, or 0
-	needsSchedule atomic.Bool  // Flush must call schedule, because a room has frames to send or a sender is blocked
-	urgent        atomic.Bool  // FlushUrgent must write the batch without delay
+	needsSchedule atomic.Bool  // set if a room has frames to send or a blocked sender, so that Flush calls schedule
+	urgent        atomic.Bool  // set if FlushUrgent must write the batch immediately
 
 	chans struct {
 		sync.Mutex
@@ -36,7 +36,7 @@ type mux struct {
 		halfClosed int // number of channels that only this end has closed
 	}
 
-	// Used by the reader only.
+	// Accessed only by the reading goroutine.
 	frame        wire.Frame // reused to avoid allocations
 	partialBytes int        // total size of the partly received messages
 	partial      []*muxRoom // rooms with a partly received message

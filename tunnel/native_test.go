@@ -153,11 +153,11 @@ func (m *mux) creditOf(room wire.RoomID) int {
 	return m.rooms[room].credit
 }
 
-// awaitAdmission waits until l admits n bytes, and returns nil. If the room's credit falls below cost first, awaitAdmission
-// returns the channel from Admit instead. l must be the Downlink of room 1.
+// awaitAdmission waits until l admits n bytes or the room's credit falls below cost. It returns nil if the bytes were
+// admitted, and the channel from Admit otherwise. l must be the Downlink of room 1.
 func (p *pair) awaitAdmission(l Downlink, n, cost int) (wait <-chan struct{}) {
 	for {
-		// Read the credit first. While credit remains, the queue can shrink and close the channel from Admit.
+		// Read the credit before calling Admit. While credit remains, the queue may still drain and unblock the sender.
 		exhausted := p.nearMux.creditOf(1) < cost
 		if wait = l.Admit(n); wait == nil || exhausted {
 			return wait

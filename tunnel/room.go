@@ -21,7 +21,7 @@ type muxRoom struct {
 	head          int
 	credit        int
 	sendingSize   int      // size of the message that is partly sent, or 0
-	waitsForLarge bool     // the room is in m.largeWaiters
+	waitsForLarge bool     // whether the room is in m.largeWaiters
 	lastSent      int64    // value of m.lastHeartbeat when the room last sent a frame
 	seq           uint64   // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
 	next          *muxRoom // next room in the m.ready list
@@ -31,7 +31,7 @@ type muxRoom struct {
 
 	chans      map[uint32]struct{} // guarded by m.chans
 	uncredited atomic.Int32        // consumed bytes that have not been credited to the peer
-	part       partialMessage      // used by the reader only
+	part       partialMessage      // accessed only by the reading goroutine
 }
 
 // recordHeader is the size of the two uint32 values before each queued frame. The first is the frame's cost in credit. The

@@ -93,7 +93,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		b = r.appendUnreliable(b, f)
 		return
 	}
-	if len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // only callers that ignore Admit and Queued get here
+	if len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores Admit and Queued
 		r.m.cfg.Counters.countDropped(dropOverrun)
 		return
 	}

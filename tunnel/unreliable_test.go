@@ -20,7 +20,7 @@ func unreliableMessagesNeedNoCredit(t *testing.T, p *pair) {
 		l.Data(s, i+1, make([]byte, 32<<10), false)
 		p.near.Flush()
 	}
-	// Wait for all messages that had credit, because a congested transport drops unreliable messages.
+	// Wait until a full window of messages has arrived, because a congested transport would drop unreliable messages.
 	p.handler.await(t, 1+window/(32<<10+messageOverhead))
 	for range 3 {
 		l.Data(s, 0, []byte("position"), true)

@@ -139,7 +139,7 @@ type ConnectBody struct {
 	Client  ClientID // random, and stable across reconnects
 	Next    uint64   // sequence number of the client's next Data frame, starting at 1
 	Seen    uint64   // sequence number of the last message that the client received, or 0
-	Room    []byte   // the room's name, see RoomOf
+	Room    []byte   // room name, which RoomOf converts to an ID
 	Token   []byte   // at most MaxToken bytes
 	Version []byte   // optional program version, at most MaxVersionText bytes
 }

@@ -42,7 +42,7 @@ const (
 	CodeTakenOver       Code = 4503
 )
 
-// codeAbnormal means that a connection ended without a close code. This code is never sent.
+// codeAbnormal indicates that a connection ended without a close code. It never appears on the wire.
 const codeAbnormal Code = 1006
 
 // CodeInfo describes a close code.

@@ -141,7 +141,7 @@ const (
 )
 
 // MakeEpoch combines a cluster generation and a log index. It panics if either value is too large. At 1,000 entries per
-// second, the index lasts about 35 years.
+// second, the index would overflow after about 35 years.
 func MakeEpoch(generation uint32, index uint64) Epoch {
 	if generation > maxEpochCluster || index > maxEpochIndex {
 		panic(fmt.Sprintf("wire: epoch of generation %d and index %d does not fit into 24 and 40 bits", generation, index))

@@ -65,7 +65,7 @@ func checkGolden(t *testing.T, name string, v any) {
 	}
 }
 
-// fieldsByName returns the fields of f that are not zero.
+// fieldsByName returns the nonzero fields of f, keyed by name.
 func fieldsByName(f *Frame) map[string]any {
 	fields := map[string]any{"type": f.Type}
 	for name, v := range map[string]uint64{

@@ -78,8 +78,8 @@ func TestPageCreatesARoom(t *testing.T) {
 func TestPageLearnsWhyItIsRefused(t *testing.T)               { checkRejection(t, 0) }
 func TestPageLearnsByWebTransportWhyItIsRefused(t *testing.T) { checkRejection(t, 1) }
 
-// checkRejection checks that the page learns the code and reason of a permanent rejection. The page must open exactly the
-// given number of WebTransport sessions; 0 selects WebSocket.
+// checkRejection checks that the page receives the code and reason of a permanent rejection. sessions is the expected number
+// of WebTransport sessions. If it is 0, the page uses WebSocket.
 func checkRejection(t *testing.T, sessions int) {
 	w := newFixture(t, 1)
 	w.startBackend(sdk.Handlers{

@@ -95,7 +95,7 @@ func (w *scenario) startAnycast(router *faultnet.Host) (speakers []*bgpSpeaker) 
 		harness.Check(t, s.unitCommand("ExecStartPre").Run())
 		s.service = harness.Start(t, "anycast-"+n.Name, s.unitCommand("ExecStart"), nil)
 		speakers = append(speakers, s)
-		// Each node resolves the name "asked" to its own address, which shows where a query arrived.
+		// Each node resolves the name "asked" to its own address, so the response identifies the node that served the query.
 		n.Args = append(append(n.Args, listen[i]...), "--dns-zone", zone, "--dns-ns", "asked="+n.IP, "--drain", "1m")
 	}
 	startBGPSpeaker(t, router, config)

@@ -79,7 +79,7 @@ func tableHash(ctx context.Context, n *harness.Node) (index uint64, sum [32]byte
 	return info.Index, sha256.Sum256(table[int64(len(table))-info.Bytes:]), nil
 }
 
-// checkCreates checks that every acknowledged create exists at every node, and that no create was applied twice.
+// checkCreates checks that every successfully created room exists on all nodes, and that no request created two rooms.
 func (l *workload) checkCreates() {
 	l.t.Helper()
 	keys := map[string]string{} // maps each room ID to the unique key in its create request

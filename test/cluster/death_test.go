@@ -77,8 +77,7 @@ func TestTunnelsFailOverToAnotherNode(t *testing.T) {
 	l.verify()
 }
 
-// A legacy backend knows only one address. When that address moves from a dead node to a live node, the backend keeps its
-// rooms.
+// A legacy backend dials a single address. It must keep its rooms when that address moves from a dead node to a live node.
 func TestLegacyBackendFollowsItsAddress(t *testing.T) {
 	w := startScenario(t)
 	edge, first, second, addr := w.nodes[0], w.nodes[1], w.nodes[2], netip.MustParseAddr("10.77.200.1")

@@ -88,8 +88,8 @@ func (l *soakLedger) checkFinishedClients(before time.Time) {
 	l.finished = rest
 }
 
-// checkClient looks for messages from one client that no backend has handled. A loss is a violation if the SDK did not
-// report it and the same soakRoom handled the surrounding messages.
+// checkClient looks for lost messages from one client. The SDK must have reported each loss, unless the room was reloaded
+// between the surrounding messages.
 func (l *soakLedger) checkClient(e event) {
 	l.clients++
 	l.messages += e.N

@@ -48,8 +48,8 @@ type soak struct {
 	faults map[string]int // number of injected faults of each kind
 }
 
-// Connections, nodes and backends fail at random while clients connect, send and leave. While a room stays on its backend,
-// every message must arrive or be reported through OnGap. After all clients have left, no session or room may remain.
+// Connections, nodes and backends fail at random while clients connect, send and leave. Unless a room moves, each of its
+// messages must be delivered or reported as lost through OnGap. No session or room may remain after all clients have left.
 func TestNoMessageIsLostWhileEverythingBreaks(t *testing.T) {
 	s := startSoak(t)
 	before := s.heapSizes()

@@ -138,8 +138,8 @@ func TestBrowserResolvesTheZoneAndOutlivesItsRegion(t *testing.T) {
 	}
 }
 
-// Two nodes are cut off from each other, but still exchange gossip through the leader. Failed direct probes alone must
-// remove the unreachable node from the DNS answers.
+// Two nodes are cut off from each other, but still exchange gossip through the leader. Each node must omit the other from
+// its DNS answers, even though gossip reports both as live.
 func TestASilentNodeLeavesTheAnswersWithoutGossip(t *testing.T) {
 	w := newScenario(t, threeRegions)
 	w.nodes.AddFlags("--profile", "multi-region", "--dns-zone", zone)

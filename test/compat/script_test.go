@@ -57,7 +57,7 @@ func startScript(t *testing.T, script string, env ...string) *program {
 	return p
 }
 
-// await waits for the next matching event, discarding any earlier events.
+// await waits for the next matching event, skipping events that do not match.
 func (p *program) await(t *testing.T, what string, match func(event) bool) (e event) {
 	t.Helper()
 	e, p.next = p.awaitFrom(t, p.next, what, match)

@@ -175,7 +175,7 @@ func checkRestart(t *testing.T, signal syscall.Signal) {
 	}
 }
 
-// Two processes use the same storeId. The second process gets the rooms only after the first has died.
+// If two processes use the same storeId, the second takes over the rooms only after the first has died.
 func TestTwoProcessesWithOneBackendName(t *testing.T) {
 	t.Parallel()
 	n, a := startTarget(t, harness.NewDev), newApp()

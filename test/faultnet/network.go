@@ -100,7 +100,7 @@ func (n *Network) Cut(h *Host, others ...*Host) {
 	}
 }
 
-// Reset makes the network answer every TCP packet between a and b with a reset to both ends, until Heal is called.
+// Reset aborts active TCP connections between a and b. Until Heal is called, each TCP packet triggers an RST to both hosts.
 func (n *Network) Reset(a, b *Host) {
 	n.links[[2]*Host{a, b}].reset.Store(true)
 	n.links[[2]*Host{b, a}].reset.Store(true)

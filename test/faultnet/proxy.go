@@ -30,8 +30,8 @@ func (p *proxy) start(t *testing.T, addr net.Addr, socket io.Closer, serve func(
 	})
 }
 
-// TCPProxy forwards TCP connections to a target. It honors cuts of the Up and Down links, but ignores their delay and loss.
-// A cut discards bytes from the middle of the streams, so call Reset before restoring a link.
+// TCPProxy forwards TCP connections to a target. It discards data while the Up or Down link is cut, but ignores the links'
+// delay and loss. Discarding data corrupts the open streams, so call Reset before restoring a link.
 type TCPProxy struct {
 	proxy
 	conns []net.Conn

@@ -46,7 +46,7 @@ type outcome uint8
 const (
 	done     outcome = iota
 	stale            // rejected because the row has changed
-	noEffect         // failed without an effect
+	noEffect         // failed and was not applied
 	unknown          // failed, but may have been applied
 )
 
@@ -133,7 +133,7 @@ func (h *history) ackCount() int {
 	return n
 }
 
-// check verifies that the history is linearizable and explains the final table. The rows argument maps each room in that
+// check verifies that the history is linearizable and consistent with the final table. rows maps each room in the final
 // table to its epoch.
 func (h *history) check(t *testing.T, rows map[wire.RoomID]wire.Epoch) {
 	t.Helper()

@@ -116,7 +116,7 @@ func (a *actor) request(e entry, do func(ctx context.Context, n *cluster.Node, e
 	return e, err
 }
 
-// createRoom creates a room. It then decides at random whether to confirm the room and whether to delete it.
+// createRoom creates a room, and sometimes confirms or deletes it.
 func (a *actor) createRoom() {
 	e, err := a.request(entry{kind: create}, func(ctx context.Context, n *cluster.Node, e *entry) error {
 		p, err := n.Create(ctx, placement.CreateRequest{App: app, Region: "eu"})

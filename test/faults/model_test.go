@@ -12,7 +12,7 @@ import (
 type row struct {
 	exists      bool
 	unconfirmed bool       // whether the row is pending or tentative
-	epoch       wire.Epoch // 0 if the epoch is only known to exceed row.last
+	epoch       wire.Epoch // 0 if the epoch is unknown, in which case it is greater than last
 	last        wire.Epoch // the highest known epoch
 }
 
@@ -31,7 +31,7 @@ func (r row) afterAssignment(epoch wire.Epoch) row {
 	return row{exists: true, unconfirmed: r.unconfirmed || !r.exists, epoch: epoch, last: max(r.last, epoch)}
 }
 
-// roomModel models each room independently.
+// roomModel is the specification for the linearizability check. Each room's history is checked separately.
 var roomModel = porcupine.NondeterministicModel{
 	Partition: partitionByRoom,
 	Init:      func() []any { return []any{row{}} },

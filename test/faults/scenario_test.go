@@ -83,7 +83,7 @@ func (w *scenario) stopWorkload() {
 	}
 }
 
-// kill randomly either powers off a node's host or crashes its process.
+// kill simulates a power failure or a process crash, chosen at random.
 func (w *scenario) kill(n *clustertest.Node) {
 	if w.Rand.IntN(2) == 0 {
 		n.Kill()

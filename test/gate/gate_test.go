@@ -373,8 +373,8 @@ func walkFiles(t *testing.T, visit func(name string)) {
 	}
 }
 
-// resultsDir returns the directory that the given environment variable names. If the variable is unset, it calls SkipOrFail
-// with a hint to run step.
+// resultsDir returns the directory in the given environment variable. If the variable is unset, resultsDir calls SkipOrFail
+// and tells the user which step to run first.
 func resultsDir(t *testing.T, variable, step string) string {
 	t.Helper()
 	dir := os.Getenv(variable)

@@ -23,8 +23,8 @@ func NewCluster(t *testing.T, size int, newNode func(*testing.T, ...string) *Nod
 	return c
 }
 
-// Add appends n to the cluster and gives it a copy of the cluster's key file. Nodes are named n1, n2 and so on, and all
-// later nodes join n1.
+// Add appends n to the cluster and gives it a copy of the cluster's key file. Nodes are named n1, n2 and so on. Each node
+// after the first joins the cluster through n1.
 func (c *Cluster) Add(n *Node) {
 	n.t.Helper()
 	n.Name, n.KeyFile = fmt.Sprint("n", len(*c)+1), filepath.Join(n.t.TempDir(), "cluster.key")

@@ -62,7 +62,7 @@ func Main(m *testing.M, roles ...Role) {
 	m.Run()
 }
 
-// LogPath returns a unique path in the log directory that ends in name.
+// LogPath returns a unique path in the log directory, using name as the suffix.
 func LogPath(t *testing.T, name string) string {
 	file := fmt.Sprintf("%s-%d-%s", t.Name(), lastLog.Add(1), name)
 	return filepath.Join(logDir, strings.NewReplacer("/", "_", " ", "_").Replace(file))

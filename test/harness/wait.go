@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// Timeout is how long a test waits for an event that must happen.
+	// Timeout is the maximum time that a test waits for an expected event.
 	Timeout = time.Minute
 	// Slack is the margin that tests add to time limits to tolerate a busy machine.
 	Slack = 2 * time.Second

@@ -16,7 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// longGrace keeps rooms from moving, even on a busy machine.
+// longGrace gives the backend enough time to reconnect before its rooms move, even on a busy machine.
 const longGrace = "--grace=10s"
 
 // SDK clients and a backend exchange numbered messages while the tunnel repeatedly drops data and then breaks. The backend

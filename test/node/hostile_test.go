@@ -63,7 +63,7 @@ func TestHalfOpenConnectionsBlockNoClient(t *testing.T) {
 	const conns = 10_000
 	for _, port := range []struct {
 		name, port, gauge string
-		lifetime          time.Duration // the minimum lifetime of a silent connection
+		lifetime          time.Duration // minimum time for which the node keeps a silent connection open
 		prefixes          []string
 	}{
 		{"clients", ":8080", "trunkline_client_half_open", handshakeTimeout, []string{"", "GET /connect/", "GET / HTTP/1.1\r\nHost: x\r\n", "\x16\x03\x01"}},

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A kick closes only one user's connections. The room stays on its backend for current, new and returning users.
+// A kick closes only the kicked user's connections and must not move the room to another backend.
 func TestKickMovesNothing(t *testing.T) {
 	forEachKind(t, func(t *testing.T, kind string) {
 		c := harness.NewDev(t).Start()

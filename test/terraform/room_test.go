@@ -21,8 +21,8 @@ var (
 	discardLog  = slog.New(slog.DiscardHandler)
 )
 
-// startApp creates an app with an echo backend and a client. Both run until the test ends and know only the initial
-// nodes.
+// startApp creates an app with an echo backend and a client. Both run until the test ends, and are configured with only the
+// initial nodes' addresses.
 func (d *deployment) startApp(t *testing.T) {
 	harness.Check(t, json.Unmarshal([]byte(d.run(t, nodesSh, "ssh", "gra-1", "trunkline", "apps", "create", "chat", "--json")), &d.app))
 	var tunnels, urls []string

@@ -16,8 +16,8 @@ import (
 
 // The backend rejects clients of these rooms.
 const (
-	bannedRoom = "banned" // rejects every attempt
-	busyRoom   = "busy"   // rejects only the first attempt
+	bannedRoom = "banned" // every join is rejected
+	busyRoom   = "busy"   // only the first join is rejected
 )
 
 // backend echoes messages and records the reliable ones. These message prefixes select a different kind of reply:

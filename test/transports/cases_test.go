@@ -159,7 +159,7 @@ func checkUnreliable(ctx context.Context, p *player) error {
 	if err := p.roundTrip(ctx, "hello"); err != nil {
 		return err
 	}
-	filler := strings.Repeat(".", 990) // 1,000 bytes fit on every transport
+	filler := strings.Repeat(".", 990) // every transport supports unreliable messages of 1,000 bytes
 	for i := 0; len(p.unreliable) < 10; i++ {
 		if err := p.sendUnreliable(fmt.Appendf(nil, "~%08d %s", i, filler)); err != nil {
 			return err

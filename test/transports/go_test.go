@@ -18,8 +18,7 @@ type goClient struct {
 	client *harness.Client
 }
 
-// goClientKind returns a clientKind that uses the Go SDK. The addr function returns a node's URL. The URL's scheme selects
-// the transport.
+// goClientKind returns a clientKind that uses the Go SDK. addr returns a node's URL, whose scheme selects the transport.
 func goClientKind(name, transport string, addr func(*harness.Node) string) clientKind {
 	return clientKind{name: name, transport: transport, open: func(w *fixture, at destination) driver {
 		var addrs []string

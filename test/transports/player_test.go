@@ -16,8 +16,8 @@ import (
 // sendInterval is the interval between a client's messages during a fault.
 const sendInterval = 20 * time.Millisecond
 
-// player runs one test case with one client. It checks that the backend handles each message once and in order. It also
-// checks that replies arrive in order, and that the client reports a gap if a reply is missing.
+// player runs one test case with one client. It checks that the backend handles each message exactly once and in order.
+// Replies must also arrive in order, and the client must report a gap for any missing reply.
 type player struct {
 	clientKind
 	driver

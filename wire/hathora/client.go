@@ -31,7 +31,7 @@ var ErrFirstMessage = errors.New("client handshake: malformed first message")
 type FirstMessage struct {
 	Revision byte   // 'A', 'B' or 'C'
 	Token    []byte // aliases the parser's input
-	Create   bool   // the client creates a room; set only in revision B
+	Create   bool   // whether the client asks to create a room (revision B only)
 	State    wire.RoomID
 }
 
@@ -107,7 +107,7 @@ func ParseConnect(b []byte) (Connect, error) {
 	return c, nil
 }
 
-// Append appends the message to dst, with the same bytes that Hathora's TypeScript client sends.
+// Append appends the encoded message to dst. The encoding matches Hathora's TypeScript client byte for byte.
 func (c Connect) Append(dst []byte) ([]byte, error) {
 	b, err := json.Marshal(c)
 	if err != nil {

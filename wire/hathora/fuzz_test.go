@@ -175,7 +175,7 @@ func FuzzFirstMessage(f *testing.F) {
 	})
 }
 
-// checkTCP runs every decoder of the TCP client protocol on data.
+// checkTCP feeds data to each decoder of the TCP client protocol.
 func checkTCP(t *testing.T, data []byte) {
 	t.Helper()
 	var h TCPHandshake

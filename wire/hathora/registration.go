@@ -166,7 +166,7 @@ func describeJSONError(err error) string {
 	return "not JSON"
 }
 
-// Append appends the registration byte for byte as the Hathora SDKs write it.
+// Append appends the encoded registration to dst. The encoding matches the Hathora SDKs byte for byte.
 func (r *Registration) Append(dst []byte) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// MaxFrame is the maximum frame size, including the length prefix. The prefix must start with 0x00.
+	// MaxFrame is the maximum frame size, including the length prefix. This limit ensures that the prefix starts with 0x00.
 	MaxFrame = 4 + 1<<24 - 1
 	// MaxPayload is the maximum message size. It leaves space in the frame for a user ID of wire.MaxUser bytes.
 	MaxPayload = 15 << 20

@@ -34,7 +34,7 @@ const (
 	ping            = 2
 )
 
-// Frame is a frame from the node.
+// Frame is a decoded frame that the node sent to the backend.
 type Frame struct {
 	Type byte
 	Room uint64

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 )
 
-// Message is a message from the node.
+// Message is a message that the client received over TCP or WebSocket.
 type Message struct {
 	Text bool // whether this is a WebSocket text message
 	Data []byte
