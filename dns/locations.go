@@ -24,7 +24,7 @@ type coordinates struct{ latitude, longitude float64 }
 const maxProbedNetworks = 10_000
 
 // errNoCoordinates is returned for a database without coordinates, such as a country database.
-var errNoCoordinates = errors.New("database has no coordinates: use a city database, such as dbip-city or GeoLite2-City")
+var errNoCoordinates = errors.New("database has no coordinates; use a city database, such as dbip-city or GeoLite2-City")
 
 // OpenLocations reads databases in MaxMind's format. A lookup uses the first database that has the address.
 func OpenLocations(paths []string) (*Locations, error) {
@@ -48,7 +48,7 @@ func (l *Locations) Reload() error {
 			return fmt.Errorf("parse location database %s: %w; use a MaxMind .mmdb file", path, err)
 		}
 		if !hasCoordinates(readers[i]) {
-			return fmt.Errorf("load %s (%.80s): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
+			return fmt.Errorf("check location database %s of type %.80q: %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
 		}
 	}
 	l.readers.Store(&readers)

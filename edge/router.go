@@ -35,7 +35,7 @@ import (
 )
 
 var (
-	errDraining     = errors.New("node is going away")
+	errDraining     = errors.New("the node is stopping")
 	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
 )
 

@@ -31,7 +31,7 @@ func OpenPrivate(path string, flag int) (*os.File, error) {
 	case !info.Mode().IsRegular():
 		err = fmt.Errorf("%s is not a regular file; check the path", path)
 	case !IsPrivate(info.Mode()):
-		err = fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod 600 %s`", path, info.Mode().Perm(), path)
+		err = fmt.Errorf("%s is accessible to other users (mode %04o); run 'chmod 600 %s'", path, info.Mode().Perm(), path)
 	}
 	if err != nil {
 		_ = f.Close()
@@ -90,9 +90,9 @@ func MakePrivateDir(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is a file or a symbolic link; use the path of a directory", path)
+		return fmt.Errorf("%s is not a directory (symbolic links are not followed); check the path", path)
 	case !IsPrivate(info.Mode()):
-		return fmt.Errorf("%s holds secrets, and other users can access it (mode %04o); run `chmod -R go= %s`", path, info.Mode().Perm(), path)
+		return fmt.Errorf("%s is accessible to other users (mode %04o); run 'chmod -R go= %s'", path, info.Mode().Perm(), path)
 	}
 	return nil
 }

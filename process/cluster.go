@@ -26,7 +26,7 @@ func WaitForCluster(ctx context.Context, nodes []*Dev) error {
 			select {
 			case <-time.After(20 * time.Millisecond):
 			case <-ctx.Done():
-				return fmt.Errorf("wait for the cluster: %w (last error: %v)", context.Cause(ctx), err)
+				return fmt.Errorf("wait for cluster to become ready: %w (last error: %v)", context.Cause(ctx), err)
 			}
 		}
 	}

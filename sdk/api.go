@@ -93,7 +93,7 @@ func (a API) validate() error {
 		return fmt.Errorf("invalid API.URL %q: want http://HOST[:PORT] or https://HOST[:PORT]", a.URL)
 	}
 	if a.App == "" {
-		return errors.New("API.App is empty: set it to the app's ID")
+		return errors.New("API.App is empty; set it to the app's ID")
 	}
 	return nil
 }

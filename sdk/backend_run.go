@@ -57,7 +57,7 @@ type Backend struct {
 // NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
 func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("sdk: BackendConfig.Addrs is empty: add a node's tunnel address, such as localhost:7147")
+		return nil, errors.New("sdk: BackendConfig.Addrs is empty; add a node's tunnel address, such as localhost:7147")
 	}
 	for _, addr := range cfg.Addrs {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
@@ -65,10 +65,10 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		}
 	}
 	if cfg.Secret == "" {
-		return nil, errors.New("sdk: BackendConfig.Secret is empty: set it to the app's secret")
+		return nil, errors.New("sdk: BackendConfig.Secret is empty; set it to the app's secret")
 	}
 	if cfg.Capacity < 0 {
-		return nil, fmt.Errorf("sdk: invalid BackendConfig.Capacity %d: use a positive number of sessions, or 0 to leave it unspecified", cfg.Capacity)
+		return nil, fmt.Errorf("sdk: BackendConfig.Capacity must not be negative, got %d", cfg.Capacity)
 	}
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, fmt.Errorf("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
@@ -151,9 +151,9 @@ func (b *Backend) addConfigHint(err error) error {
 	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &dial) && dial.Op == "dial",
 		errors.Is(err, context.DeadlineExceeded):
 	case b.tlsConfig != nil && (errors.As(err, &record) || errors.Is(err, io.EOF)):
-		return fmt.Errorf("open tunnel with TLS: %w; check the port (default 7147), or set Plain: true to use plain TCP", err)
+		return fmt.Errorf("open tunnel with TLS: %w; check the port (default 7147), or set Plain: true if the node does not use TLS", err)
 	case b.tlsConfig == nil:
-		return fmt.Errorf("open tunnel without TLS: %w; check the port (default 7147), or unset Plain to use TLS", err)
+		return fmt.Errorf("open tunnel without TLS: %w; check the port (default 7147), or unset Plain if the node uses TLS", err)
 	}
 	return addCertHint(err)
 }

@@ -143,7 +143,7 @@ type pendingMessage struct {
 // NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
 func NewClient(cfg ClientConfig) (*Client, error) {
 	if len(cfg.Addrs) == 0 {
-		return nil, errors.New("sdk: ClientConfig.Addrs is empty: add a node's URL, such as wss://edge.example.com")
+		return nil, errors.New("sdk: ClientConfig.Addrs is empty; add a node's URL, such as wss://edge.example.com")
 	}
 	for _, addr := range cfg.Addrs {
 		if err := checkAddr(addr); err != nil {
@@ -164,7 +164,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		return nil, fmt.Errorf("sdk: ClientConfig.Version must be at most %d bytes, got %d", wire.MaxVersionText, len(cfg.Version))
 	}
 	if cfg.Keep < 0 {
-		return nil, fmt.Errorf("sdk: invalid ClientConfig.Keep %d: use a positive size in bytes, or 0 for the default", cfg.Keep)
+		return nil, fmt.Errorf("sdk: ClientConfig.Keep must not be negative, got %d", cfg.Keep)
 	}
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, fmt.Errorf("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
@@ -193,13 +193,13 @@ func checkAddr(addr string) error {
 	case "ws", "wss":
 	case "tcp", "tls", "quic":
 		if u.Port() == "" {
-			return fmt.Errorf("sdk: address %q has no port: use SCHEME://HOST:PORT", addr)
+			return fmt.Errorf("sdk: address %q has no port; use SCHEME://HOST:PORT", addr)
 		}
 	default:
 		return fmt.Errorf("sdk: address %q must begin with wss://, ws://, quic://, tls:// or tcp://", addr)
 	}
 	if u.Hostname() == "" {
-		return fmt.Errorf("sdk: address %q has no host: use SCHEME://HOST:PORT", addr)
+		return fmt.Errorf("sdk: address %q has no host; use SCHEME://HOST:PORT", addr)
 	}
 	return nil
 }

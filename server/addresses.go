@@ -76,7 +76,7 @@ func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 		default:
 			p, err := netip.ParsePrefix(text)
 			if err != nil {
-				return nil, fmt.Errorf("invalid %s %q: use a CIDR such as 10.0.0.0/8, or private, all or none", flag, text)
+				return nil, fmt.Errorf("invalid %s %q: use 'private', 'all', 'none' or a CIDR such as 10.0.0.0/8", flag, text)
 			}
 			out = append(out, p.Masked())
 		}

@@ -147,7 +147,7 @@ func ReadSecret(flag, path string) (string, error) {
 	case !info.Mode().IsRegular():
 		return "", fmt.Errorf("read %s: %s is not a regular file; check the path", flag, path)
 	case !osfile.IsPrivate(info.Mode()):
-		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run `chmod 600 %s`", flag, info.Mode().Perm(), path)
+		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run 'chmod 600 %s'", flag, info.Mode().Perm(), path)
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
 	if err != nil {

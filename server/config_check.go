@@ -43,9 +43,9 @@ func (s *Config) CheckServe() error {
 	case err != nil:
 		return err
 	case s.TLS != "off" && len(s.TLSCert) == 0 && len(s.ACMEDomain) == 0:
-		return errors.New("missing TLS certificate: set --acme-domain or --tls-cert, or use --tls off behind a TLS proxy")
+		return errors.New("missing TLS certificate; set --acme-domain or --tls-cert, or use --tls off behind a TLS proxy")
 	case s.DataDir == "":
-		return errors.New("missing --data-dir: set a directory, or use `trunkline dev` to run in memory")
+		return errors.New("missing --data-dir; set a directory, or use 'trunkline dev' to run in memory")
 	}
 	return nil
 }
@@ -60,9 +60,9 @@ func (s *Config) checkNames() error {
 	}
 	switch {
 	case !nodeNamePattern.MatchString(s.NodeID):
-		return fmt.Errorf("invalid --node-id %q: use 1 to 64 lowercase letters, digits, dots and dashes", s.NodeID)
+		return fmt.Errorf("invalid --node-id %q: use 1 to 64 lowercase letters, digits, dots and dashes, starting and ending with a letter or digit", s.NodeID)
 	case !nodeNamePattern.MatchString(s.Region):
-		return fmt.Errorf("invalid --region %q: use 1 to 64 lowercase letters, digits, dots and dashes", s.Region)
+		return fmt.Errorf("invalid --region %q: use 1 to 64 lowercase letters, digits, dots and dashes, starting and ending with a letter or digit", s.Region)
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (s *Config) checkACME() error {
 		case len(domain) > maxACMEName:
 			return fmt.Errorf("invalid --acme-domain %.64q: must be at most %d bytes", domain, maxACMEName)
 		case wildcard && !certs.InZone(strings.ToLower(name), s.zone()):
-			return fmt.Errorf("invalid --acme-domain %q: a wildcard must be inside --dns-zone", domain)
+			return fmt.Errorf("invalid --acme-domain %q: wildcard certificates require a --dns-zone that contains the domain", domain)
 		case !hostNamePattern.MatchString(name) || !strings.Contains(name, ".") || net.ParseIP(name) != nil:
 			return fmt.Errorf("invalid --acme-domain %q: use a host name such as edge.example.com, without a port", domain)
 		}
@@ -133,7 +133,7 @@ func (s *Config) checkJoin() error {
 	case invite != nil && s.KeyFile != "":
 		return errors.New("--key-file and an invite in --join are mutually exclusive; remove --key-file")
 	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
-		return errors.New("--join requires either --key-file (see `trunkline keygen`) or an invite (see `trunkline invite`)")
+		return errors.New("--join requires either --key-file (see 'trunkline keygen') or an invite (see 'trunkline invite')")
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func (s *Config) checkCluster() error {
 	case err != nil:
 		return fmt.Errorf("invalid --advertise-addr: %w", err)
 	case port == "65535":
-		return fmt.Errorf("invalid --advertise-addr %q: port must be below 65535, because the node port is the next higher port", s.AdvertiseAddr)
+		return fmt.Errorf("invalid --advertise-addr %q: port must be at most 65534, because the node also advertises port+1", s.AdvertiseAddr)
 	case net.ParseIP(host).IsUnspecified():
 		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", host)
 	}

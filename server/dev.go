@@ -93,7 +93,7 @@ func (c *DevConfig) checkLoopback() error {
 		if host, remote := firstNonLoopback(hosts); remote && c.AllowRemote {
 			return nil
 		} else if remote {
-			return fmt.Errorf("%s is reachable from other machines (%s); use 127.0.0.1, or pass --allow-remote to permit unauthenticated access", l.flag, cmp.Or(host, "all interfaces"))
+			return fmt.Errorf("%s listens on %s, which other machines can reach; use 127.0.0.1, or pass --allow-remote to permit unauthenticated access", l.flag, cmp.Or(host, "all interfaces"))
 		}
 	}
 	if c.AllowRemote && slices.Equal(c.BindAddr, []string{"localhost"}) {

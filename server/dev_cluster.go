@@ -38,7 +38,7 @@ func (c *DevConfig) checkNodes() error {
 	case c.Nodes < 1 || c.Nodes > maxDevNodes:
 		return fmt.Errorf("invalid --nodes %d: must be between 1 and %d", c.Nodes, maxDevNodes)
 	case c.Nodes == 1 && len(c.RTT) > 0:
-		return errors.New("--rtt requires --nodes 2 or more")
+		return errors.New("--rtt requires --nodes to be at least 2")
 	case c.Nodes == 1:
 		return nil
 	case len(c.RTT) > 0 && c.Region != "local":
@@ -52,7 +52,7 @@ func (c *DevConfig) checkNodes() error {
 	}
 	for _, l := range c.listenFlags() {
 		if host, port, _ := net.SplitHostPort(l.addr); host != "" && host != "localhost" || port == "0" {
-			return fmt.Errorf("invalid %s %q: with --nodes, use :PORT with a fixed port", l.flag, l.addr)
+			return fmt.Errorf("invalid %s %q: --nodes requires a fixed port on localhost; use :PORT with a nonzero port", l.flag, l.addr)
 		}
 	}
 	return nil

@@ -105,25 +105,25 @@ func (n *node) start(ctx context.Context) error {
 	stopJoiningServer := n.serveWhileJoining(ctx)
 	defer stopJoiningServer()
 	if err := n.cluster.WaitJoined(ctx); err != nil {
-		return fmt.Errorf("join the cluster: %w", err)
+		return fmt.Errorf("join cluster: %w", err)
 	}
 	if err := n.initAfterJoin(); err != nil {
 		return err
 	}
 	// Publish the signing key before issuing tokens, so that every node can verify them.
 	if err := n.cluster.PutKey(ctx, n.keyID, n.publicKey); err != nil {
-		return fmt.Errorf("publish the signing key: %w", err)
+		return fmt.Errorf("publish signing key: %w", err)
 	}
 	if n.dev != nil {
 		secret := placement.SecretOf(DevSecret)
 		if err := n.cluster.PutApp(ctx, secret.Hash, secret, placement.AppSettings{}); err != nil && !errors.Is(err, placement.ErrAppExists) {
-			return fmt.Errorf("create the dev app: %w", err)
+			return fmt.Errorf("create dev app: %w", err)
 		}
 	}
 	run.start(ctx, "logins", n.logins.Run)
 	run.start(ctx, "login replication", func(ctx context.Context) error { return n.logins.Follow(ctx, n.loginPeers) })
 	if err := n.startCertificates(ctx); err != nil {
-		return fmt.Errorf("load the certificates: %w", err)
+		return fmt.Errorf("load certificates: %w", err)
 	}
 	run.start(ctx, "session tickets", n.syncTicketKeys)
 	run.start(ctx, "router", n.router.Run)

@@ -134,7 +134,7 @@ func (n *node) fetchRTTs(ctx context.Context) {
 func (n *node) mergeRTTReport(node string, report []byte) error {
 	url, measurements, ok := bytes.Cut(report, []byte("\n"))
 	if !ok {
-		return errors.New("parse round-trip report: missing client URL")
+		return errors.New("parse round-trip report: missing newline after the client URL")
 	}
 	if len(url) > maxClientURLBytes {
 		return fmt.Errorf("parse round-trip report: client URL has %d bytes, limit is %d", len(url), maxClientURLBytes)

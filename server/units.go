@@ -40,7 +40,7 @@ func (s *Duration) UnmarshalText(text []byte) error {
 		return fmt.Errorf("invalid duration %q: use a value such as 500ms, 30s, 24h or 365d", value)
 	}
 	if d < 0 || d > maxDuration {
-		return fmt.Errorf("duration %q is out of range (0 to 100 years)", value)
+		return fmt.Errorf("invalid duration %q: must be between 0 and 100 years", value)
 	}
 	*s = Duration(d)
 	return nil

@@ -103,7 +103,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 		return nil, 0, err
 	}
 	if f.Type != wire.Register {
-		return nil, 0, newError(ReasonType, fmt.Errorf("read registration: got %v frame, want register", f.Type))
+		return nil, 0, newError(ReasonType, fmt.Errorf("read registration: got %v frame, want %v", f.Type, wire.Register))
 	}
 	var body wire.RegisterBody
 	if err := body.Decode(f.Payload); err != nil {
@@ -116,7 +116,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: flow control window must be at least %d bytes, got %d", minWindow, body.Credit))
 	}
 	if int(body.Held) > cfg.MaxHolds {
-		return nil, 0, newError(ReasonRegistration, fmt.Errorf("registration lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
+		return nil, 0, newError(ReasonRegistration, fmt.Errorf("read registration: backend lists %d rooms, limit is %d", body.Held, cfg.MaxHolds))
 	}
 	reg := &Registration{
 		Kind: Native, Secret: wire.Secret(body.Secret), BackendName: string(body.BackendName), Named: true,
@@ -144,7 +144,7 @@ func readHolds(r *pipe.Reader, n int) ([]Held, error) {
 			return nil, err
 		}
 		if f.Type != wire.Hold {
-			return nil, newError(ReasonType, fmt.Errorf("read the backend's room list: got %v frame, want hold", f.Type))
+			return nil, newError(ReasonType, fmt.Errorf("read room list: got %v frame, want %v", f.Type, wire.Hold))
 		}
 		if batch, err = wire.DecodeHolds(batch[:0], f.Payload, n-len(holds)); err != nil {
 			return nil, newError(ReasonRegistration, err)

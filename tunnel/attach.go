@@ -134,7 +134,7 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 	var body wire.RegisteredBody
 	if f.Type != wire.Registered {
-		return nil, newError(ReasonType, fmt.Errorf("read registration reply: got %v frame, want registered", f.Type))
+		return nil, newError(ReasonType, fmt.Errorf("read registration reply: got %v frame, want %v", f.Type, wire.Registered))
 	}
 	if err := body.Decode(f.Payload); err != nil {
 		return nil, newError(ReasonFrame, err)

@@ -61,7 +61,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	have := len(p.buf) + len(f.Payload)
 	last := f.Flags&wire.More == 0
 	if have > p.size || last != (have == p.size) {
-		return false, newError(ReasonFrame, fmt.Errorf("reassemble message: fragments total %d bytes, want %d", have, p.size))
+		return false, newError(ReasonFrame, fmt.Errorf("reassemble message: got %d of %d bytes with More=%t", have, p.size, !last))
 	}
 	if have > cap(p.buf) {
 		before := cap(p.buf)

@@ -32,7 +32,7 @@ var (
 	// ErrMagic means that the peer uses another protocol.
 	ErrMagic = errors.New("invalid native protocol handshake: connection must begin with TRK1")
 	// ErrVersion means that two version ranges do not overlap.
-	ErrVersion = errors.New("no common protocol version: upgrade the SDK or the node")
+	ErrVersion = errors.New("no common protocol version; upgrade the SDK or the node")
 )
 
 // OurHello returns the versions and features that this package supports.

@@ -123,7 +123,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 		return nil, nil
 	}
 	if root.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("line %d: expected `flag-name: value`", root.Line)
+		return nil, fmt.Errorf("line %d: file must be a YAML mapping; write one 'flag-name: value' per line", root.Line)
 	}
 	values := make(map[string]string, len(root.Content)/2)
 	for i := 0; i < len(root.Content); i += 2 {

@@ -48,7 +48,7 @@ func (m *Map) ServePoll(request []byte) ([]byte, error) {
 // Merge stores the measurements from a node's ServePoll response. It ignores nodes that were not passed to SetNodes.
 func (m *Map) Merge(node string, response []byte) error {
 	if len(response) < 8 || len(response) > 8+measurementSize*maxPerResponse || (len(response)-8)%measurementSize != 0 {
-		return fmt.Errorf("invalid poll response: unexpected length %d", len(response))
+		return fmt.Errorf("invalid poll response: got %d bytes, want an 8-byte header and at most %d measurements of %d bytes", len(response), maxPerResponse, measurementSize)
 	}
 	list := response[8:]
 	for i := 0; i < len(list); i += measurementSize {

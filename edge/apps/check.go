@@ -22,7 +22,7 @@ const (
 )
 
 // ErrInUse is returned when a name or secret already belongs to another app.
-var ErrInUse = errors.New("already in use")
+var ErrInUse = errors.New("conflict with another app")
 
 // CheckSecret returns an error if the secret has an invalid length or belongs to another app.
 func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) error {
@@ -37,7 +37,7 @@ func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) 
 	case len(secret) < minSecretLength && !allowWeak:
 		return fmt.Errorf("app secret is shorter than %d bytes; omit it to generate one, or pass --allow-weak-secret", minSecretLength)
 	case inUse && owner != app:
-		return fmt.Errorf("secret is %w by app %s; choose another secret", ErrInUse, owner)
+		return fmt.Errorf("%w: secret is in use by app %s; choose another secret", ErrInUse, owner)
 	}
 	return nil
 }
@@ -52,7 +52,7 @@ func (p Policy) CheckName(app wire.AppID, name string) error {
 	}
 	for _, a := range p.Table.Apps() {
 		if name != "" && a.Settings.Name == name && a.ID != app {
-			return fmt.Errorf("name %q is %w; choose another name, or reuse that app with `trunkline apps secret add %.12s`", name, ErrInUse, a.ID)
+			return fmt.Errorf("%w: name %q is in use; choose another name, or reuse that app with 'trunkline apps secret add %.12s'", ErrInUse, name, a.ID)
 		}
 	}
 	return nil

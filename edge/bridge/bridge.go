@@ -40,7 +40,7 @@ const (
 	probeTimeout     = time.Second
 )
 
-var errCut = errors.New("flow closed because too much data is queued on it")
+var errCut = errors.New("flow exceeded its queue limit")
 
 // Deps describes how a Bridge reaches its peers.
 type Deps struct {

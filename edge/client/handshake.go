@@ -273,18 +273,18 @@ func (hs *handshake) applyPolicy(claims Claims) bool {
 // verifyToken returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
 func (s *Server) verifyToken(token []byte) (Claims, error) {
 	if len(token) > hathora.MaxToken {
-		return Claims{}, fmt.Errorf("token is %d bytes, exceeding the limit of %d", len(token), hathora.MaxToken)
+		return Claims{}, fmt.Errorf("token is %d bytes, limit is %d", len(token), hathora.MaxToken)
 	}
 	claims, err := s.deps.Auth.Verify(token)
 	switch {
 	case err != nil:
 		return claims, err
 	case len(claims.User) > wire.MaxUser:
-		return claims, fmt.Errorf("user ID in token is %d bytes, exceeding the limit of %d", len(claims.User), wire.MaxUser)
+		return claims, fmt.Errorf("user ID in token is %d bytes, limit is %d", len(claims.User), wire.MaxUser)
 	case len(claims.Name) > wire.MaxName:
-		return claims, fmt.Errorf("display name in token is %d bytes, exceeding the limit of %d", len(claims.Name), wire.MaxName)
+		return claims, fmt.Errorf("display name in token is %d bytes, limit is %d", len(claims.Name), wire.MaxName)
 	case len(claims.Data) > wire.MaxJoinData:
-		return claims, fmt.Errorf("application data in token is %d bytes, exceeding the limit of %d", len(claims.Data), wire.MaxJoinData)
+		return claims, fmt.Errorf("application data in token is %d bytes, limit is %d", len(claims.Data), wire.MaxJoinData)
 	}
 	return claims, nil
 }

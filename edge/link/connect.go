@@ -88,7 +88,7 @@ func (s *stream) handshake(nc net.Conn) error {
 	case status == statusWrongLease:
 		return ErrWrongLease
 	case status != statusOK:
-		return fmt.Errorf("unknown handshake status %d: %w", status, errProtocol)
+		return fmt.Errorf("%w: unknown handshake status %d", errProtocol, status)
 	}
 	if err := nc.SetDeadline(time.Time{}); err != nil {
 		return err

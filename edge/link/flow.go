@@ -15,7 +15,7 @@ import (
 // These errors end a single flow. A flow that the peer closes normally ends with io.EOF.
 var (
 	// ErrRefused means that the peer's Deps.Accept rejected the flow, or that the link has too many flows.
-	ErrRefused = errors.New("link: peer refused the flow")
+	ErrRefused = errors.New("link: peer rejected the flow")
 	// ErrFault means that the peer failed to handle the flow's frames.
 	ErrFault = errors.New("link: peer failed to handle the flow's frames")
 )
@@ -211,7 +211,7 @@ func (l *link) logPanic(where string, p any) error {
 
 func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error {
 	if l.s.outgoing {
-		return fmt.Errorf("peer opened flow %d, but only the dialing node may open flows: %w", id, errProtocol)
+		return fmt.Errorf("%w: peer opened flow %d, but only the dialing node may open flows", errProtocol, id)
 	}
 	f := &Flow{link: l, id: id}
 	l.mu.Lock()
@@ -222,7 +222,7 @@ func (l *link) handleOpen(id uint32, backend wire.BackendID, gen wire.Gen) error
 	l.mu.Unlock()
 	switch {
 	case duplicate:
-		return fmt.Errorf("flow %d is already open: %w", id, errProtocol)
+		return fmt.Errorf("%w: peer opened flow %d twice", errProtocol, id)
 	case full:
 		l.sendClosed(id, closedRefused)
 		return nil

@@ -155,7 +155,7 @@ func parseRecordHeader(b []byte) (kind byte, n int, err error) {
 	case kind == kindData && n > 0 && n <= maxRecord, kind == kindAck && n == 8, (kind == kindPing || kind == kindEnd) && n == 0:
 		return kind, n, nil
 	}
-	return 0, 0, fmt.Errorf("invalid record of kind %d with %d bytes: %w", kind, n, errProtocol)
+	return 0, 0, fmt.Errorf("%w: invalid record header (kind %d, length %d)", errProtocol, kind, n)
 }
 
 // fill waits until at least n bytes are buffered, and returns all buffered bytes. It flushes the flows' receivers before it
@@ -195,7 +195,7 @@ func (s *stream) handleAck(to uint64) error {
 	s.mu.Lock()
 	if to < s.out.acked || to > s.sent {
 		defer s.mu.Unlock()
-		return fmt.Errorf("acknowledged position %d is outside [%d, %d]: %w", to, s.out.acked, s.sent, errProtocol)
+		return fmt.Errorf("%w: peer acknowledged position %d, want %d to %d", errProtocol, to, s.out.acked, s.sent)
 	}
 	s.out.ack(to)
 	s.pending.Store(int64(s.pendingLocked()))
@@ -238,7 +238,7 @@ func parseItemHeader(b []byte) (kind byte, n int, err error) {
 		kind == itemClosed && n == 1, kind == itemNotice && n <= MaxNotice:
 		return kind, n, nil
 	}
-	return 0, 0, fmt.Errorf("invalid item of kind %d with %d bytes: %w", kind, n, errProtocol)
+	return 0, 0, fmt.Errorf("%w: invalid item header (kind %d, length %d)", errProtocol, kind, n)
 }
 
 func (l *link) handleItem(kind byte, id uint32, body []byte) error {

@@ -67,13 +67,13 @@ func readHello(r io.Reader) (h hello, err error) {
 	}
 	switch {
 	case string(b[:4]) != "TRKL":
-		return h, fmt.Errorf("read hello: invalid magic %q: %w", b[:4], errProtocol)
+		return h, fmt.Errorf("read hello: %w: invalid magic %q", errProtocol, b[:4])
 	case b[4] != version:
-		return h, fmt.Errorf("read hello: unsupported version %d, want %d: %w", b[4], version, errProtocol)
+		return h, fmt.Errorf("read hello: %w: unsupported version %d, want %d", errProtocol, b[4], version)
 	case b[5]&^flagFresh != 0:
-		return h, fmt.Errorf("read hello: unknown flags %#x: %w", b[5], errProtocol)
+		return h, fmt.Errorf("read hello: %w: unknown flags %#x", errProtocol, b[5])
 	case b[7] != 0:
-		return h, fmt.Errorf("read hello: reserved byte is %#x, want 0: %w", b[7], errProtocol)
+		return h, fmt.Errorf("read hello: %w: reserved byte is %#x, want 0", errProtocol, b[7])
 	}
 	h.fresh, h.link = b[5] == flagFresh, b[6]
 	copy(h.id[:], b[8:])

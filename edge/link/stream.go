@@ -21,7 +21,7 @@ var (
 	// Config.Orphan. Unacknowledged bytes may not have arrived.
 	ErrLost = errors.New("link: stream cannot be resumed")
 	// ErrWrongLease means that the dialed node holds a different lease.
-	ErrWrongLease = errors.New("dial link: node lease mismatch")
+	ErrWrongLease = errors.New("link: dialed node holds a different lease")
 	// ErrLeaseEnded means that the peer's lease has ended.
 	ErrLeaseEnded = errors.New("link: peer's lease has ended")
 )
@@ -105,7 +105,7 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	}
 	if peerReceived < s.out.acked || peerReceived > s.out.end {
 		defer s.mu.Unlock()
-		return fmt.Errorf("resume stream: peer position %d is outside [%d, %d]: %w", peerReceived, s.out.acked, s.out.end, ErrLost)
+		return fmt.Errorf("%w: peer is at position %d, outside the buffered range [%d, %d]", ErrLost, peerReceived, s.out.acked, s.out.end)
 	}
 	s.out.ack(peerReceived)
 	s.sent = peerReceived

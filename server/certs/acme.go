@@ -76,7 +76,7 @@ func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
 func NewACME(cfg ACMEConfig) (*ACME, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("generate key for the temporary certificate: %w", err)
+		return nil, fmt.Errorf("generate temporary certificate key: %w", err)
 	}
 	c := newCertTemplate("no certificate yet", time.Now())
 	c.DNSNames = cfg.Domains

@@ -176,7 +176,7 @@ func (d *DevCA) Hash() (string, error) {
 func (d *DevCA) issueLeaf() (*tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("generate key for the dev certificate: %w", err)
+		return nil, fmt.Errorf("generate dev certificate key: %w", err)
 	}
 	leaf := newCertTemplate("localhost", time.Now())
 	leaf.NotAfter = leaf.NotBefore.Add(leafLifetime)

@@ -16,7 +16,7 @@ const MaxRegistration = 64 << 10
 var (
 	// ErrBareText means that the backend registered with plain text instead of JSON, as the Hathora builder did in July
 	// 2021.
-	ErrBareText = errors.New("bare-text registration is not supported: upgrade the backend's Hathora SDK")
+	ErrBareText = errors.New("registration is plain text, want JSON; upgrade the backend's Hathora SDK")
 	// ErrNotRegistration means that the connection starts with neither a JSON object nor printable text.
 	ErrNotRegistration = errors.New("connection does not begin with a registration")
 	// ErrRegistrationTooBig means that the JSON exceeds MaxRegistration.
@@ -138,7 +138,7 @@ func ParseRegistration(text []byte) (Registration, error) {
 	}
 	switch {
 	case r.AppSecret == "":
-		return Registration{}, fmt.Errorf("%w: appSecret is missing or empty: set it to the app's secret", ErrRegistration)
+		return Registration{}, fmt.Errorf("%w: appSecret is missing or empty; set it to the app's secret", ErrRegistration)
 	case len(r.AppSecret) > wire.MaxSecret:
 		return Registration{}, fmt.Errorf("%w: appSecret is longer than %d bytes", ErrRegistration, wire.MaxSecret)
 	case len(r.StoreID) > wire.MaxBackendName:
