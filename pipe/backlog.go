@@ -12,7 +12,7 @@ const (
 	backlogOverhead = 1 << 10
 	// largeMessage is the size above which the peer gets extra time to read a message.
 	largeMessage = 64 << 10
-	// minReadRate is the rate, in bytes per second, from which the extra time for large messages is computed.
+	// minReadRate is the read rate, in bytes per second, assumed when extending the deadline for large messages.
 	minReadRate = 16 << 10
 )
 

@@ -96,7 +96,7 @@ func (b *Budget) evictToFit(n, threshold int64) bool {
 		b.freeing += backlogged
 		b.remove(c)
 		c.evicted.Store(true)
-		go func() { // fail needs locks that the caller may hold
+		go func() { // Conn.fail takes locks that the caller may hold
 			_ = c.fail(ErrMemory)
 			b.mu.Lock()
 			b.freeing -= backlogged

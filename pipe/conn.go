@@ -64,11 +64,11 @@ type Conn struct {
 	maxDelay   int32 // MaxDelay in milliseconds; never changes
 
 	// The reading goroutine owns the next three fields.
-	rawFD     int32 // if not negative, Read is one non-blocking system call on this descriptor
+	rawFD     int32 // descriptor for non-blocking reads during a Reader's callback, or -1
 	peeked    int16 // the byte that PeekByte consumed, or -1
 	shortRead bool  // the last non-blocking read emptied the socket
 
-	waitWritable bool // whether writeSocket waits until the socket is writable; only the writing goroutine uses this field
+	waitWritable bool // makes writeSocket wait for space; owned by the writing goroutine
 	writing      bool // a goroutine is writing to the socket
 	closing      bool // CloseAfterFlush was called
 }
@@ -114,7 +114,8 @@ func Base(c net.Conn) *Conn {
 
 const maxTLSRecord = 16 << 10
 
-// enqueueAndUnlock queues p, starts the drain goroutine if needed, and unlocks c.mu. On success it returns total.
+// enqueueAndUnlock queues p, starts the drain goroutine if needed, and unlocks c.mu. On success it returns total, the size
+// of the caller's whole write.
 func (c *Conn) enqueueAndUnlock(p []byte, total int) (int, error) {
 	if c.err != nil {
 		defer c.mu.Unlock()
@@ -292,8 +293,8 @@ func (c *Conn) CloseAfterFlush(linger time.Duration) {
 	}
 }
 
-// startLingerTimerLocked closes the Conn after linger, unless the peer is still reading. lastUndelivered is the number of
-// undelivered bytes at the previous check, and idle is the time without progress.
+// startLingerTimerLocked starts a timer that closes the Conn after linger, unless the peer is still reading. lastUndelivered
+// is the number of undelivered bytes at the previous check, and idle is the time without progress.
 func (c *Conn) startLingerTimerLocked(linger time.Duration, lastUndelivered int, idle time.Duration) {
 	c.linger = time.AfterFunc(linger, func() {
 		left := c.Pending() + c.unackedBytes()

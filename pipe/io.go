@@ -106,8 +106,8 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 	return rd.finishRead(got, err)
 }
 
-// finishRead reports whether a read produced bytes or an error. If the read produced both, the error is ignored, because the
-// next read will return it again.
+// finishRead records the result of a read. It returns false if the caller must wait for input. An error that arrives
+// together with data is ignored, because the next read will return that error again.
 func (rd *Reader) finishRead(n int, err error) bool {
 	if n > 0 {
 		return true

@@ -4,7 +4,7 @@ package pipe
 
 import "syscall"
 
-// The race detector needs syscall.Read and syscall.Write to see synchronization through sockets.
+// These versions call syscall.Read and syscall.Write, which let the race detector see synchronization through sockets.
 
 func readFD(fd int, p []byte) (int, error) { return syscall.Read(fd, p) }
 

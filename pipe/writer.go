@@ -17,8 +17,8 @@ type Writer struct {
 	mu           sync.Mutex
 	flushing     bool // a goroutine is responsible for writing the batch
 	inFlight     int  // size of the write in progress
-	yieldBackoff int  // how many yields FlushShared skips after a yield that added nothing to the batch
-	yieldSkips   int  // yields left to skip
+	yieldBackoff int  // starting value of yieldSkips; grows while yielding adds nothing to the batch
+	yieldSkips   int  // number of upcoming FlushShared calls that will not yield
 	paused       bool // flushing is suspended until the Conn calls resume
 	buf          []byte
 	backlog      *backlog // nil if all unsent bytes are in buf

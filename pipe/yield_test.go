@@ -37,7 +37,7 @@ func TestYieldLetsReadersRun(t *testing.T) {
 		}
 		<-received // wait for the reader, so that one OS scheduling delay counts only once
 	}
-	if late > 10 { // the kernel may deliver a byte a moment later
+	if late > 10 { // allow a few misses, because the kernel may delay delivery
 		t.Errorf("%d of 100 bytes had not been read after Yield", late)
 	}
 	<-received

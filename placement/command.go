@@ -57,12 +57,12 @@ const (
 	NoBackend         // the backend is gone or belongs to another app
 	NoApp             // the app is unknown or being deleted
 	Full              // a limit is reached
-	Again             // the command conflicts with an earlier command in its entry, and can be retried
+	Again             // the command conflicts with an earlier command in the same entry, and can be retried
 	Refused           // the command is invalid, or the cluster is not formed
 	Denied            // the node is revoked, or has a different pinned key
 )
 
-// Result is the result of a command. Each field after Outcome is set only by some commands.
+// Result holds a command's outcome and any values that the command returns.
 type Result struct {
 	Outcome Outcome
 	Epoch   wire.Epoch     // new epoch after Create, Move or Claim

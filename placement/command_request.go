@@ -105,7 +105,7 @@ func (q *requestLog) find(counter uint64) (int, bool) {
 	return slices.BinarySearchFunc(q.list, counter, func(m appliedRequest, c uint64) int { return cmp.Compare(m.counter, c) })
 }
 
-// add stores a request, and then evicts the requests with the lowest counters until MaxRequests and maxResultBytes are met.
+// add stores a request. While the log exceeds MaxRequests or maxResultBytes, add evicts the request with the lowest counter.
 func (q *requestLog) add(m appliedRequest) {
 	at, _ := q.find(m.counter)
 	q.list = slices.Insert(q.list, at, m)

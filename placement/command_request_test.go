@@ -217,8 +217,7 @@ func TestRequestsLikeAMap(t *testing.T) {
 	})
 }
 
-// Remembered results must fit in maxResultBytes, whether an entry is filled with many tiny commands or with commands that
-// have large results.
+// Remembered results must fit in maxResultBytes, even with many commands or large results.
 func TestRememberedResultsAreBounded(t *testing.T) {
 	w := newFixture(t)
 	n := w.openLease()

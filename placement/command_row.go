@@ -5,7 +5,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // Mode is the initial state of a row.
 type Mode uint8
 
-// Create gives a new row one of these modes.
+// These are the valid values of Create.Mode.
 const (
 	FirmRow      Mode = iota // the backend has confirmed that it has the room
 	PendingRow               // the room was created, but its backend has not accepted it yet

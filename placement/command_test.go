@@ -155,7 +155,7 @@ func TestRegister(t *testing.T) {
 	if inst, _ := w.table.Backend(a); inst.Region != "us" || inst.Capacity != 5 || string(inst.Login) != "{}" {
 		t.Fatalf("backend %+v", inst)
 	}
-	// The same name with another app or protocol is a different backend.
+	// Backend names are scoped to an app and a protocol.
 	b := w.registerLegacy(appB, "a", n)
 	c := w.registerNative(appA, "a", 1, n)
 	if b.ID == a || c.ID == a || c.ID == b.ID {
@@ -462,8 +462,8 @@ func TestIdleAppIsDeletedAtOnce(t *testing.T) {
 	}
 }
 
-// Login prefers the pinned configuration, then the merged configurations of the live backends, then the configuration of the
-// last backend to leave.
+// Login prefers the pinned configuration to the merged configurations of the live backends. If neither exists, Login uses
+// the configuration of the last backend to leave.
 func TestLoginUnion(t *testing.T) {
 	w := newFixture(t)
 	n := w.openLease()

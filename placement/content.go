@@ -78,7 +78,7 @@ type tableState struct {
 
 	recordBytes int // total size of all record names and data
 
-	lastLeaseIndex, lastRegisterIndex uint64 // last indexes used as a lease ID and as a backend ID
+	lastLeaseIndex, lastRegisterIndex uint64 // log indexes of the newest lease and the newest backend
 	changes                           []Change
 	group                             requestGroup // the Request that is being applied
 	results                           []byte       // encoded results of the current Request

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The table's state must depend only on its entries.
+// The table must be deterministic, so the package must not import clocks, randomness or other sources of local state.
 func TestImportsNothingThatDiffersBetweenNodes(t *testing.T) {
 	forbidden := map[string]string{
 		"time":         "no two clocks agree; times come in as fields of commands",

@@ -48,7 +48,7 @@ func (m *tableModel) apply(rt *rapid.T, cmds ...Command) {
 		rt.Fatalf("two tables answer %v, %v and %v, %v", r1, err1, r2, err2)
 	}
 	removed := map[roomKey]bool{}
-	answered := false // the commands of a duplicate request change nothing
+	answered := false // true within a duplicate or rejected request, whose commands have no effect
 	for i, r := range r1 {
 		if _, asks := cmds[i].(*Request); asks {
 			answered = r.Known || r.Outcome != Done

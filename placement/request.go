@@ -56,7 +56,7 @@ type PlaceRequest struct {
 	Room   wire.RoomID
 	Region string
 	Avoid  wire.BackendID
-	// KeepRemoved makes Place return a zero row if the new row was removed in the meantime, instead of placing the room again.
+	// KeepRemoved applies if the new row is removed before Place returns. Place then returns a zero Row instead of retrying.
 	KeepRemoved bool
 }
 

@@ -181,14 +181,14 @@ func (s *shard) unchangedSince(version uint64) bool {
 	return version&1 == 0 && s.version.Load() == version
 }
 
-// yieldToWriter lets a preempted writer run once a reader has retried several times.
+// yieldToWriter yields the processor after repeated failed reads, in case the writer was preempted during an update.
 func yieldToWriter(try int) {
 	if try >= 16 {
 		runtime.Gosched()
 	}
 }
 
-// get reads a row without checking the sequence lock, so only the writer may call get.
+// get reads a row without checking the sequence lock. It is safe only on the writer's goroutine.
 func (s *shard) get(hash uint64, app uint32, room wire.RoomID) (storedRow, bool) {
 	b := s.block.Load()
 	if b == nil {
@@ -214,8 +214,8 @@ func (s *shard) put(c *tableState, r storedRow) {
 	s.version.Add(1)
 }
 
-// remove deletes a row. A search stops at the first group with an empty position. To keep later rows reachable, remove fills
-// the hole with a row that overflowed past this group.
+// remove deletes a row. Searches stop at the first group with an empty position, so a hole could hide rows that overflowed
+// into later groups. To prevent that, remove moves one of those rows into the hole.
 func (s *shard) remove(c *tableState, gone storedRow) {
 	b := s.writableBlock()
 	hole, _, ok := b.search(c.hashOf(gone), gone.app, gone.room)

@@ -16,7 +16,7 @@ import (
 // ErrIndex is returned by Apply if an entry's index does not exceed the last applied index, or is too large for an epoch.
 var ErrIndex = errors.New("log index out of order")
 
-// maxIndex is the highest index an epoch can carry.
+// maxIndex is the highest log index that fits in an epoch.
 const maxIndex = 1<<40 - 1
 
 // Table is one replica of the cluster's state. Only one goroutine may call Apply and Restore. All other methods are safe for
@@ -34,7 +34,7 @@ type Table struct {
 // New returns an empty table at index 0. Its first command must be Form.
 func New() *Table { return NewWithMaxLevel(MaxLevel) }
 
-// NewWithMaxLevel is like New, but the table rejects entries and snapshots with a feature level above known.
+// NewWithMaxLevel is like New, but the table rejects entries and snapshots above the given feature level.
 func NewWithMaxLevel(known uint16) *Table {
 	t := &Table{maxLevel: known}
 	t.state.Store(newTableState())
@@ -148,8 +148,7 @@ func (c *tableState) applyCommand(cmd Command, index uint64) Result {
 	return r
 }
 
-// endGroup ends the current Request. If its commands were applied, endGroup stores their results, so that a retry gets the
-// same results.
+// endGroup ends the current Request. It stores the results of any newly applied commands, for replay on a retry.
 func (c *tableState) endGroup() {
 	g := c.group
 	c.group = requestGroup{}

@@ -144,7 +144,7 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 	return out
 }
 
-// maxMergedLogin is the maximum total size in bytes of the backend configurations that Login merges.
+// maxMergedLogin limits the total size of the configurations that Login merges, in bytes.
 const maxMergedLogin = 4 * MaxLogin
 
 // Login returns the login configuration of an app as a JSON object, or nil. AppSettings.PinnedLogin takes precedence.
@@ -212,8 +212,8 @@ func (h *roomHeap) Pop() any {
 	return last
 }
 
-// Rooms returns one page of an app's rooms, sorted by ID. The page starts at the given ID and has at most limit rooms. Rooms
-// scans the whole table, so it is too slow for the data plane.
+// Rooms returns up to limit rooms of an app in ID order, starting at the given ID. Each call scans the whole table, which is
+// too slow for the data plane.
 func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
 	var kept roomHeap
 	for s := range t.All() {

@@ -47,8 +47,7 @@ func (p *Process) start(cmd *exec.Cmd) (err error) {
 	started := make(chan error)
 	go func() {
 		defer close(p.done)
-		// Linux kills the child when its parent thread exits. Locking the thread keeps it alive for as long as the child
-		// runs.
+		// Linux kills the child when its parent thread exits, so keep this thread alive until the child has exited.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		started <- cmd.Start()

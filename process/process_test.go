@@ -19,7 +19,7 @@ import (
 	"go.uber.org/goleak"
 )
 
-// TestMain runs the tests. If CHILD_TEST_MODE is set, it runs one of the child programs that the tests start instead.
+// The tests run this binary as their child process. CHILD_TEST_MODE selects the child's behavior.
 func TestMain(m *testing.M) {
 	switch os.Getenv("CHILD_TEST_MODE") {
 	case "":

@@ -20,7 +20,7 @@ type Buckets[K comparable] struct {
 	buckets map[K]*rate.Limiter
 }
 
-// NewBuckets returns buckets that hold burst tokens and gain perSecond tokens each second. A rate of 0 disables the limit.
+// NewBuckets returns token buckets with the given refill rate and burst size. A rate of 0 disables the limit.
 func NewBuckets[K comparable](perSecond float64, burst int) *Buckets[K] {
 	return &Buckets[K]{limit: rate.Limit(perSecond), burst: max(1, burst), buckets: make(map[K]*rate.Limiter)}
 }

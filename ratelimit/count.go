@@ -117,7 +117,7 @@ func (t *Tally) Add(label string, n int64) {
 	t.counts[label] += n
 }
 
-// Collect emits one sample of the metric name per label. key is the name of the metric's label, such as "reason".
+// Collect emits each count as a sample of the named metric. key is the label name, such as "reason".
 func (t *Tally) Collect(emit func(name string, value float64, labels ...string), name, key string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 type attachment struct {
 	b              *Backend
 	tun            *tunnel.Attachment
-	flushRequests  chan struct{} // received by controlLoop
+	flushRequests  chan struct{} // asks controlLoop to flush the tunnel
 	goAway         chan struct{} // signaled when the node sends GoAway
 	flushTimer     *time.Timer   // flushes the output of slow handlers
 	flushScheduled atomic.Bool   // flushTimer is running
@@ -53,8 +53,8 @@ func (att *attachment) scheduleFlush() {
 	}
 }
 
-// serve runs the tunnel until the tunnel closes. When ctx is canceled, serve notifies the node of the shutdown and closes
-// the tunnel.
+// serve handles incoming frames until the tunnel closes. Canceling ctx notifies the node of the shutdown and closes the
+// tunnel.
 func (att *attachment) serve(ctx context.Context) error {
 	ended := make(chan struct{})
 	loopDone := make(chan struct{})
@@ -94,7 +94,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	}
 }
 
-// expireSessions makes every room end the sessions that have not resumed on this tunnel.
+// expireSessions tells each room to end the sessions that have not resumed on this tunnel.
 func (att *attachment) expireSessions() {
 	att.b.mu.Lock()
 	all := att.b.roomsLocked()
@@ -179,7 +179,7 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 	r.returnCredit(att, len(payload))
 }
 
-// Closed ends a session once its earlier messages have been handled. If the session has another open channel, it continues
+// Closed ends a channel's session after the queued messages have been handled. A session with another open channel continues
 // on that channel instead.
 func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	in := att.inputs[channel]

@@ -12,7 +12,8 @@ import (
 // measureTimeout is the timeout of each HTTP request that measures the latency to a region.
 const measureTimeout = 3 * time.Second
 
-// measureRegions looks for a nearer region in the background. stop ends the search and stores the result in c.nearest.
+// measureRegions looks for a nearer region in the background. The returned function ends the search and stores the result in
+// c.nearest.
 func (c *Client) measureRegions(ctx context.Context, addr string) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	found := make(chan string, 1)

@@ -56,8 +56,8 @@ type BackendConfig struct {
 	// Version is the optional version of the backend program, at most 64 bytes.
 	Version string
 	// Capacity is a soft limit on both the number of sessions and the number of rooms. Once either number reaches Capacity,
-	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the limit on sessions. Zero
-	// means 1,000 rooms and any number of sessions.
+	// the cluster prefers other backends for new rooms. If Load is set, the cluster uses that utilization instead of the
+	// session count. Zero means 1,000 rooms and any number of sessions.
 	Capacity int
 	// Login optionally sets the app's login providers.
 	Login *Login

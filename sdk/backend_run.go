@@ -26,9 +26,8 @@ const (
 	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
 	// timeout.
 	dialTimeout = 10 * time.Second
-	// initialDialTimeout is the timeout of a backend's first dial. The whole attempt, including registration, times out
-	// after twice this duration. That total must stay below 7.5 seconds, because a backend loses its rooms that long after
-	// its node fails.
+	// initialDialTimeout is the timeout of a backend's first dial. Dialing and registering together may take twice as long.
+	// A backend loses its rooms 7.5 seconds after its node fails, so an attempt must time out before then.
 	initialDialTimeout = 3 * time.Second
 	defaultRejoinWait  = 10 * time.Second
 )
@@ -273,8 +272,8 @@ func (b *Backend) removeRoom(r *Room) {
 	b.removeRoomLocked(r)
 }
 
-// rejectRoom notifies the node that a room failed to start, and removes the room under the same lock. Otherwise a new session
-// could join the rejected room, or create a room on an uplink that is about to close.
+// rejectRoom notifies the node that a room failed to start, and removes the room. It holds b.mu across both steps. Otherwise
+// a new session could join the rejected room, or create a room on an uplink that is about to close.
 func (b *Backend) rejectRoom(r *Room, att *attachment, code wire.Code, reason string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -294,7 +293,7 @@ func (b *Backend) removeRoomLocked(r *Room) {
 	}
 }
 
-// markFinished allows the next room with r's ID to start running its handlers.
+// markFinished records that r's last handler has returned. This unblocks any new room with the same ID.
 func (b *Backend) markFinished(r *Room) {
 	close(r.finished)
 	b.mu.Lock()

@@ -73,7 +73,7 @@ func (b *backoff) reset() {
 	b.attempts, b.delay = 0, minBackoff/2
 }
 
-// applyPolicy changes the next attempt according to a close code's policy. ReconnectNow retries the same address, and
+// applyPolicy adjusts the backoff for a close code's reconnect policy. ReconnectNow retries the same address, and
 // ReconnectLater increases the delay.
 func (b *backoff) applyPolicy(r wire.Reconnect) {
 	switch r {

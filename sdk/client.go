@@ -294,9 +294,8 @@ func (c *Client) dropOldest(n int) {
 	c.nextUnsent = max(c.nextUnsent-n, 0)
 }
 
-// handleAck drops the pending messages up to seq, but only if they were sent on this connection. An acknowledgement can also
-// cover messages that only an earlier connection has sent. The client must resend such messages, because the node requires
-// consecutive sequence numbers.
+// handleAck drops the pending messages up to seq that were sent on this connection. Messages that still await a resend stay
+// queued even if acknowledged, because the node requires consecutive sequence numbers.
 func (c *Client) handleAck(seq uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -307,7 +306,7 @@ func (c *Client) handleAck(seq uint64) {
 	}
 }
 
-// startAt makes a new connection start at message seq and drops all earlier messages.
+// startAt drops the pending messages before seq, and queues the rest for sending on a new connection.
 func (c *Client) startAt(seq uint64) {
 	c.mu.Lock()
 	c.dropOldest(c.countUpTo(seq-1, len(c.pending)))

@@ -40,8 +40,8 @@ func (o *outbox) sendControl(f *wire.Frame) {
 	o.wake()
 }
 
-// sendUnreliable sends data as a datagram if possible, and otherwise queues it for the stream. If that queue is full, the
-// queued unreliable messages are dropped first.
+// sendUnreliable sends data as a datagram if possible, and otherwise queues it for the stream. If the queue is full, data
+// replaces all queued unreliable messages.
 func (o *outbox) sendUnreliable(data []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -262,8 +262,8 @@ func TestClientConfigIsChecked(t *testing.T) {
 	}
 }
 
-// An acknowledgement can cover messages that only an earlier connection has sent. The client must still resend them, because
-// the node requires consecutive sequence numbers.
+// After a reconnect, an acknowledgement can cover messages that the client has not resent yet. The client must still resend
+// them, because the node requires consecutive sequence numbers.
 func TestAckOfAnEarlierConnectionSkipsNothing(t *testing.T) {
 	c := &Client{cfg: ClientConfig{Keep: 1 << 20, MaxMessage: 100}}
 	for range 5 {

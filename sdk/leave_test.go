@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// All clients of a large room leave at once, as they do when a node fails.
+// When a node fails, all of its clients leave at once. The backend must call Leave for every session, even in a large room.
 func TestManyLeaveAtOnce(t *testing.T) {
 	const n = 20_000
 	c := newTunnelNode(t)

@@ -130,8 +130,8 @@ func (w *wsServerTransport) extendWriteDeadline() error { return nil }
 
 func (w *wsServerTransport) close() { w.nc.Close() }
 
-// accept completes the handshake. next and down are the first sequence numbers for the client's and the node's messages,
-// respectively.
+// accept completes the handshake. The client's sequence numbers start at next, and the node's sequence numbers start at
+// down.
 func (peer *nodeClient) accept(next, down uint64) {
 	body := wire.ConnectedBody{Room: 5, Next: next, Down: down}
 	hello, _ := wire.OurHello().Negotiate(wire.OurHello())

@@ -35,7 +35,7 @@ type quicTransport struct {
 	conn         *quic.Conn
 	stream       *quic.Stream
 	lastWrite    chan checkpoint
-	pingRequests chan struct{} // signaled by requestPing and drained by ping
+	pingRequests chan struct{} // asks the monitor goroutine to ping the node
 	datagrams    chan []byte   // send queue
 
 	goroutines sync.WaitGroup
@@ -202,7 +202,7 @@ func (t *quicTransport) migrate() error {
 		return err
 	}
 	if err := path.Probe(ctx); err != nil {
-		_ = path.Close() // frees the path's connection ID, because the node issues only a few
+		_ = path.Close() // release the path's connection ID; the node issues only a few IDs
 		return err
 	}
 	return path.Switch()

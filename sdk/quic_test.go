@@ -188,7 +188,7 @@ func TestQUICClientStaysWhileItsNodeDoesNotRead(t *testing.T) {
 	}
 }
 
-// The node dies just before the client's last message, while one of the node's packets is still in flight.
+// The client must detect a node that died just before the client's last write, even if a late packet from that node arrives.
 func TestQUICClientLeavesANodeThatDiesBeforeItsLastMessage(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

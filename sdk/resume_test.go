@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// A handler closes a client, which reconnects with the same ID while the handler is still running.
+// A client must be able to rejoin with the same ID while the handler that closed its session is still running.
 func TestClientJoinsAgainWhileTheHandlerThatClosedItRuns(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	h, closed, unblock := recordingHandlers(j), make(chan struct{}), make(chan struct{})

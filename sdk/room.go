@@ -45,8 +45,8 @@ type Room struct {
 	name           string // empty if only the ID is known
 	phase          phase
 	att            *attachment   // nil while detached
-	up             tunnel.Uplink // belongs to uplinkAtt, which stays set while the room is detached
-	uplinkAtt      *attachment
+	up             tunnel.Uplink // the room's uplink on uplinkAtt
+	uplinkAtt      *attachment   // stays set while the room is detached
 	sessions       map[clientKey]*Session
 	broadcasted    bool           // Broadcast or SendUser has been called since the tunnel last closed
 	ended          []endedSession // recently ended sessions, oldest first
@@ -189,8 +189,8 @@ func (r *Room) Release() error {
 }
 
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
-// cannot change. The recipient to is nil for Broadcast and SendUser. For an unreliable message, send does not wait, and a
-// congested tunnel drops the message.
+// cannot change. Broadcast and SendUser pass a nil session. Unreliable messages never wait, and are dropped if the tunnel is
+// congested.
 func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
@@ -272,8 +272,8 @@ func (r *Room) startWorker() {
 
 const maxIdleWorkers = 64
 
-// runWorker runs the handlers of one room after another. Reusing the goroutine avoids
-// growing a new stack each time.
+// runWorker drains r's inbox and then waits for another room. Reusing the goroutine avoids growing a new stack for each
+// room.
 func (b *Backend) runWorker(r *Room) {
 	for {
 		r.drainInbox()

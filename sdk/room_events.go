@@ -169,8 +169,8 @@ func (r *Room) joinOrResume(e *event) {
 	if !joined {
 		before, ok := r.findEndedSession(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
-		// If the client stayed connected after its previous session ended, it has missed the broadcasts since then, so
-		// report a gap. Also report a gap if the previous session may have been dropped from r.ended.
+		// Report a gap if the client stayed connected between its two sessions, because the client missed the broadcasts in
+		// between. Assume a gap if the previous session may have been dropped from r.ended.
 		if current && (ok && before.conn == s.conn || !ok && r.endedTruncated && s.resumed) {
 			r.up.Gap(e.channel, s.lastSent+1)
 		}
@@ -179,7 +179,8 @@ func (r *Room) joinOrResume(e *event) {
 	if !current {
 		return
 	}
-	// Run Join even if the session has moved to another channel. Messages from the old channel follow in the inbox.
+	// Run Join even if the session has moved to another channel, because the inbox may still hold messages from the old
+	// channel.
 	if !joined {
 		r.setJoining(s)
 		defer r.setJoining(nil)
@@ -329,8 +330,8 @@ func (r *Room) handleClose(e *event) {
 	r.removeSession(s, func() bool { return s.att != e.att || s.channel != e.channel })
 }
 
-// removeSession removes s and calls Leave if s had joined. It does nothing if resumed returns true. The tunnel's reader can
-// resume s concurrently, so resumed is called with r.mu held.
+// removeSession removes s and calls Leave if s had joined. It does nothing if the resumed callback returns true. The
+// callback runs with r.mu held, because the tunnel's reader can resume s concurrently.
 func (r *Room) removeSession(s *Session, resumed func() bool) {
 	r.mu.Lock()
 	if s.left || r.phase == phaseGone || resumed() {

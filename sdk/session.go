@@ -84,8 +84,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, conf
 	return s, true
 }
 
-// skipSession discards a session that closed before its Join handler ran, but only if the room has a backlog. This bounds
-// the room's memory while a handler hangs. skipSession reports whether the session was discarded.
+// skipSession discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
+// rooms skip sessions, to bound their memory while a handler hangs.
 func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

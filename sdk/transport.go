@@ -23,7 +23,7 @@ import (
 
 const (
 	subprotocol = "trunkline.v1"
-	// readChunk is the minimum number of free buffer bytes for a read.
+	// readChunk is the minimum free space in the buffer before each read, in bytes.
 	readChunk = 16 << 10
 	// writeBatch is the target size of a write in bytes. Messages are not split across batches, so a batch can be larger.
 	writeBatch = 64 << 10

@@ -22,8 +22,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testTimeout = 20 * time.Second
 
-// refusingAddr is an address on which nothing listens. Port 1 is outside the ephemeral range, so no other test can be
-// assigned it.
+// refusingAddr is an address on which nothing listens. Port 1 is outside the ephemeral range, so the kernel never assigns it
+// to another test.
 const refusingAddr = "127.0.0.1:1"
 
 // eventLog records events as lines of text that tests can wait for.

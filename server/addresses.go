@@ -84,7 +84,7 @@ func parseNetworks(flag string, list []string) ([]netip.Prefix, error) {
 	return out, nil
 }
 
-// publicAddrs parses --public-addr. If the flag is unset, publicAddrs returns the IP address in advertised.
+// publicAddrs parses --public-addr, which defaults to the node's advertised IP address.
 func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	list := s.PublicAddr
 	if at, err := netip.ParseAddrPort(advertised); err == nil && len(list) == 0 {

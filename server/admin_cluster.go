@@ -222,8 +222,7 @@ func (n *node) addKey(r *http.Request) (any, error) {
 
 var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 
-// withKey returns an endpoint that validates the {id} path parameter and passes it to the given function. The parameter
-// identifies a cluster secret.
+// withKey wraps an endpoint that takes the ID of a cluster secret. The wrapper reads and validates the {id} path parameter.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		id := r.PathValue("id")

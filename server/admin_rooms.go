@@ -70,7 +70,7 @@ func (n *node) describeBackend(b placement.Backend) admin.Backend {
 // roomPage holds the pagination parameters of GET /v1/rooms. Rooms are ordered by app ID, then by room ID.
 type roomPage struct {
 	limit  int
-	resume bool // whether app and room hold the last entry of the previous page
+	resume bool // if set, the page starts after the app and room below
 	app    wire.AppID
 	room   wire.RoomID
 }

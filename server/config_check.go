@@ -21,8 +21,8 @@ const (
 	// maxHold is the exclusive upper bound for --hold. It equals the idle timeout of clients.
 	maxHold        = 45 * time.Second
 	maxACMEDomains = 100
-	// maxACMEName is the maximum length of an --acme-domain in bytes. A certificate is stored under a record name that
-	// contains the domain twice, and record names have a maximum length.
+	// maxACMEName is the maximum length of an --acme-domain in bytes. The domain must fit twice in the name of its
+	// certificate's record.
 	maxACMEName = 90
 )
 

@@ -33,7 +33,8 @@ type DevConfig struct {
 
 // Check validates the settings. It also adjusts the default listen addresses according to --bind-addr and --allow-remote.
 func (c *DevConfig) Check() error {
-	// Bind the default admin port on --bind-addr, so that a second dev node needs only that flag to avoid port conflicts.
+	// Make the default admin address follow --bind-addr. A second dev node can then avoid all port conflicts by setting that
+	// one flag.
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}

@@ -76,8 +76,7 @@ func respondJoining(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, `{"code":"not_ready","message":"The node has not joined its cluster yet. Try again shortly."}`)
 }
 
-// borrowedListener lets an http.Server use a listener temporarily. Its Close method interrupts Accept but leaves the socket
-// open.
+// borrowedListener lets an http.Server use a listener temporarily. Close interrupts Accept but leaves the socket open.
 type borrowedListener struct{ *net.TCPListener }
 
 func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }

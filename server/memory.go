@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// minBufferMemory is the smallest default value for --buffer-memory. It is also the default if the memory limit is unknown.
+// minBufferMemory is the lower bound for the default --buffer-memory. It also applies if the memory limit is unknown.
 const minBufferMemory = 128 << 20
 
 // bufferMemory returns --buffer-memory in bytes. The default is a quarter of the process's memory limit, but at least

@@ -1,6 +1,6 @@
 //go:build ignore
 
-// Command pack prints the module that the npm package @trunkline/client contains.
+// Command pack prints the bundled JavaScript client for the npm package @trunkline/client.
 package main
 
 import (

@@ -134,8 +134,8 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 	}
 	r.config, r.zoneConfig = certmagic.New(r.cache, settings), certmagic.New(r.cache, settings)
 	template := certmagic.ACMEIssuer{CA: a.cfg.Server, Email: a.cfg.Email, Agreed: true, Logger: logger, DisableHTTPChallenge: a.cfg.HTTPAddr == ""}
-	// The node has already bound these addresses. When certmagic cannot bind them, it relies on the node's listeners to
-	// serve challenges.
+	// Give certmagic the addresses that the node has already bound. When certmagic finds them in use, it leaves the
+	// challenges to the node's listeners.
 	var err error
 	if template.ListenHost, template.AltTLSALPNPort, err = splitAddr(a.cfg.TLSAddr); err == nil && a.cfg.HTTPAddr != "" {
 		_, template.AltHTTPPort, err = splitAddr(a.cfg.HTTPAddr)
@@ -213,7 +213,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// renewCheckInterval returns ten minutes, or a shorter interval if a certificate is short-lived or still pending.
+// renewCheckInterval returns the time between renewal checks: ten minutes, or less if a certificate is short-lived or not
+// issued yet.
 func (a *ACME) renewCheckInterval() time.Duration {
 	every := certmagic.DefaultRenewCheckInterval
 	for _, domain := range a.cfg.Domains {

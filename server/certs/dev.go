@@ -25,13 +25,13 @@ import (
 
 const (
 	caLifetime = 10 * 365 * 24 * time.Hour
-	// minCAValidity is how long a stored CA must remain valid to be reused. OpenDevCA replaces a CA that expires sooner.
+	// minCAValidity is the minimum remaining lifetime of a stored CA. OpenDevCA replaces a CA that expires sooner.
 	minCAValidity = 365 * 24 * time.Hour
 	// lockTimeout is how long OpenDevCA waits for another process to unlock the CA directory.
 	lockTimeout = 5 * time.Second
 	// leafLifetime stays below 14 days, the limit for certificates that WebTransport clients trust by hash.
 	leafLifetime = 13 * 24 * time.Hour
-	// renewBefore is how long before its expiry the leaf certificate is reissued.
+	// renewBefore is the remaining lifetime at which the leaf certificate is reissued.
 	renewBefore = 24 * time.Hour
 )
 

@@ -9,8 +9,7 @@ type Tickets struct{ keys tls.Config }
 // SetKeys replaces the keys. The first key encrypts new tickets, and all keys can decrypt.
 func (t *Tickets) SetKeys(keys [][32]byte) { t.keys.SetSessionTicketKeys(keys) }
 
-// Configure makes c and its future clones encrypt and decrypt session tickets with the keys from the latest call to
-// [Tickets.SetKeys].
+// Configure makes c use t's keys for session tickets. Later calls to [Tickets.SetKeys] apply to c and its clones.
 func (t *Tickets) Configure(c *tls.Config) {
 	c.UnwrapSession = t.keys.DecryptTicket
 	c.WrapSession = func(cs tls.ConnectionState, s *tls.SessionState) ([]byte, error) {
