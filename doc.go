@@ -1,5 +1,7 @@
-// Package trunkline provides the version of the module and nothing else. It starts no goroutines. The server is in
-// cmd/trunkline, and the library for backends and clients is in sdk.
+// Package trunkline reports the module's version. The server is in cmd/trunkline, and the library for backends and clients
+// is in package sdk.
+//
+// The package starts no goroutines.
 package trunkline
 
 import (

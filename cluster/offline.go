@@ -34,8 +34,8 @@ func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspe
 type RecoverConfig struct {
 	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply makes Recover perform the recovery. If Apply is false, Recover only reports the node's state. Either way, a node
-	// without a table gets back any table files that it had moved aside.
+	// Apply enables the recovery. If it is false, Recover does a dry run and reports the node's state. If the node has no
+	// table, even a dry run restores any table files that were set aside.
 	Apply bool
 	Log   *slog.Logger
 	Now   func() time.Time
@@ -168,8 +168,7 @@ func (o *offlineNode) lacksTable() bool {
 	return err == nil && index == 0
 }
 
-// restoreAside moves the table files that consensus.SetAside saved back into place, unless the node has since fetched a new
-// table.
+// restoreAside undoes consensus.SetAside. It does nothing if the node has since fetched a new table.
 func (o *offlineNode) restoreAside() error {
 	if !o.lacksTable() {
 		return nil

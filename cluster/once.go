@@ -58,7 +58,7 @@ func (w *requestWindow) release(counter uint64) {
 	w.released.broadcast()
 }
 
-// condition is like sync.Cond, but a context can end the wait. Both methods require the caller to hold the mutex.
+// condition is like sync.Cond, but supports cancellation. Callers of wait and broadcast must hold the associated mutex.
 type condition struct{ signal chan struct{} }
 
 func (c *condition) wait(ctx context.Context, mu *sync.Mutex) error {

@@ -104,9 +104,8 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	return errors.Join(interrupted, err)
 }
 
-// preparePromotion clears OnlyVoter in the state file. The leader must call preparePromotion before promoting another node.
-// Otherwise this node could consider its log stale after a restart and discard its replica. The cluster would then lose a
-// vote that it may need.
+// preparePromotion clears OnlyVoter in the state file, and must run before the leader promotes another node. Otherwise the
+// leader could mistake its log for stale after a restart and discard its replica, which might cost the cluster its quorum.
 func (n *Node) preparePromotion() error {
 	return n.updateState(func(s *nodeState) { s.OnlyVoter = false })
 }

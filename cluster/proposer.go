@@ -231,7 +231,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 		defer cancel()
 	}
 	var responses []response
-	var lost error // error of an attempt that may have been committed
+	var lost error // the last error after which the proposal's outcome was unknown
 	err := p.retry(ctx, func() (done bool) {
 		var err error
 		if p.localLeader.isLeader() {

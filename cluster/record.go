@@ -93,8 +93,8 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	return wrapf(err, "unlock %s", name)
 }
 
-// reencryptRecords finds the records that are encrypted with the given secret, and re-encrypts them with the primary secret.
-// The old secret can then be dropped.
+// reencryptRecords re-encrypts all records that use the given secret with the primary secret, so that the old secret can be
+// dropped.
 func (p *Proposer) reencryptRecords(ctx context.Context, id trust.KeyID) error {
 	keys := p.node.Secrets()
 	for _, name := range p.table.Records("") {

@@ -155,8 +155,7 @@ func TestDamagedRecordCountsAsMissingAndIsLogged(t *testing.T) {
 	})
 }
 
-// A node that is obtaining a certificate deletes its records and releases its locks during shutdown. These calls must not
-// block after Leave.
+// DeleteRecords and Unlock must not block after Leave. A node calls both if it shuts down while obtaining a certificate.
 func TestNodeThatHasLeftDoesNotWaitForRecordsOrLocks(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

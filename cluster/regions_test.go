@@ -188,7 +188,7 @@ func TestLossOfARegion(t *testing.T) {
 	})
 }
 
-// spread reports whether a node knows of five voters, at most two of them in the same region.
+// spread reports whether n sees five voters, with at most two per region.
 func spread(c *clustertest.Cluster, n *clustertest.Node) bool {
 	voters, all, most := map[string]int{}, 0, 0
 	for _, p := range n.Get().Peers() {

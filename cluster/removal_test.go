@@ -80,7 +80,7 @@ func TestRemovalKeepsTheQuorum(t *testing.T) {
 		},
 	} {
 		for _, leads := range []bool{true, false} {
-			for _, delay := range []time.Duration{0, 120 * time.Millisecond} { // with a delay, the voter's last response arrives after its failure
+			for _, delay := range []time.Duration{0, 120 * time.Millisecond} { // a delay makes the dead voter appear alive for a moment
 				t.Run(fmt.Sprintf("%s, leader=%v, delay=%v", name, leads, delay), func(t *testing.T) {
 					clustertest.Bubble(t, func(t *testing.T) { removalKeepsTheQuorum(t, leads, delay, remove) })
 				})

@@ -88,13 +88,14 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	return nil
 }
 
-// watchMembership applies changes of the membership to the state file, the node port and gossip. It returns when the node's lease ends.
+// watchMembership propagates membership changes to the state file, the node port and gossip. It returns when the node's
+// lease ends.
 func (n *Node) watchMembership(ctx context.Context) error {
 	var (
 		seen      uint64
 		published gossip.Meta
 		onlyVoter = n.state().OnlyVoter
-		tick      = time.Tick(time.Second) // poll too, because Raft roles and secrets change outside the table
+		tick      = time.Tick(time.Second) // Raft roles and secrets change outside the table, so they need polling
 		due       = true
 	)
 	for ctx.Err() == nil {
@@ -134,7 +135,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 
 // syncStateFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
 func (n *Node) syncStateFromTable(s *nodeState) {
-	admitting := n.admittingNode.Load() // read first, so that a finished admission appears in the leases
+	admitting := n.admittingNode.Load() // read before the leases, so that a node admitted in between is not missed
 	current, members := n.LeaseID() != 0, map[string]bool{}
 	for _, lease := range n.table.Leases() {
 		s.setPeerAddr(lease.Node, lease.NodeAddr, uint64(lease.ID))

@@ -95,7 +95,7 @@ func (n *Node) compareLog(node string, other logPosition) error {
 		return nil
 	case cmp.Or(cmp.Compare(other.Term, g.start.Term), cmp.Compare(other.Index, g.start.Index)) > 0:
 		return fmt.Errorf("node %s has newer data: %w", node, consensus.ErrStaleLog)
-	case other.Term < n.state().OnlyVoterTerm: // a majority elected this node later, so the missing entries were never committed
+	case other.Term < n.state().OnlyVoterTerm: // this node won a later election, so any entries that it lacks were never committed
 	case !n.replica.Load().HasEntry(other.Term, other.Index): // this node has already led with stale data in an earlier run
 		return fmt.Errorf("nodes %s and %s have changed the table independently: "+
 			"start one of them with an empty data directory and --join, which drops its changes", node, n.cfg.NodeID)

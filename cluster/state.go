@@ -15,7 +15,7 @@ type nodeState struct {
 	Node     string      `json:"node"`
 	Cluster  clusterInfo `json:"cluster"`
 	Server   string      `json:"server"`    // Raft ID of the replica; empty if the node needs a new replica
-	PinnedAt uint64      `json:"pinned_at"` // tables at or after this log index have the node's pinned key
+	PinnedAt uint64      `json:"pinned_at"` // a log index by which the node's key was pinned
 
 	Forming   bool `json:"forming,omitempty"`   // the node is forming the cluster and has yet to commit the first entry
 	Joined    bool `json:"joined,omitempty"`    // the node has been a member with this replica

@@ -28,7 +28,7 @@ type NodeStatus struct {
 	Region  string       `json:"region"`
 	Version string       `json:"version"`
 	Level   uint16       `json:"level"` // highest supported feature level
-	// Error is set if the status request failed. Only Node, Lease and Region are valid then.
+	// Error is set if the status request failed. In that case, only Node, Lease and Region are valid.
 	Error string `json:"error,omitempty"`
 
 	Draining bool `json:"draining"`
@@ -41,8 +41,8 @@ type NodeStatus struct {
 	LastIndex    uint64 `json:"last_index,omitempty"`
 	CommitIndex  uint64 `json:"commit_index,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
-	// LastContact is the time since the last contact with the leader, and LeaseLeft is the remaining lease time. Both are in
-	// milliseconds, and negative if unknown or expired.
+	// LastContact is the time since the node last heard from the leader, or -1 if unknown. LeaseLeft is the time until the
+	// lease expires, and is negative without a valid lease. Both are in milliseconds.
 	LastContact int64 `json:"last_contact_ms"`
 	LeaseLeft   int64 `json:"lease_left_ms"`
 

@@ -35,7 +35,7 @@ const (
 	// inviteTimeout is how long a node retries an invite that no member recognizes. A member that is catching up may not
 	// have the invite's record yet.
 	inviteTimeout = 15 * time.Second
-	// duplicateWindow is how long a node treats itself as a possible copy of another node after a codeDuplicateNode rejection.
+	// duplicateWindow is how long a node remembers being rejected with codeDuplicateNode.
 	duplicateWindow = 5 * time.Second
 )
 
@@ -74,7 +74,8 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeNameTaken:
 		return n.state().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // a node with a fresh disk retries until its old lease has ended
 	case codeDuplicateNode:
-		// A node that restarts at a new address is also rejected as a copy, until its previous run has missed two renewals.
+		// Retry for a while, because a node that restarts at a new address also looks like a copy. The leader accepts the
+		// node once the old process has missed two lease renewals.
 		if time.Since(j.lastDuplicate) > duplicateWindow {
 			delete(j.rejectedSince, code)
 		}
@@ -84,8 +85,7 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	return false
 }
 
-// rejectionPersists records a rejection with the given code. It reports whether the node has been rejected with that code for at
-// least limit.
+// rejectionPersists records a rejection, and reports whether limit has elapsed since the first rejection with the same code.
 func (j *joiner) rejectionPersists(code rpc.Code, limit time.Duration) bool {
 	j.rejectedSince[code] = cmp.Or(j.rejectedSince[code], time.Now())
 	return time.Since(j.rejectedSince[code]) >= limit

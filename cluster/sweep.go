@@ -43,8 +43,8 @@ func (s *sweeper) sweep(ctx context.Context) error {
 	return nil
 }
 
-// sweepRows removes the rows that have been free for Config.FreeRowTTL, and the rows of deleted apps.
-// It also removes orphans, which are pending or tentative rows older than every open lease, after the same delay.
+// sweepRows removes the rows of deleted apps, and rows that have been free or orphaned for Config.FreeRowTTL. A pending or
+// tentative row is orphaned if it predates every open lease.
 func (s *sweeper) sweepRows(ctx context.Context, now time.Time) error {
 	goneSince, expired := map[wire.BackendID]time.Time{}, map[wire.BackendID]bool{}
 	for _, b := range s.table.GoneBackends() {
@@ -154,8 +154,8 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// absentNodes returns a map from each node that has a replica but no lease to whether that node is a voter. It also returns
-// the number of voters that have a lease.
+// absentNodes finds the nodes that have a replica but no lease. isVoter has an entry for each such node. liveVoters counts
+// the voters that still have a lease.
 func (s *sweeper) absentNodes() (isVoter map[string]bool, liveVoters int) {
 	isVoter = map[string]bool{}
 	for _, server := range s.replica().Servers() {

@@ -116,7 +116,8 @@ func TestSweepManyRows(t *testing.T) {
 	}
 }
 
-// The table keeps expired invites so that a late node gets a precise error. The test also checks the MaxInvites limit.
+// The table keeps expired invites for a day, so that the leader can report them as expired instead of unknown. The test also
+// checks the MaxInvites limit.
 func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	clock := newClock()
 	l := startNode(t, Config{Now: clock.now})

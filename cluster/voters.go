@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// A replica becomes a voter only after minStableTime of uninterrupted contact, and with a lag of at most maxVoterLag entries.
+	// To become a voter, a replica must stay reachable for minStableTime and lag by at most maxVoterLag entries.
 	minStableTime = 3 * time.Second
 	maxVoterLag   = 1000
 	// contactTimeout is the time without a response after which a replica counts as unreachable.
@@ -35,8 +35,8 @@ func (l *Leader) reconcileVoters(ctx context.Context) error {
 	return l.adjustVoters(ctx, "")
 }
 
-// adjustVoters promotes and demotes replicas according to consensus.PlanVoters. leaving optionally names a node that must
-// lose its vote.
+// adjustVoters promotes and demotes replicas according to consensus.PlanVoters. If leaving is not empty, that node must lose
+// its vote.
 func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 	unlock, err := l.serversLock.lock(ctx)
 	if err != nil {

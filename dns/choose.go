@@ -82,7 +82,7 @@ type view struct {
 	regions      map[string]bool
 	exists       map[string]bool // names that have records, and their parents
 	all          pool            // the ready nodes, or the live nodes if none is ready
-	ipv4         pool            // the same pool, restricted to nodes with an IPv4 address
+	ipv4         pool            // like all, but only for nodes with an IPv4 address
 	readyCount   int
 	regionCoords map[string]coordinates // position of each region, from the location database
 	ns           []NameServer

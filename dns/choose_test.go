@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// fakeSource is a Source with fixed results.
+// fakeSource is a Source that maps IP addresses to fixed regions.
 type fakeSource map[string]string
 
 func (l fakeSource) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {

@@ -29,7 +29,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 			s.cfg.Log.Error("DNS handler panicked", panics.Attr(p))
 		}
 	}()
-	if len(msg.Question) != 1 { // the question count in the header may be wrong
+	if len(msg.Question) != 1 { // a packet may contain fewer questions than its header declares
 		_ = w.WriteMsg(new(dns.Msg).SetRcodeFormatError(msg))
 		return
 	}

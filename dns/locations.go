@@ -105,8 +105,8 @@ func (l *Locations) lookup(addr netip.Addr) (at coordinates, bits int, ok bool) 
 	return at, bits, ok
 }
 
-// nearestRegion returns the region that is geographically closest to addr. It considers only regions that appear in both nodes and
-// places.
+// nearestRegion returns the region that is geographically closest to addr. It skips regions that have no nodes or no known
+// coordinates.
 func (l *Locations) nearestRegion(addr netip.Addr, places map[string]coordinates, nodes map[string][]*Node) (region string, km float64, bits int, ok bool) {
 	at, bits, found := l.lookup(addr)
 	if !found {

@@ -24,7 +24,7 @@ type peerReport struct {
 	at  time.Time
 }
 
-// RecordResponse records that a node has responded to a poll, and stores the URL at which it accepts clients.
+// RecordResponse marks a node as responsive and stores the node's client URL.
 func (p *Peers) RecordResponse(node, url string) { p.reports.Store(node, peerReport{url, time.Now()}) }
 
 // IsUnresponsive reports whether a node has stopped responding to polls. It returns false for a node that has never responded.

@@ -137,7 +137,7 @@ func filterMessage(h dns.Header) dns.MsgAcceptAction {
 	return dns.MsgAccept
 }
 
-// currentView returns the cached view, first rebuilding it if it is older than NodeCacheTTL.
+// currentView returns the cached view. It rebuilds a view that is older than NodeCacheTTL.
 func (s *Server) currentView() *view {
 	v := s.cachedView.Load()
 	if v != nil && s.cfg.Now().Sub(v.builtAt) < NodeCacheTTL {

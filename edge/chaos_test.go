@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// chaosRun is a sequence of random events on three nodes. No session or room may remain at the end.
+// chaosRun applies random events to three nodes, and checks that no session or room leaks.
 type chaosRun struct {
 	t          *testing.T
 	rng        *rand.Rand

@@ -11,9 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// ErrNoSharedSecret means that a peer neither proved knowledge of a secret nor used a trusted key. Dial also returns this
-// error if the peer could not authenticate this node. The peer's rejection is not authenticated, so an attacker can forge
-// it.
+// ErrNoSharedSecret means that authentication failed in either direction: one node had neither a shared secret nor a trusted
+// key. The peer's rejection is unauthenticated, so an attacker can forge this error.
 var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give the new node the cluster's key file or a new invite")
 
 // ErrInvitesUnavailable means that the dialed node cannot verify invites, because its table may be stale. The node sends

@@ -61,7 +61,7 @@ func TestNonTLSConnectionsUseLittleMemory(t *testing.T) {
 	}
 	waitRejected(t, b, nodeport.NotTLS, rounds+1)
 	runtime.ReadMemStats(&after)
-	// The total includes both ends, with their goroutines and TLS state.
+	// The allocations include the goroutines and TLS state of both ends of the connection.
 	if each := (after.TotalAlloc - before.TotalAlloc) / rounds; each > 16<<10 {
 		t.Errorf("each connection allocated %d bytes, want at most 16 KiB", each)
 	}
@@ -220,7 +220,7 @@ func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 		if !open(first) || b.Counters().Pending != nodeport.MaxPendingPerAddr+1 || b.Counters().Rejected[nodeport.Evicted] != 14 {
 			t.Errorf("after the crowd: open %v, %+v", open(first), b.Counters())
 		}
-		for i := range nodeport.MaxPending - nodeport.MaxPendingPerAddr { // these dials exceed MaxPending by one
+		for i := range nodeport.MaxPending - nodeport.MaxPendingPerAddr { // bring the total to MaxPending+1
 			dial(n.Host(fmt.Sprint("late", i), fmt.Sprint("10.0.2.", i+1)))
 		}
 		if !open(first) || b.Counters().Pending != nodeport.MaxPending || b.Counters().Rejected[nodeport.Evicted] != 15 {

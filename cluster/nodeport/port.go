@@ -122,8 +122,8 @@ func (p *Port) track(c *Conn) error {
 	return nil
 }
 
-// trackMember marks c as a member's connection. It rejects an inbound connection if the member already has maxPerNode of
-// them.
+// trackMember marks c as a member's connection. It returns an error if c would exceed the member's limit of maxPerNode
+// inbound connections.
 func (p *Port) trackMember(c *Conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 // Reason describes why the port rejected an inbound connection.
 type Reason string
 
-// The reasons appear in the log and as metric labels.
+// Rejection reasons. Their values appear in logs and metric labels.
 const (
 	NotTLS       Reason = "not tls"
 	Stalled      Reason = "stalled"       // the handshake timed out

@@ -40,7 +40,7 @@ func config(network nodeport.Network, node string) nodeport.Config {
 	}
 }
 
-// startPort starts a port and stops it at the end of the test.
+// startPort runs a port until the test ends.
 func startPort(t testing.TB, cfg nodeport.Config) *nodeport.Port {
 	t.Helper()
 	p := nodeport.New(cfg)

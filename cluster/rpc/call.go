@@ -155,7 +155,7 @@ func (c *clientConn) roundTrip(ctx context.Context, method string, body []byte, 
 type requestBody struct {
 	data    io.Reader
 	claimed atomic.Bool // set by the first Read or by tryCancel
-	started bool        // Read set claimed before tryCancel could
+	started bool        // whether sending has started; used only by Read
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {

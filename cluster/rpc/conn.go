@@ -28,7 +28,7 @@ const (
 	maxHeaderBytes = 4 << 10
 	maxAttempts    = 3 // attempts per call, if connections break before the request is sent
 
-	maxTimeout      = time.Minute      // a handler's context expires after this long at the latest
+	maxTimeout      = time.Minute      // upper limit on a handler's timeout
 	transferTimeout = 10 * time.Second // timeout for reading a request or writing a response
 	pingInterval    = 2 * time.Second  // time without incoming data before a ping is sent
 	deadTimeout     = 6 * time.Second  // time without incoming data before the connection is closed
@@ -105,7 +105,7 @@ func (s *Server) Serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
 	}
 	_ = server.Serve(&singleListener{conn: conn}) // returns at once; net/http serves conn in the background
 	<-ctx.Done()
-	_ = c.budget.Acquire(context.Background(), connBudget) // taking the whole budget waits for running handlers and keeps new handlers from starting
+	_ = c.budget.Acquire(context.Background(), connBudget) // wait for running handlers and block new ones
 }
 
 // singleListener hands one connection to an http.Server.
@@ -190,7 +190,7 @@ func (c *Client) joinConn(ctx context.Context, addr, nodeID string) (*clientConn
 	return conn, nil
 }
 
-// connect starts a connection's goroutine, unless the client is closed. The caller holds c.mu.
+// connect returns a new connection and dials it in the background, unless the client is closed. The caller holds c.mu.
 func (c *Client) connect(dial func(context.Context) (net.Conn, error)) *clientConn {
 	conn := &clientConn{budget: semaphore.NewWeighted(connBudget), ready: make(chan struct{})}
 	conn.ctx, conn.close = context.WithCancelCause(c.ctx)

@@ -68,8 +68,8 @@ func ParseInvite(word string) (*Invite, error) {
 	return &Invite{Cluster: names[0], ClusterID: [16]byte(b[1:]), Secret: Secret{[secretSize]byte(b[17:])}, Addrs: names[1:]}, nil
 }
 
-// Keys returns a key set that contains only the invite's secret. Keys.InstallKeyFile later writes the cluster's key file to path,
-// unless path is empty.
+// Keys returns a key set that contains only the invite's secret. path is where Keys.InstallKeyFile will save the cluster's
+// key file. If path is empty, the keys stay in memory.
 func (i *Invite) Keys(path string) *Keys {
 	return makeKeys(path, &keyring{name: i.Cluster, secrets: []Secret{i.Secret}, invite: true})
 }

@@ -12,7 +12,7 @@ import (
 var (
 	// ErrNoKey means that no secret has the given ID.
 	ErrNoKey = errors.New("no such secret")
-	// ErrPrimaryKey is returned for an attempt to drop the primary secret.
+	// ErrPrimaryKey is returned by Keys.Drop for the primary secret.
 	ErrPrimaryKey = errors.New("the primary secret cannot be dropped")
 	// ErrTooManyKeys means that the key file already has MaxSecrets secrets.
 	ErrTooManyKeys = errors.New("too many secrets")

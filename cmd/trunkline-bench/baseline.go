@@ -12,7 +12,7 @@ import (
 	"io"
 	"net"
 	"net/http"
-	_ "net/http/pprof" // the benchmarks use the same endpoints as on a node's admin port
+	_ "net/http/pprof" // serves the same profiling endpoints as a node's admin port
 	"sync"
 	"time"
 

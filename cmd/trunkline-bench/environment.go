@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// setupTimeout is the timeout for each setup step, such as starting a process or opening a connection.
+// setupTimeout limits each setup step, such as starting a process or opening a connection.
 const setupTimeout = time.Minute
 
 // environment owns the processes and the temporary directory of one measurement.

@@ -64,8 +64,8 @@ type fanout struct {
 	inFlight chan struct{}  // semaphore with one slot per broadcast in the window
 }
 
-// probe returns nil if every client has received a probe message. Otherwise it broadcasts another probe and returns an
-// error. Probing is necessary because a node confirms a connection slightly before the backend adds the client to the room.
+// probe checks that every client has received a probe message. If not, it broadcasts another probe and returns an error, so
+// that the caller retries. Probes are needed because a node confirms a join before the backend adds the client to the room.
 func (f *fanout) probe() error {
 	missing := len(f.conns) - int(f.joined.Load())
 	if missing == 0 {

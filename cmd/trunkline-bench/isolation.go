@@ -17,8 +17,8 @@ const (
 	broadcastInterval = 100 * time.Millisecond
 )
 
-// These are the scenarios of the isolation benchmark. The separateBroadcasts scenario is a control that shows how much
-// latency comes from sharing the machine's CPUs.
+// Scenarios of the isolation benchmark. separateBroadcasts is the control, which measures the latency caused by CPU
+// contention alone.
 const (
 	noBroadcasts       = "no broadcasts"
 	separateBroadcasts = "broadcasts by another server"

@@ -88,7 +88,8 @@ type receiver struct {
 	batch    []time.Duration
 }
 
-// receive processes the messages of one read. It reports whether the wait for a datagram timed out.
+// receive reads from the connection once, and verifies and counts the messages. timedOut is true if no datagram arrived
+// within lossTimeout.
 func (r *receiver) receive() (timedOut bool, err error) {
 	l, c := r.workload, r.workload.conns[r.index]
 	r.batch = r.batch[:0]
@@ -133,8 +134,7 @@ func (l *workload) measure(s *server) (sample, error) {
 		if err := l.waitAndProfile(s); err != nil {
 			return 0, err
 		}
-		// On a busy machine, a short measurement can end before any message arrives. Keep measuring until a message has
-		// arrived.
+		// Extend the measurement until at least one message has arrived, which can take a while on a busy machine.
 		err := retry(l.ctx, deliveryTimeout, func() error {
 			if l.received.Load() == before {
 				return errors.New("clients received no messages during the measurement")
@@ -220,7 +220,7 @@ func newLatencyHistogram() *latencyHistogram {
 	return &l
 }
 
-// record adds the latency now-start to the histogram for each start in starts.
+// record adds one latency sample per start time, measured up to now.
 func (l *latencyHistogram) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

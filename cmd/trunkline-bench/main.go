@@ -37,7 +37,7 @@ type commands struct {
 	Receivers receiversCommand `cmd:"" hidden:""`
 }
 
-// defaults holds the flag defaults that a command can override with a set tag.
+// defaults holds the default flag values. A command can override them with kong's `set` struct tag.
 var defaults = kong.Vars{
 	"conns":      "100",
 	"nodes":      "1",
@@ -99,7 +99,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-// retry calls try until it succeeds or the timeout expires, and returns its last error.
+// retry calls try until a call succeeds. If the timeout expires first, retry returns the last error.
 func retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	deadline := time.Now().Add(timeout)
 	for {

@@ -18,7 +18,7 @@ type row struct {
 	against *row // the same configuration with the --against binary, or nil
 }
 
-// measureFunc puts load on a target and returns the result.
+// measureFunc runs a workload against a target and returns the measured sample.
 type measureFunc func(context.Context, *target) (sample, error)
 
 // nodeRows returns a row for each combination of cluster size and binary.

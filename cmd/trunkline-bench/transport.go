@@ -19,7 +19,7 @@ const (
 	nativeSubprotocol = "trunkline.v1"
 )
 
-// transport is a way for clients to connect to a node.
+// transport describes a protocol that clients can use to connect to a node.
 type transport struct {
 	name       string
 	dial       func(*target, context.Context) (net.Conn, error)

@@ -74,8 +74,7 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 	}
 }
 
-// A backend can create an app implicitly. A new app must not reuse that app's ID, because the existing app may have live
-// clients.
+// `apps create` must reject the ID of an app that a backend created implicitly, because that app may have live clients.
 func TestNewAppCannotClaimExistingID(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")

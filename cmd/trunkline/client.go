@@ -65,8 +65,8 @@ func bindAdmin(ctx context.Context, k *kong.Context) error {
 
 const probeTimeout = 2 * time.Second
 
-// firstReachable returns the client for the first node that responds. An error response counts as a response. The last
-// client is the fallback, so it is never probed.
+// firstReachable returns the client of the first node that responds, even with an error. It falls back to the last client
+// without probing it.
 func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client {
 	last := len(clients) - 1
 	for _, c := range clients[:last] {

@@ -32,8 +32,8 @@ func TestOversizedCAFileIsRejected(t *testing.T) {
 	}
 }
 
-// The argument ".." must be rejected. Otherwise the URL that deletes the secret ".." would resolve to the URL that deletes
-// the whole app.
+// The argument ".." must be rejected. Otherwise URL normalization would turn a request to delete a secret into a request to
+// delete the app.
 func TestArgumentsCannotSelectAnotherEndpoint(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("unexpected request %s %s", r.Method, r.URL)

@@ -69,8 +69,8 @@ func checkClientURL(text string) error {
 	return nil
 }
 
-// checkApp returns an error if the dev app is selected, but the node runs with --apps listed and lacks that app. It prints a
-// hint if the selected app has no backend.
+// checkApp returns an error if --app is "dev" and the node does not serve the dev app. It prints a hint if the selected app
+// has no backend.
 func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Client, app appID) error {
 	status, err := node.Status(ctx)
 	if err != nil {

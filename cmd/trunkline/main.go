@@ -67,8 +67,8 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 }
 
-// exitPanic is a panic value that carries an exit status. The exit hook for kong panics to stop parsing, for example after
-// --help. The run function recovers the panic and returns the status.
+// exitPanic carries an exit status from kong's exit hook to run, which recovers the panic. The hook must panic to stop
+// parsing, for example after --help.
 type exitPanic int
 
 // run executes a command line and returns the exit status.

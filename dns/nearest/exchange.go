@@ -75,8 +75,8 @@ func (m *Map) Merge(node string, response []byte) error {
 // nodeRetention is how long the Map keeps the measurements of a departed node.
 const nodeRetention = 24 * time.Hour
 
-// SetNodes updates the list of nodes and records the round trip to each. It deletes the measurements of nodes that have been
-// absent for a day. Call SetNodes every few seconds.
+// SetNodes updates the list of nodes and their round-trip times. It deletes the measurements of nodes that have been absent
+// for a day. Call SetNodes every few seconds.
 func (m *Map) SetNodes(nodes []Node) {
 	now := m.now()
 	m.mu.Lock()

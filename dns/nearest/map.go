@@ -11,7 +11,7 @@ import (
 const (
 	// MaxNetworks is the maximum number of measurements in a Map. A network counts once for each node that has measured it.
 	MaxNetworks = 1 << 20
-	// maxRecent is how many of this node's latest measurements other nodes can fetch.
+	// maxRecent is the number of recent measurements that this node keeps for its peers to fetch.
 	maxRecent = 1 << 16
 	// replaceAfterHours is the age at which any new measurement replaces a sample, even if the new round trip is slower.
 	replaceAfterHours = 24

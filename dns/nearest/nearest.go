@@ -116,8 +116,8 @@ func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok 
 	return m.regions[best].name, bits, fmt.Sprintf("learned: region %s is %v away from %s, %s", m.regions[best].name, rtt, network, how), true
 }
 
-// estimateRTTs returns a copy of measured, which holds each region's round trip to n. In the copy, the block median replaces
-// each unknown value. hasSamples reports whether any region has a sample in n's block.
+// estimateRTTs returns each region's round trip to n. It uses the measured value if known, and the median of n's block
+// otherwise. hasSamples reports whether any region has a sample in that block.
 func (m *Map) estimateRTTs(n network, measured []uint16, hour uint16) (all []uint16, hasSamples bool) {
 	for i, rtt := range measured {
 		if rtt == unknownRTT {

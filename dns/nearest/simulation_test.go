@@ -129,8 +129,8 @@ func (s *simulation) minRegionBy(of func(region int) float64) (best int) {
 	return best
 }
 
-// connect simulates one client. It returns how much latency the chosen region adds compared to the best region, first
-// without learning and then with learning.
+// connect simulates one client. It returns the client's extra latency relative to the best region, both without and with
+// learned round trips.
 func (s *simulation) connect(database bool, measuring float64) (without, with float64) {
 	i, _ := slices.BinarySearch(s.sums, s.random.Float64()*s.sums[len(s.sums)-1])
 	n := &s.networks[i]

@@ -58,8 +58,8 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 	}
 }
 
-// nextBufferSize returns the next size of a growing body buffer. The size is capped at one byte above the announced or allowed
-// length, so that readBody can detect an oversized body.
+// nextBufferSize returns the next size of a growing body buffer. The size is capped at announced+1, or at max+1 if the
+// length is unknown. The extra byte lets readBody detect an oversized body.
 func nextBufferSize(size, announced, max int) int {
 	limit := max + 1
 	if announced >= 0 {
@@ -102,8 +102,8 @@ func (p *minRateReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// clearDeadline must be called once the body is read. The HTTP server keeps reading the connection while the handler runs,
-// so an expired deadline would cancel the request.
+// clearDeadline removes the read deadline. Call it after reading the body, because net/http keeps reading the connection and
+// would cancel the request when the deadline expires.
 func (p *minRateReader) clearDeadline() { _ = p.control.SetReadDeadline(time.Time{}) }
 
 func isCanceled(err error) bool {

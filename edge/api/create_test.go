@@ -56,7 +56,7 @@ func TestCreateIsVerbatim(t *testing.T) {
 	}
 }
 
-// oneRoomTokens wraps Tokens to accept the string "one room" as a token that is restricted to one room.
+// oneRoomTokens wraps Tokens and treats the literal "one room" as a valid token with a room restriction.
 type oneRoomTokens struct{ Tokens }
 
 func (o oneRoomTokens) Verify(token []byte) (auth.Verified, error) {

@@ -45,8 +45,8 @@ type Logins interface {
 type Apps interface {
 	// Allowed reports whether the node serves the app. With --apps open it always returns true.
 	Allowed(app wire.AppID) bool
-	// Login returns the login configuration that an operator has set for the app. The default is the merged configuration of
-	// the live backends. If no backend is live, the last backend's configuration applies.
+	// Login returns the app's login configuration. An operator's setting takes precedence. Otherwise Login merges the
+	// configurations of the live backends, or uses the last backend's configuration if none is live.
 	Login(app wire.AppID) auth.LoginConfig
 	// MaxMessage returns the app's maximum message size in bytes, which also limits the body of a create request.
 	MaxMessage(app wire.AppID) int

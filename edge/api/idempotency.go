@@ -32,9 +32,9 @@ type attempt struct {
 	err         error
 }
 
-// idempotencyCache holds the results of create requests by app, user and Idempotency-Key for idempotencyTTL. Failures are
-// not cached, so clients can retry them. A full cache evicts its oldest entry, or rejects the new request if that entry is
-// still in progress.
+// idempotencyCache remembers the results of create requests for idempotencyTTL, keyed by app, user and Idempotency-Key.
+// Failures are not cached, so clients can retry. A full cache evicts its oldest entry, or rejects the new request if that
+// entry is still in progress.
 type idempotencyCache struct {
 	max int
 

@@ -21,8 +21,8 @@ const (
 	lobbyCacheSize = 256
 )
 
-// WithPeerLobbies wraps local so that its lobby listings include the lobbies that fetch returns from other nodes. Results of
-// fetch are cached briefly, so that unauthenticated listing requests do not each query every peer.
+// WithPeerLobbies wraps local to add the lobbies of other nodes to its listings. It gets those lobbies from fetch and caches
+// them briefly, so that unauthenticated requests cannot flood the peers.
 func WithPeerLobbies(local Rooms, fetch func(LobbyQuery) []Lobby) Rooms {
 	return &peerLobbies{Rooms: local, fetch: fetch}
 }

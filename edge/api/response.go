@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
-// problem is an error that a handler returns to have it written as a JSON error response.
+// problem is an error with an HTTP status. The API sends it to the client as JSON.
 type problem struct {
 	status     int
 	code       string

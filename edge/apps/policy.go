@@ -1,4 +1,4 @@
-// Package apps decides which apps may use a node, and with which limits, secrets and login methods. It only reads the
+// Package apps decides which apps may use a node, and looks up their limits, secrets and login methods. It only reads the
 // table, performs no I/O and starts no goroutines.
 package apps
 

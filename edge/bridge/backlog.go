@@ -130,7 +130,7 @@ func (rr *remoteRoom) drain(ctx context.Context, q request) {
 		done, retry := rr.tryHandle(&q, &f)
 		if done {
 			if q.session != nil && q.session.backlog.Load() == 1 {
-				f.flush() // these acknowledgements must precede any that the link's reader sends next
+				f.flush() // flush before dequeuing, to keep acknowledgements in order
 			}
 			q, more = rr.dequeue()
 			continue
@@ -178,9 +178,8 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	return true, nil
 }
 
-// checkTable reports whether the table assigns the room to the flow's backend on this node. If this node's table lags behind
-// the peer's table, checkTable returns a retry channel that signals the next change. After tableTimeout, it returns false
-// and no channel.
+// checkTable reports whether the table assigns the room to the flow's backend on this node. If the local table lags behind
+// the peer's, retry signals the next table change. retry is nil once the request has waited for tableTimeout.
 func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
 	in, e := rr.in, rr.in.env
 	if rr.epoch.Generation() != e.Table.Generation() {
@@ -204,7 +203,7 @@ func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-c
 	case !row.Assigns(entry.ID, rr.epoch):
 		e.Stats.StaleEpochs.Add(1)
 	default:
-		in.flow.memory.SetOwner(entry.App.Hash()) // the table may have lacked the backend when the flow opened
+		in.flow.memory.SetOwner(entry.App.Hash()) // the app may have been unknown when the flow opened
 		ours = true
 	}
 	return key, ours, retry

@@ -209,8 +209,8 @@ func (b *Bridge) Inbound() (flows []*Inbound) {
 	return flows
 }
 
-// waitUntil blocks until done returns true, and rechecks done whenever the channel from changed is closed. It returns false
-// if the timeout expires or ctx is canceled first.
+// waitUntil blocks until done returns true, checking again after each change. It returns false if the timeout expires or ctx
+// is canceled first.
 func waitUntil(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -81,9 +81,8 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 // once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
 
-// RowChanged follows up on a room that a peer is creating on one of this node's backends. If the room's row was removed or
-// reassigned, the backend is asked to drop the room. If the peer has disappeared while the row is pending, this node
-// confirms the row.
+// RowChanged rechecks a room that a peer is creating on one of this node's backends. It asks the backend to drop the room if
+// the row was removed or reassigned. It confirms a pending row if the peer is gone.
 func (b *Bridge) RowChanged(key room.Key) {
 	value, ok := b.creates.Load(key)
 	if !ok {

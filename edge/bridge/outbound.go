@@ -265,7 +265,7 @@ func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 // Leaving records that the backend is shutting down, so its exit does not count as a crash.
 func (out *Outbound) Leaving() { out.shuttingDown.Store(true) }
 
-// The owner node handles these frames itself and never forwards them.
+// The methods below do nothing, because the owner node handles these frames and never forwards them.
 
 func (*Outbound) CloseUser(wire.RoomID, []byte)        {}
 func (*Outbound) RoomReleased(wire.RoomID, wire.Epoch) {}

@@ -192,8 +192,8 @@ func (rr *remoteRoom) reject() {
 
 // Evict implements owner.Audience.
 func (rr *remoteRoom) Evict() {
-	// A legacy backend keeps a user until UNSUBSCRIBE. Unless the peer will reopen the sessions, this node must record their
-	// leaves.
+	// A legacy backend keeps a user until it receives UNSUBSCRIBE. This node must therefore record that the users have left,
+	// unless the peer will reopen their sessions.
 	entry, live := rr.in.env.LiveBackend(rr.in.target.Backend)
 	rr.handover = entry.Native || live && !rr.in.ended.Load()
 	rr.reject()

@@ -238,8 +238,8 @@ func (rt *route) Isolation() chan struct{} { return rt.out.isolation }
 
 func (rt *route) ShuttingDown() bool { return rt.out.shuttingDown.Load() }
 
-// Stale implements room.Route. While the owner node is reachable, the route outlives a change of the row, so that the
-// backend's last messages still arrive. The owner node then ends the route with NOT_OWNER.
+// Stale implements room.Route. If the room's row changes, the route stays valid while the owner node is reachable, so that
+// the backend's last messages arrive. The owner node then ends the route with NOT_OWNER.
 func (rt *route) Stale(row room.Row) bool {
 	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
 }
@@ -248,7 +248,7 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	out := rt.out
 	c := &channel{route: rt, session: s, next: s.Info.Next}
 	if old, ok := previous.(*channel); ok && old.route.out.node == out.node {
-		c.unreportedGap = old.unreportedGap // a backend that has moved reports gaps itself
+		c.unreportedGap = old.unreportedGap // only for the same owner node; after a move, the backend reports the gap
 	}
 	c.number = out.channels.Add(c)
 	rt.channels[c] = struct{}{}

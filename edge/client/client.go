@@ -169,7 +169,7 @@ type Config struct {
 	ProxyHTTP, ProxyTCP bool
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
-	// Handshake is the timeout for receiving a client's request, measured from when the client connects.
+	// Handshake is how long a client has to send its request after connecting.
 	Handshake time.Duration
 	// MinRate is the slowest upload rate that the server accepts for an HTTP request body, in bytes per second. The timeout
 	// for reading a body is Handshake plus the body's transfer time at this rate.
@@ -189,8 +189,8 @@ type Config struct {
 	Ping time.Duration
 	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
 	Stall time.Duration
-	// MaxDelay is the timeout for a client to read its queued messages. The server disconnects a client that takes longer.
-	// Large messages extend the timeout.
+	// MaxDelay is how long messages may stay queued for a client before the server disconnects the client. Large messages
+	// extend the limit.
 	MaxDelay time.Duration
 	// Linger is how long the server waits for the client to close the connection after a close frame.
 	Linger time.Duration

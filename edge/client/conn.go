@@ -99,8 +99,8 @@ func (c *client) closeWithLabel(code wire.Code, reason, label string) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// prepareRestart sets c.restarting if err shows that the sweep interrupted the read. The sweep interrupts idle clients so
-// that exitReader can replace their goroutines, which frees any stack that has grown.
+// prepareRestart sets c.restarting if err shows that the sweep interrupted the read. The sweep interrupts idle readers so
+// that exitReader can replace them with new goroutines, which have small stacks.
 func (c *client) prepareRestart(err error) {
 	if errors.Is(err, os.ErrDeadlineExceeded) && c.wantRestart.Swap(false) {
 		c.restarting = true
@@ -140,11 +140,11 @@ func (c *client) leaveSession() {
 // client to close its end.
 func (c *client) teardown() {
 	for c.closeCode.Load() != 0 {
-		c.Flush() // disconnects a client that reads too slowly
+		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
 		err := discardInput(c.rd)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.srv.isStopping() {
-			break // the connection has ended, or the server cannot wait any longer
+			break // the connection has ended, or the server is stopping
 		}
 	}
 	label := c.closeReasonLabel()

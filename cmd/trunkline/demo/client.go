@@ -13,7 +13,7 @@ import (
 type client struct {
 	id          int
 	addr        string // URL of the node that the client is connected to
-	nodeKilled  bool   // whether the next disconnect is expected because the demo killed this client's node
+	nodeKilled  bool   // the demo killed this client's node, so a disconnect is expected
 	gapReported bool
 
 	sent         int
