@@ -84,7 +84,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach a node at %s: %w; check --admin, or start a node with `trunkline dev`", c.base, errors.Unwrap(err))
+		return nil, fmt.Errorf("cannot reach a node at %s: %w; check --admin, or start a node with 'trunkline dev'", c.base, errors.Unwrap(err))
 	}
 	if resp.StatusCode/100 != 2 && resp.StatusCode != extraStatus {
 		return nil, c.readFailure(resp)

@@ -70,7 +70,7 @@ func (c *Config) validate() error {
 
 func checkToken(token wire.Secret) error {
 	if len(token) < 16 {
-		return errors.New("the token in --admin-token-file is shorter than 16 bytes; generate one with `openssl rand -base64 32`")
+		return errors.New("the token in --admin-token-file is shorter than 16 bytes; generate one with 'openssl rand -base64 32'")
 	}
 	return nil
 }

@@ -194,7 +194,7 @@ func (n *Node) checkAddress(node, addr string) error {
 		switch {
 		case !known || silence >= 2*n.times().Renew:
 		case lease.Node != node && n.addrOf(lease.Node) == addr:
-			return fmt.Errorf("%s is already the address of node %s: give each node its own address", addr, lease.Node)
+			return fmt.Errorf("%s is already the address of node %s; give each node its own address", addr, lease.Node)
 		case lease.Node == node && lease.NodeAddr != addr && node != n.cfg.NodeID:
 			return duplicateError(node, lease.NodeAddr)
 		}
@@ -203,7 +203,7 @@ func (n *Node) checkAddress(node, addr string) error {
 }
 
 func duplicateError(node, addr string) error {
-	return rpcErrorf(codeDuplicateNode, "node %s still runs at %s, and this node has a copy of its data: "+
+	return rpcErrorf(codeDuplicateNode, "node %s still runs at %s, and this node has a copy of its data; "+
 		"start this node with another --node-id and an empty data directory", node, addr)
 }
 

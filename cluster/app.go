@@ -57,7 +57,7 @@ func (p *Proposer) RemoveSecret(ctx context.Context, app wire.AppID, hash [32]by
 		left := slices.DeleteFunc(slices.Clone(a.Secrets), func(s placement.Secret) bool { return s.Hash == hash })
 		switch {
 		case len(left) == len(a.Secrets):
-			return errors.New("the app has no such secret: see `trunkline apps list --json`")
+			return errors.New("the app has no such secret; see 'trunkline apps list --json'")
 		case len(left) == 0:
 			return errors.New("cannot remove the app's only secret; add another secret first, or delete the app")
 		}

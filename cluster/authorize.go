@@ -66,7 +66,7 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 	case known && p.PinnedAt <= index:
 		return fmt.Errorf("node %q was removed or replaced and must join the cluster again", p.NodeID)
 	case info.Key != [32]byte{} && held && n.LeaseID() != 0:
-		return fmt.Errorf("node %q is pinned to another key: give each node its own --node-id", p.NodeID)
+		return fmt.Errorf("node %q is pinned to another key; give each node its own --node-id", p.NodeID)
 	}
 	// The local table is too old to have the peer's key. Accept the peer, because it may be the leader, and only the leader
 	// can bring the table up to date.

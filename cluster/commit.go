@@ -134,7 +134,7 @@ func (l *Leader) checkLimits(p *proposal) error {
 	}
 	for _, cmd := range p.decoded {
 		if level := placement.LevelOf(cmd); level > 1 && level > l.table.Level() {
-			return fmt.Errorf("the change needs feature level %d: upgrade all nodes, and wait until `trunkline status` shows that level", level)
+			return fmt.Errorf("the change needs feature level %d; upgrade all nodes, and wait until 'trunkline status' shows that level", level)
 		}
 	}
 	return p.rejection

@@ -143,7 +143,7 @@ func checkNodeID(id string) error {
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Region) > placement.MaxRegion:
-		return fmt.Errorf("region has %d bytes, the limit is %d: use a shorter --region", len(c.Region), placement.MaxRegion)
+		return fmt.Errorf("region has %d bytes, the limit is %d; use a shorter --region", len(c.Region), placement.MaxRegion)
 	case c.ForgetAfter < 0:
 		return fmt.Errorf("invalid ForgetAfter %v: must not be negative", c.ForgetAfter)
 	case c.FreeRowTTL < 0:
@@ -159,9 +159,9 @@ func (c *Config) Validate() error {
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > MaxBootstrap:
 		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
-		return fmt.Errorf("BootstrapExpect is %d, but Join is empty: list the addresses of the initial nodes in Join", c.BootstrapExpect)
+		return fmt.Errorf("BootstrapExpect is %d, but Join is empty; list the addresses of the initial nodes in Join", c.BootstrapExpect)
 	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
-		return errors.New("a node that joins a cluster needs its key file or an invite: set Keys or Invite")
+		return errors.New("a node that joins a cluster needs its key file or an invite; set Keys or Invite")
 	}
 	return cmp.Or(checkNodeID(c.NodeID), TimesOf(c.Profile).Validate())
 }

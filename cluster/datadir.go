@@ -51,7 +51,7 @@ func (d *dataDir) open() (err error) {
 		return nil
 	}
 	if _, err := os.Lstat(d.path(obsoleteDir)); err == nil {
-		return fmt.Errorf("%s was written by an incompatible older version: use an empty data directory", d.root)
+		return fmt.Errorf("%s was written by an incompatible older version; use an empty data directory", d.root)
 	}
 	err = cmp.Or(os.MkdirAll(d.root, 0o700), osfile.MakePrivateDir(d.path(raftDir)), osfile.MakePrivateDir(d.path(nodeDir)))
 	if err != nil {
@@ -64,7 +64,7 @@ func (d *dataDir) open() (err error) {
 	case err != nil:
 		return fmt.Errorf("lock %s: %w", d.root, err)
 	case !locked:
-		return fmt.Errorf("data directory %s is in use by another process: stop that process or use another directory", d.root)
+		return fmt.Errorf("data directory %s is in use by another process; stop that process or use another directory", d.root)
 	}
 	return d.checkFormat()
 }
@@ -82,7 +82,7 @@ func (d *dataDir) checkFormat() error {
 	path := d.path(raftDir, formatFile)
 	switch text, err := os.ReadFile(path); {
 	case err == nil && string(text) != formatText:
-		return fmt.Errorf("%s has the unsupported format %.80q: use an empty data directory, or the Trunkline version that wrote it",
+		return fmt.Errorf("%s has the unsupported format %.80q; use an empty data directory, or the Trunkline version that wrote it",
 			d.root, bytes.TrimSpace(text))
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
@@ -99,7 +99,7 @@ func (d *dataDir) checkEmpty(missing string) error {
 	entries, err := os.ReadDir(d.path(raftDir))
 	for _, e := range entries {
 		if e.Name() != lockFile && !strings.Contains(e.Name(), formatFile) {
-			return fmt.Errorf("%s exists but %s is missing: use an empty data directory", d.path(raftDir, e.Name()), missing)
+			return fmt.Errorf("%s exists but %s is missing; use an empty data directory", d.path(raftDir, e.Name()), missing)
 		}
 	}
 	return err

@@ -115,7 +115,7 @@ func (n *Node) redeemInvite(ctx context.Context, from nodeport.Peer) ([]byte, er
 }
 
 func invalidInviteError(reason string) error {
-	return rpcErrorf(codeBadInvite, "the invite in --join is not valid: %s; `trunkline invite` prints a new one", reason)
+	return rpcErrorf(codeBadInvite, "the invite in --join is not valid: %s; 'trunkline invite' prints a new one", reason)
 }
 
 func (n *Node) cancelInvites(ctx context.Context) error {

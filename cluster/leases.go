@@ -60,11 +60,11 @@ func (t Times) Validate() error {
 	case t.Tick <= 0:
 		return fmt.Errorf("invalid Times.Tick %v: must be positive", t.Tick)
 	case t.Lease+t.Lease*2*driftPercent/100+stopMargin > t.ExpireAfter:
-		return fmt.Errorf("lease duration %v is too close to the leader's timeout of %v: increase Times.ExpireAfter", t.Lease, t.ExpireAfter)
+		return fmt.Errorf("lease duration %v is too close to the leader's timeout of %v; increase Times.ExpireAfter", t.Lease, t.ExpireAfter)
 	case t.FailOver+2*t.Renew+2*t.RoundTrip+t.BackendRenew+renewMargin > t.Lease:
-		return fmt.Errorf("lease duration %v is too short for a failover of %v: increase Times.Lease", t.Lease, t.FailOver)
+		return fmt.Errorf("lease duration %v is too short for a failover of %v; increase Times.Lease", t.Lease, t.FailOver)
 	case t.Renew > t.Lease/4:
-		return fmt.Errorf("lease duration %v is shorter than four renewal intervals of %v: decrease Times.Renew", t.Lease, t.Renew)
+		return fmt.Errorf("lease duration %v is shorter than four renewal intervals of %v; decrease Times.Renew", t.Lease, t.Renew)
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ var (
 	// ErrSelfRemoval means that a node was asked to remove or revoke itself.
 	ErrSelfRemoval = errors.New("a node cannot remove or revoke itself")
 	// ErrOnlyVoter means that the node cannot leave, because no other node can take over its vote.
-	ErrOnlyVoter = errors.New("this node is the only voter and no other node is ready to take over: " +
+	ErrOnlyVoter = errors.New("this node is the only voter and no other node is ready to take over; " +
 		"start another node and try again, or stop this node to shut down the cluster")
 	// ErrRotationIncomplete means that some nodes have not completed the previous step of a key rotation.
 	ErrRotationIncomplete = errors.New("previous key rotation step is incomplete")

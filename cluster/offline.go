@@ -146,7 +146,7 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineN
 		o.now = time.Now
 	}
 	if _, err := os.Lstat(o.dir.path(nodeDir, stateFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is not the data directory of a node: start and stop the node once to create it", root)
+		return nil, fmt.Errorf("%s is not the data directory of a node; start and stop the node once to create it", root)
 	}
 	err := o.dir.open()
 	if err == nil {
@@ -158,7 +158,7 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineN
 	return o, err
 }
 
-var errNoTable = errors.New("the node has not fetched the table yet: recover another node, or restore a snapshot")
+var errNoTable = errors.New("the node has not fetched the table yet; recover another node, or restore a snapshot")
 
 func (o *offlineNode) lacksTable() bool {
 	if o.state.Server == "" {

@@ -105,19 +105,19 @@ func (n *Node) openState() error {
 func (n *Node) checkState(s *nodeState) error {
 	switch dir, invite := n.cfg.DataDir, n.cfg.Invite; {
 	case invite != nil && (invite.Cluster != n.keys.Name() || s.OnlyVoter && s.Cluster.ID != invite.ClusterID):
-		return fmt.Errorf("data directory %s (cluster %s) and the invite in --join (cluster %s) belong to different clusters: "+
+		return fmt.Errorf("data directory %s (cluster %s) and the invite in --join (cluster %s) belong to different clusters; "+
 			"start with an empty data directory, or remove the invite to keep the data", dir, n.keys.Name(), invite.Cluster)
 	case s.Node == "":
 	case s.Node != n.cfg.NodeID:
-		return fmt.Errorf("data directory %s belongs to node %q, not %q: set --node-id=%[2]q or use another --data-dir", dir, s.Node, n.cfg.NodeID)
+		return fmt.Errorf("data directory %s belongs to node %q, not %q; set --node-id=%[2]q or use another --data-dir", dir, s.Node, n.cfg.NodeID)
 	case s.Cluster.Name != n.keys.Name():
-		return fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q: use the original key file or an empty data directory",
+		return fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; use the original key file or an empty data directory",
 			dir, s.Cluster.Name, n.keys.Name())
 	case s.Copy:
-		return fmt.Errorf("data directory %s is a copy of the directory that node %q uses: "+
+		return fmt.Errorf("data directory %s is a copy of the directory that node %q uses; "+
 			"start this node with another --node-id and an empty data directory", dir, s.Node)
 	case s.Left && len(n.cfg.Join) == 0:
-		return fmt.Errorf("node %q has left cluster %q: start it with --join to rejoin, "+
+		return fmt.Errorf("node %q has left cluster %q; start it with --join to rejoin, "+
 			"or with an empty data directory to form a new cluster", s.Node, s.Cluster.Name)
 	}
 	return nil
@@ -168,7 +168,7 @@ func (n *Node) openReplica() error {
 	case !errors.Is(err, consensus.ErrCorrupt) && !errors.Is(err, errReplicaMissing):
 		return err
 	case s.OnlyVoter || len(s.Peers) == 0 && len(n.cfg.Join) == 0:
-		return fmt.Errorf("load %s: %w; run `trunkline snapshot restore`, recover another node that has the table, "+
+		return fmt.Errorf("load %s: %w; run 'trunkline snapshot restore', recover another node that has the table, "+
 			"or start with an empty data directory", dir, err)
 	}
 	// The replica may have forgotten a vote, so its server ID must not be used again.

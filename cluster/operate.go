@@ -69,7 +69,7 @@ func (n *Node) Left() bool { return n.left.Load() }
 // If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
-		return fmt.Errorf("%w; send the request to another node, or use `trunkline leave`", ErrSelfRemoval)
+		return fmt.Errorf("%w; send the request to another node, or use 'trunkline leave'", ErrSelfRemoval)
 	}
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeForce, Node: node}), "remove node %q by force", node)
 }

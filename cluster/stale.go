@@ -43,7 +43,7 @@ func (n *Node) compareCluster(addr string, other clusterInfo) error {
 	case other.Generation == own.Generation:
 		n.limitedLog.Error("this node and the node at this address were recovered separately; keep one, "+
 			"and start the other with an empty data directory and --join", "address", addr, "generation", own.Generation)
-		return errors.New("the peer and this node were recovered separately: start one of them with an empty data directory and --join")
+		return errors.New("the peer and this node were recovered separately; start one of them with an empty data directory and --join")
 	}
 	return fmt.Errorf("peer is still in generation %d and must rejoin the recovered cluster", other.Generation)
 }
@@ -97,7 +97,7 @@ func (n *Node) compareLog(node string, other logPosition) error {
 		return fmt.Errorf("node %s has newer data: %w", node, consensus.ErrStaleLog)
 	case other.Term < n.state().OnlyVoterTerm: // this node won a later election, so any entries that it lacks were never committed
 	case !n.replica.Load().HasEntry(other.Term, other.Index): // this node has already led with stale data in an earlier run
-		return fmt.Errorf("nodes %s and %s have changed the table independently: "+
+		return fmt.Errorf("nodes %s and %s have changed the table independently; "+
 			"start one of them with an empty data directory and --join, which drops its changes", node, n.cfg.NodeID)
 	}
 	g.compared.Store(node, true)

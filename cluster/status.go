@@ -104,7 +104,7 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	}
 	st, err := methodStatus.Call(ctx, n.client, lease.NodeAddr, lease.Node, struct{}{})
 	if err == nil && st.Lease != lease.ID {
-		err = errors.New("node restarted during the status request: try again")
+		err = errors.New("node restarted during the status request; try again")
 	}
 	if err != nil {
 		st = NodeStatus{Lease: lease.ID, Region: lease.Region, LastContact: -1, LeaseLeft: -1, Error: describeCallError(err)}

@@ -54,10 +54,10 @@ func (j *joiner) fatalError(results []joinResult) error {
 			return invalidInviteError("it was cancelled, expired long ago, or belongs to another cluster")
 		case (errors.Is(r.err, nodeport.ErrNoSharedSecret) || errors.Is(r.err, nodeport.ErrInvitesUnavailable)) && aboutToLeadAlone:
 			// The data directory may come from an old backup. Since then, other nodes may have joined and rotated the secret.
-			return fmt.Errorf("the node at %s uses a different cluster secret: start with the current key file, or without --join to run alone", r.addr)
+			return fmt.Errorf("the node at %s uses a different cluster secret; start with the current key file, or without --join to run alone", r.addr)
 		case errors.Is(r.err, errOtherCluster) && aboutToLeadAlone:
 			// This node probably formed a cluster by mistake, in an earlier run without --join.
-			return fmt.Errorf("the node at %s and the data in %s belong to different clusters, both named %q: "+
+			return fmt.Errorf("the node at %s and the data in %s belong to different clusters, both named %q; "+
 				"start with an empty data directory to join that node, or without --join to keep the data", r.addr, n.cfg.DataDir, s.Cluster.Name)
 		}
 	}

@@ -141,13 +141,13 @@ const forwardTimeout = 5 * time.Second
 func (n *node) forwardAdmin(ctx context.Context, node, path string) (status int, body []byte, err error) {
 	lease, ok := latestLeases(n.cluster.Table())[node]
 	if !ok {
-		return 0, nil, admin.NotFound.Errorf("no live node is named %.64q; see `trunkline members`", node)
+		return 0, nil, admin.NotFound.Errorf("no live node is named %.64q; see 'trunkline members'", node)
 	}
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	response, err := n.cluster.Call(ctx, lease.ID, methodAdmin, []byte(path))
 	if err != nil || len(response) < 2 {
-		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v; check the node with `trunkline members`", node, cmp.Or(err, io.ErrUnexpectedEOF))
+		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v; check the node with 'trunkline members'", node, cmp.Or(err, io.ErrUnexpectedEOF))
 	}
 	return int(binary.BigEndian.Uint16(response)), response[2:], nil
 }
@@ -166,19 +166,19 @@ func apiError(err error) error {
 	case err == nil:
 		return nil
 	case is(placement.ErrNoApp):
-		return admin.NotFound.Errorf("app not found; see `trunkline apps list`")
+		return admin.NotFound.Errorf("app not found; see 'trunkline apps list'")
 	case is(placement.ErrAppExists):
-		return admin.Exists.Errorf("app already exists; change it with `trunkline apps set` or `trunkline apps secret add`")
+		return admin.Exists.Errorf("app already exists; change it with 'trunkline apps set' or 'trunkline apps secret add'")
 	case is(apps.ErrInUse):
 		return admin.Exists.Errorf("%v", err)
 	case is(cluster.ErrNoNode):
-		return admin.NotFound.Errorf("%v; see `trunkline members`", err)
+		return admin.NotFound.Errorf("%v; see 'trunkline members'", err)
 	case is(trust.ErrNoKey):
-		return admin.NotFound.Errorf("%v; see `trunkline key status`", err)
+		return admin.NotFound.Errorf("%v; see 'trunkline key status'", err)
 	case is(cluster.ErrRotationIncomplete):
-		return admin.NotYet.Errorf("%v; see `trunkline key status`", err)
+		return admin.NotYet.Errorf("%v; see 'trunkline key status'", err)
 	case slices.ContainsFunc(retryableErrors, is):
-		return admin.Unavailable.Errorf("%v; check `trunkline status`, and see docs/operations/lost-quorum.md if there is no leader", err)
+		return admin.Unavailable.Errorf("%v; check 'trunkline status', and see docs/operations/lost-quorum.md if there is no leader", err)
 	}
 	return admin.Refused.Errorf("%v", err)
 }

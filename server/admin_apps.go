@@ -161,7 +161,7 @@ func (n *node) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 	case !ok:
 		return nil, apiError(placement.ErrNoApp)
 	case !a.HasSecret(fingerprint):
-		return nil, admin.NotFound.Errorf("secret %s not found; see `trunkline apps list --json`", fingerprint)
+		return nil, admin.NotFound.Errorf("secret %s not found; see 'trunkline apps list --json'", fingerprint)
 	case len(a.Secrets) == 1:
 		return nil, admin.Refused.Errorf("cannot remove the app's last secret; add another one first, or delete the app")
 	}
@@ -175,7 +175,7 @@ func (n *node) mintToken(r *http.Request, app wire.AppID) (any, error) {
 		return nil, err
 	}
 	if !n.apps.Allowed(app) {
-		return nil, admin.NotFound.Errorf("app %s not found; create it with `trunkline apps create`", app)
+		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)
 	}
 	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
 	if req.User == "" {

@@ -145,7 +145,7 @@ func removeNodeEndpoint(remove func(ctx context.Context, node string) error) adm
 	return func(r *http.Request) (any, error) {
 		name := r.PathValue("node")
 		if !nodeNamePattern.MatchString(name) {
-			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see `trunkline members`", name)
+			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see 'trunkline members'", name)
 		}
 		ctx, cancel := context.WithTimeout(r.Context(), membershipTimeout)
 		defer cancel()
@@ -227,7 +227,7 @@ func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.End
 	return func(r *http.Request) (any, error) {
 		id := r.PathValue("id")
 		if !keyIDPattern.MatchString(id) {
-			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see `trunkline key status`")
+			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see 'trunkline key status'")
 		}
 		return endpoint(r.Context(), trust.KeyID(id))
 	}

@@ -23,47 +23,47 @@ type Config struct {
 	DataDir string `help:"Directory for the node's persistent data. Required by 'trunkline serve'." placeholder:"DIR" group:"Node"`
 
 	KeyFile string   `help:"Cluster key file (mode 0600). Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
-	Join    []string `help:"Addresses of nodes to join (their --node-addr), or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
+	Join    []string `help:"Addresses of the nodes to join, or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
 
 	BootstrapExpect int `help:"Number of nodes, including this node, required to form a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
 	Profile   string `help:"Preset for cluster timeouts. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time (at least 10m) after which the cluster removes a dead node, or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time before the cluster removes a dead node, or 0 to disable automatic removal. Minimum: 10m." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Bind addresses for listeners that specify only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	BindAddr      []string `help:"Hosts to bind when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
 	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Ignored by 'trunkline serve' if --tls is 'off'." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
-	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off' to disable the listener." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, the listener requires --insecure-udp." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
 	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Gossip address to advertise to other nodes. The advertised node port is PORT+1. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
-	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from the Host header." placeholder:"URL" group:"Addresses"`
+	AdvertiseAddr string   `help:"Address to advertise to other nodes. If PORT is given, nodes dial PORT for gossip and PORT+1 for --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
+	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from each request's Host header." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
-	ProxyFrom     []string `help:"Networks of trusted proxies, which may report client addresses: CIDRs, 'private' or 'none'." placeholder:"CIDR" default:"none" group:"Addresses"`
+	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'. See also --proxy-protocol." placeholder:"CIDR" default:"none" group:"Addresses"`
 	ProxyProtocol string   `help:"Client listeners that require a PROXY protocol header from trusted proxies." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
 	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. If omitted, 'trunkline dev' generates a certificate." placeholder:"FILE" group:"TLS"`
 	TLSKey  []string `name:"tls-key" help:"PEM private key files (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
 
-	ACMEDomain   []string `name:"acme-domain" help:"Up to 100 host names for ACME certificates. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
+	ACMEDomain   []string `name:"acme-domain" help:"Host names (at most 100) to obtain ACME certificates for. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
 	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting this flag, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
 	ACMEServer   string   `name:"acme-server" help:"Directory URL of the ACME server." placeholder:"URL" default:"https://acme-v02.api.letsencrypt.org/directory" group:"TLS"`
-	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and HTTPS redirects, usually :80." placeholder:"[HOST]:PORT" group:"TLS"`
+	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and HTTPS redirects, such as :80. If omitted, the listener is disabled." placeholder:"[HOST]:PORT" group:"TLS"`
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
 	DNSNS      []string `name:"dns-ns" help:"Name servers for the zone's NS records, such as ns1=203.0.113.53. Default: up to four cluster nodes." placeholder:"LABEL=ADDRESS" group:"DNS"`
 	DNSRegion  []string `name:"dns-region" help:"Fixed mappings from client networks to regions, such as 10.0.0.0/8=eu." placeholder:"CIDR=REGION" group:"DNS"`
 	GeoDB      []string `name:"geo-db" help:"GeoIP city databases in MaxMind format (.mmdb), in search order." placeholder:"FILE" group:"DNS"`
-	PublicAddr []string `name:"public-addr" help:"Addresses of the node in DNS responses, at most one IPv4 and one IPv6. Default: the IP address from --advertise-addr." placeholder:"IP" group:"DNS"`
+	PublicAddr []string `name:"public-addr" help:"Public IP addresses of the node, at most one IPv4 and one IPv6. Default: the IP address from --advertise-addr." placeholder:"IP" group:"DNS"`
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
@@ -75,7 +75,7 @@ type Config struct {
 	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
 	MaxMessage       Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence." placeholder:"SIZE" default:"1MiB" group:"Limits"`
-	BufferMemory     Size      `help:"Memory limit for buffered messages, or 0 for a quarter of the process's memory limit." placeholder:"SIZE" default:"0" group:"Limits"`
+	BufferMemory     Size      `help:"Maximum memory for buffered messages, or 0 for a quarter of the process's memory limit (at least 128MiB)." placeholder:"SIZE" default:"0" group:"Limits"`
 	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections to this node per IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
 	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages that each client may send per second, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
 	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes that each client may send per second, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`

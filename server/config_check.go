@@ -218,7 +218,7 @@ func (s *Config) checkAddresses() error {
 	}
 	u, err := url.Parse(s.PublicURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		return fmt.Errorf("invalid --public-url %q: use https://HOST[:PORT] without a path", s.PublicURL)
+		return errors.New("invalid --public-url: use https://HOST[:PORT] without a path or credentials")
 	}
 	return nil
 }

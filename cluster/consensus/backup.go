@@ -99,7 +99,7 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 	}
 	n := binary.BigEndian.Uint32(start[len(backupMagic):])
 	if magic := string(start[:len(backupMagic)]); magic != backupMagic {
-		return invalid("unsupported format", fmt.Errorf("file starts with %q: use a file written by `trunkline snapshot save`", magic))
+		return invalid("unsupported format", fmt.Errorf("file starts with %q; use a file written by 'trunkline snapshot save'", magic))
 	}
 	if n > maxBackupHeader {
 		return invalid("read header", fmt.Errorf("header length %d exceeds the limit of %d bytes", n, maxBackupHeader))

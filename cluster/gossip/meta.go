@@ -65,7 +65,7 @@ func (m Meta) Validate() error {
 	case m.IPv6.Unmap().Is4() || m.IPv6.Zone() != "":
 		return fmt.Errorf("invalid IPv6 address %q", m.IPv6)
 	case len(m.encode()) > memberlist.MetaMaxSize:
-		return fmt.Errorf("node metadata exceeds %d bytes: advertise a shorter address", memberlist.MetaMaxSize)
+		return fmt.Errorf("node metadata exceeds %d bytes; advertise a shorter address", memberlist.MetaMaxSize)
 	}
 	return nil
 }

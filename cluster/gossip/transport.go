@@ -70,7 +70,7 @@ func newTransport(cfg *Config, log *loglimit.Logger) (*transport, error) {
 	addr, err := netip.ParseAddrPort(text)
 	if err != nil || addr.Addr().IsUnspecified() {
 		_ = t.Shutdown()
-		return nil, fmt.Errorf("cannot advertise %q for gossip: use an ip:port that other nodes can reach", text)
+		return nil, fmt.Errorf("cannot advertise %q for gossip; use an ip:port that other nodes can reach", text)
 	}
 	t.advertise = netip.AddrPortFrom(addr.Addr().Unmap().WithZone(""), cmp.Or(addr.Port(), t.bound.Port()))
 	return t, nil

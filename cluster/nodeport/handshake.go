@@ -13,7 +13,7 @@ import (
 
 // ErrNoSharedSecret means that authentication failed in either direction: one node had neither a shared secret nor a trusted
 // key. The peer's rejection is unauthenticated, so an attacker can forge this error.
-var ErrNoSharedSecret = errors.New("the two nodes have no secret in common: give the new node the cluster's key file or a new invite")
+var ErrNoSharedSecret = errors.New("the two nodes have no secret in common; give the new node the cluster's key file or a new invite")
 
 // ErrInvitesUnavailable means that the dialed node cannot verify invites, because its table may be stale. The node sends
 // this error instead of ErrNoSharedSecret, even to unauthenticated dialers.

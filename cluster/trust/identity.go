@@ -49,7 +49,7 @@ func readKey(path string) (ed25519.PrivateKey, error) {
 			return key, nil
 		}
 	}
-	return nil, fmt.Errorf("%s is not an Ed25519 private key in PEM format: restore the file, or rejoin with an empty data directory", path)
+	return nil, fmt.Errorf("%s is not an Ed25519 private key in PEM format; restore the file, or rejoin with an empty data directory", path)
 }
 
 func createKey(path string) (ed25519.PrivateKey, error) {

@@ -23,7 +23,7 @@ const (
 	maxInviteSize      = 4 << 10
 )
 
-var errDamagedInvite = errors.New("the invite is incomplete or corrupt: copy the whole output of `trunkline invite`, without quotes or spaces")
+var errDamagedInvite = errors.New("the invite is incomplete or corrupt; copy the whole output of 'trunkline invite', without quotes or spaces")
 
 // Invite lets one new node join a cluster. The node proves that it knows the invite's secret, and receives the key file.
 type Invite struct {
@@ -59,7 +59,7 @@ func ParseInvite(word string) (*Invite, error) {
 		return nil, errDamagedInvite
 	}
 	if b[0] != inviteVersion {
-		return nil, fmt.Errorf("unsupported invite version %d: run the same Trunkline version as the cluster", b[0])
+		return nil, fmt.Errorf("unsupported invite version %d; run the same Trunkline version as the cluster", b[0])
 	}
 	names := strings.Fields(string(b[inviteHeaderSize:]))
 	if len(names) < 2 || len(names) > 1+MaxInviteAddrs || CheckName(names[0]) != nil {

@@ -69,17 +69,17 @@ func (r *keyring) encode() []byte {
 // parseKeyring parses a key file. Its errors never quote a line that may hold a secret.
 func parseKeyring(text []byte) (*keyring, error) {
 	if len(text) > maxKeyFileSize {
-		return nil, fmt.Errorf("file has more than %d bytes: check that it is a key file from `trunkline keygen`", maxKeyFileSize)
+		return nil, fmt.Errorf("file has more than %d bytes; check that it is a key file from 'trunkline keygen'", maxKeyFileSize)
 	}
 	lines := strings.Split(string(text), "\n")
 	head := strings.Fields(lines[0])
 	switch {
 	case len(head) == 0 || head[0] != keyFileMagic:
-		return nil, fmt.Errorf("first line is not %q; create a key file with `trunkline keygen`", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
+		return nil, fmt.Errorf("first line is not %q; create a key file with 'trunkline keygen'", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
 	case len(head) != 3:
 		return nil, fmt.Errorf("first line has %d words, want three: %s, the version and the cluster name", len(head), keyFileMagic)
 	case head[1] != keyFileVersion:
-		return nil, fmt.Errorf("unsupported version %.20q, want %s: run the Trunkline version that wrote the file", head[1], keyFileVersion)
+		return nil, fmt.Errorf("unsupported version %.20q, want %s; run the Trunkline version that wrote the file", head[1], keyFileVersion)
 	}
 	if err := CheckName(head[2]); err != nil {
 		return nil, err
@@ -92,9 +92,9 @@ func parseKeyring(text []byte) (*keyring, error) {
 	}
 	switch {
 	case len(r.secrets) == 0:
-		return nil, fmt.Errorf("file has no secret; create a key file with `trunkline keygen %s`", r.name)
+		return nil, fmt.Errorf("file has no secret; create a key file with 'trunkline keygen %s'", r.name)
 	case r.primary < 0:
-		return nil, fmt.Errorf("no secret is marked %q: add the mark after the cluster's current encryption secret", primaryMark)
+		return nil, fmt.Errorf("no secret is marked %q; add the mark after the cluster's current encryption secret", primaryMark)
 	}
 	return r, nil
 }
@@ -107,7 +107,7 @@ func ParseOneKey(text string) (Secret, error) {
 	}
 	r, err := parseKeyring([]byte(text))
 	if err != nil || len(r.secrets) != 1 {
-		return Secret{}, errors.New("key file must contain exactly one secret, marked primary; create one with `trunkline keygen -o FILE`")
+		return Secret{}, errors.New("key file must contain exactly one secret, marked primary; create one with 'trunkline keygen -o FILE'")
 	}
 	return r.secrets[0], nil
 }
@@ -124,13 +124,13 @@ func (r *keyring) parseLine(line string) error {
 	marked := len(words) == 2 && words[1] == primaryMark
 	switch {
 	case len(words) > 1 && !marked:
-		return fmt.Errorf("only %q may follow a secret: remove the extra text", primaryMark)
+		return fmt.Errorf("only %q may follow a secret; remove the extra text", primaryMark)
 	case r.index(s.ID()) >= 0:
-		return fmt.Errorf("secret %s appears twice: remove this line", s.ID())
+		return fmt.Errorf("secret %s appears twice; remove this line", s.ID())
 	case len(r.secrets) == MaxSecrets:
-		return fmt.Errorf("file has more than %d secrets: remove the unused ones", MaxSecrets)
+		return fmt.Errorf("file has more than %d secrets; remove the unused ones", MaxSecrets)
 	case marked && r.primary >= 0:
-		return fmt.Errorf("two secrets are marked %q: mark only the secret that the cluster encrypts with", primaryMark)
+		return fmt.Errorf("two secrets are marked %q; mark only the secret that the cluster encrypts with", primaryMark)
 	case marked:
 		r.primary = len(r.secrets)
 	}

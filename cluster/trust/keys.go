@@ -144,7 +144,7 @@ func (k *Keys) Add(s Secret) (KeyID, error) {
 		case r.index(id) >= 0:
 			return r, nil
 		case len(r.secrets) == MaxSecrets:
-			return nil, fmt.Errorf("add secret %s: %w (limit %d); remove one with `trunkline key drop`", id, ErrTooManyKeys, MaxSecrets)
+			return nil, fmt.Errorf("add secret %s: %w (limit %d); remove one with 'trunkline key drop'", id, ErrTooManyKeys, MaxSecrets)
 		}
 		return &keyring{name: r.name, secrets: append(slices.Clone(r.secrets), s), primary: r.primary}, nil
 	})
@@ -172,7 +172,7 @@ func (k *Keys) Drop(id KeyID) error {
 		case i < 0:
 			return r, nil
 		case i == r.primary:
-			return nil, fmt.Errorf("drop secret %s: %w; select another secret with `trunkline key use` first", id, ErrPrimaryKey)
+			return nil, fmt.Errorf("drop secret %s: %w; select another secret with 'trunkline key use' first", id, ErrPrimaryKey)
 		}
 		next := &keyring{name: r.name, secrets: slices.Delete(slices.Clone(r.secrets), i, i+1), primary: r.primary}
 		if i < r.primary {
@@ -222,7 +222,7 @@ func (k *Keys) writeFile(old, next *keyring) error {
 	}
 	text := next.encode()
 	if onDisk.name != next.name {
-		return fmt.Errorf("key file %s now belongs to cluster %s instead of %s: restore the original file", k.path, onDisk.name, next.name)
+		return fmt.Errorf("key file %s now belongs to cluster %s instead of %s; restore the original file", k.path, onDisk.name, next.name)
 	}
 	for _, s := range onDisk.secrets {
 		if old.index(s.ID()) < 0 && next.index(s.ID()) < 0 {

@@ -51,7 +51,7 @@ var defaults = kong.Vars{
 type commonFlags struct {
 	Binary  string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Against string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
-	Nodes   positiveInt `default:"${nodes}" help:"Cluster size to compare with the single-node baseline, or 1 to measure only the baseline."`
+	Nodes   positiveInt `default:"${nodes}" help:"Number of nodes in the cluster. If greater than 1, the benchmark also measures a single node."`
 	Disk    bool        `help:"Whether to store node data on disk instead of in memory."`
 	Conns   positiveInt `default:"${conns}" help:"Number of client connections."`
 	Rounds  positiveInt `default:"3" help:"Number of rounds per benchmark."`
@@ -67,7 +67,7 @@ type loadFlags struct {
 	Size     int           `default:"64" help:"Message size in bytes, at least 16."`
 	Duration time.Duration `default:"${duration}" help:"Duration of each measurement."`
 	Warmup   time.Duration `default:"500ms" help:"Duration of the warmup before each measurement."`
-	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Output directory for the nodes' CPU profiles. Default: no profiling."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' CPU profiles. If omitted, profiling is disabled."`
 }
 
 type positiveInt int

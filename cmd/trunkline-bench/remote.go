@@ -15,7 +15,7 @@ import (
 type remoteFlags struct {
 	Target string `placeholder:"URL" help:"Client URL of a running node to measure. If omitted, the benchmark starts local nodes."`
 	Admin  string `placeholder:"URL" help:"Admin API URL of the --target node, for reading CPU and memory usage."`
-	Tunnel string `placeholder:"HOST:PORT" help:"Tunnel address of the --target node. Default: port 7147 on that node's host."`
+	Tunnel string `placeholder:"HOST:PORT" help:"Tunnel address of the --target node. Default: the --target host, port 7147."`
 	App    string `placeholder:"ID" help:"ID of an app that already has an echo backend on --target. If omitted, the benchmark starts a local backend."`
 	CA     string `name:"ca" placeholder:"FILE" help:"PEM file with the CA certificate for --target. Default: the system's root CAs."`
 }

@@ -68,7 +68,7 @@ type appCreateCommand struct {
 	adminFlags
 	outputFlags
 	ID      string `name:"id" help:"Existing app ID to keep when migrating from Hathora. Default: the SHA-256 hash of the app secret." placeholder:"APP"`
-	AppName string `arg:"" optional:"" name:"name" help:"Name of the app, equivalent to --name."`
+	AppName string `arg:"" optional:"" name:"name" help:"Name of the app. Same as --name."`
 	secretFlags
 	appSettings
 }
@@ -148,7 +148,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		return err
 	}
 	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil {
-		return usageErrorf("nothing to change: use --name, --max-rooms, --max-message, --greeting or --login")
+		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting or --login")
 	}
 	app, err := client.SetApp(ctx, id, change)
 	if err != nil {
@@ -240,7 +240,7 @@ type appDeleteCommand struct {
 
 func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
 	if id == "" {
-		return usageErrorf("missing app name or ID; see `trunkline apps list`")
+		return usageErrorf("missing app name or ID; see 'trunkline apps list'")
 	}
 	if err := c.confirm(w, "This deletes the app "+id+", its secrets and its rooms.", "the first 6 digits", id[:6]); err != nil {
 		return err

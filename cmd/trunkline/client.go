@@ -166,7 +166,7 @@ func findApp(ctx context.Context, client *admin.Client, text string) (string, er
 	case 1:
 		return found[0], nil
 	case 0:
-		return "", fmt.Errorf("no app matches %.64q; see `trunkline apps list`", text)
+		return "", fmt.Errorf("no app matches %.64q; see 'trunkline apps list'", text)
 	}
 	return "", fmt.Errorf("%d apps match %.64q; use a longer ID prefix", len(found), text)
 }

@@ -30,7 +30,7 @@ func (c *membersCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 		return err
 	}
 	if len(list) == 0 {
-		return errors.New("the node has not joined its cluster yet; see `trunkline status`")
+		return errors.New("the node has not joined its cluster yet; see 'trunkline status'")
 	}
 	return c.print(w, admin.MemberList{Members: list}, func(t io.Writer) {
 		writeRow(t, "NODE", "STATUS", "ROLE", "REGION", "NODE PORT", "GOSSIP", "LEASE ID", "BOOT", "LEASE", "BEHIND", "VERSION")

@@ -122,10 +122,10 @@ func TestCommandErrorsSuggestFix(t *testing.T) {
 func TestRenamedCommandsNameTheirSuccessors(t *testing.T) {
 	t.Parallel()
 	for args, wantErr := range map[string]string{
-		"states":           "`trunkline states` is now `trunkline rooms`",
-		"states --app dev": "`trunkline states` is now `trunkline rooms`",
-		"help states":      "`trunkline states` is now `trunkline rooms`",
-		"instances --json": "`trunkline instances` is now `trunkline backends`",
+		"states":           "'trunkline states' is now 'trunkline rooms'",
+		"states --app dev": "'trunkline states' is now 'trunkline rooms'",
+		"help states":      "'trunkline states' is now 'trunkline rooms'",
+		"instances --json": "'trunkline instances' is now 'trunkline backends'",
 	} {
 		term := newTestCLI("")
 		if status := runCLI(t, term, strings.Fields(args)...); status != exitUsage || !strings.Contains(term.err.String(), wantErr) || term.out.String() != "" {

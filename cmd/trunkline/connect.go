@@ -19,7 +19,7 @@ type connectCommand struct {
 	devAppFlag
 	Room      string          `arg:"" help:"Name or ID of the room, such as 'lobby'. The room is created if it does not exist."`
 	URL       []string        `name:"url" help:"Node URLs to connect to (ws, wss, tcp, tls or quic). Default: URLs discovered through --admin." placeholder:"URL"`
-	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default: the CA of the 'trunkline dev' node at --admin, unless --url is set." placeholder:"FILE"`
+	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default without --url: the CA of 'trunkline dev'." placeholder:"FILE"`
 	TokenFile string          `help:"File (mode 0600) with a user token. If omitted, the command requests a token through --admin." placeholder:"FILE"`
 	User      string          `help:"User ID for the requested token. If omitted, the token identifies a new anonymous user." placeholder:"ID"`
 	Timeout   server.Duration `help:"Timeout for joining the room, and for delivering pending messages after standard input ends." placeholder:"TIME" default:"10s"`
@@ -68,7 +68,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	case <-time.After(c.Timeout.Duration()):
 		cancel()
 		<-ended
-		return fmt.Errorf("connect to room %s: timed out after %s; check with `trunkline backends` that the app has a backend", c.Room, c.Timeout)
+		return fmt.Errorf("connect to room %s: timed out after %s; check with 'trunkline backends' that the app has a backend", c.Room, c.Timeout)
 	}
 	return c.relayInput(ctx, cancel, client, w.stdin, ended)
 }

@@ -79,7 +79,7 @@ func (c *connectCommand) checkApp(ctx context.Context, w *cli, node *admin.Clien
 	if c.App == "dev" && status.AppsMode == "listed" {
 		apps, err := node.Apps(ctx)
 		if !slices.ContainsFunc(apps, func(a admin.App) bool { return a.ID == app }) {
-			return cmp.Or(err, errors.New("this node has no dev app; set --app to an app from `trunkline apps list`"))
+			return cmp.Or(err, errors.New("this node has no dev app; set --app to an app from 'trunkline apps list'"))
 		}
 	}
 	if backends, err := node.Backends(ctx, app); err == nil && len(backends) == 0 {

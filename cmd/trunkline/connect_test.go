@@ -61,7 +61,7 @@ func TestConnectRejectsInvalidURLs(t *testing.T) {
 func TestConnectReportsMissingDevApp(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir())
-	a.mustFail(t, "has no dev app; set --app to an app from `trunkline apps list`", "connect", "abc")
+	a.mustFail(t, "has no dev app; set --app to an app from 'trunkline apps list'", "connect", "abc")
 }
 
 func TestInvalidRoomIsUsageError(t *testing.T) {

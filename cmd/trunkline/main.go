@@ -85,7 +85,7 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	parser, sources := newParser(new(commands), w)
 	command := expandAliases(args)
 	if successor := renamedCommands[command[0]]; successor != "" {
-		return reportError(w, usageErrorf("`trunkline %s` is now `trunkline %s`", command[0], successor))
+		return reportError(w, usageErrorf("'trunkline %s' is now 'trunkline %s'", command[0], successor))
 	}
 	kctx, err := parser.Parse(command)
 	sources.warnUnknownVariables(w.stderr)

@@ -10,7 +10,7 @@ import (
 )
 
 type appFilter struct {
-	App string `help:"Name, ID or ID prefix of the app to filter by. If omitted, the list covers all apps." placeholder:"APP"`
+	App string `help:"Name, ID or ID prefix of the app to filter by. Default: all apps." placeholder:"APP"`
 }
 
 func (f *appFilter) selectedApp() string { return f.App }
@@ -94,7 +94,7 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 		return err
 	}
 	if len(list) == 0 {
-		return fmt.Errorf("room %q not found; see `trunkline rooms`", c.Room)
+		return fmt.Errorf("room %q not found; see 'trunkline rooms'", c.Room)
 	}
 	return c.print(w, admin.RoomLocationList{Where: list}, func(t io.Writer) {
 		writeRow(t, "ROOM", "APP", "STATUS", "BACKEND NAME", "BACKEND", "TUNNEL", "NODE", "REGION", "SESSIONS", "EPOCH")
