@@ -42,7 +42,7 @@ type Config struct {
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Address to advertise to other nodes. If PORT is given, nodes dial PORT for gossip and PORT+1 for --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
+	AdvertiseAddr string   `help:"Address to advertise to other nodes, with PORT for gossip and PORT+1 for Raft, RPC and messages. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
 	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from each request's Host header." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
