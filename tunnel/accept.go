@@ -50,7 +50,7 @@ func registrationError(ctx context.Context, err error) *Error {
 	case ctx.Err() != nil:
 		return newError(ReasonContext, context.Cause(ctx))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		return newError(ReasonTimeout, nil)
+		return newError(ReasonTimeout, errors.New("peer did not complete the registration in time"))
 	}
 	return newError(ReasonPeer, err)
 }
@@ -71,7 +71,7 @@ func readRegistration(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, T
 	case first == wire.Magic[0]:
 		return acceptNative(nc, r, cfg)
 	case first > ' ' && first < 0x7f:
-		return nil, nil, newError(ReasonBareText, nil)
+		return nil, nil, newError(ReasonBareText, errors.New("read registration: got plain text; check the port, or upgrade the backend's SDK"))
 	}
-	return nil, nil, newError(ReasonSniff, nil)
+	return nil, nil, newError(ReasonSniff, errors.New("read registration: unknown protocol; check the backend's port and TLS settings"))
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -26,9 +27,9 @@ func readLegacyRegistration(r *pipe.Reader, cfg *Config) (*Registration, error) 
 		n, err := scan.Scan(b)
 		switch {
 		case errors.Is(err, hathora.ErrRegistrationTooBig):
-			return nil, newError(ReasonRegistrationSize, nil)
+			return nil, newError(ReasonRegistrationSize, err)
 		case errors.Is(err, hathora.ErrBareText):
-			return nil, newError(ReasonBareText, nil)
+			return nil, newError(ReasonBareText, err)
 		case err != nil:
 			return nil, newError(ReasonRegistration, err)
 		case n == 0:
@@ -82,10 +83,10 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 			return newError(ReasonLength, err)
 		}
 		if size < 5 || b[4] > hathora.Ping {
-			return newError(ReasonOldFraming, nil)
+			return newError(ReasonOldFraming, errors.New("read registration: unsupported frame format; upgrade the backend's Hathora SDK"))
 		}
 		if skipped += size; skipped > cfg.MaxSkip {
-			return newError(ReasonSkipped, nil)
+			return newError(ReasonSkipped, fmt.Errorf("read registration: backend sent more than %d bytes of frames before registering", cfg.MaxSkip))
 		}
 		cfg.Counters.countSkipped(1)
 		if err := discard(r, size); err != nil {

@@ -13,8 +13,8 @@ import (
 const (
 	// window is the flow control window of each room, in bytes.
 	window = 1 << 20
-	// minWindow is the smallest window that is accepted from a peer, in bytes. A quarter of the window must hold a full
-	// fragment.
+	// minWindow is the smallest flow control window that a peer may advertise, in bytes. A quarter of the window must hold a
+	// full fragment.
 	minWindow = 8 * wire.MaxFragment
 )
 

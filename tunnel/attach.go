@@ -27,7 +27,7 @@ type Handler interface {
 	Released(room wire.RoomID, epoch wire.Epoch)
 	// NotOwner is called when the room has moved to another backend.
 	NotOwner(room wire.RoomID, epoch wire.Epoch)
-	// GoAway asks the backend to reconnect to another node.
+	// GoAway is called when the node asks the backend to reconnect to another node.
 	GoAway()
 	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
 	Flush()
@@ -71,7 +71,9 @@ func Dial(ctx context.Context, addr string, tlsConfig *tls.Config, writeTimeout 
 }
 
 // Attach registers a backend over nc and takes ownership of nc. If the node rejects the backend, the error wraps a
-// *[CodeError]. load, if not nil, supplies the load report for each heartbeat and is called from another goroutine.
+// *[CodeError].
+//
+// If load is not nil, a background goroutine calls it to get the load report for each heartbeat.
 func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Load, cfg Config) (*Attachment, error) {
 	if err := cfg.Validate(); err != nil {
 		nc.Close()
@@ -154,7 +156,7 @@ func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 // Backend returns the backend's ID. A restarted process gets a new ID.
 func (a *Attachment) Backend() wire.BackendID { return a.backend }
 
-// Gen returns the backend's generation, which is the number of tunnels it has had so far.
+// Gen returns the backend's generation, which increases each time the backend attaches.
 func (a *Attachment) Gen() wire.Gen { return a.gen }
 
 // Run passes incoming frames to h until the tunnel ends. It always returns an *[Error].

@@ -24,7 +24,7 @@ type Carrier interface {
 // carrierMux is a mux that sends its frames through a Carrier.
 type carrierMux struct{ *mux }
 
-// carrierTransport adapts a Carrier to transport and io.WriteCloser.
+// carrierTransport adapts a Carrier to the transport and io.WriteCloser interfaces.
 type carrierTransport struct{ Carrier }
 
 func (c carrierTransport) Write(b []byte) (int, error) {
@@ -112,7 +112,7 @@ func (c *carrierMux) Queued() int {
 // tunnel, without registration or heartbeats. All methods except Receive are safe for concurrent use.
 type Near struct{ carrierMux }
 
-// NearSink handles the frames that a Near receives. A Near never calls Load, CloseUser or Flush.
+// NearSink handles the frames that a Near receives. A Near never calls the sink's Load, CloseUser or Flush methods.
 type NearSink interface {
 	Sink
 	// NotOwner is called when the peer does not have the room. The sink must look up the room's backend again.
@@ -133,8 +133,8 @@ func (n *Near) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	return n.findOrCreateRoom(room, epoch)
 }
 
-// Leave removes a room that has no local sessions left, and notifies the peer. It does nothing and returns false if the room
-// has queued frames.
+// Leave removes a room, notifies the peer and returns true. Call it when the room's last local session has ended. If the
+// room still has queued frames, Leave does nothing and returns false.
 func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {
 	r := n.findOrCreateRoom(room, epoch)
 	b := n.w.Acquire()

@@ -111,7 +111,8 @@ func (c *conn) closeWithError(err *Error) {
 	_ = c.nc.SetReadDeadline(time.Unix(1, 0))
 }
 
-// setReadTimeout extends the read deadline, unless the tunnel has ended.
+// setReadTimeout sets the read deadline to d from now. After the tunnel has ended it does nothing, because closeWithError
+// uses the deadline to interrupt the reader.
 func (c *conn) setReadTimeout(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

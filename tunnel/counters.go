@@ -76,7 +76,7 @@ func (c *Counters) countDropped(reason dropReason) {
 	}
 }
 
-// Collect calls emit for each metric. The caller adds any prefix to the names. labels holds alternating keys and values.
+// Collect calls emit for each metric, passing labels as alternating keys and values. All metric names start with "tunnel_".
 func (c *Counters) Collect(emit func(name string, value float64, labels ...string)) {
 	if c == nil {
 		return

@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These constants are the reasons for rejecting or ending a tunnel. They are used as metric labels, so the set must stay
-// small. Callers of Close may pass other reasons. If a reason is the name of a wire.Code, a native tunnel sends that code.
+// Reasons for rejecting or ending a tunnel. They are used as metric labels, so the set must stay small. Callers of Close may
+// pass other reasons. If a reason is the name of a wire.Code, a native tunnel sends that code.
 const (
 	ReasonPeer             = "peer"              // the peer closed the connection, or the connection broke
 	ReasonContext          = "context"           // the context of Run or Accept was canceled
@@ -20,9 +20,9 @@ const (
 	ReasonSkipped          = "skipped"           // the frames before the registration exceed Config.MaxSkip
 	ReasonTimeout          = "timeout"           // the registration timed out
 	ReasonVersion          = "version"           // the ends share no protocol version
-	ReasonLength           = "length"            // a frame or message is too large
+	ReasonLength           = "length"            // a frame or one of its fields is too large
 	ReasonType             = "type"              // a frame has an unknown or unexpected type
-	ReasonFrame            = "frame"             // a frame is malformed
+	ReasonFrame            = "frame"             // a frame is malformed, or a fragmented message is too large
 	ReasonIdle             = "idle"              // the read timeout expired
 	ReasonStalled          = "stalled"           // the peer read too slowly
 	ReasonRefused          = "refused"           // the node closed the tunnel, and the cause is a *CodeError
@@ -60,7 +60,7 @@ func ReasonOf(err error) string {
 
 func newError(reason string, err error) *Error { return &Error{Reason: reason, Err: err} }
 
-// CodeError is a close code that the other end of a native tunnel sent.
+// CodeError reports the code and reason with which the peer closed a native tunnel.
 type CodeError struct {
 	Code wire.Code
 	// Reason is the sender's explanation, at most wire.MaxReason bytes.

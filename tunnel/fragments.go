@@ -61,7 +61,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	have := len(p.buf) + len(f.Payload)
 	last := f.Flags&wire.More == 0
 	if have > p.size || last != (have == p.size) {
-		return false, newError(ReasonFrame, fmt.Errorf("reassemble message: got %d of %d bytes with More=%t", have, p.size, !last))
+		return false, newError(ReasonFrame, fmt.Errorf("reassemble message: fragments do not match the announced size of %d bytes (received %d, final fragment: %t)", p.size, have, last))
 	}
 	if have > cap(p.buf) {
 		before := cap(p.buf)
@@ -84,7 +84,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 	size := int(f.Size)
 	if size > m.cfg.MaxMessage {
-		return newError(ReasonFrame, fmt.Errorf("incoming message of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
+		return newError(ReasonFrame, fmt.Errorf("reassemble message: size of %d bytes exceeds the limit of %d", size, m.cfg.MaxMessage))
 	}
 	if m.partialBytes+size > m.cfg.MaxAssembly {
 		m.abortReassemblyOfEndedRooms()

@@ -2,6 +2,7 @@ package tunnel
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"sync/atomic"
 	"time"
@@ -15,7 +16,7 @@ type connMux struct {
 	c              *conn
 	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat
 	rtt            atomic.Int64
-	load           func() Load // nil at the node's end
+	load           func() Load // supplies the load report for heartbeats; nil at the node's end
 }
 
 func newConnMux(c *conn, peerWindow int) *connMux {
@@ -23,7 +24,7 @@ func newConnMux(c *conn, peerWindow int) *connMux {
 	return &connMux{mux: newMux(&c.core, c, peerWindow), c: c}
 }
 
-// RTT returns the round-trip time of the last heartbeat.
+// RTT returns the round-trip time of the last acknowledged heartbeat, or 0 if there is none yet.
 func (m *connMux) RTT() time.Duration { return time.Duration(m.rtt.Load()) }
 
 // Close ends the tunnel. It keeps writing queued frames for up to Config.Linger.
@@ -52,7 +53,7 @@ func (m *connMux) runTimers() {
 				silent, lastRead = 0, now
 			}
 			if silent >= m.cfg.NativeIdle {
-				m.c.closeWithError(newError(ReasonIdle, nil))
+				m.c.closeWithError(newError(ReasonIdle, fmt.Errorf("no data from peer for %v", silent)))
 				continue
 			}
 			m.queueHeartbeat()

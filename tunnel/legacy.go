@@ -203,14 +203,15 @@ type legacyRoom struct {
 	wait        chan struct{}
 }
 
-// queueCheckpoint lets estimateQueued work out how much of a room's data is still queued. Once the tunnel has written offset
-// bytes, the room's first total bytes have left the queue. A room records a checkpoint about every checkpointInterval bytes.
+// queueCheckpoint maps a position in the tunnel's output (offset) to the number of bytes that a room had sent before that
+// position (total). A room records one about every checkpointInterval bytes, for use by estimateQueued. Offsets start at 1,
+// so 0 marks an unused checkpoint.
 type queueCheckpoint struct{ offset, total uint64 }
 
 const (
 	maxCheckpoints     = 8
 	checkpointInterval = 64 << 10
-	// legacyOverhead is an upper bound for the size of a legacy frame without its user and data.
+	// legacyOverhead is an upper bound for the size of a legacy frame in bytes, excluding the user ID and payload.
 	legacyOverhead = 24
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxFrameHeader is an upper bound for the size of a frame without its user and payload.
+// maxFrameHeader is an upper bound for the size of a frame in bytes, excluding the user ID and payload.
 const maxFrameHeader = 128
 
 // mux multiplexes rooms over the native protocol. It schedules outgoing frames, tracks credit, and reassembles fragmented
@@ -70,8 +70,8 @@ func newMux(c *core, b transport, peerWindow int) *mux {
 	return m
 }
 
-// findOrCreateRoom returns the muxRoom for the given epoch. A newer epoch ends and replaces the existing muxRoom. For a stale epoch, the
-// returned muxRoom has already ended and drops all messages.
+// findOrCreateRoom returns the muxRoom for a room and epoch. A newer epoch ends and replaces the existing muxRoom. For a
+// stale epoch, the returned muxRoom has already ended and drops all messages.
 func (m *mux) findOrCreateRoom(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	b := m.w.Acquire()
 	defer m.w.Release(b)

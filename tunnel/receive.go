@@ -257,7 +257,8 @@ func (m *mux) handleNewRoom(f *wire.Frame, h Handler) error {
 	return nil
 }
 
-// channelRoom returns the room of a channel, or nil. live is false if this end has closed the channel.
+// channelRoom returns the room that a channel belongs to, or nil if the channel is unknown. live reports whether the channel
+// is still open at this end.
 func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
 	m.chans.Lock()
 	defer m.chans.Unlock()

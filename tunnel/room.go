@@ -56,7 +56,7 @@ func (r *muxRoom) sendFrame(f *wire.Frame) {
 	r.m.w.Release(b)
 }
 
-// sendClose sends a channel's CLOSE frame after its queued messages. Only the first call has an effect.
+// sendClose sends a channel's CLOSE frame after its queued messages. Only the first call for a channel has an effect.
 func (r *muxRoom) sendClose(f *wire.Frame) {
 	b := r.m.w.Acquire()
 	if r.m.closeLocal(f.Channel) && r.isOpen() {

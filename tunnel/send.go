@@ -39,8 +39,8 @@ func (r *muxRoom) tryAdmit(n int) <-chan struct{} {
 	return r.wait
 }
 
-// canSendNow reports whether a message of n bytes can skip the queue. Such a message is exempt from TunnelMark, so the full
-// queues of other rooms cannot block it.
+// canSendNow reports whether a message of n bytes can skip the queue, given the number of bytes already batched. Such a
+// message is exempt from TunnelMark, so the full queues of other rooms cannot block it.
 func (r *muxRoom) canSendNow(batched, n int) bool {
 	return r.head == len(r.queue) && r.m.hasSpace(batched) && r.canStart(n)
 }
@@ -117,8 +117,8 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	b = r.appendOrQueue(b, f, len(payload))
 }
 
-// appendOrQueue appends f to the batch if f can be sent now, and to the room's queue otherwise. The caller holds the write
-// lock.
+// appendOrQueue appends f to the batch if f can be sent now, and to the room's queue otherwise. cost is the credit that f
+// consumes. The caller holds the write lock.
 func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	size, total := maxFrameHeader+len(f.User)+len(f.Payload), 0
 	if f.Flags&(wire.More|wire.Cont) == wire.More {

@@ -18,7 +18,7 @@ const (
 	Native
 )
 
-// String returns "legacy" or "native".
+// String returns "legacy" or "native", or "unknown" for an invalid Kind.
 func (k Kind) String() string {
 	switch k {
 	case Legacy:

@@ -91,8 +91,8 @@ func (u Uplink) Pause(channel uint32) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Pause, Channel: channel})
 }
 
-// Consumed returns the credit for a reliable message of n bytes to the node. Call it after handling a message from
-// Handler.Data.
+// Consumed returns a message's flow control credit to the node. Call it with the payload size after handling each reliable
+// message from Handler.Data.
 func (u Uplink) Consumed(n int) { u.room.returnCredit(withheldCredit(n) + messageOverhead) }
 
 // Admit applies backpressure like [Downlink.Admit].

@@ -2,7 +2,7 @@ package wire
 
 import "encoding/binary"
 
-// These constants limit the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
+// Limits for the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
 const (
 	MaxSecret      = 1 << 10
 	MaxBackendName = 256
@@ -20,10 +20,10 @@ const (
 // that the backend still has in memory.
 type RegisterBody struct {
 	Incarnation [16]byte // random ID of the process
-	Capacity    uint32   // preferred maximum number of rooms; 0 if unspecified
+	Capacity    uint32   // soft limit on the backend's sessions and on its rooms; 0 if unspecified
 	Held        uint32   // number of rooms in the Hold frames that follow, at most MaxHeld
 	Credit      uint32   // the backend's initial receive window per room, in bytes
-	MaxMessage  uint32   // largest message that the backend accepts; 0 if unspecified
+	MaxMessage  uint32   // the backend's message size limit in bytes; 0 if unspecified
 	Secret      []byte   // 1 to MaxSecret bytes
 	BackendName []byte   // 1 to MaxBackendName bytes
 	Region      []byte   // at most MaxRegion bytes; defaults to the node's region
@@ -243,7 +243,7 @@ func (b *JoinBody) Decode(p []byte) error {
 
 func must(err error) {
 	if err != nil {
-		panic("wire: " + err.Error())
+		panic("wire: encode frame body: " + err.Error())
 	}
 }
 

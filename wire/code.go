@@ -17,7 +17,7 @@ const (
 	ReconnectLater     Reconnect = "later"     // reconnect with exponential backoff
 )
 
-// Trunkline itself sends these codes. Codes 4000 to 4003 have the same meaning as in the Hathora Coordinator.
+// Close codes that Trunkline sends. Codes 4000 to 4003 have the same meaning as in the Hathora Coordinator.
 const (
 	CodeNormal          Code = 1000
 	CodeGoingAway       Code = 1001

@@ -70,8 +70,8 @@
 //	16 NotOwner       │ room u64 │ epoch u64 │
 //	                  O to B. The room has moved. B must drop it without saving it.
 //	17 Heartbeat      │ seq u64 │ index u64 │ size u32 │
-//	                  Any direction. A tunnel sends it every RegisteredBody.HeartbeatMs. B reports its sessions in index, and
-//	                  its load in size, in permille. E sends it to C every second while E is not reading from C.
+//	                  Any direction. A tunnel sends it every RegisteredBody.HeartbeatMs. From B, index is the session count
+//	                  and size is the load in permille. E sends it to C every second while E is not reading from C.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
 //	                  Echoes the seq of a Heartbeat, to measure the round trip. size is reserved for the lease and is 0.
 //	19 GoAway         │ code u16 │ reason
@@ -90,7 +90,8 @@
 //	27 Lost           │ channel u32 │ seq u64 │ index u64 │
 //	                  E to C. The client's messages from index to seq-1 are lost. All messages before index were handled.
 //	28 Pause          │ channel u32 │
-//	                  O to E. Holds the session's messages until the next Ack, because B's tunnel is broken or congested.
+//	                  O to E. Asks E to hold the session's messages until the next Ack, as B's tunnel is broken or congested.
+//	                  On channel 0, it announces that B is shutting down.
 //	29 RoomStore      │ room u64 │ epoch u64 │
 //	                  O to B, reserved. Asks B to save and release the room.
 //	30 Handled        │ room u64 │ epoch u64 │ client 16 │ index u64 │ user │
@@ -120,9 +121,10 @@
 //
 // # Fragments
 //
-// A message above MaxFragment bytes is split. Every fragment repeats the message's fields, flags and seq. All but the last
-// have More, and all but the first have Cont. The first carries the total size, at most MaxMessage. Fragments arrive in
-// order, possibly interleaved with other rooms' frames, unreliable messages and control frames.
+// A message larger than MaxFragment bytes is split into fragments. Every fragment repeats the message's fields, flags and
+// seq. The More flag is set on all but the last fragment, and the Cont flag on all but the first. The first fragment carries
+// the total size, at most MaxMessage. Fragments arrive in order, possibly interleaved with other rooms' frames, unreliable
+// messages and control frames.
 //
 // # Invalid input
 //

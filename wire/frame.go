@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// These constants are the sizes and limits of native frames. A payload longer than MaxFragment is split into several frames.
+// Sizes and limits of native frames, in bytes unless noted. A payload longer than MaxFragment is split into several frames.
 const (
 	MaxFragment = 32 << 10 // maximum payload of one frame
 	MaxFrame    = 34 << 10 // maximum size of a frame, including its length prefix
@@ -57,14 +57,15 @@ type Frame struct {
 func AppendFrame(dst []byte, f *Frame) []byte {
 	fields, err := fieldsOf(f.Type, f.Flags)
 	if err != nil {
-		panic(fmt.Sprintf("wire: frame of type %d with flags %#x: %v", f.Type, f.Flags, err))
+		panic(fmt.Sprintf("wire: encode frame of type %d with flags %#x: %v", f.Type, f.Flags, err))
 	}
 	payload := f.Payload
 	if fields&fReason != 0 {
 		payload = ClipReason(payload)
 	}
 	if len(payload) > MaxFragment || len(f.User) > MaxUser {
-		panic(fmt.Sprintf("wire: %v frame with %d bytes of payload and %d of user", f.Type, len(payload), len(f.User)))
+		panic(fmt.Sprintf("wire: %v frame is too large: payload has %d bytes (limit %d), user ID has %d (limit %d)",
+			f.Type, len(payload), MaxFragment, len(f.User), MaxUser))
 	}
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0, byte(f.Type), byte(f.Flags))

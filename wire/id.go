@@ -144,7 +144,7 @@ const (
 // second, the index would overflow after about 35 years.
 func MakeEpoch(generation uint32, index uint64) Epoch {
 	if generation > maxEpochCluster || index > maxEpochIndex {
-		panic(fmt.Sprintf("wire: epoch of generation %d and index %d does not fit into 24 and 40 bits", generation, index))
+		panic(fmt.Sprintf("wire: epoch overflow: generation %d must fit in 24 bits and index %d in 40 bits", generation, index))
 	}
 	return Epoch(uint64(generation)<<epochIndexBits | index)
 }

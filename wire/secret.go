@@ -17,7 +17,7 @@ const tokenKeyLabel = "trunkline app token key 1"
 func TokenKeyOf(secret string) ed25519.PrivateKey {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, tokenKeyLabel, ed25519.SeedSize)
 	if err != nil {
-		panic("wire: " + err.Error()) // HKDF fails only for keys longer than 8,160 bytes
+		panic("wire: derive token key: " + err.Error()) // HKDF fails only for keys longer than 8,160 bytes
 	}
 	return ed25519.NewKeyFromSeed(seed)
 }

@@ -5,7 +5,7 @@ import "fmt"
 // Type identifies the kind of a frame and determines its fields.
 type Type uint8
 
-// These are the frame types. Type 0 is invalid, so that a run of zeros never parses as a frame.
+// Frame types, which the package comment describes. Type 0 is invalid, so that a run of zeros never parses as a frame.
 const (
 	Open Type = 1 + iota
 	Data
@@ -43,7 +43,7 @@ const (
 // Flags modify a frame. Decode rejects flags that are invalid for the frame's type.
 type Flags uint8
 
-// Except and ToUser are mutually exclusive. A Broadcast with neither flag goes to every session of the room.
+// Frame flags. Except and ToUser are mutually exclusive. A Broadcast with neither flag goes to every session of the room.
 const (
 	More       Flags = 1 << iota // further fragments of this message follow
 	Cont                         // this fragment continues a message

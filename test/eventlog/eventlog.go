@@ -25,8 +25,8 @@ func (l *Log[T]) Add(event T) {
 	l.notify()
 }
 
-// Close marks the end of the log. Wait and Next then return err, which must not be nil, instead of blocking for more events.
-// Only the first call has an effect.
+// Close marks the end of the log with err, which must not be nil. Once they run out of events, Wait and Next return err
+// instead of blocking. Only the first call has an effect.
 func (l *Log[T]) Close(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -67,8 +67,8 @@ func (l *Log[T]) Filter(match func(T) bool) (found []T) {
 	return found
 }
 
-// Wait blocks until the log contains a matching event at index from or later. It returns the first such event and the index
-// at which to resume.
+// Wait returns the first matching event whose index is at least from, and the index after that event. It blocks until such
+// an event exists, the log is closed or ctx is canceled.
 func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event T, next int, err error) {
 	for {
 		l.mu.Lock()

@@ -10,7 +10,6 @@ import (
 	"github.com/trunkline-edge/trunkline/netsim"
 )
 
-// proxy holds the state that TCPProxy and UDPProxy share.
 type proxy struct {
 	Addr     string       // the address that clients connect to
 	Up, Down *netsim.Link // Up carries data to the target, and Down carries data to the clients

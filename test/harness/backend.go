@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These are the protocols that a backend or client can use.
+// Protocols that a backend or client can use.
 const (
 	Legacy = "legacy"
 	Native = "native"
@@ -38,7 +38,7 @@ type Backend struct {
 	Kind         string      // Legacy or Native; defaults to Native
 	Addrs        []string    // tunnel addresses; a legacy backend uses only the first
 	RejectAll    bool        // whether the backend rejects every room
-	OnEvent      func(Event) `json:"-"` // called in the test process; may be nil
+	OnEvent      func(Event) `json:"-"` // if not nil, called in the test process for each event that the backend emits
 }
 
 // Reply is a Backend's response to a message.

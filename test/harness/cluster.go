@@ -13,7 +13,7 @@ import (
 // Cluster is a group of nodes that a test starts and inspects together.
 type Cluster []*Node
 
-// NewCluster configures a cluster without starting it. newNode is NewDev, NewLocalDev or NewServe.
+// NewCluster configures size nodes without starting them. It creates each node with newNode, such as NewDev or NewServe.
 func NewCluster(t *testing.T, size int, newNode func(*testing.T, ...string) *Node, flags ...string) Cluster {
 	t.Helper()
 	var c Cluster
@@ -143,8 +143,8 @@ func (c Cluster) AllLive() bool {
 	})
 }
 
-// WaitHealthy waits until every node is a live voter. The cluster must have an odd number of nodes, or one node would remain
-// a non-voter.
+// WaitHealthy waits until every node is a live voter. The cluster's size must be odd, because an even-sized cluster keeps
+// one non-voter.
 func (c Cluster) WaitHealthy() {
 	c[0].t.Helper()
 	WaitFor(c[0].t, "all nodes to be live", c.AllLive)

@@ -54,7 +54,7 @@ func NewIP() string {
 	return fmt.Sprintf("127.%d.%d.%d", 64+n/254/256%190, n/254%256, 1+n%254)
 }
 
-// SetIP makes the test contact the node at ip, on the default ports. It does not change the node's flags.
+// SetIP sets the addresses that the test uses to reach the node: ip with the default ports. The node's flags are unchanged.
 func (n *Node) SetIP(ip string) {
 	n.IP = ip
 	n.Ports = process.Ports{
@@ -153,7 +153,7 @@ func (n *Node) WaitReady() {
 	})
 }
 
-// Ready reports whether the node passes a load balancer's health check.
+// Ready reports whether the node's /readyz endpoint returns 200 OK.
 func (n *Node) Ready() bool {
 	status, _ := n.Get("/readyz", "")
 	return status == http.StatusOK

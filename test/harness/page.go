@@ -41,7 +41,7 @@ type scriptResult struct {
 	Error string
 }
 
-// OpenPage starts Chromium on the local machine.
+// OpenPage starts Chromium in the test's own network namespace. The browser runs until the test ends.
 func OpenPage(t *testing.T) *Page {
 	t.Helper()
 	return OpenPageOn(t, nil, "chromium")

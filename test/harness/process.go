@@ -60,8 +60,8 @@ func (p *Process) cleanUp() {
 	if at := crashPattern.FindStringIndex(log); at != nil && p.isNode {
 		p.t.Errorf("%s crashed: %.6000s", p.name, log[at[0]:])
 	}
-	if secret := testenv.SecretPattern.FindString(log); secret != "" {
-		p.t.Errorf("%s contains the secret %.24s", p.log, secret)
+	if testenv.SecretPattern.MatchString(log) {
+		p.t.Errorf("log file %s leaks a secret or payload; search it for testenv.SecretPattern", p.log)
 	}
 }
 
@@ -106,7 +106,7 @@ func (p *Process) WatchMemory(mib int) (check func()) {
 		growth := p.memoryMiB("VmHWM:") - before
 		p.t.Logf("%s grew by %d MiB", p.name, growth)
 		if growth > mib {
-			p.t.Errorf("%s may grow by at most %d MiB", p.name, mib)
+			p.t.Errorf("memory use of %s grew by %d MiB, want at most %d MiB", p.name, growth, mib)
 		}
 	}
 }

@@ -41,7 +41,8 @@ func Emit(e Event) {
 	_ = json.NewEncoder(os.Stdout).Encode(e)
 }
 
-// StartRole runs a role in a new process of the test binary. The host and onEvent may be nil.
+// StartRole runs role in a new process of the test binary. A nil host selects the test's own network namespace. If onEvent
+// is not nil, it receives the events that the role emits.
 func StartRole(t *testing.T, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
 	t.Helper()
 	fields, err := json.Marshal(role)
@@ -74,7 +75,7 @@ func runRole(roles []Role) {
 		}
 	}
 	if err != nil {
-		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
+		fmt.Fprintf(os.Stderr, "run role %s: %v\n", name, err)
 		os.Exit(1)
 	}
 	os.Exit(0)

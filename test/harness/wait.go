@@ -41,7 +41,8 @@ func Poll(timeout time.Duration, done func() bool) bool {
 	return true
 }
 
-// WaitFor polls done until it returns true, and fails the test after Timeout.
+// WaitFor polls done until it returns true. After Timeout, it fails the test with a message that ends in "waiting for
+// <what>".
 func WaitFor(t *testing.T, what string, done func() bool) {
 	t.Helper()
 	WaitWithin(t, Timeout, what, done)

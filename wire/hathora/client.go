@@ -27,7 +27,7 @@ const (
 // ErrFirstMessage means that a client's first message is malformed or matches no known protocol revision.
 var ErrFirstMessage = errors.New("client handshake: malformed first message")
 
-// FirstMessage is the first message of a WebSocket client in revisions A, B and C, which use /{appID}.
+// FirstMessage is the handshake that a WebSocket client of protocol revision A, B or C sends on the path /{appID}.
 type FirstMessage struct {
 	Revision byte   // 'A', 'B' or 'C'
 	Token    []byte // aliases the parser's input
@@ -35,7 +35,8 @@ type FirstMessage struct {
 	State    wire.RoomID
 }
 
-// ParseFirstMessage parses the first message on /{appID}, and detects its revision. The package comment lists the formats.
+// ParseFirstMessage parses a FirstMessage and detects its revision. Set text if b arrived in a WebSocket text message. The
+// package comment lists the formats.
 func ParseFirstMessage(text bool, b []byte) (FirstMessage, error) {
 	if text {
 		if len(b) > MaxToken {
@@ -79,7 +80,7 @@ func (f *FirstMessage) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(AppendString(dst, f.Token), uint64(f.State))
 }
 
-// Connect is the first message of a WebSocket client in revision D, which uses /connect/{appID}.
+// Connect is the handshake that a WebSocket client of protocol revision D sends on the path /connect/{appID}.
 type Connect struct {
 	State string `json:"stateId"` // the unparsed room ID
 	Token string `json:"token"`
@@ -148,7 +149,7 @@ func (h *TCPHandshake) Append(dst []byte) []byte {
 	return binary.BigEndian.AppendUint64(dst, uint64(h.State))
 }
 
-// These constants identify the frames that a legacy TCP client sends.
+// Types of the frames that a legacy TCP client sends.
 const (
 	ClientData byte = 0
 	ClientPong byte = 1
@@ -164,7 +165,8 @@ func AppendClientData(dst, payload []byte) []byte {
 // AppendClientPong appends a TCP client's pong frame to dst.
 func AppendClientPong(dst []byte) []byte { return append(dst, 0, 0, 0, 1, ClientPong) }
 
-// DecodeClientFrame parses the body of a client's frame. payload aliases body.
+// DecodeClientFrame parses the body of a legacy TCP client's frame. The kind is ClientData or ClientPong, and the payload
+// aliases body.
 func DecodeClientFrame(body []byte) (kind byte, payload []byte, err error) {
 	switch {
 	case len(body) == 0:

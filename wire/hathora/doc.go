@@ -7,7 +7,7 @@
 //
 //	UVarint   base 128, MOST significant group first, high bit = another byte follows: 300 = 82 2c.
 //	          This is not the varint of encoding/binary.
-//	String    UVarint length, bytes (UTF-8, not checked: the original writes lone surrogates as they are)
+//	String    UVarint length, then UTF-8 bytes. They are not validated, because bin-serde can write unpaired surrogates.
 //	Buffer    bytes up to the end of the frame, without a length
 //
 // # Backends on port 7147
@@ -35,13 +35,15 @@
 //
 // The path and the handshake depend on the protocol revision:
 //
-//	A  /{appID}          text token; then text state (join) or binary data (create). Create is answered by text state.
-//	B  /{appID}          binary 00 String(token) = create, 01 String(token) u64 = join. Create is answered by text state.
-//	C  /{appID}          binary 00 String(token) u64 = join. No answer.
-//	D  /connect/{appID}  JSON {"stateId": base 36, "token"}. Answered by one empty binary message.
-//	E  /{state}?token=   nothing. No answer.
+//	A  /{appID}          The token as text, then the room ID as text (join) or binary data (create).
+//	B  /{appID}          Binary: 00 String(token) to create a room, or 01 String(token) u64(room ID) to join one.
+//	C  /{appID}          Binary: 00 String(token) u64(room ID).
+//	D  /connect/{appID}  JSON with "stateId" (the room ID in base 36) and "token".
+//	E  /{state}?token=   No handshake message.
 //
-// After the handshake, each binary WebSocket message carries one application message.
+// In revisions A and B, the server replies to a create request with the room ID as text. In revision D, it replies with an
+// empty binary message. Other handshakes get no reply. Afterwards, each binary WebSocket message carries one application
+// message.
 //
 // # TCP clients on port 7148
 //

@@ -163,7 +163,7 @@ func describeJSONError(err error) string {
 	case errors.As(err, &kind):
 		return fmt.Sprintf("field %q has the wrong type", kind.Field)
 	}
-	return "not JSON"
+	return "invalid JSON"
 }
 
 // Append appends the encoded registration to dst. The encoding matches the Hathora SDKs byte for byte.

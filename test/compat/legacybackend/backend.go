@@ -19,7 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 )
 
-// These are the frame types that a backend receives.
+// Types of the frames that a node sends to a backend.
 const (
 	NewState = iota
 	Subscribe

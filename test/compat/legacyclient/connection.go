@@ -26,7 +26,7 @@ func (c *CloseError) Error() string {
 	return fmt.Sprintf("closed: code %d reason %q: %v", c.Code, c.Reason, c.Err)
 }
 
-// connection holds the state that TCP and WebSocket share.
+// connection is the common part of the TCP and WebSocket types.
 type connection struct {
 	conn   net.Conn
 	in     eventlog.Log[Message]

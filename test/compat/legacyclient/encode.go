@@ -18,8 +18,8 @@ func appendString(b []byte, s string) []byte {
 	return append(appendUVarint(b, uint64(len(s))), s...)
 }
 
-// HandshakeB returns the first WebSocket message of protocol revision B. The leading byte is 0 for creating a room and 1 for
-// joining.
+// HandshakeB returns the first WebSocket message of protocol revision B. If create is true, the message requests a new room
+// and room is ignored.
 func HandshakeB(token string, create bool, room uint64) []byte {
 	if create {
 		return appendString([]byte{0}, token)

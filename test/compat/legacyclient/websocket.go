@@ -172,7 +172,7 @@ func (w *WebSocket) readAll(r io.Reader) *CloseError {
 	}
 }
 
-// maxPayload is the maximum payload size of a received frame, in bytes.
+// maxPayload keeps a corrupt frame length from causing a huge allocation.
 const maxPayload = 64 << 20
 
 func readFrame(r io.Reader) (ws.Frame, error) {
