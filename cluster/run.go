@@ -33,7 +33,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	if err := n.openReplica(); err != nil {
 		return err
 	}
-	if n.replica.Load() == nil { // openReplica has set damaged files aside
+	if n.replica.Load() == nil { // the Raft files were damaged and moved aside; restart to get a new replica
 		return ErrLeaseOver
 	}
 	// Reopen gossip if joining has changed the node's profile or keys.
@@ -88,8 +88,8 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	return nil
 }
 
-// watchMembership propagates membership changes to the state file, the node port and gossip. It returns when the node's
-// lease ends.
+// watchMembership propagates membership changes to the state file, the node port and gossip. It runs until the node's lease
+// ends or ctx is done.
 func (n *Node) watchMembership(ctx context.Context) error {
 	var (
 		seen      uint64

@@ -12,7 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// The code in this file detects that a node's data directory is older than the cluster's data.
+// This file detects stale data directories, such as one restored from an old backup.
 
 var errOtherCluster = errors.New("peer belongs to another cluster")
 
@@ -87,7 +87,8 @@ func (n *Node) openStaleGuard() error {
 	return err
 }
 
-// compareLog returns an error if this node started as the only voter and lacks entries that another node has.
+// compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node
+// started as the only voter and lacks entries that the peer has.
 func (n *Node) compareLog(node string, other logPosition) error {
 	g := n.staleGuard.Load()
 	switch {

@@ -15,12 +15,12 @@ type nodeState struct {
 	Node     string      `json:"node"`
 	Cluster  clusterInfo `json:"cluster"`
 	Server   string      `json:"server"`    // Raft ID of the replica; empty if the node needs a new replica
-	PinnedAt uint64      `json:"pinned_at"` // a log index by which the node's key was pinned
+	PinnedAt uint64      `json:"pinned_at"` // the node's key was pinned at or before this log index
 
 	Forming   bool `json:"forming,omitempty"`   // the node is forming the cluster and has yet to commit the first entry
 	Joined    bool `json:"joined,omitempty"`    // the node has been a member with this replica
 	Left      bool `json:"left,omitempty"`      // the node has left the cluster
-	Copy      bool `json:"copy,omitempty"`      // the leader has found that this directory was copied from a running node
+	Copy      bool `json:"copy,omitempty"`      // this directory is a copy of a running node's, according to the leader
 	Recovered bool `json:"recovered,omitempty"` // the cluster was recovered from this directory, and the node has not rejoined yet
 
 	OnlyVoter     bool   `json:"only_voter,omitempty"`
@@ -86,8 +86,8 @@ func (n *Node) updateState(change func(*nodeState)) error {
 	return nil
 }
 
-// peerAddrs returns the node port addresses of all known peers. A peer has two entries if gossip and the state file
-// disagree.
+// peerAddrs returns the node port addresses of all known peers. If gossip and the state file disagree on a peer's address,
+// the result includes both.
 func (n *Node) peerAddrs() (addrs []string) {
 	for node, p := range n.state().Peers {
 		addrs = append(addrs, n.addrOf(node), p.Addr)

@@ -80,7 +80,8 @@ func (n *Node) handleStatus(context.Context, nodeport.Peer, struct{}) (NodeStatu
 	return n.OwnStatus(), nil
 }
 
-// Status queries every node that has a lease. The results are ordered by lease.
+// Status returns the status of every node that has a lease, ordered by lease ID. A failed request is reported in that node's
+// Error field.
 func (n *Node) Status(ctx context.Context) []NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -172,7 +173,8 @@ type Peer struct {
 	Addr   string `json:"addr"`
 	Voter  bool   `json:"voter"`
 	Leader bool   `json:"leader"`
-	// LastContact is the time since the leader's last contact with the server, in milliseconds. It is negative on followers.
+	// LastContact is the time since the leader last heard from the server, in milliseconds. It is -1 if unknown, as it is
+	// when a follower reports it.
 	LastContact int64 `json:"last_contact_ms"`
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 )
 
-// The code in this file decides which errors stop a node, and prepares the state file for the next run.
+// This file decides which errors stop a node, and prepares the state file for the next run.
 
 var (
 	// ErrRevoked is returned by Run after an operator has revoked the node.
@@ -39,7 +39,8 @@ const (
 	duplicateWindow = 5 * time.Second
 )
 
-// fatalError returns an error if a join response requires the node to stop. The joiner retries after all other errors.
+// fatalError returns an error if any of results requires the node to stop. It returns nil if the joiner can continue or
+// retry.
 func (j *joiner) fatalError(results []joinResult) error {
 	n, s := j.node, j.node.state()
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
@@ -72,7 +73,7 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeRemoved:
 		return !n.leader.isLeader() && n.staleGuard.Load() == nil // a node that can lead ignores this rejection and relies on compareLog
 	case codeNameTaken:
-		return n.state().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // a node with a fresh disk retries until its old lease has ended
+		return n.state().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // after a disk wipe, the node's own old lease may still hold the name
 	case codeDuplicateNode:
 		// Retry for a while, because a node that restarts at a new address also looks like a copy. The leader accepts the
 		// node once the old process has missed two lease renewals.
@@ -119,7 +120,8 @@ func (n *Node) ignoreWhileLeaving(err error) error {
 	return err
 }
 
-// prepareNextRun updates the state file after all tasks have stopped, and returns the result of Run.
+// prepareNextRun converts cause, the error that stopped the node's tasks, into the result of Run. If the node needs a new
+// replica, it records that in the state file and returns ErrLeaseOver.
 func (n *Node) prepareNextRun(cause error) error {
 	update := (*nodeState).dropReplica
 	switch recovered, ok := errors.AsType[*recoveredError](cause); {

@@ -17,8 +17,8 @@ const (
 	minLiveVoters = 3
 )
 
-// A sweeper proposes the changes that depend on time, because the table has no clock. The leader creates a new sweeper for
-// each term, so the sweeper's timers restart after an election.
+// A sweeper proposes time-based changes, such as expiring rows and keys, because the table has no clock. The leader creates
+// a new sweeper for each term, so the sweeper's timers restart after an election.
 type sweeper struct {
 	*Leader
 	term        uint64
@@ -154,8 +154,8 @@ func (s *sweeper) forgetNodes(ctx context.Context, now time.Time) error {
 	return nil
 }
 
-// absentNodes finds the nodes that have a replica but no lease. isVoter has an entry for each such node. liveVoters counts
-// the voters that still have a lease.
+// absentNodes returns the nodes that have a replica but no lease, as a map from node ID to whether the node votes. It also
+// returns the number of voters that still have a lease.
 func (s *sweeper) absentNodes() (isVoter map[string]bool, liveVoters int) {
 	isVoter = map[string]bool{}
 	for _, server := range s.replica().Servers() {

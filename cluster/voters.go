@@ -35,8 +35,8 @@ func (l *Leader) reconcileVoters(ctx context.Context) error {
 	return l.adjustVoters(ctx, "")
 }
 
-// adjustVoters promotes and demotes replicas according to consensus.PlanVoters. If leaving is not empty, that node must lose
-// its vote.
+// adjustVoters promotes and demotes replicas according to consensus.PlanVoters. leaving is the ID of a departing node to
+// demote, or empty.
 func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 	unlock, err := l.serversLock.lock(ctx)
 	if err != nil {
@@ -62,7 +62,8 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 	return nil
 }
 
-// observePeers returns the health of all replicas and updates stableSince.
+// observePeers returns the health of all replicas and updates l.stableSince. leaving is the ID of a departing node, or
+// empty.
 func (l *Leader) observePeers(leaving string) []consensus.Peer {
 	r, now, timeout := l.replica(), l.cfg.Now(), l.node.times().ExpireAfter
 	if leaving != "" { // the remaining voters must be reachable right now

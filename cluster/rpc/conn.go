@@ -143,7 +143,7 @@ type Client struct {
 	conns map[connKey]*clientConn
 }
 
-// connKey identifies a shared connection. Either nodeID or addr is set.
+// connKey identifies a shared connection. Exactly one of nodeID and addr is set.
 type connKey struct {
 	nodeID, addr string
 	bulk         bool
@@ -158,7 +158,7 @@ type clientConn struct {
 	http  *http.ClientConn
 }
 
-// NewClient returns a client that dials on demand.
+// NewClient returns a client that dials on demand. The caller must call Run, which closes the connections on shutdown.
 func NewClient(dialer Dialer) *Client {
 	c := &Client{dialer: dialer, conns: make(map[connKey]*clientConn)}
 	c.ctx, c.stop = context.WithCancelCause(context.Background())

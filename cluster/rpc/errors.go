@@ -38,8 +38,8 @@ var (
 	ErrUnknownMethod   = &Error{"unknown-method", "unknown method"}
 )
 
-// sentinelsByCode maps a code to the sentinel errors that errors.Is matches. The codes "panicked", "deadline" and "canceled"
-// imply ErrUnknown, because the handler may have done part of its work.
+// sentinelsByCode lists the sentinel errors that each code implies. The codes "panicked", "deadline" and "canceled" imply
+// ErrUnknown, because the handler may have done part of its work.
 var sentinelsByCode = map[Code][]error{
 	"not-sent": {ErrNotSent},
 	"unknown":  {ErrUnknown},

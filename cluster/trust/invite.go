@@ -33,7 +33,7 @@ type Invite struct {
 	Addrs     []string // addresses of cluster members, as host:port
 }
 
-// IsInvite reports whether text contains the prefix of an invite. ParseInvite validates the rest.
+// IsInvite reports whether text looks like an invite. Use ParseInvite to validate it.
 func IsInvite(text string) bool { return strings.Contains(text, invitePrefix) }
 
 // Reveal encodes the invite, including its secret, as a string without spaces. The string is "trunkline-invite-" followed by
@@ -85,7 +85,7 @@ func (k *Keys) InstallKeyFile(file []byte) error {
 		err = osfile.WritePrivate(k.path, file)
 	}
 	if err != nil {
-		return fmt.Errorf("write key file: %w", err)
+		return fmt.Errorf("install the cluster's key file: %w", err)
 	}
 	k.setKeyring(next)
 	return nil
@@ -94,5 +94,5 @@ func (k *Keys) InstallKeyFile(file []byte) error {
 // HasOnlyInvite reports whether k still holds an invite's secret instead of the cluster's secrets.
 func (k *Keys) HasOnlyInvite() bool { return k.currentKeyring().invite }
 
-// File returns the content of the key file.
+// File returns the keys in key file format. The result contains the secrets and must never be logged.
 func (k *Keys) File() []byte { return k.currentKeyring().encode() }

@@ -28,7 +28,7 @@ type keyring struct {
 	invite  bool     // secrets holds only an invite's secret
 }
 
-// Generate returns the text of a key file with one new secret.
+// Generate returns the text of a key file for the named cluster, with one random secret.
 func Generate(name string) ([]byte, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func Generate(name string) ([]byte, error) {
 // CheckName returns an error unless name consists of 1 to MaxName letters, digits, '-', '_' or '.'.
 func CheckName(name string) error {
 	if name == "" || len(name) > MaxName {
-		return fmt.Errorf("cluster name must have 1 to %d characters, got %d", MaxName, len(name))
+		return fmt.Errorf("invalid cluster name %.40q: must be 1 to %d bytes long, got %d", name, MaxName, len(name))
 	}
 	for _, c := range []byte(name) {
 		plain := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' || c == '_' || c == '.'
@@ -77,7 +77,7 @@ func parseKeyring(text []byte) (*keyring, error) {
 	case len(head) == 0 || head[0] != keyFileMagic:
 		return nil, fmt.Errorf("first line is not %q; create a key file with 'trunkline keygen'", keyFileMagic+" "+keyFileVersion+" <cluster-name>")
 	case len(head) != 3:
-		return nil, fmt.Errorf("first line has %d words, want three: %s, the version and the cluster name", len(head), keyFileMagic)
+		return nil, fmt.Errorf("first line has %d words, want 3: %s <version> <cluster-name>", len(head), keyFileMagic)
 	case head[1] != keyFileVersion:
 		return nil, fmt.Errorf("unsupported version %.20q, want %s; run the Trunkline version that wrote the file", head[1], keyFileVersion)
 	}
@@ -94,7 +94,7 @@ func parseKeyring(text []byte) (*keyring, error) {
 	case len(r.secrets) == 0:
 		return nil, fmt.Errorf("file has no secret; create a key file with 'trunkline keygen %s'", r.name)
 	case r.primary < 0:
-		return nil, fmt.Errorf("no secret is marked %q; add the mark after the cluster's current encryption secret", primaryMark)
+		return nil, fmt.Errorf("no secret is marked %q; add that word after the secret that the cluster encrypts with", primaryMark)
 	}
 	return r, nil
 }
@@ -138,7 +138,6 @@ func (r *keyring) parseLine(line string) error {
 	return nil
 }
 
-// index returns the position of a secret, or -1.
 func (r *keyring) index(id KeyID) int {
 	for i, s := range r.secrets {
 		if s.ID() == id {

@@ -41,7 +41,7 @@ func makeKeys(path string, r *keyring) *Keys {
 // NewKeys returns in-memory keys with one random secret. The name must pass CheckName.
 func NewKeys(name string) *Keys { return makeKeys("", newKeyring(name)) }
 
-// LoadKeys reads a key file.
+// LoadKeys reads the key file at path. Later changes to the keys are written back to that file.
 func LoadKeys(path string) (*Keys, error) {
 	r, err := loadKeyring(path)
 	if err != nil {
@@ -71,7 +71,7 @@ func (k *Keys) currentKeyring() *keyring {
 // Name returns the name of the cluster that the keys belong to.
 func (k *Keys) Name() string { return k.currentKeyring().name }
 
-// List describes all secrets in file order.
+// List returns the public information about each secret, in file order.
 func (k *Keys) List() []KeyInfo {
 	r := k.currentKeyring()
 	list := make([]KeyInfo, len(r.secrets))
@@ -81,7 +81,7 @@ func (k *Keys) List() []KeyInfo {
 	return list
 }
 
-// Secret returns the secret with the given ID.
+// Secret returns the secret with the given ID and reports whether it exists.
 func (k *Keys) Secret(id KeyID) (Secret, bool) {
 	r := k.currentKeyring()
 	if i := r.index(id); i >= 0 {
@@ -136,7 +136,7 @@ func (k *Keys) derive(label string) [][]byte {
 	return all
 }
 
-// Add adds a secret and returns its ID. Adding a known secret has no effect.
+// Add adds s to the accepted secrets and returns its ID. Adding a known secret has no effect.
 func (k *Keys) Add(s Secret) (KeyID, error) {
 	id := s.ID()
 	return id, k.update(func(r *keyring) (*keyring, error) {
@@ -210,8 +210,8 @@ func (k *Keys) setKeyring(next *keyring) {
 	close(changed)
 }
 
-// writeFile stores next in the key file. Nodes on one machine may share the file, so the file may be up to date already. An
-// unknown secret in the file indicates a manual edit. In that case writeFile returns an error and leaves the file unchanged.
+// writeFile stores next in the key file. Nodes on one machine may share the file, so it may be up to date already. To
+// preserve manual edits, writeFile fails if the file has a secret that is in neither old nor next.
 func (k *Keys) writeFile(old, next *keyring) error {
 	if k.path == "" {
 		return nil

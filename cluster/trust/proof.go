@@ -27,8 +27,8 @@ func (k *Keys) Prove(challenge []byte) (proofs []Proof) {
 	return proofs
 }
 
-// Verify finds the first valid proof and returns the matching secret. It calls lookup to resolve each proof's key ID to an
-// accepted secret.
+// Verify reports whether any of proofs is valid for challenge, and returns the secret of the first valid one. It resolves
+// key IDs with lookup and checks at most MaxSecrets proofs.
 func Verify(proofs []Proof, challenge []byte, lookup func(KeyID) (Secret, bool)) (Secret, bool) {
 	for _, p := range proofs[:min(len(proofs), MaxSecrets)] {
 		if s, ok := lookup(p.ID); ok && hmac.Equal(p.MAC, s.Prove(challenge).MAC) {

@@ -52,5 +52,5 @@ func (s Secret) newAEAD() cipher.AEAD {
 			return aead
 		}
 	}
-	panic(fmt.Sprintf("trust: %v", err)) // AES fails only for an invalid key size
+	panic(fmt.Sprintf("trust: create AES-GCM cipher: %v", err)) // AES fails only for an invalid key size
 }

@@ -20,7 +20,7 @@ func (c *fanoutCommand) Run(ctx context.Context, out io.Writer) error {
 	var rows []*row
 	for _, tr := range c.transports() {
 		if tr.unreliable {
-			return fmt.Errorf("fanout does not support transport %s; choose a reliable transport with --transport", tr.name)
+			return fmt.Errorf("invalid --transport %q: fanout requires a reliable transport, such as ws or quic", tr.name)
 		}
 		if err := tr.checkSize(c.Size); err != nil {
 			return err

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// quietApps is the number of low-traffic apps for which latency is measured. With several apps, at least one is likely
-	// to share a link with the broadcasting app.
+	// quietApps is the number of low-traffic apps whose latency is measured. With several apps, at least one is likely to
+	// share a link with the broadcasting app.
 	quietApps         = 4
 	quietConns        = 10 // connections per app
 	quietRate         = 20 // messages per second per connection
@@ -122,7 +122,7 @@ func (c *isolationCommand) startBroadcasts(l *workload, e *environment, t *targe
 	})
 	return func() error {
 		if n := pending.Load(); n > 0 {
-			return fmt.Errorf("verify broadcasts: %d were lost", n)
+			return fmt.Errorf("verify broadcasts: sender did not receive %d of its own broadcasts", n)
 		}
 		return nil
 	}, nil

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// headerSize is the size of the sequence number and the timestamp at the start of each message.
+	// headerSize is the size in bytes of a message's header: a sequence number followed by a timestamp.
 	headerSize = 16
 	// deliveryTimeout is how long a measurement waits for outstanding reliable messages.
 	deliveryTimeout = 30 * time.Second
@@ -169,7 +169,7 @@ func (l *workload) drain() (lost int64, err error) {
 	l.draining.Store(true)
 	check := func() error {
 		if lost = max(l.expected.Load()-l.received.Load(), 0); lost > 0 {
-			return fmt.Errorf("wait for messages in flight: %d messages were lost", lost)
+			return fmt.Errorf("wait for messages in flight: %d of %d did not arrive", lost, l.expected.Load())
 		}
 		return nil
 	}
@@ -220,7 +220,7 @@ func newLatencyHistogram() *latencyHistogram {
 	return &l
 }
 
-// record adds one latency sample per start time, measured up to now.
+// record adds the latency now-start for each of starts. connIndex selects the shard.
 func (l *latencyHistogram) record(connIndex int, now time.Duration, starts ...time.Duration) {
 	shard := &l[connIndex%len(l)]
 	shard.mu.Lock()

@@ -14,7 +14,7 @@ import (
 // proxy is a third-party reverse proxy that is measured in front of the baseline server.
 type proxy struct {
 	name   string
-	config string // format string with the listen address and the upstream address
+	config string // format string; takes the listen address, then the upstream address
 	args   []string
 }
 

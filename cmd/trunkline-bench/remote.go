@@ -57,7 +57,7 @@ func (f *remoteFlags) targetRow(tr transport, backend backendCommand, measure me
 func (f *remoteFlags) targetServer(tr transport) (*server, error) {
 	u, err := url.Parse(f.Target)
 	if err != nil || u.Host == "" {
-		return nil, fmt.Errorf("invalid --target %q: use a URL such as http://HOST:PORT", f.Target)
+		return nil, fmt.Errorf("invalid --target %q: must be a URL such as http://HOST:PORT", f.Target)
 	}
 	if u.Scheme != tr.scheme() {
 		return nil, fmt.Errorf("transport %s requires an %s:// target; change --transport or --target", tr.name, tr.scheme())

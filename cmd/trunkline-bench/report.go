@@ -73,7 +73,7 @@ func (c column) formatRatios(r *row) string {
 	return summarize(ratios, formatNumber)
 }
 
-// summarize formats the median and the range of values.
+// summarize formats values as "median (min-max)". It sorts values in place.
 func summarize(values []float64, format func(float64) string) string {
 	n := len(values)
 	switch n {
@@ -87,7 +87,7 @@ func summarize(values []float64, format func(float64) string) string {
 	return fmt.Sprintf("%s (%s-%s)", format(median), format(values[0]), format(values[n-1]))
 }
 
-// formatNumber rounds v to about three significant digits.
+// formatNumber formats v with about three significant digits, using a k or M suffix for large values.
 func formatNumber(v float64) string {
 	switch {
 	case v >= 1e6:

@@ -18,7 +18,6 @@ type row struct {
 	against *row // the same configuration with the --against binary, or nil
 }
 
-// measureFunc runs a workload against a target and returns the measured sample.
 type measureFunc func(context.Context, *target) (sample, error)
 
 // nodeRows returns a row for each combination of cluster size and binary.

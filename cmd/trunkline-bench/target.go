@@ -18,7 +18,7 @@ const concurrency = 32
 type target struct {
 	*server
 	transport transport
-	api       sdk.API // App is empty for baseline servers and proxies
+	api       sdk.API // api.App is empty for baseline servers and proxies
 	tokens    []string
 	rooms     []string
 }

@@ -23,7 +23,7 @@ const (
 type transport struct {
 	name       string
 	dial       func(*target, context.Context) (net.Conn, error)
-	baseline   string // protocol of the matching baseline server, if there is one
+	baseline   string // protocol of the matching baseline server, or "" if there is none
 	tls        bool
 	legacy     bool // whether clients use the Hathora protocol
 	unreliable bool // whether messages are sent as datagrams; if so, dial must return a datagramConn

@@ -92,7 +92,7 @@ func numberAfter(text []byte, label string) float64 {
 	return sumFields(rest, 0)
 }
 
-// writeProfiles records a CPU profile of each Go process in s and saves the profiles in dir.
+// writeProfiles profiles the CPU of each Go process in s for d, but at least one second, and saves the profiles in dir.
 func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration) error {
 	prefix := strings.NewReplacer(",", "", " ", "-").Replace(s.name)
 	return runParallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {

@@ -95,8 +95,8 @@ type frame struct {
 	payload []byte
 }
 
-// splitFrame parses and unmasks the first frame in b. It returns the frame's length, or 0 if the frame is incomplete. It
-// avoids the gobwas/ws parser, which needs an io.Reader and would copy the data twice more.
+// splitFrame parses the first frame in b and unmasks it in place. n is the number of bytes consumed, or 0 if the frame is
+// incomplete. The gobwas/ws parser would need an io.Reader and two extra copies.
 func splitFrame(b []byte) (f frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil

@@ -58,7 +58,7 @@ func (s *appSettings) toChange() (admin.SettingsChange, error) {
 	}
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); err != nil {
-		return out, fmt.Errorf("invalid --login: %s must contain a JSON object such as {\"anonymous\":{}}: %w", s.Login, err)
+		return out, fmt.Errorf("parse --login %s: %w; the file must contain a JSON object such as {\"anonymous\":{}}", s.Login, err)
 	}
 	out.PinnedLogin = text
 	return out, nil

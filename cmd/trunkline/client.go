@@ -19,7 +19,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// adminFlags holds the flags for connecting to a node's admin API.
 type adminFlags struct {
 	Admin          []string `help:"Admin API URLs of one or more nodes. The command uses the first reachable node." placeholder:"URL" default:"http://127.0.0.1:7180"`
 	AdminTokenFile string   `help:"File (mode 0600) with the bearer token for the admin API." placeholder:"FILE"`
@@ -65,8 +64,8 @@ func bindAdmin(ctx context.Context, k *kong.Context) error {
 
 const probeTimeout = 2 * time.Second
 
-// firstReachable returns the client of the first node that responds, even with an error. It falls back to the last client
-// without probing it.
+// firstReachable returns the client of the first node that responds, even with an error. The last client is the fallback and
+// is never probed. clients must not be empty.
 func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client {
 	last := len(clients) - 1
 	for _, c := range clients[:last] {
@@ -117,7 +116,8 @@ func readOptionalSecret(flag, path string) (string, error) {
 
 const maxCAFileBytes = 4 << 20
 
-// loadCertPool returns a pool with the system's root certificates and the certificates in the PEM file at path.
+// loadCertPool returns a pool with the system's root certificates and those in the PEM file at path. flag is the flag name
+// to use in errors.
 func loadCertPool(flag, path string) (*x509.CertPool, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -141,7 +141,8 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// findApp resolves an app's ID, ID prefix or name to its full ID. The name "dev" selects the dev app.
+// findApp resolves an app's ID, ID prefix or name to its full ID. The name "dev" selects the dev app. An empty text yields
+// an empty ID, which means all apps.
 func findApp(ctx context.Context, client *admin.Client, text string) (string, error) {
 	switch {
 	case text == "":
@@ -168,5 +169,5 @@ func findApp(ctx context.Context, client *admin.Client, text string) (string, er
 	case 0:
 		return "", fmt.Errorf("no app matches %.64q; see 'trunkline apps list'", text)
 	}
-	return "", fmt.Errorf("%d apps match %.64q; use a longer ID prefix", len(found), text)
+	return "", fmt.Errorf("%d apps match %.64q; use the full ID from 'trunkline apps list'", len(found), text)
 }

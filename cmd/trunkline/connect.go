@@ -73,8 +73,8 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	return c.relayInput(ctx, cancel, client, w.stdin, ended)
 }
 
-// relayInput sends input lines until the input ends or the client stops. After the last line, it keeps the client running
-// for c.Wait so that replies can arrive.
+// relayInput sends lines from in until the input ends or the client stops. After the last line, it keeps the client running
+// for c.Wait so that replies can arrive. ended delivers the result of client.Run.
 func (c *connectCommand) relayInput(ctx context.Context, cancel context.CancelFunc, client *sdk.Client, in io.Reader, ended <-chan error) error {
 	typed := make(chan error, 1)
 	go func() { typed <- c.sendLines(ctx, client, in) }()
@@ -134,7 +134,7 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout.Duration())
 	defer cancel()
 	if err := client.Flush(ctx); err != nil {
-		return fmt.Errorf("flush messages: %w; check the backend or increase --timeout", err)
+		return fmt.Errorf("wait for the backend to acknowledge messages: %w; check the backend or increase --timeout", err)
 	}
 	return nil
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-// clientConfig builds the client configuration. It uses the admin API for the URLs and token, unless flags provide them.
+// clientConfig builds the SDK client's configuration. The node URLs and the user token come from the admin API, unless --url
+// and --token-file provide them.
 func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admin.Client, app appID) (cfg sdk.ClientConfig, err error) {
 	cfg = sdk.ClientConfig{App: app, Room: c.Room, Addrs: c.URL, TLS: &tls.Config{MinVersion: tls.VersionTLS12}}
 	if err := checkRoom(c.Room); err != nil {
@@ -56,11 +57,11 @@ func checkClientURL(text string) error {
 	u, err := url.Parse(text)
 	switch {
 	case err != nil || u.Hostname() == "":
-		return usageErrorf("invalid --url %.64q: use SCHEME://HOST:PORT", text)
+		return usageErrorf("invalid --url %.64q: must have the form SCHEME://HOST:PORT", text)
 	case !slices.Contains([]string{"ws", "wss", "tcp", "tls", "quic"}, u.Scheme):
 		return usageErrorf("invalid --url %.64q: scheme must be ws, wss, tcp, tls or quic", text)
 	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil:
-		return usageErrorf("invalid --url %.64q: keep only the scheme, host and port", text)
+		return usageErrorf("invalid --url %.64q: must not include a path, query or user name", text)
 	}
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
 	if bare := u.Port() == "" && !strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Scheme, "ws"); !bare && (err != nil || port == 0) {

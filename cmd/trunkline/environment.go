@@ -27,8 +27,8 @@ func parseEnviron(list []string) map[string]string {
 	return out
 }
 
-// assignVariables decides which flags can be set from the environment. Only node settings and admin connection flags
-// qualify. Otherwise a stray variable such as TRUNKLINE_YES could skip every confirmation prompt.
+// assignVariables assigns environment variables to node settings and admin connection flags. Other flags get none, so that a
+// stray variable such as TRUNKLINE_YES cannot skip confirmation prompts.
 func (s *flagResolver) assignVariables(k *kong.Kong) {
 	for _, command := range k.Model.Leaves(false) {
 		configuresNode := hasFlag(command.Flags, "config")

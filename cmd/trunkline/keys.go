@@ -25,7 +25,7 @@ func (c *keygenCommand) Run(w *cli) error {
 		return usageError{err}
 	}
 	if c.Output == "" && strings.HasSuffix(c.Name, ".key") {
-		return usageErrorf("the argument is the cluster name; to write the file %s, use 'trunkline keygen -o %s'", c.Name, c.Name)
+		return usageErrorf("cluster name %q looks like a file name; to write that file, use 'trunkline keygen -o %s'", c.Name, c.Name)
 	}
 	text, err := trust.Generate(c.Name)
 	if err != nil {

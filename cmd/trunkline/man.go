@@ -77,7 +77,7 @@ func commandFlags(program *kong.Node, command string) []*kong.Flag {
 	return program.Children[i].Flags
 }
 
-// placeholder returns the text that stands for a flag's value in help output, or "" for a boolean flag.
+// placeholder returns the name of a flag's value in help output, such as FILE, or "" for a boolean flag.
 func placeholder(f *kong.Flag) string {
 	if f.IsBool() {
 		return ""

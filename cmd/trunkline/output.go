@@ -19,7 +19,7 @@ type outputFlags struct {
 	JSON bool `name:"json" help:"Whether to print JSON instead of text."`
 }
 
-// print writes v as JSON if --json is set. Otherwise it calls rows and aligns the columns.
+// print writes v as JSON if --json is set. Otherwise it prints the table that rows writes, with aligned columns.
 func (l *outputFlags) print(w *cli, v any, rows func(table io.Writer)) error {
 	if l.JSON {
 		return printJSON(w.stdout, v)
@@ -92,7 +92,8 @@ type confirmFlag struct {
 	Yes bool `help:"Whether to skip the confirmation prompt."`
 }
 
-// confirm prints a warning and returns an error unless the operator types the given word. The --yes flag skips the prompt.
+// confirm prints warning and returns an error unless the operator types word. The prompt describes word with the phrase in
+// what, such as "its name". The --yes flag skips the prompt.
 func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 	if s.Yes {
 		return nil
@@ -104,7 +105,7 @@ func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 		_, _ = fmt.Fprintln(w.stderr) // end the prompt line, because the terminal echoed no newline
 	}
 	if typed != word {
-		return errors.New("canceled: the confirmation did not match; try again, or pass --yes to skip the confirmation")
+		return errors.New("canceled: the confirmation did not match; try again, or pass --yes to skip the prompt")
 	}
 	return nil
 }

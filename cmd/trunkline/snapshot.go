@@ -33,7 +33,7 @@ type snapshotOutput struct {
 	Term        uint64    `json:"term"`
 	Index       uint64    `json:"index"`
 	SavedAt     time.Time `json:"savedAt"`
-	SavedBy     string    `json:"savedBy"` // Raft server ID
+	SavedBy     string    `json:"savedBy"` // Raft server ID of the replica that saved the snapshot
 	Bytes       int64     `json:"bytes"`   // size of the table
 	Apps        int       `json:"apps"`
 	Backends    int       `json:"backends"`

@@ -99,7 +99,8 @@ func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) error {
 	return nil
 }
 
-// parseConfig parses a YAML mapping from flag names to scalars or lists of scalars. It rejects unknown and duplicate keys.
+// parseConfig parses a YAML configuration file and returns its values by flag name, with lists joined by commas. It rejects
+// duplicate keys and keys that are not in known.
 func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	text, err := io.ReadAll(io.LimitReader(r, maxConfigBytes+1))
 	if err != nil {

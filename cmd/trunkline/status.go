@@ -24,7 +24,7 @@ type statusOutput struct {
 	admin.Status
 	Checks  []admin.Check        `json:"checks"`
 	Cluster *admin.ClusterStatus `json:"cluster,omitempty"`
-	// ClusterError is set if the node responded but could not query the cluster.
+	// ClusterError is set instead of Cluster if the request for the cluster's status failed.
 	ClusterError string `json:"clusterError,omitempty"`
 }
 

@@ -16,7 +16,7 @@ import (
 type backend struct {
 	*sdk.Backend
 	name string
-	node atomic.Int64 // index of the node that holds the tunnel
+	node atomic.Int64 // index in demo.nodes of the node that holds the tunnel; -1 until attached
 	// crash closes the backend's sockets abruptly, as the kernel does for a killed process.
 	crash context.CancelFunc
 }

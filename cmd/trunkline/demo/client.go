@@ -18,8 +18,8 @@ type client struct {
 
 	sent         int
 	replies      int    // replies received, excluding duplicates
-	handled      int    // number of messages that the backends have handled, excluding duplicates
-	repeated     int    // messages that were handled a second time
+	handled      int    // messages handled by a backend, excluding duplicates
+	repeated     int    // duplicate deliveries to a backend
 	highestReply int    // highest message number in any reply
 	backend      string // name of the backend that sent the latest reply
 	latestReply  int    // message number in the latest reply

@@ -62,7 +62,7 @@ type demo struct {
 	stopped bool // whether the clients must stop sending
 }
 
-// Run runs the demo and prints its progress to out. It returns an error if Trunkline breaks a guarantee.
+// Run runs the demo and prints its progress to out. It returns an error if a step fails or a delivery guarantee is violated.
 func Run(ctx context.Context, o Options, out io.Writer) error {
 	dir, err := os.MkdirTemp("", "trunkline-demo-")
 	if err != nil {
@@ -167,7 +167,7 @@ func (d *demo) summarize(ctx context.Context) error {
 	})
 	fmt.Fprintf(d.out, summary, sent, handled, repeated, replies, sent-replies)
 	if unreported > 0 {
-		return fmt.Errorf("%d replies were lost without a call to OnGap", unreported)
+		return fmt.Errorf("check delivery: %d replies were lost, but the SDK reported no gap", unreported)
 	}
 	return nil
 }
