@@ -21,8 +21,8 @@ type Network interface {
 	Dial(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// From is a Network that dials from a given IP address. By default, all loopback connections come from 127.0.0.1, so a
-// listener cannot tell its peers apart.
+// From is a Network that dials from a given IP address, so that a listener can tell its loopback peers apart. They would
+// otherwise all connect from 127.0.0.1.
 type From struct {
 	Network
 	IP net.IP

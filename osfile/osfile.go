@@ -1,6 +1,6 @@
 // Package osfile reads, writes and locks private files, and hides the differences between operating systems.
 //
-// It rejects symbolic links and files that other users can access. It starts no goroutines.
+// OpenPrivate and ReadPrivate reject symbolic links and files that other users can access. The package starts no goroutines.
 //
 // Only the Unix version is tested. On Windows a file inherits the permissions of its directory.
 package osfile

@@ -10,7 +10,7 @@ const (
 	pieceSize = 63 << 10
 	// backlogOverhead approximates the memory that an empty backlog uses, in bytes.
 	backlogOverhead = 1 << 10
-	// largeMessage is the size above which the peer gets extra time to read a message.
+	// largeMessage is the size in bytes above which the peer gets extra time to read a message.
 	largeMessage = 64 << 10
 	// minReadRate is the read rate, in bytes per second, assumed when extending the deadline for large messages.
 	minReadRate = 16 << 10
@@ -134,8 +134,9 @@ func (l *backlog) takePiece() (p []byte, copied bool) {
 	return p, true
 }
 
-// checkOverdue reports whether the peer has missed its deadline for reading the backlog. If the peer has read all bytes that
-// were due, checkOverdue sets a new deadline for the current backlog. Large messages extend that deadline.
+// checkOverdue reports whether the peer has missed its deadline for reading the backlog. Once the peer has read all bytes
+// that were due, a new deadline starts for the pending bytes. The peer gets the allowed time, plus extra time for large
+// messages.
 func (l *backlog) checkOverdue(pending int, allowed time.Duration) bool {
 	now := time.Now()
 	if l.bytesDue > 0 {

@@ -205,7 +205,8 @@ type Shared struct {
 
 var sharedPool = sync.Pool{New: func() any { return new(Shared) }}
 
-// Share copies p into a message for [Writer.Append]. The caller holds one reference and must call Release.
+// Share copies p into a message for [Writer.Append] and charges its memory to owner. The caller holds one reference and must
+// call Release.
 func (b *Budget) Share(owner uint64, p []byte) *Shared {
 	return b.shareNoCopy(owner, append(TakeBuffer(len(p)), p...))
 }

@@ -20,7 +20,7 @@ type Options struct {
 	// closes the Conn with ErrSlow. Values above 2 GiB are capped. A single Write can be larger, as long as its buffered
 	// remainder fits.
 	MaxPending int
-	// Stall is how long the Conn waits for a peer that has stopped reading, before disconnecting the peer.
+	// Stall is the timeout for a write that makes no progress. Exceeding it closes the Conn with ErrSlow.
 	Stall time.Duration
 	// MaxDelay, if positive, is the timeout for a peer to read a Writer's backlog. A peer that takes longer is disconnected.
 	// Large messages extend the timeout. With MaxDelay set, a Writer holds back new bytes until the Conn has drained.
@@ -219,8 +219,8 @@ func (c *Conn) writeAll(p []byte) error {
 	return nil
 }
 
-// OnDrained registers f to run whenever the queue of pending bytes becomes empty, and when the Conn closes. f must not
-// block.
+// OnDrained registers f to run whenever the queue of pending bytes becomes empty, and when the Conn closes. It replaces any
+// earlier callback. f must not block.
 func (c *Conn) OnDrained(f func()) {
 	c.mu.Lock()
 	c.onDrained = f

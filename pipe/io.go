@@ -139,7 +139,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// readSocket does one non-blocking read.
+// readSocket does one non-blocking read. It returns errWouldBlock if no data is available.
 func readSocket(fd int, p []byte) (int, error) {
 	for {
 		n, err := readFD(fd, p)
@@ -189,7 +189,8 @@ func (w *Writer) Release(b []byte) {
 	w.mu.Unlock()
 }
 
-// Flush writes the batch, unless another goroutine is already flushing. It returns the connection's first error.
+// Flush writes the batch, unless another goroutine is already flushing or the destination is full. It returns the
+// connection's first error.
 func (w *Writer) Flush() error {
 	w.mu.Lock()
 	if w.flushing || w.isEmptyLocked() || w.destinationFull() {

@@ -15,7 +15,7 @@ type Writer struct {
 	base *Conn // the Conn underneath c, or nil
 
 	mu           sync.Mutex
-	flushing     bool // a goroutine is responsible for writing the batch
+	flushing     bool // a flush is running or paused
 	inFlight     int  // size of the write in progress
 	yieldBackoff int  // starting value of yieldSkips; grows while yielding adds nothing to the batch
 	yieldSkips   int  // number of upcoming FlushShared calls that will not yield

@@ -30,7 +30,7 @@ func Yield() {
 type selfPipe struct {
 	in  syscall.RawConn
 	out *os.File
-	b   [1]byte // owned by the goroutine that is in Read
+	b   [1]byte // guarded by in.Read, which runs one callback at a time
 }
 
 // yieldPipe returns the OS pipe for Yield, or nil if no pipe can be opened.

@@ -46,7 +46,7 @@ func (c *Candidate) betterThan(d *Candidate) bool {
 type Inputs struct {
 	Candidates []Candidate    // Choose reorders this slice
 	Region     string         // preferred region, if any
-	Taint      string         // name of a backend to use only as a last resort
+	Taint      string         // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
 	Random     uint64         // random number that selects the two candidates to compare
 }

@@ -2,7 +2,8 @@ package placement
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// Command is one conditional change of the table. Its result depends only on the table, the command and the entry's index.
+// Command is a conditional change to the table. Its result depends only on the table, the command and the index of its log
+// entry.
 type Command interface {
 	Kind() Kind
 	append(dst []byte) []byte
@@ -53,7 +54,7 @@ type Outcome uint8
 const (
 	Done      Outcome = iota + 1
 	Stale             // the command's precondition does not hold
-	Held              // the backend name or the lock is in use, and Result names the holder
+	Held              // the backend name or lock is in use; Result identifies the holder
 	NoBackend         // the backend is gone or belongs to another app
 	NoApp             // the app is unknown or being deleted
 	Full              // a limit is reached

@@ -7,9 +7,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Register attaches a backend to a node. If a live backend has the same name and incarnation, that backend keeps its rows
-// and its Gen increases. Otherwise Register adds a backend, and uses the entry's index as the backend ID. If the app is
-// unknown, Register creates the app with App.Listed unset.
+// Register attaches a backend to a node. If a live backend has the same name and incarnation, it keeps its rows and its Gen
+// increases. Otherwise Register adds a backend whose ID is the index of the log entry. An unknown app is created with
+// App.Listed unset.
 type Register struct {
 	App         wire.AppID
 	Key         [32]byte // public token key, stored only if Register creates the app

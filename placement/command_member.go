@@ -98,9 +98,9 @@ func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Recover starts a new generation of a cluster that may have lost recent entries. It ends all leases, so all backends are
-// marked as gone and their rooms can be placed again. New epochs exceed all earlier epochs. The outcome is Stale unless the
-// generation increases.
+// Recover starts a new cluster generation after a failure that may have lost recent log entries. It ends all leases, so all
+// backends are marked as gone and their rooms can be placed again. New epochs exceed all earlier epochs. The outcome is
+// Stale unless the generation increases.
 type Recover struct {
 	Generation  uint32
 	Incarnation [16]byte // the cluster's new random ID, never zero

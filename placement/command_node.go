@@ -121,7 +121,7 @@ func (e *EndLease) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// endLeases ends every lease that matches the predicate, with the effects described at [EndLease].
+// endLeases applies the effects of [EndLease] to every lease for which match returns true. at is the proposer's Unix time.
 func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
 	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool {

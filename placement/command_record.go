@@ -54,7 +54,7 @@ func (p *PutRecord) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteRecords removes a record, and all records with the prefix Name + "/".
+// DeleteRecords removes the named record and all records whose names start with Name + "/".
 type DeleteRecords struct{ Name string }
 
 func (*DeleteRecords) Kind() Kind { return KindDeleteRecords }

@@ -43,7 +43,7 @@ type requestGroup struct {
 	mode      groupMode
 	request   Request
 	epoch     wire.Epoch // epoch of the entry that first applied the request
-	remaining []byte     // remembered results that remain to be replayed
+	remaining []byte     // encoded results that have yet to be replayed
 }
 
 type groupMode uint8

@@ -55,8 +55,8 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done, Epoch: epoch}
 }
 
-// Move reassigns a room after its backend is gone. A pending or tentative row keeps that state. Row.Taint records the old
-// backend's name, unless the new backend has the same name.
+// Move reassigns a room after its backend is gone. The row's epoch must equal Expect. A pending or tentative row keeps that
+// state. Row.Taint records the old backend's name, unless the new backend has the same name.
 type Move struct {
 	App    wire.AppID
 	Room   wire.RoomID
@@ -135,7 +135,8 @@ func (f *Confirm) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// Remove deletes a row if the row is pending or tentative, or if its backend is gone. Removing a missing row succeeds.
+// Remove deletes a row that is pending, tentative or free. The outcome is Stale for any other row, or if Epoch does not
+// match. Removing a missing row succeeds.
 type Remove struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -156,7 +157,7 @@ func (m *Remove) apply(c *tableState, index uint64) Result {
 	return c.removeRow(m.App, row, known, m.Epoch, index)
 }
 
-// Release deletes a row in any state, after its backend has released the room.
+// Release records that a backend has given up a room. Unlike Remove, it deletes the row in any state.
 type Release struct {
 	App   wire.AppID
 	Room  wire.RoomID

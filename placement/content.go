@@ -209,7 +209,7 @@ func (c *tableState) releaseTaint(slot uint32) {
 // appData and the fields below it.
 type appEntry struct {
 	id      wire.AppID
-	key     uint64 // first bytes of id, for hashing
+	key     uint64 // first 8 bytes of id, for hashing
 	slot    uint32
 	removed atomic.Bool // the app was removed, and its slot may be reused
 
@@ -227,10 +227,9 @@ type appData struct {
 	secrets   []Secret
 	settings  AppSettings
 	lastLogin []byte
-	idleSince uint64 // index at which the app became idle, or 0
+	idleSince uint64 // log index at which the app became idle, or 0
 }
 
-// isUnused reports whether the app is unlisted and has neither backends nor rows.
 func (e *appEntry) isUnused() bool {
 	return !e.listed && e.rooms == 0 && len(e.live) == 0 && e.gone == 0
 }

@@ -14,7 +14,7 @@ const MaxLevel = 1
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of Trunkline is too old")
 
-// CheckLevel returns an error that wraps ErrLevel if level > known. The caller passes its highest supported level as known.
+// CheckLevel returns an error that wraps ErrLevel if level exceeds known, the highest level that the caller supports.
 func CheckLevel(level, known uint16) error {
 	if level <= known {
 		return nil

@@ -31,12 +31,12 @@ type HeldError struct {
 }
 
 func (e *HeldError) Error() string {
-	return fmt.Sprintf("%v: backend %d is attached to node lease %d with gen %d", ErrHeld, e.Backend, e.Node, e.Gen)
+	return fmt.Sprintf("%v (backend %d, generation %d, node lease %d)", ErrHeld, e.Backend, e.Gen, e.Node)
 }
 
 func (e *HeldError) Unwrap() error { return ErrHeld }
 
-// CreateRequest asks for a new room.
+// CreateRequest holds the app and placement preferences for a new room.
 type CreateRequest struct {
 	App    wire.AppID
 	Region string         // preferred region
@@ -56,7 +56,7 @@ type PlaceRequest struct {
 	Room   wire.RoomID
 	Region string
 	Avoid  wire.BackendID
-	// KeepRemoved applies if the new row is removed before Place returns. Place then returns a zero Row instead of retrying.
+	// KeepRemoved makes Place return a zero Row instead of retrying if the new row is removed during the call.
 	KeepRemoved bool
 }
 

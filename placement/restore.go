@@ -104,12 +104,12 @@ func (s *restorer) nextSection() (byte, []byte, error) {
 	}
 	s.buf.Reset()
 	if m, err := io.CopyN(&s.buf, s.r, int64(n)+4); err != nil {
-		return 0, nil, snapshotError("section %d truncated after %d of %d bytes: %v", head[0], m, n, err)
+		return 0, nil, snapshotError("section %d truncated after %d of %d bytes: %v", head[0], m, n+4, err)
 	}
 	payload, tail := s.buf.Bytes()[:n], s.buf.Bytes()[n:]
 	crc := crc32.Update(crc32.Checksum(head[:], castagnoli), castagnoli, payload)
 	if crc != binary.BigEndian.Uint32(tail) {
-		return 0, nil, snapshotError("section %d does not match its checksum", head[0])
+		return 0, nil, snapshotError("checksum mismatch in section %d", head[0])
 	}
 	s.sum.Write(head[:])
 	s.sum.Write(s.buf.Bytes())
@@ -173,8 +173,13 @@ func (s *restorer) readNodes(in *reader) error {
 		if s.version > 3 {
 			rec.region, rec.ended = in.text(MaxRegion), int64(in.u64())
 		}
-		if _, twice := s.c.nodes[id]; twice || in.failed || len(s.c.nodes) >= maxNodes {
+		switch _, twice := s.c.nodes[id]; {
+		case in.failed:
 			return snapshotError("malformed node %q", id)
+		case twice:
+			return snapshotError("duplicate node %q", id)
+		case len(s.c.nodes) >= maxNodes:
+			return snapshotError("more than %d nodes", maxNodes)
 		}
 		s.c.nodes[id] = rec
 	}
@@ -195,8 +200,13 @@ func (s *restorer) readNodes(in *reader) error {
 func (s *restorer) readKeys(in *reader) error {
 	for range in.u32() {
 		k := Key{ID: in.text(MaxKeyID), Public: in.hash(), Lease: in.lease(), Retired: int64(in.u64())}
-		if _, twice := s.c.keys[k.ID]; twice || in.failed || len(s.c.keys) >= MaxKeys {
-			return snapshotError("malformed key %q", k.ID)
+		switch _, twice := s.c.keys[k.ID]; {
+		case in.failed:
+			return snapshotError("malformed token key %q", k.ID)
+		case twice:
+			return snapshotError("duplicate token key %q", k.ID)
+		case len(s.c.keys) >= MaxKeys:
+			return snapshotError("more than %d token keys", MaxKeys)
 		}
 		s.c.keys[k.ID] = k
 	}
@@ -207,8 +217,11 @@ func (s *restorer) readApp(in *reader) error {
 	id := in.app()
 	st := appData{listed: in.bool(), deleting: in.bool(), version: in.u64(), secrets: in.secrets(), settings: in.settings()}
 	st.lastLogin, st.idleSince = in.bytes(MaxLogin), in.u64()
-	if in.failed || s.c.appIndex.find(id) != nil {
+	if in.failed {
 		return snapshotError("malformed app %s", id)
+	}
+	if s.c.appIndex.find(id) != nil {
+		return snapshotError("duplicate app %s", id)
 	}
 	e := s.c.addApp(id)
 	e.appData = st
@@ -265,7 +278,7 @@ func (s *restorer) readRow(in *reader) error {
 	r := storedRow{room: in.room(), epoch: in.epoch()}
 	backend, flags, taint := in.u32(), rowFlags(in.u8AtMost(uint8(allFlags))), in.u32()
 	if in.failed || int(app) >= len(s.apps) || int(backend) >= len(s.backends) || int(taint) > len(s.taints) {
-		return snapshotError("malformed row of room %s", r.room)
+		return snapshotError("malformed row for room %s", r.room)
 	}
 	e := s.apps[app]
 	r.app, r.backend, r.flags = e.slot, s.backends[backend], flags
@@ -294,14 +307,16 @@ func (s *restorer) readRow(in *reader) error {
 func (s *restorer) readEnd(in *reader) error {
 	rows, sum := in.u64(), in.hash()
 	switch {
-	case in.failed || !bytes.Equal(sum[:], s.prefixSum):
+	case in.failed:
+		return snapshotError("final section is truncated")
+	case !bytes.Equal(sum[:], s.prefixSum):
 		return snapshotError("checksum mismatch")
 	case rows != uint64(s.c.rows):
 		return snapshotError("found %d rows, want %d", s.c.rows, rows)
 	}
 	for slot, n := range s.c.rowCounts {
 		if b := s.c.backends.get(uint32(slot)); b != nil && b.Gone && n == 0 {
-			return snapshotError("backend %d is gone and has no rows", b.ID)
+			return snapshotError("backend %d should have been removed: it is gone and has no rows", b.ID)
 		}
 	}
 	return nil
@@ -332,7 +347,7 @@ func (s *restorer) readRequests(in *reader) error {
 	lease, q := in.lease(), &requestLog{maxEvicted: in.u64()}
 	n := int(in.u16())
 	if _, twice := s.c.requests[lease]; twice || in.failed || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
-		return snapshotError("malformed requests of node lease %d", lease)
+		return snapshotError("malformed request log for node lease %d", lease)
 	}
 	above := q.maxEvicted
 	for range n {
@@ -344,15 +359,18 @@ func (s *restorer) readRequests(in *reader) error {
 		m.results = slices.Clone(in.next(int(size)))
 		for r := (reader{b: m.results}); len(r.b) > 0; {
 			if r.result(m.epoch); r.failed {
-				return snapshotError("malformed results of request %d of node lease %d", m.counter, lease)
+				return snapshotError("request %d of node lease %d has malformed results", m.counter, lease)
 			}
 		}
 		above = m.counter
 		q.list = append(q.list, m)
 		q.bytes += len(m.results)
 	}
-	if in.failed || q.bytes > maxResultBytes {
-		return snapshotError("malformed requests of node lease %d", lease)
+	if in.failed {
+		return snapshotError("request log for node lease %d is truncated", lease)
+	}
+	if q.bytes > maxResultBytes {
+		return snapshotError("request log for node lease %d has %d bytes of results, limit is %d", lease, q.bytes, maxResultBytes)
 	}
 	s.c.requests[lease] = q
 	return nil

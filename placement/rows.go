@@ -64,7 +64,7 @@ func newBlock(groups int) *block {
 type shard struct {
 	version atomic.Uint64
 	block   atomic.Pointer[block]
-	used    int  // number of rows, used only by the writer
+	used    int  // number of rows; only the writer accesses it
 	shared  bool // a snapshot references the block, so the writer must copy it before writing
 }
 
@@ -95,7 +95,8 @@ const (
 	highBits = 0x8080808080808080
 )
 
-// zeroBytes sets the high bit of every zero byte of w. Bytes above the lowest zero byte may be false positives.
+// zeroBytes returns a mask with the high bit set for every zero byte of w. Bytes above the lowest zero byte may be false
+// positives.
 func zeroBytes(w uint64) uint64 { return (w - lowBits) &^ w & highBits }
 
 // load reads the row at a position. A concurrent write can tear the row, so lock-free callers must check the shard's version

@@ -244,7 +244,8 @@ func (s *Snapshot) writeTaints(o *sectionWriter) []uint32 {
 	return place
 }
 
-// writeRows writes one section per nonempty shard. A row has this form:
+// writeRows writes one section per nonempty shard. apps, backends and taints map slots to positions in the snapshot. A row
+// has this form:
 //
 //	u32 app | u64 room | u64 epoch | u32 backend | u8 flags | u32 taint position + 1, or 0
 func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) {

@@ -99,7 +99,7 @@ func (t *Table) Changed() <-chan struct{} {
 	return t.changed
 }
 
-// WaitIndex waits until the table has applied index or ctx ends.
+// WaitIndex waits until the table has applied the entry at index. It returns ctx.Err() if ctx is done first.
 func (t *Table) WaitIndex(ctx context.Context, index uint64) error {
 	for t.Index() < index {
 		changed := t.Changed()
@@ -163,7 +163,7 @@ func (c *tableState) endGroup() {
 	known.add(appliedRequest{counter: g.request.Counter, epoch: g.epoch, results: slices.Clone(c.results)})
 }
 
-// LevelOf returns the feature level that cmd requires. Commands above level 1 have a NeedsLevel method.
+// LevelOf returns the feature level that cmd requires: the result of its NeedsLevel method, or 1 if it has none.
 func LevelOf(cmd Command) uint16 {
 	if c, ok := cmd.(interface{ NeedsLevel() uint16 }); ok {
 		return c.NeedsLevel()
@@ -171,7 +171,7 @@ func LevelOf(cmd Command) uint16 {
 	return 1
 }
 
-// checkLevels returns ErrLevel if a command would raise the table to an unsupported level.
+// checkLevels returns an error that wraps ErrEntry and ErrLevel if a command would raise the table to an unsupported level.
 func (t *Table) checkLevels(commands []Command) error {
 	for _, cmd := range commands {
 		if r, ok := cmd.(*RaiseLevel); ok && r.Level > t.maxLevel {
@@ -338,7 +338,7 @@ func DecodeEntry(entry []byte) ([]Command, error) {
 			return nil, fmt.Errorf("%w: unknown command kind %d", ErrEntry, kind)
 		}
 		if n > len(b)-4 {
-			return nil, fmt.Errorf("%w: body of command kind %d is truncated", ErrEntry, kind)
+			return nil, fmt.Errorf("%w: body of command kind %d is truncated after %d of %d bytes", ErrEntry, kind, len(b)-4, n)
 		}
 		r := reader{b: b[4 : 4+n]}
 		c.decode(&r)
@@ -409,7 +409,8 @@ func (r *reader) u8AtMost(limit uint8) uint8 {
 
 func (r *reader) bool() bool { return r.u8AtMost(1) == 1 }
 
-// bytes returns a copy of a field of at most limit bytes, or nil if the field is empty.
+// bytes reads a length-prefixed field and returns a copy, or nil if it is empty. A length above limit marks the reader as
+// failed.
 func (r *reader) bytes(limit int) []byte {
 	n := int(r.u16())
 	if n > limit {

@@ -68,7 +68,7 @@ type NodeInfo struct {
 	Ended int64
 }
 
-// ClusterInfo identifies a cluster. Recover changes Generation and Incarnation, and the other fields are fixed.
+// ClusterInfo identifies a cluster. It is fixed after Form, except that Recover changes Generation and Incarnation.
 type ClusterInfo struct {
 	Name        string // at most MaxName bytes
 	Profile     uint8  // OneRegion or MultiRegion
@@ -107,7 +107,7 @@ const (
 type AppSettings struct {
 	Name        string // display name, at most MaxName bytes
 	MaxRooms    uint64 // defaults to DefaultMaxRooms
-	MaxMessage  uint32 // maximum size of a client message, capped by the node's limit
+	MaxMessage  uint32 // maximum size of a client message in bytes, capped by the node's limit
 	MaxConns    uint32 // maximum client connections per node
 	Greeting    bool   // send a CONNECTED frame to each legacy backend that registers
 	URLTokens   Switch // whether legacy clients may pass their token in the URL
@@ -129,7 +129,7 @@ func SecretOf(secret string) Secret {
 // App is a tenant. Secrets and Settings.PinnedLogin alias the table's memory and must not be modified.
 type App struct {
 	ID       wire.AppID
-	Listed   bool     // created by an operator, rather than by a backend's registration
+	Listed   bool     // an operator created or configured the app with SetApp
 	Version  uint64   // index of the entry that last changed the app's secrets or settings
 	Secrets  []Secret // an unlisted app has a single secret, which hashes to the app ID
 	Settings AppSettings

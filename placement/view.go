@@ -61,7 +61,7 @@ func (t *Table) AllBackends() []Backend {
 	return t.backends(func(i *Backend) bool { return !i.Gone })
 }
 
-// BackendsAt returns the IDs of the live backends attached to a node, in unspecified order.
+// BackendsAt returns the IDs of the live backends attached under a node lease, in unspecified order.
 func (t *Table) BackendsAt(node wire.LeaseID) []wire.BackendID {
 	c, done := t.readLock()
 	defer done()

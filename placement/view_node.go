@@ -25,7 +25,7 @@ func (t *Table) Lease(id wire.LeaseID) (Lease, bool) {
 	return Lease{}, false
 }
 
-// NodeInfo looks up a node by ID. The table knows every node that has ever had a lease or a pinned key.
+// NodeInfo looks up a node by ID. The table retains every node that has ever had a lease or a pinned key.
 func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 	c, done := t.readLock()
 	defer done()

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// WaitForCluster waits until all nodes are ready. With three or more nodes, it also waits for
-// three voters, so that the cluster survives the loss of any one node.
+// WaitForCluster waits up to a minute for all nodes to become ready. With three or more nodes, it also waits for three
+// voters, so that the cluster survives the loss of any one node.
 func WaitForCluster(ctx context.Context, nodes []*Dev) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -49,7 +49,7 @@ func (d *Dev) checkVoters(ctx context.Context, want int) error {
 		}
 	}
 	if voters < want {
-		return fmt.Errorf("cluster has %d voters, want %d", voters, want)
+		return fmt.Errorf("cluster has %d voters, want at least %d", voters, want)
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 const startTimeout = 20 * time.Second
 
-// Ports holds the addresses of a node, each as host:port.
+// Ports holds the contents of a node's ports file. Addresses have the form host:port.
 type Ports struct {
 	Client string // accepts plain and TLS connections
 	Tunnel string
@@ -118,7 +118,7 @@ func ReadPorts(file string) (Ports, error) {
 		CAFile                                string
 	}
 	if err := json.Unmarshal(text, &p); err != nil {
-		return Ports{}, fmt.Errorf("parse ports file: %w", err)
+		return Ports{}, fmt.Errorf("parse ports file %s: %w", file, err)
 	}
 	if p.Client[0] == "" {
 		return Ports{}, fmt.Errorf("ports file %s has no client address", file)

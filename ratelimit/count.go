@@ -57,8 +57,8 @@ type HalfOpen[C comparable] struct {
 	conns map[C]struct{}
 }
 
-// Add inserts conn. If the set already holds limit connections, Add evicts a random connection and returns it for the caller
-// to close.
+// Add inserts conn. If the set already holds limit connections, Add first evicts a random one and returns it with ok set.
+// The caller must close the evicted connection.
 func (h *HalfOpen[C]) Add(conn C, limit int) (evicted C, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

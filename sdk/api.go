@@ -21,7 +21,7 @@ const maxResponse = 64 << 10
 // It is safe for concurrent use and does not retry. If the node rejects a request, the
 // error wraps an [*APIError].
 type API struct {
-	// URL is the address of the node's client port, such as "https://edge.example.com".
+	// URL is the base URL of the node's client port, such as "https://edge.example.com".
 	URL string
 	// App is the app's ID, 64 lowercase hex digits.
 	App string
@@ -128,7 +128,7 @@ func doJSON(client *http.Client, req *http.Request, result any) error {
 		return apiErr
 	}
 	if err := json.Unmarshal(body, result); err != nil {
-		return fmt.Errorf("decode response: %w", err)
+		return fmt.Errorf("decode response: %w; check that the URL points to a node's client port", err)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (c *Client) findNearest(ctx context.Context, addr string) string {
 	return u.String()
 }
 
-// fetchRegions returns the host and port of one node in each region. rtt is the duration of the
+// fetchRegions queries the node at u and returns the host:port of one node in each region. rtt is the duration of the
 // request, excluding connection setup.
 func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (hosts []string, rtt time.Duration, err error) {
 	target := url.URL{Scheme: "https", Host: u.Host, Path: "/discovery/v2/ping"}

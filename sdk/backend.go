@@ -56,8 +56,8 @@ type BackendConfig struct {
 	// Version is the optional version of the backend program, at most 64 bytes.
 	Version string
 	// Capacity is a soft limit on both the number of sessions and the number of rooms. Once either number reaches Capacity,
-	// the cluster prefers other backends for new rooms. If Load is set, the cluster uses that utilization instead of the
-	// session count. Zero means 1,000 rooms and any number of sessions.
+	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the session count as the measure
+	// of utilization. Zero means 1,000 rooms and any number of sessions.
 	Capacity int
 	// Login optionally sets the app's login providers.
 	Login *Login
@@ -83,7 +83,7 @@ type BackendConfig struct {
 	Log *slog.Logger
 }
 
-// Secret is an app's secret. It prints as ***.
+// Secret is an app's secret. It prints as *** to keep it out of logs.
 type Secret = wire.Secret
 
 // Login is the login configuration of an app.

@@ -26,8 +26,8 @@ const (
 	// dialTimeout limits the total time for a client's dial and handshake. It is also the upper bound for a backend's dial
 	// timeout.
 	dialTimeout = 10 * time.Second
-	// initialDialTimeout is the timeout of a backend's first dial. Dialing and registering together may take twice as long.
-	// A backend loses its rooms 7.5 seconds after its node fails, so an attempt must time out before then.
+	// initialDialTimeout is the timeout of a backend's first dial. The timeout for dialing plus registering is twice this
+	// value. It must stay below 7.5 seconds, the time after a node failure at which a backend loses its rooms.
 	initialDialTimeout = 3 * time.Second
 	defaultRejoinWait  = 10 * time.Second
 )

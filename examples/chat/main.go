@@ -23,7 +23,7 @@ func main() {
 		room.Data, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		return err
 	}
-	show := func(room *sdk.Room) error { // sends all messages, including those that a client missed during a crash
+	show := func(room *sdk.Room) error { // sends the whole history, so clients catch up after a crash
 		history, err := os.ReadFile(room.Data.(*os.File).Name())
 		if err != nil {
 			return err

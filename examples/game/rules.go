@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -75,7 +74,7 @@ func handleGuess(r *sdk.Room, from *sdk.Session, data []byte) {
 	}
 }
 
-var errNumber = errors.New("send a number")
+var errNumber = fmt.Errorf("send a number from 1 to %d", maxNumber)
 
 func parseNumber(text []byte) (int, error) {
 	n, err := strconv.Atoi(string(text))

@@ -89,7 +89,7 @@ func TestGame(t *testing.T) {
 	a.SendText(t, "80")
 	a.Expect(t, "lower")
 	a.SendText(t, "many")
-	a.Expect(t, "send a number")
+	a.Expect(t, "send a number from 1 to 100")
 	a.SendText(t, "42")
 	a.Expect(t, "it was 42, found with 3 guesses")
 	b.Expect(t, "it was 42, found with 3 guesses")
