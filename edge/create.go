@@ -27,8 +27,8 @@ var (
 	errNoTunnel = errors.New("backend has no tunnel")
 )
 
-// Create creates a room and returns its ID once a backend has the room. If the app has no backend, Create waits up to
-// Config.BackendWait for a backend to attach.
+// Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
+// to Config.BackendWait for one to attach.
 //
 // Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig and api.ErrBusy.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
@@ -127,9 +127,8 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	return err
 }
 
-// rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. While the
-// cluster has no leader, rollBack keeps retrying in the background. Otherwise the row would leak, because the leader keeps
-// the pending rows of live nodes.
+// rollBack removes the row of a room that could not be created, and waits up to Config.AcceptWait for the commit. It keeps
+// retrying temporary failures in the background, because the leader never cleans up the pending rows of a live node.
 func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 	done := make(chan struct{})
 	r.env.Go(func(ctx context.Context) {

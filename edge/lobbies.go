@@ -13,8 +13,8 @@ func (r *Router) Lobbies(app wire.AppID, region string, limit int) []api.Lobby {
 	return r.lobbies.listPublic(app, region, limit)
 }
 
-// lobbyStore holds the lobbies created on this node, oldest first. The lobby of an ended room stays in memory until the
-// app's next listing, or until the store is full.
+// lobbyStore holds the lobbies created on this node, oldest first. It removes the lobbies of ended rooms lazily, when the
+// app's lobbies are listed or the store is full.
 type lobbyStore struct {
 	maxWeight  int
 	roomExists func(wire.AppID, wire.RoomID) bool

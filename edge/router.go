@@ -7,8 +7,8 @@
 //   - Package bridge connects the sessions of one node to the backends of another.
 //
 // The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and
-// proposes changes through a [Placer]. It never chooses a backend. The only application data that it stores are lobbies and
-// messages in transit.
+// proposes changes through a [Placer]. It never chooses a backend. It stores no application data except lobbies and messages
+// in transit.
 //
 // [New] starts no goroutines. [Router.Run] owns the goroutines of all parts, and returns after they have ended.
 package edge
@@ -143,7 +143,7 @@ func (r *Router) ServeTunnels(ctx context.Context, ln net.Listener, tlsConfig *t
 	return r.owner.Serve(ctx, ln, tlsConfig)
 }
 
-// ServeLink hands a peer's connection to its link, or closes the connection if the handshake fails.
+// ServeLink attaches an incoming connection from a peer to its link. It closes the connection if the handshake fails.
 func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) {
 	if err := r.bridge.Links.Serve(ctx, nc, from); err != nil && ctx.Err() == nil && r.env.MayLog("link", "") {
 		r.env.Log.Warn("link connection refused", "node", uint64(from), "err", err)

@@ -37,8 +37,8 @@ func (f *wsDecoder) release() {
 	f.part, f.fragments = nil, 0
 }
 
-// closeReplyCode returns the code to send in reply to a close frame, normally the client's own code. It returns 1000 for an
-// empty frame, and an error code for a malformed frame.
+// closeReplyCode returns the code to send in reply to a close frame, normally the client's own code. It returns CodeNormal
+// for an empty frame, and CodeProtocol or CodeBadData for a malformed frame.
 func closeReplyCode(payload []byte) wire.Code {
 	switch {
 	case len(payload) == 0:

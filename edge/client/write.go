@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file holds the functions that carry messages and control frames from Out to the socket.
+// This file implements a client's write path, which encodes messages and control frames and queues them for the socket.
 
 // minSharedSize is the size of the smallest message that Deliver wraps in a pipe.Shared, even for a single recipient.
 // Package pipe then avoids further copies and gives the client more time to read the message.

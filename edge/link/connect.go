@@ -140,8 +140,8 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 	return nil
 }
 
-// findOrCreateStream returns the stream with the ID in h. On the dialer's first connection it creates that stream, replacing
-// the link's previous stream. It returns nil if h tries to resume an unknown stream.
+// findOrCreateStream returns the stream with the ID in h, and reports whether the stream is new. A new stream replaces the
+// link's previous stream. The result is nil if h tries to resume an unknown stream, or after shutdown.
 //
 // A new stream's reader starts immediately, because the first handshake may fail and a retry reuses the stream.
 func (l *Links) findOrCreateStream(h *hello) (s *stream, fresh bool) {

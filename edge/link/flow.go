@@ -52,8 +52,8 @@ type Flow struct {
 	closed   atomic.Bool
 }
 
-// Flow opens a flow to a backend on another node. The link buffers frames until that node is reachable. After
-// Receiver.Ended, the caller may open a new flow, with backoff.
+// Flow opens a flow to a backend on another node. The link buffers frames until that node is reachable. If the flow ends,
+// the caller should back off before opening another.
 func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
 	for {
 		s := l.outgoingStream(to, l.linkIndex(backend))

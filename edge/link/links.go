@@ -23,9 +23,9 @@ type Config struct {
 	Links int
 	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow.
 	Ring int
-	// A link sends a standalone acknowledgement once AckBytes of input are unacknowledged, or AckDelay after the input
-	// arrived.
+	// AckBytes is the number of unacknowledged input bytes that triggers an immediate acknowledgement.
 	AckBytes int
+	// AckDelay is the longest time that a link waits before it acknowledges input.
 	AckDelay time.Duration
 	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout.
 	Heartbeat, Silence time.Duration
@@ -195,8 +195,7 @@ func (l *Links) outgoingStream(to wire.LeaseID, link int) *stream {
 	return s
 }
 
-// End closes all links to and from a peer, and removes the peer from the result of Peers. Call End when the peer's lease has
-// ended.
+// End closes all links to and from a peer whose lease has ended. Afterwards, Peers no longer lists that peer.
 func (l *Links) End(peer wire.LeaseID) {
 	for _, s := range l.streams() {
 		if s.peer == peer {

@@ -76,7 +76,8 @@ func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
 	binary.BigEndian.PutUint32(b[4:], flow)
 }
 
-// Pending returns the link's backlog in bytes. At 64 KiB or more, the sender must pause until Receiver.Writable is called.
+// Pending returns the link's backlog in bytes. If the result is 64 KiB or more, the caller must stop sending until
+// Receiver.Writable is called.
 func (f *Flow) Pending() int {
 	if f.link == nil {
 		return 0

@@ -15,10 +15,10 @@ type peerCounters struct {
 // Peer describes the links to and from another node.
 type Peer struct {
 	Lease wire.LeaseID
-	// Links is the number of links in both directions. Connected is the number of those links that have a connection. Since
-	// is the start of the longest ongoing disconnection, or zero if there is none.
+	// Links counts the links in both directions, and Connected counts those that are currently connected.
 	Links, Connected int
-	Since            time.Time
+	// Since is the start of the longest ongoing disconnection, or zero if all links are connected.
+	Since time.Time
 	// Flows counts the flows in both directions.
 	Flows int
 	// Pending is the number of unsent bytes, and Unacked the number of unacknowledged bytes.

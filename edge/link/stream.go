@@ -53,7 +53,7 @@ type stream struct {
 	out            ring
 	sent           uint64 // position of the next byte to send
 	writing        bool   // a goroutine is in flush
-	idle           bool   // nothing was written since the last heartbeat tick
+	idle           bool   // no writes since the last heartbeat tick
 	shuttingDown   bool   // the node is shutting down, so kindEnd follows the queued bytes
 	conn           *connection
 	connChanged    chan struct{} // closed when conn changes
@@ -247,7 +247,8 @@ func (s *stream) shutdown() {
 	s.fail(net.ErrClosed)
 }
 
-// finishedSending reports whether the kernel has accepted the end record, or the connection is gone.
+// finishedSending reports whether shutdown can stop waiting, because the end record has reached the socket or the connection
+// is gone.
 func (s *stream) finishedSending() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

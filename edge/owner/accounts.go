@@ -16,23 +16,23 @@ const (
 	confirmDelay = 10 * time.Second
 	// leaveTTL is how long the node keeps trying to notify an unreachable backend that a user has left.
 	leaveTTL = 10 * time.Minute
-	// maxLeaves is the maximum number of pending leaves per backend process. Further leaves are not recorded.
+	// maxLeaves is the maximum number of pending leave notifications per backend process. The node drops any excess.
 	maxLeaves = 100_000
-	// maxLedgers limits the number of backend processes with pending leaves. Above the limit, the node drops the leaves of
-	// backends that are gone.
+	// maxLedgers limits the number of backend processes with pending leave notifications. Above the limit, the node drops
+	// the notifications for backends that are gone.
 	maxLedgers = 10_000
 )
 
-// Accounts tracks the users that each backend process has in each room, so that the backend learns of every leave. It is
-// safe for concurrent use.
+// Accounts tracks the users in each room of each backend process, so that the backend is notified whenever a user leaves. It
+// is safe for concurrent use.
 //
 // A legacy backend keeps a user until it receives UNSUBSCRIBE, even across reconnects. An account therefore counts each
-// user's sessions, and records a leave when the last session ends. The node sends the leave to every new tunnel of the
-// process, until one tunnel has worked for confirmDelay. The leave is canceled if the user joins again.
+// user's sessions, and queues a leave notification when the last session ends. The node resends the notification on every
+// new tunnel of the process, until one tunnel has worked for confirmDelay. The notification is canceled if the user rejoins.
 //
 // A native backend tracks sessions itself. Its accounts hold only the sessions that ended while it was unreachable.
 //
-// Both the client's node and the owner node keep an account, so a leave is still delivered if one of the two nodes fails.
+// Both the client's node and the owner node keep an account, so the notification survives the failure of either node.
 type Accounts struct {
 	owner *Owner
 
@@ -43,14 +43,14 @@ type Accounts struct {
 // ledger holds the accounts of one backend process.
 type ledger struct {
 	accounts map[wire.RoomID]*account
-	pending  map[wire.RoomID]*account // accounts with pending leaves
+	pending  map[wire.RoomID]*account // accounts with pending leave notifications
 	leaves   int
 }
 
 type account struct {
 	sessions map[string]int // open sessions per user
 	leaves   map[leaveKey]*leave
-	loading  bool // the backend is loading the room, so leaves stay queued
+	loading  bool // the backend is loading the room, so notifications stay queued
 }
 
 type leaveKey struct {
@@ -60,8 +60,8 @@ type leaveKey struct {
 
 type leave struct {
 	session tunnel.Session
-	sentTo  Attachment // zero if the leave is unsent
-	since   time.Time  // when the leave was recorded or last sent
+	sentTo  Attachment // tunnel that last carried the notification; zero if unsent
+	since   time.Time  // when the notification was queued or last sent
 }
 
 // updateAccount calls change with the account of a room, and creates the account if necessary.
@@ -82,8 +82,8 @@ func (as *Accounts) updateAccount(p Process, id wire.RoomID, change func(l *ledg
 	change(l, a)
 }
 
-// reindex updates the ledger's leave count and maps after an account has changed. leavesBefore is the number of leaves that
-// the account had before the change.
+// reindex updates the ledger's counter and maps after account a has changed. leavesBefore is len(a.leaves) before the
+// change.
 func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
 	l.leaves += len(a.leaves) - leavesBefore
 	if len(a.leaves) > 0 {
@@ -96,8 +96,8 @@ func (l *ledger) reindex(id wire.RoomID, a *account, leavesBefore int) {
 	}
 }
 
-// recordLeave queues a leave for delivery. It does nothing if the user still has a session, the leave is already queued or
-// the ledger is full.
+// recordLeave queues a leave notification. It does nothing if the user still has a session, the notification is already
+// queued, or the ledger is full.
 func (l *ledger) recordLeave(a *account, key leaveKey, s *tunnel.Session, sentTo Attachment) {
 	if a.sessions[s.User] == 0 && a.leaves[key] == nil && l.leaves < maxLeaves {
 		a.leaves[key] = &leave{*s, sentTo, time.Now()}
@@ -124,8 +124,8 @@ func (as *Accounts) AddSession(p Process, s *tunnel.Session) {
 	}
 }
 
-// Leave records the end of a session while its backend is reachable. It reports whether the caller must send the leave on
-// the tunnel that sentTo identifies.
+// Leave records the end of a session while its backend is reachable. It reports whether the caller must send a leave
+// notification on the tunnel that sentTo identifies.
 func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send bool) {
 	if p.Native {
 		return true
@@ -137,8 +137,8 @@ func (as *Accounts) Leave(p Process, s *tunnel.Session, sentTo Attachment) (send
 	return send
 }
 
-// LeaveLater records the end of a session, and sends the leave as soon as the backend can receive it. The caller must hold
-// r's lock.
+// LeaveLater records the end of a session, and notifies the backend as soon as it is reachable. The caller must hold r's
+// lock.
 func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.Leave(p, s, Attachment{})
@@ -148,14 +148,14 @@ func (as *Accounts) LeaveLater(r *room.Room, p Process, s *tunnel.Session) {
 	r.AfterUnlock(func() { as.SendLeaves(p, &r.ID) })
 }
 
-// Forget removes a session from its user's count without recording a leave, so the backend is not notified.
+// Forget removes a session from its user's count without notifying the backend.
 func (as *Accounts) Forget(p Process, s *tunnel.Session) {
 	if !p.Native {
 		as.updateAccount(p, s.Room, func(_ *ledger, a *account) { a.endSession(s.User) })
 	}
 }
 
-// ImportLeave records a leave that another node has reported for a legacy backend.
+// ImportLeave queues a leave notification that another node has forwarded for a legacy backend.
 func (as *Accounts) ImportLeave(p Process, s *tunnel.Session) {
 	as.updateAccount(p, s.Room, func(l *ledger, a *account) { l.recordLeave(a, leaveKey{user: s.User}, s, Attachment{}) })
 }
@@ -164,9 +164,9 @@ func (as *Accounts) setLoading(p Process, id wire.RoomID, loading bool) {
 	as.updateAccount(p, id, func(_ *ledger, a *account) { a.loading = loading })
 }
 
-// filterLeaves calls keep for each leave that is pending for p, and deletes the leave if keep returns false. It skips rooms
-// that are loading. A non-nil room ID restricts the call to that room.
-func (as *Accounts) filterLeaves(p Process, only *wire.RoomID, keep func(*leave) bool) {
+// filterLeaves deletes each of p's pending leave notifications for which keep returns false. It skips rooms that are
+// loading. If onlyRoom is not nil, it visits just that room.
+func (as *Accounts) filterLeaves(p Process, onlyRoom *wire.RoomID, keep func(*leave) bool) {
 	as.mu.Lock()
 	defer as.mu.Unlock()
 	l := as.ledgers[p]
@@ -174,8 +174,8 @@ func (as *Accounts) filterLeaves(p Process, only *wire.RoomID, keep func(*leave)
 		return
 	}
 	accounts := l.pending
-	if only != nil {
-		accounts = map[wire.RoomID]*account{*only: l.pending[*only]}
+	if onlyRoom != nil {
+		accounts = map[wire.RoomID]*account{*onlyRoom: l.pending[*onlyRoom]}
 	}
 	for id, a := range accounts {
 		if a != nil && !a.loading {
@@ -186,40 +186,40 @@ func (as *Accounts) filterLeaves(p Process, only *wire.RoomID, keep func(*leave)
 	}
 }
 
-// MarkUnsent makes the next SendLeaves call resend the leaves that are pending for p. A non-nil room ID restricts the call
-// to that room.
-func (as *Accounts) MarkUnsent(p Process, only *wire.RoomID) {
-	as.filterLeaves(p, only, func(lv *leave) bool {
+// MarkUnsent makes the next SendLeaves call resend p's pending leave notifications. If onlyRoom is not nil, other rooms are
+// unaffected.
+func (as *Accounts) MarkUnsent(p Process, onlyRoom *wire.RoomID) {
+	as.filterLeaves(p, onlyRoom, func(lv *leave) bool {
 		lv.sentTo = Attachment{}
 		return true
 	})
 }
 
-// SendLeaves sends the pending leaves to a backend process, if the process is reachable. A non-nil room ID restricts the
-// call to that room. The caller must not hold any lock.
-func (as *Accounts) SendLeaves(p Process, only *wire.RoomID) {
+// SendLeaves sends the pending leave notifications to p, if p is reachable. If onlyRoom is not nil, it skips other rooms.
+// The caller must not hold any lock.
+func (as *Accounts) SendLeaves(p Process, onlyRoom *wire.RoomID) {
 	o := as.owner
 	entry, ok := o.lookupProcess(p)
 	if !ok {
 		return
 	}
 	if t := o.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
-		as.sendLeavesOnTunnel(t, only)
+		as.sendLeavesOnTunnel(t, onlyRoom)
 	} else if o.Remote.Reachable(&entry) {
 		var sessions []tunnel.Session
-		as.SendUnsent(p, only, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
+		as.SendUnsent(p, onlyRoom, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
 		o.Remote.SendLeaves(&entry, sessions)
 	}
 }
 
-// sendLeavesOnTunnel sends pending leaves to a tunnel on this node. It queues them while holding as.mu, so that a leave cannot arrive
-// after the user's next SUBSCRIBE.
-func (as *Accounts) sendLeavesOnTunnel(t *Tunnel, only *wire.RoomID) {
+// sendLeavesOnTunnel implements SendLeaves for a tunnel on this node. It queues the notifications while holding as.mu, so
+// that they cannot arrive after the user's next SUBSCRIBE.
+func (as *Accounts) sendLeavesOnTunnel(t *Tunnel, onlyRoom *wire.RoomID) {
 	if t.syncing.Load() {
 		return
 	}
 	sent := false
-	as.SendUnsent(t.backend.Process, only, t.Attachment, func(s *tunnel.Session) {
+	as.SendUnsent(t.backend.Process, onlyRoom, t.Attachment, func(s *tunnel.Session) {
 		sent = true
 		if t.backend.Native {
 			SendNativeLeave(t.Conn, t.Gen, t.channels.Add(nil), s)
@@ -234,11 +234,12 @@ func (as *Accounts) sendLeavesOnTunnel(t *Tunnel, only *wire.RoomID) {
 	}
 }
 
-// SendUnsent calls send for each leave that has not been sent to the given tunnel yet, and deletes the leaves that count as
-// received. It holds as.mu while calling send.
-func (as *Accounts) SendUnsent(p Process, only *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
+// SendUnsent calls send, with as.mu held, for each leave notification that the given tunnel has not carried yet. It deletes
+// a native backend's notifications immediately, and a legacy backend's after confirmDelay. If onlyRoom is not nil, it skips
+// other rooms.
+func (as *Accounts) SendUnsent(p Process, onlyRoom *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
 	now := time.Now()
-	as.filterLeaves(p, only, func(lv *leave) bool {
+	as.filterLeaves(p, onlyRoom, func(lv *leave) bool {
 		if s := &lv.session; p.Native {
 			if as.owner.rooms.Row(room.Key{App: p.App, ID: s.Room}).Assigns(to.Backend, s.Epoch) {
 				send(s)
@@ -262,7 +263,7 @@ func SendNativeLeave(conn tunnel.End, gen wire.Gen, channel uint32, s *tunnel.Se
 	downlink.Close(s, s.Next, wire.CodeGoingAway)
 }
 
-// sweep retries the pending leaves and drops the expired ones.
+// sweep retries the pending leave notifications and drops the expired ones.
 func (as *Accounts) sweep() {
 	var pending []Process
 	as.mu.Lock()
@@ -278,7 +279,7 @@ func (as *Accounts) sweep() {
 	for i, p := range pending {
 		entry, live := as.owner.lookupProcess(p)
 		if live && as.owner.Remote.IsPeer(entry.Node) && !as.owner.Remote.Reachable(&entry) {
-			as.MarkUnsent(p, nil) // the link may end before it delivers the leaves
+			as.MarkUnsent(p, nil) // the link may end before it delivers the notifications
 		}
 		as.SendLeaves(p, nil)
 		useful := live || !p.Native && i < maxLedgers

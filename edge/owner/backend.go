@@ -54,7 +54,7 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	b.owner.Accounts.sendLeavesOnTunnel(t, nil) // send leaves before sessions reopen, or a leave could remove a user who has rejoined
+	b.owner.Accounts.sendLeavesOnTunnel(t, nil) // must precede reopening the sessions, or it could remove a user who has rejoined
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
 			return false
@@ -98,7 +98,8 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	}
 }
 
-// startGrace starts a grace period, after which the backend is marked as gone unless it has begun to register again.
+// startGrace marks the backend as gone after the configured grace period plus extra, unless the backend has started to
+// register again.
 func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	e := b.owner.env
 	grace := e.Config.LegacyGrace
@@ -132,12 +133,12 @@ func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	case errors.Is(err, placement.ErrStale): // the backend has just registered again
 	case ctx.Err() == nil:
 		e.Stats.ProposalsFailed.Add(1)
-		b.logger().Error("freeing the rows of a backend failed; retrying", "err", err)
+		b.logger().Error("marking a backend as gone failed; retrying", "err", err)
 	}
 }
 
-// StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. In a cluster
-// with peers, those backends expire with this node's previous lease instead.
+// StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. If the node
+// has peers, it skips backends attached under another lease, because they expire with that lease.
 func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
 	alone := o.Remote.IsOnlyNode()
 	for _, entry := range entries {

@@ -8,8 +8,8 @@ import (
 
 // A Creator passes new rooms to one backend.
 type Creator interface {
-	// Create sends a new room to the backend. It calls done at most once, with 0 on success or with a close code. done must not
-	// block.
+	// Create sends a new room to the backend. It calls done at most once, with 0 on success or a close code on failure. The
+	// callback must not block.
 	Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code))
 	// Disown cancels a pending create and makes a native backend drop the room.
 	Disown(id wire.RoomID, epoch wire.Epoch)

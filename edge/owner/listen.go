@@ -58,8 +58,8 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 	}
 }
 
-// admitConn starts serving a connection. At Config.MaxTunnels it evicts a connection that has not registered, so that idle
-// connections cannot lock backends out.
+// admitConn starts serving a connection. When Config.MaxTunnels is reached, it evicts an unregistered connection, so that
+// idle connections cannot lock backends out. If it cannot evict one, it rejects nc.
 func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
 	if o.env.Draining.Load() {
 		o.refuse(nc, refusedDraining)

@@ -91,7 +91,7 @@ func (h *Host) announceOtherUsers(l *roomLoad) {
 	if h.load != l {
 		return
 	}
-	defer h.endLoad() // leaves stay queued until all users have been announced
+	defer h.endLoad() // leave notifications stay queued until all users have been announced
 	h.owner.crashes.Take(h.room.Key)
 	subscribed := make(map[string]bool)
 	for _, m := range h.membersInJoinOrder() {

@@ -49,8 +49,8 @@ type Member struct {
 	progress       room.Progress
 }
 
-// memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay the leave of another node's
-// session. The relayed ConnID then carries the peer's lease ID and can collide with one of the peer's own sessions.
+// memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
+// node's session. The relayed ConnID then carries the peer's lease ID and can collide with one of the peer's own sessions.
 type memberKey struct {
 	conn   wire.ConnID
 	client wire.ClientID
@@ -58,7 +58,7 @@ type memberKey struct {
 
 func (m *Member) key() memberKey { return memberKey{m.info.Conn, m.info.Client} }
 
-// NewMember returns a member for Host.Add. The member retains info, and updates info each time the session opens on a
+// NewMember returns a member to pass to Host.Add. The member retains info and updates it each time the session opens on a
 // tunnel.
 func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 	m := &Member{info: info, client: c, serial: o.lastMember.Add(1)}
@@ -89,7 +89,7 @@ func (h *Host) Add(m *Member) {
 	}
 }
 
-// closeSuperseded removes m after a newer member has replaced it. No leave is queued for later delivery, because the session
+// closeSuperseded removes m after a newer member has replaced it. It queues no leave notification, because the session
 // continues with the newer member.
 func (m *Member) closeSuperseded() {
 	if m.state != memberOpen {
@@ -98,8 +98,8 @@ func (m *Member) closeSuperseded() {
 	m.Kick(wire.CodeGoingAway, "")
 }
 
-// open opens the member's session on the host's tunnel. sendFrame is false if a legacy backend needs no further SUBSCRIBE
-// for the user.
+// open opens the member's session on the host's tunnel. Callers pass false for sendFrame if a legacy backend has already
+// been sent a SUBSCRIBE for the user.
 func (m *Member) open(sendFrame bool) {
 	h := m.host
 	if m.announced {

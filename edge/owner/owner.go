@@ -2,7 +2,7 @@
 //
 // It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
-// [Accounts] ensures that a backend is notified of every leave.
+// [Accounts] ensures that a backend is notified whenever a user leaves.
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
@@ -97,7 +97,7 @@ type Owner struct {
 	tentative map[room.Key]time.Time // when each unused tentative row expires
 }
 
-// New returns an Owner without backends.
+// New returns an Owner with no backends. The caller must set Remote before using it.
 func New(e *env.Env, rooms *room.Registry) *Owner {
 	o := &Owner{
 		env:           e,
@@ -112,8 +112,8 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	return o
 }
 
-// Sweep expires unused tentative rows, retries pending leaves and starts missing grace periods. The router calls it once per
-// second.
+// Sweep expires unused tentative rows, retries pending leave notifications and starts missing grace periods. The router
+// calls it once per second.
 func (o *Owner) Sweep() {
 	o.expireTentativeRows()
 	o.startMissingGraces()

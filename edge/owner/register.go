@@ -45,14 +45,15 @@ func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn 
 	}
 }
 
-// authenticate returns the app that the registration's secret belongs to.
+// authenticate returns the app that the registration's secret belongs to. If it rejects the secret, refusal holds the
+// reason.
 func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal string) {
 	table, secret := o.env.Table, string(reg.Secret)
 	hash := sha256.Sum256([]byte(secret))
 	app = wire.AppIDOf(secret)
 	if reg.AppID != (wire.AppID{}) && reg.AppID != app {
-		// Only an app's first secret hashes to the app's ID. Check additional secrets against the app that the backend
-		// names.
+		// Only an app's first secret hashes to the app's ID, so look for this secret among the additional secrets of
+		// reg.AppID.
 		if entry, ok := table.App(reg.AppID); ok && entry.HasSecret(hash) {
 			return reg.AppID, ""
 		}
@@ -116,7 +117,8 @@ func (o *Owner) trackConn(conn tunnel.Tunnel) (untrack func()) {
 	}
 }
 
-// register commits the backend to the table, and sets the backend and generation of t.
+// register commits the backend to the table, and sets t's backend and generation. On failure it returns the reason to reject
+// the tunnel.
 func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Registration, t *Tunnel) (refusal string) {
 	p := Process{app, reg.BackendName, reg.Kind == tunnel.Native, reg.Incarnation}
 	q := placement.RegisterRequest{

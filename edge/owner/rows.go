@@ -56,8 +56,8 @@ func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// freezeWhile pauses the room's sessions and joins while commit runs in the background. If refusal is not nil, the waiting
-// joins are then rejected. The caller holds r's lock.
+// freezeWhile pauses the room's sessions and joins while commit runs in the background. Afterwards, it rejects the waiting
+// joins if refusal is not nil. The caller must hold r's lock.
 func (o *Owner) freezeWhile(r *room.Room, refusal *client.Refusal, commit func(ctx context.Context)) {
 	r.Freeze()
 	r.AfterUnlock(func() {
@@ -89,8 +89,8 @@ func (o *Owner) removeUnknownRoom(key room.Key, epoch wire.Epoch) {
 	})
 }
 
-// ExpireIfTentative schedules a tentative row for removal if the room is still unused after Config.TentativeTTL. It does
-// nothing if the room's backend is on a peer, because the peer then removes the row.
+// ExpireIfTentative schedules the removal of a tentative row, in case the room is still unused after Config.TentativeTTL. If
+// the room's backend is on a peer, that peer removes the row instead.
 func (o *Owner) ExpireIfTentative(key room.Key, row room.Row) {
 	if row.Tentative && !o.Remote.IsPeer(row.Node) {
 		o.mu.Lock()

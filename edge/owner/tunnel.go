@@ -31,7 +31,7 @@ type Tunnel struct {
 	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.IsolationTimeout
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
 
-	// syncing is set while other nodes reopen their sessions on a legacy tunnel. Leaves are delayed meanwhile, because the
+	// syncing is set while other nodes reopen their sessions on a legacy tunnel. It delays leave notifications, because the
 	// user may still have a session on one of those nodes.
 	syncing atomic.Bool
 
@@ -119,8 +119,8 @@ func (t *Tunnel) Gap(channel uint32) {
 	t.updateMember(channel, func(m *Member) { m.client.Gap() })
 }
 
-// Repeat closes a session whose messages the backend has asked for again. A working tunnel loses no messages, so the request
-// indicates a bug.
+// Repeat handles a backend's request to resend messages by closing the session. A working tunnel loses no messages, so the
+// request indicates a bug.
 func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 	t.updateMember(channel, func(m *Member) {
 		t.env.Stats.StreamHoles.Add(1)

@@ -42,8 +42,8 @@ func (h *handshakeLimiter) atLimit(from netip.Addr, limit int) bool {
 	return h.byPrefix[narrow]+h.byPrefix[wide] >= limit-h.total
 }
 
-// tryAcquire counts a new handshake, or returns false if the address has no slots left. Concurrent calls may exceed the limit
-// slightly.
+// tryAcquire reserves a handshake slot for an address and reports whether it succeeded. Concurrent calls may exceed the
+// limit slightly.
 func (h *handshakeLimiter) tryAcquire(from netip.Addr, limit int) bool {
 	if h.atLimit(from, limit) {
 		return false
@@ -125,7 +125,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 func (p *Port) startStreamTimeout(conn *quic.Conn) {
 	pendingConnOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
 		p.count.streamTimeouts.Add(1)
-		_ = conn.CloseWithError(codeStreamTimeout, "no stream was opened")
+		_ = conn.CloseWithError(codeStreamTimeout, "timed out waiting for the client to open a stream")
 	})
 }
 

@@ -166,7 +166,6 @@ func (p *Port) resetKey(socket net.Addr) quic.StatelessResetKey {
 	return quic.StatelessResetKey(mac.Sum(nil))
 }
 
-// serveConn passes a connection to the handler of its protocol.
 func (p *Port) serveConn(ctx context.Context, conn *quic.Conn) {
 	p.startStreamTimeout(conn)
 	defer CompleteHandshake(conn)

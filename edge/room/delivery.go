@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file decides how a session recovers from lost messages.
+// This file implements a session's recovery from lost messages.
 //
 // A native backend acknowledges each message that it has handled, and an SDK client resends unacknowledged messages.
 // Messages to a client are never resent. An SDK client that may have missed messages receives a GAP frame.
@@ -17,8 +17,8 @@ import (
 // only if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy
 // backend also resends it after each SUBSCRIBE.
 
-// IsolationTimeout limits both waiting for and holding a backend's isolation semaphore. After a backend crashes, the node
-// uses the semaphore to retry messages and rooms one at a time, to find which caused the crash.
+// IsolationTimeout is the longest time that a caller waits for, or holds, a backend's isolation semaphore. After a backend
+// crashes, the semaphore makes the node retry messages and rooms one at a time, to identify the cause.
 const IsolationTimeout = 3 * time.Second
 
 // delivery tracks which of a session's messages the backend has acknowledged.

@@ -52,7 +52,7 @@ type Channel interface {
 // A Flusher writes queued frames to a connection without blocking.
 type Flusher interface{ Flush() }
 
-// Downlink is a room's queue on a tunnel or flow. Its fields never change.
+// Downlink is a room's queue of messages to the backend, on a tunnel or flow. Its fields never change.
 type Downlink struct {
 	tunnel.Downlink
 	Conn       Flusher
@@ -64,7 +64,7 @@ func (l *Downlink) tooBig(payload []byte) bool {
 	return l.MaxMessage > 0 && len(payload) > l.MaxMessage
 }
 
-// Attempt holds the state of one message across calls of Room.Admit.
+// Attempt holds the retry state of one message across calls to Room.Admit.
 type Attempt struct {
 	Since   time.Time       // when the message started waiting for space
 	Refusal *client.Refusal // if not nil, the caller must close the session
@@ -91,8 +91,8 @@ func (s *Session) Down(payload []byte) error {
 	return nil
 }
 
-// trySend locks the room and attempts to send the message once. It returns false if the caller must wait and retry, or close
-// the session.
+// trySend locks the room and makes one attempt to send the message. If it returns false, the caller must close the session
+// when a.Refusal is set, and otherwise wait and retry.
 func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	r := s.room
 	r.Lock()
@@ -377,7 +377,7 @@ type Channels[T any] struct {
 	open map[uint32]*T
 }
 
-// Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add stores nothing.
+// Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add only allocates a number.
 func (c *Channels[T]) Add(v *T) uint32 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

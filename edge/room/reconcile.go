@@ -16,8 +16,8 @@ const (
 	maxBackoff = time.Second
 )
 
-// reconcile takes one step toward making the room match the table and the backend's tunnel. It returns false when no step is
-// left, so callers run it in a loop.
+// reconcile takes one step toward making the room match the table and the backend's tunnel. Callers repeat it until it
+// returns false.
 //
 // The outcome depends only on the current state, so events may arrive late, twice or in any order.
 func (r *Room) reconcile() bool {

@@ -157,14 +157,14 @@ func (r *Room) closeAfterPanic() {
 	}
 }
 
-// FlushLater flushes f when the current Update has unlocked the room.
+// FlushLater schedules f to be flushed after the current Update unlocks the room.
 func (r *Room) FlushLater(f Flusher) {
 	if n := len(r.flushes); n == 0 || r.flushes[n-1] != f {
 		r.flushes = append(r.flushes, f)
 	}
 }
 
-// AfterUnlock calls f when the current Update has unlocked the room.
+// AfterUnlock schedules f to run after the current Update unlocks the room.
 func (r *Room) AfterUnlock(f func()) { r.deferred = append(r.deferred, f) }
 
 // CloseAll closes the sessions of this node's clients and rejects the waiting joins.
@@ -193,7 +193,7 @@ func (r *Room) Unfreeze(refusal *client.Refusal) {
 	}
 }
 
-// HasClients reports whether any client of this node has joined the room or waits to join it.
+// HasClients reports whether any client of this node has joined the room or is waiting to join.
 func (r *Room) HasClients() bool { return len(r.sessions)+len(r.joining) > 0 }
 
 // SetNameFromJoin sets the room's name from an encoded wire.JoinBody, unless the room is already named.
@@ -204,8 +204,8 @@ func (r *Room) SetNameFromJoin(join []byte) {
 	}
 }
 
-// NameAndSessions returns the room's name and the number of its sessions on this node. It acquires the room's lock itself. A
-// nil room yields zero values.
+// NameAndSessions returns the room's name and the number of its sessions on this node, or zero values if r is nil. The
+// caller must not hold the room's lock.
 func (r *Room) NameAndSessions() (name string, sessions int) {
 	if r == nil {
 		return "", 0

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is one client's membership of a room. Its client.Session methods acquire the room's lock themselves.
+// Session represents one client in a room. The methods that implement client.Session must be called without the room's lock.
 type Session struct {
 	// Info describes the session to the backend. The room's current route sets Info.Channel and Info.Gen.
 	Info tunnel.Session

@@ -26,9 +26,9 @@
 //
 // # Without DTLS
 //
-// With Config.Plain, nothing is encrypted, and each datagram is prefixed with an 8-byte connection ID. A client requests an
-// ID by sending 8 zero bytes. The node replies without storing any state. The ID is valid only for the client's address, so
-// the client must reconnect after an address change.
+// If Config.Plain is set, datagrams are unencrypted and start with an 8-byte connection ID. A client requests an ID by
+// sending 8 zero bytes. The node replies without storing any state. The ID is valid only for the client's address, so the
+// client must reconnect after an address change.
 //
 // # Limits
 //

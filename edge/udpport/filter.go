@@ -17,8 +17,8 @@ const (
 	// typeHandshake and typeWithID are the content types of handshake records and of records with a connection ID. In a
 	// record with an ID, the real content type is encrypted.
 	typeHandshake, typeWithID = 22, 25
-	// maxHandshakeRecords bounds the sequence numbers of handshake records. The port drops late records, meaning those at or
-	// above this number. A real handshake needs about ten records, plus retransmissions.
+	// maxHandshakeRecords limits the records in one handshake. A handshake record with this sequence number or higher is
+	// "late", and the port drops it. A real handshake needs about ten records, plus retransmissions.
 	maxHandshakeRecords = 64
 )
 

@@ -111,7 +111,7 @@ func (l *plainListener) findOrCreateConn(id uint64, from net.Addr, datagram []by
 	return c
 }
 
-// startsStream reports whether a datagram has the first bytes of a stream.
+// startsStream reports whether a datagram carries stream data at offset 0.
 func startsStream(b []byte) bool {
 	return len(b) > segmentHeaderSize && b[0] == kindStream && binary.BigEndian.Uint64(b[9:]) == 0
 }

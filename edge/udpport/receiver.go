@@ -15,7 +15,7 @@ const (
 	maxSpans = 32
 )
 
-// span is a range of stream offsets.
+// span is the range of stream offsets [from, to).
 type span struct{ from, to uint64 }
 
 // receiver reassembles the peer's stream.

@@ -287,10 +287,10 @@ func (s *Stream) SetDeadline(t time.Time) error {
 	return errors.Join(s.SetReadDeadline(t), s.SetWriteDeadline(t))
 }
 
-// SetReadDeadline limits how long Read and Await wait.
+// SetReadDeadline sets the deadline for Read and Await.
 func (s *Stream) SetReadDeadline(t time.Time) error { return s.setDeadline(&s.readDeadline, t) }
 
-// SetWriteDeadline limits how long Write waits.
+// SetWriteDeadline sets the deadline for Write.
 func (s *Stream) SetWriteDeadline(t time.Time) error { return s.setDeadline(&s.writeDeadline, t) }
 
 // deadline is a read or write deadline. Its timer wakes the goroutines that wait on Stream.changed.

@@ -187,7 +187,7 @@ func TestSessionWithoutAStreamIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	<-w.conn.Context().Done()
-	if err := context.Cause(w.conn.Context()); !strings.Contains(err.Error(), "no stream was opened") {
+	if err := context.Cause(w.conn.Context()); !strings.Contains(err.Error(), "waiting for the client to open a stream") {
 		t.Errorf("the connection ended with %v", err)
 	}
 }

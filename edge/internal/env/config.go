@@ -10,15 +10,16 @@ import (
 type Config struct {
 	// Region is this node's region. Placement prefers backends in this region for new rooms.
 	Region string
-	// OpenApps treats any unknown secret as a new app. If false, the node serves only the apps in the table.
+	// OpenApps makes the node accept any unknown secret as a new app. If false, the node serves only the apps in the table.
 	OpenApps bool
 	// BackendWait is the longest time that a join or create request waits for a backend to become available.
 	BackendWait time.Duration
 	// Hold is how long open sessions wait for a backend before the node closes them.
 	Hold time.Duration
-	// Grace and LegacyGrace are how long a native and a legacy backend, respectively, keep their rooms after the tunnel
-	// breaks.
-	Grace, LegacyGrace time.Duration
+	// Grace is how long a native backend keeps its rooms after its tunnel breaks.
+	Grace time.Duration
+	// LegacyGrace is like Grace, but for legacy backends.
+	LegacyGrace time.Duration
 	// TunnelStall is how long the node waits for a backend that has stopped reading before it closes the tunnel.
 	TunnelStall time.Duration
 	// AcceptWait is how long the node waits for a native backend to accept a new room.
@@ -38,8 +39,8 @@ type Config struct {
 	MaxTunnels int
 	// TunnelsPerApp is the maximum number of tunnels that one app can have on this node.
 	TunnelsPerApp int
-	// TunnelsPerAddr is the maximum number of tunnels from one IPv4 address or IPv6 /64. It applies only to the tunnels of
-	// unlisted apps, which OpenApps allows.
+	// TunnelsPerAddr is the maximum number of tunnels from one IPv4 address or IPv6 /64. It applies only to apps that are
+	// not in the table; see OpenApps.
 	TunnelsPerAddr int
 	// MaxLobbies is the maximum number of lobbies that the node stores across all apps. Every 256 bytes of initialConfig
 	// count as one more lobby.
@@ -62,21 +63,21 @@ func (c *Config) Validate() error {
 		name string
 		v    time.Duration
 	}{
-		{"backend-wait", c.BackendWait},
-		{"hold", c.Hold},
-		{"grace", c.Grace},
-		{"legacy-grace", c.LegacyGrace},
-		{"tunnel-stall", c.TunnelStall},
-		{"accept wait", c.AcceptWait},
-		{"tentative TTL", c.TentativeTTL},
-		{"denied TTL", c.DeniedTTL},
+		{"--backend-wait", c.BackendWait},
+		{"--hold", c.Hold},
+		{"--grace", c.Grace},
+		{"--legacy-grace", c.LegacyGrace},
+		{"--tunnel-stall", c.TunnelStall},
+		{"Config.AcceptWait", c.AcceptWait},
+		{"Config.TentativeTTL", c.TentativeTTL},
+		{"Config.DeniedTTL", c.DeniedTTL},
 	} {
 		if d.v <= 0 {
-			return fmt.Errorf("%s must be positive, got %v", d.name, d.v)
+			return fmt.Errorf("invalid %s %v: must be positive", d.name, d.v)
 		}
 	}
 	if c.Hold >= clientIdleTimeout {
-		return fmt.Errorf("--hold must be shorter than the client idle timeout of %v, got %v", clientIdleTimeout, c.Hold)
+		return fmt.Errorf("invalid --hold %v: must be shorter than the client idle timeout of %v", c.Hold, clientIdleTimeout)
 	}
 	for _, limit := range []struct {
 		name string
@@ -88,7 +89,7 @@ func (c *Config) Validate() error {
 		{"TunnelsPerAddr", c.TunnelsPerAddr},
 	} {
 		if limit.v <= 0 {
-			return fmt.Errorf("%s must be positive, got %d", limit.name, limit.v)
+			return fmt.Errorf("invalid Config.%s %d: must be positive", limit.name, limit.v)
 		}
 	}
 	return nil

@@ -33,7 +33,7 @@ type Env struct {
 	Node   wire.LeaseID // this node's lease
 	Stats  Stats
 
-	// Draining is set once the node rejects new clients and tunnels.
+	// Draining is set when the node starts to drain. A draining node rejects new clients and tunnels.
 	Draining atomic.Bool
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
@@ -100,9 +100,9 @@ func (e *Env) CallWithRecover(f func()) {
 	f()
 }
 
-// MayLog rate-limits log lines, so that untrusted peers cannot flood the log. It returns true at most once per logInterval
-// for each kind and key. The limit of maxLogKeys keys applies to each kind separately, so a flood of one kind cannot silence
-// other kinds. Kinds must come from a fixed set.
+// MayLog reports whether the caller may write a log line, so that untrusted peers cannot flood the log. It returns true at
+// most once per logInterval for each kind and key. Each kind has its own limit of maxLogKeys keys, so one kind cannot
+// silence the others. Kinds must come from a fixed set.
 func (e *Env) MayLog(kind, key string) bool {
 	v, _ := e.logged.LoadOrStore(kind, &Expiring[string, struct{}]{Limit: maxLogKeys})
 	keys := v.(*Expiring[string, struct{}])

@@ -20,7 +20,7 @@ type entry[V any] struct {
 	expires time.Time
 }
 
-// Add stores v for the duration of ttl. It returns false if the key is present or the map is full.
+// Add stores v under k until ttl elapses. It returns false if k has an unexpired entry or the map is full.
 func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -14,7 +14,7 @@ type Placer interface {
 	Table() *placement.Table
 	// LeaseID returns the ID of this node's lease.
 	LeaseID() wire.LeaseID
-	// Barrier returns nil once the cluster has a leader that can commit.
+	// Barrier blocks until the cluster has a leader that can commit changes, or until ctx ends.
 	Barrier(ctx context.Context) error
 
 	// Create chooses an ID and a backend for a new room, and commits a pending row.
