@@ -68,7 +68,7 @@ func (b *backoff) adaptTimeout(took time.Duration) {
 	b.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
 }
 
-// reset restores the minimum delay after a successful connection.
+// reset starts a new round with a short delay.
 func (b *backoff) reset() {
 	b.attempts, b.delay = 0, minBackoff/2
 }

@@ -88,7 +88,7 @@ type Gap struct {
 	// Lost is the number of this client's messages that may not have arrived. The client drops messages when its send buffer
 	// overflows. The node drops a message if two backends have failed while handling it.
 	Lost int
-	// Certain reports whether messages are known to be missing.
+	// Certain reports whether messages from the backend are known to be missing. If so, From and To are set.
 	Certain bool
 }
 
@@ -330,7 +330,8 @@ func (c *Client) markDisconnected() {
 	c.out, c.nextUnsent = nil, 0
 }
 
-// resendFrom resends all messages starting at seq. It returns false if message seq is no longer in the send buffer.
+// resendFrom queues message seq and all later messages for resending. It returns false if message seq is no longer in the
+// send buffer.
 func (c *Client) resendFrom(seq uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

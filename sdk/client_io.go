@@ -72,8 +72,8 @@ func (o *outbox) renewToken(ctx context.Context) {
 	}
 }
 
-// writeLoop writes queued frames and heartbeats until the connection closes. When ctx is canceled, writeLoop sends a Close
-// frame. After a write error it closes the transport, which stops the reader.
+// writeLoop writes queued frames and heartbeats, and returns once ended is closed. If ctx is canceled, it sends a Close
+// frame and closes the transport, which stops the reader. A write error also closes the transport.
 func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
@@ -145,7 +145,7 @@ type frameReader struct {
 	used int
 }
 
-// fill reads at least one more byte into the buffer.
+// fill discards the consumed bytes and reads at least one more byte into the buffer.
 func (in *frameReader) fill() error {
 	in.buf = append(in.buf[:0], in.buf[in.used:]...)
 	in.used = 0

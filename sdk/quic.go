@@ -43,7 +43,7 @@ type quicTransport struct {
 	sockets    []*quic.Transport // owned by monitor until it returns
 }
 
-// checkpoint records the time of a write or ping and the number of packets received until then.
+// checkpoint records the time of a write or ping, and the connection's count of received packets at that time.
 type checkpoint struct {
 	at      time.Time
 	packets uint64
@@ -173,7 +173,7 @@ func (t *quicTransport) detectTimeout(m checkpoint) bool {
 	return t.packetsReceived() == m.packets && t.migrate() != nil && t.packetsReceived() == m.packets
 }
 
-// ping sends an empty datagram, which the node acknowledges and drops.
+// ping queues an empty datagram, which the node acknowledges and drops. It returns a checkpoint for detectTimeout.
 func (t *quicTransport) ping() checkpoint {
 	select {
 	case <-t.pingRequests:

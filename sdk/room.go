@@ -46,7 +46,7 @@ type Room struct {
 	phase          phase
 	att            *attachment   // nil while detached
 	up             tunnel.Uplink // the room's uplink on uplinkAtt
-	uplinkAtt      *attachment   // stays set while the room is detached
+	uplinkAtt      *attachment   // the most recent non-nil att
 	sessions       map[clientKey]*Session
 	broadcasted    bool           // Broadcast or SendUser has been called since the tunnel last closed
 	ended          []endedSession // recently ended sessions, oldest first
@@ -189,8 +189,8 @@ func (r *Room) Release() error {
 }
 
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
-// cannot change. Broadcast and SendUser pass a nil session. Unreliable messages never wait, and are dropped if the tunnel is
-// congested.
+// cannot change. The recipient to is nil for Broadcast and SendUser. Unreliable messages never wait, and are dropped if the
+// tunnel is congested.
 func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
@@ -233,7 +233,8 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Up
 	}
 }
 
-// recordMissed records a failed send, so that the recipients are notified of a gap when they resume. The caller holds r.mu.
+// recordMissed records a failed send, so that the session is notified of a gap when it resumes. A nil session stands for all
+// sessions. The caller holds r.mu.
 func (r *Room) recordMissed(to *Session) {
 	if to == nil {
 		r.broadcasted = true
@@ -242,8 +243,8 @@ func (r *Room) recordMissed(to *Session) {
 	}
 }
 
-// push adds an event to the inbox. If first is true, the room was idle and the caller must call startWorker. A stopped room
-// rejects all events, and an overloaded room rejects unreliable messages.
+// push adds e and a copy of payload to the inbox. If first is true, the room was idle and the caller must call startWorker.
+// queued is false if the room has stopped, or if it is overloaded and e is an unreliable message.
 func (r *Room) push(e event, payload []byte) (first, queued bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -349,7 +350,8 @@ func (r *Room) activate(att *attachment) bool {
 	return true
 }
 
-// callHandler runs one of the application's handlers. It recovers from a panic, logs the stack trace and returns errPanic.
+// callHandler runs one of the application's handlers and returns its error. If the handler panics, callHandler logs the
+// stack trace and returns errPanic.
 func (r *Room) callHandler(name string, handler func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {

@@ -299,7 +299,7 @@ func (r *Room) returnCredit(att *attachment, n int) {
 	}
 }
 
-// sendAcks acknowledges the handled messages of each session.
+// sendAcks sends one cumulative acknowledgement to each session in r.pendingAcks.
 func (r *Room) sendAcks() {
 	if len(r.pendingAcks) == 0 {
 		return
@@ -354,7 +354,7 @@ func (r *Room) removeSession(s *Session, resumed func() bool) {
 	}
 }
 
-// expireSessions ends the sessions that have not resumed on the current tunnel.
+// expireSessions ends the sessions that have not resumed on att. It does nothing if att is no longer the room's tunnel.
 func (r *Room) expireSessions(att *attachment) {
 	r.mu.Lock()
 	var missing []*Session

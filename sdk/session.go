@@ -10,8 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is one client's membership of a room. A client that resumes after a reconnect keeps the same *Session. A Session's
-// methods are safe for concurrent use.
+// Session represents one client in a room. A client that resumes after a reconnect keeps the same *Session. Its methods are
+// safe for concurrent use.
 type Session struct {
 	// Data holds the application's state for the session.
 	Data any
@@ -192,8 +192,8 @@ func (s *Session) Info() Info {
 	}
 }
 
-// ClientID returns the client's ID. An SDK client keeps its ID across reconnects, and other clients are assigned a random
-// ID. The ID is not a secret.
+// ClientID returns the client's ID, which is not secret. An SDK client keeps its ID across reconnects. Other clients are
+// assigned a random ID.
 func (s *Session) ClientID() wire.ClientID { return s.client.id }
 
 // Room returns the room that the client joined.
@@ -212,7 +212,7 @@ func (s *Session) send(data []byte, unreliable bool) error {
 	return s.room.send(s, len(data), unreliable, func(up tunnel.Uplink) { s.sendLocked(up, data, unreliable) })
 }
 
-// sendLocked sends one message. Only reliable messages advance the sequence number.
+// sendLocked sends one message. Only reliable messages advance the sequence number. The caller holds s.room.mu.
 func (s *Session) sendLocked(up tunnel.Uplink, data []byte, unreliable bool) {
 	if !unreliable {
 		s.lastSent++
@@ -220,8 +220,10 @@ func (s *Session) sendLocked(up tunnel.Uplink, data []byte, unreliable bool) {
 	up.ToSession(s.channel, s.lastSent, data, unreliable)
 }
 
-// Close disconnects the client with the given code and reason. Messages already sent to the session are delivered first. The
-// reason is limited to 123 bytes. Later messages from the session are dropped. Leave is called if the session had joined.
+// Close disconnects the client with the given code and reason. The reason is limited to 123 bytes. Messages already sent to
+// the session are delivered first, and later messages from it are dropped. Leave is called if the session had joined.
+//
+// Close returns [ErrGone] if the session is already closed, and [ErrDetached] if it is not attached to a tunnel.
 func (s *Session) Close(code wire.Code, reason string) error {
 	r := s.room
 	r.mu.Lock()

@@ -108,7 +108,8 @@ func (s *Config) publicAddrs(advertised string) (v4, v6 netip.Addr, err error) {
 	return v4, v6, nil
 }
 
-// advertisedAddrs returns the addresses that other nodes dial, given the bound gossip and node addresses.
+// advertisedAddrs returns the gossip and node addresses that other nodes should dial. It derives them from --advertise-addr
+// and the addresses that the listeners are bound to.
 func (s *Config) advertisedAddrs(ctx context.Context, boundGossip, boundNode string) (gossip, node string, err error) {
 	if s.AdvertiseAddr == "" {
 		local, err := machineAddrs()

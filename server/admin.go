@@ -183,8 +183,7 @@ func apiError(err error) error {
 	return admin.Refused.Errorf("%v", err)
 }
 
-// retryableErrors lists the errors after which a retry may succeed. They mean that the request never reached the cluster, or
-// that its outcome is unknown.
+// retryableErrors mean that a request never reached the cluster or that its outcome is unknown, so a retry may succeed.
 var retryableErrors = []error{
 	context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
 	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,

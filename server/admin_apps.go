@@ -76,8 +76,8 @@ func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
-// secretOrGenerated returns the operator's secret, or generates a secret if none was given. The second result is set only
-// for a generated secret, so that responses never echo the operator's input.
+// secretOrGenerated returns given, or a new secret if given is empty. generated is set only for a new secret, so that
+// responses never echo the operator's input.
 func secretOrGenerated(given string) (secret, generated string) {
 	if given == "" {
 		generated = string(wire.NewSecret())

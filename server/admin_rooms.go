@@ -78,7 +78,7 @@ type roomPage struct {
 func parseRoomPage(query url.Values) (p roomPage, err error) {
 	p.limit, err = strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(admin.DefaultPage)))
 	if err != nil || p.limit < 1 || p.limit > admin.MaxPage {
-		return p, admin.BadRequest.Errorf("invalid limit parameter %.64q: must be between 1 and %d", query.Get("limit"), admin.MaxPage)
+		return p, admin.BadRequest.Errorf("invalid 'limit' parameter %.64q: must be between 1 and %d", query.Get("limit"), admin.MaxPage)
 	}
 	if p.resume = query.Get("after") != ""; !p.resume {
 		return p, nil
@@ -88,7 +88,7 @@ func parseRoomPage(query url.Values) (p roomPage, err error) {
 		p.room, err = wire.ParseRoomID(room)
 	}
 	if err != nil {
-		return p, admin.BadRequest.Errorf("invalid after parameter: %v; use the next field of the previous page", err)
+		return p, admin.BadRequest.Errorf("invalid 'after' parameter: %v; use the 'next' field of the previous page", err)
 	}
 	return p, nil
 }
@@ -179,7 +179,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 	return admin.RoomLocationList{Where: out}, nil
 }
 
-// maxCountedBackends is the maximum number of backends in a sessionsRequest, which must fit in one RPC.
+// maxCountedBackends limits the number of backends in a sessionsRequest, so that the request fits in one RPC.
 const maxCountedBackends = 40_000
 
 // sessionsRequest asks a node to count its local sessions for the given rooms and backends.

@@ -221,7 +221,7 @@ func (n *node) initDNS() (err error) {
 	return err
 }
 
-// publicKeys returns the keys for verifying user tokens, by key ID. The JWKS endpoint publishes these keys.
+// publicKeys returns the public keys that verify user tokens, indexed by key ID. The JWKS endpoint publishes them.
 func (n *node) publicKeys() map[string]ed25519.PublicKey {
 	out := make(map[string]ed25519.PublicKey)
 	for _, k := range n.cluster.Keys() {

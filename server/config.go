@@ -132,8 +132,8 @@ func (s *Config) LoadFiles() (err error) {
 // maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.
 const maxSecretFileBytes = 1 << 20
 
-// ReadSecret returns the contents of a secret file without surrounding whitespace. It rejects files that other users can read.
-// Errors include the name of the flag.
+// ReadSecret returns the contents of the file at path, without surrounding whitespace. It rejects files that are empty or
+// accessible to other users. The flag argument is used only in errors.
 func ReadSecret(flag, path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -21,8 +21,8 @@ const (
 	// maxHold is the exclusive upper bound for --hold. It equals the idle timeout of clients.
 	maxHold        = 45 * time.Second
 	maxACMEDomains = 100
-	// maxACMEName is the maximum length of an --acme-domain in bytes. The domain must fit twice in the name of its
-	// certificate's record.
+	// maxACMEName is the maximum length of an --acme-domain in bytes. The table limits the length of record names, and
+	// certmagic's storage keys contain the domain twice.
 	maxACMEName = 90
 )
 
@@ -141,7 +141,7 @@ func (s *Config) checkJoin() error {
 func (s *Config) checkCluster() error {
 	switch {
 	case s.BootstrapExpect < 0 || s.BootstrapExpect > cluster.MaxBootstrap:
-		return fmt.Errorf("invalid --bootstrap-expect %d: must be between 1 and %d", s.BootstrapExpect, cluster.MaxBootstrap)
+		return fmt.Errorf("invalid --bootstrap-expect %d: must be between 0 and %d", s.BootstrapExpect, cluster.MaxBootstrap)
 	case s.BootstrapExpect > 1 && len(s.Join) == 0:
 		return fmt.Errorf("--bootstrap-expect %d requires --join with the addresses of all initial nodes", s.BootstrapExpect)
 	case s.MaxVoters < 1 || s.MaxVoters > 7 || s.MaxVoters%2 == 0:
@@ -157,7 +157,7 @@ func (s *Config) checkCluster() error {
 	case port == "65535":
 		return fmt.Errorf("invalid --advertise-addr %q: port must be at most 65534, because the node also advertises port+1", s.AdvertiseAddr)
 	case net.ParseIP(host).IsUnspecified():
-		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", host)
+		return fmt.Errorf("invalid --advertise-addr %q: use an address that other nodes can reach", s.AdvertiseAddr)
 	}
 	return nil
 }
@@ -218,7 +218,7 @@ func (s *Config) checkAddresses() error {
 	}
 	u, err := url.Parse(s.PublicURL)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		return errors.New("invalid --public-url: use https://HOST[:PORT] without a path or credentials")
+		return errors.New("invalid --public-url: use http(s)://HOST[:PORT] without a path, query or credentials")
 	}
 	return nil
 }

@@ -74,7 +74,7 @@ func (c *DevConfig) openCA(proc Process) (ca *certs.DevCA, remove func(), err er
 	}
 	proc.Log.Warn("using a temporary dev CA; TLS clients must trust a new one after each restart", "err", err)
 	if dir, err = os.MkdirTemp("", "trunkline-dev-"); err != nil {
-		return nil, nil, fmt.Errorf("create CA directory: %w", err)
+		return nil, nil, fmt.Errorf("create temporary CA directory: %w", err)
 	}
 	remove = func() { _ = os.RemoveAll(dir) }
 	if ca, err = certs.OpenDevCA(dir, c.certificateHosts()); err != nil {
@@ -140,7 +140,7 @@ type devNode struct {
 	lastWarnedApp atomic.Pointer[wire.AppID] // app in the most recent warning, used to suppress duplicates
 }
 
-// httpsPort is the port that Hathora SDKs connect to. Those SDKs have no setting for the port.
+// httpsPort is the client port that is hard-coded in the Hathora SDKs.
 const httpsPort = "443"
 
 // listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind

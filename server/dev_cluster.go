@@ -19,7 +19,7 @@ import (
 
 const maxDevNodes = 9
 
-// roundTrips holds the simulated round-trip times for --rtt. Each pair of regions is in alphabetical order.
+// roundTrips maps a pair of regions, in alphabetical order, to the round-trip time that --rtt simulates between them.
 var roundTrips = map[[2]string]time.Duration{
 	{"eu", "us"}: 80 * time.Millisecond,
 	{"ap", "us"}: 150 * time.Millisecond,
@@ -31,7 +31,7 @@ func roundTrip(a, b string) time.Duration { return roundTrips[[2]string{min(a, b
 func (c *DevConfig) checkNodes() error {
 	for _, region := range c.RTT {
 		if !slices.Contains([]string{"us", "eu", "ap"}, region) {
-			return fmt.Errorf("invalid --rtt region %.64q: valid regions are us, eu and ap", region)
+			return fmt.Errorf("invalid --rtt region %.64q: must be us, eu or ap", region)
 		}
 	}
 	switch {

@@ -111,7 +111,7 @@ func (l listenFlag) wrapBindError(host, port string, err error) error {
 	return fmt.Errorf("listen on %s (%s): %w", where, l.flag, err)
 }
 
-// sockets holds the bound sockets of a node by name.
+// sockets holds a node's bound sockets, keyed by the names in listenFlag, such as "client" or "quic".
 type sockets struct {
 	tcp map[string][]net.Listener
 	udp map[string][]net.PacketConn

@@ -80,7 +80,7 @@ type node struct {
 	regionCache regionCache
 }
 
-// checkReady returns nil if the node accepts new clients and backends. Otherwise the error explains why the node is not ready.
+// checkReady returns nil if the node accepts new clients and backends, and the reason otherwise.
 func (n *node) checkReady() error {
 	switch {
 	case n.draining.Load():

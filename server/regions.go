@@ -63,7 +63,7 @@ func (n *node) regions() []api.Region {
 	switch {
 	case n.checkReady() != nil:
 	case n.cfg.DNSZone == "":
-		urls[n.cfg.Region] = "" // package api replaces an empty URL with the URL of this node
+		urls[n.cfg.Region] = "" // package api substitutes this node's URL
 	default:
 		urls[n.cfg.Region] = n.clientURL()
 	}

@@ -90,7 +90,7 @@ type probeRequest struct {
 	Gen     wire.Gen
 }
 
-// probeBackend reports whether a backend's tunnel on another node is alive.
+// probeBackend asks the node with the given lease whether the backend's tunnel is alive.
 func (n *node) probeBackend(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error) {
 	body, _ := json.Marshal(probeRequest{backend, gen}) // encoding numbers cannot fail
 	response, err := n.cluster.Call(ctx, at, methodProbe, body)
@@ -129,8 +129,8 @@ func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, requ
 	return responses
 }
 
-// callPeers calls method on all other nodes concurrently and passes each successful response to onResponse. Calls to
-// onResponse are serialized.
+// callPeers calls method on all other nodes concurrently, with request(node) as the body, and waits for the calls to finish.
+// It passes successful responses to onResponse one at a time, and ignores errors.
 func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, onResponse func(node string, response []byte)) {
 	var mu sync.Mutex
 	var g errgroup.Group

@@ -115,7 +115,8 @@ func (r runner) restartLoop(ctx context.Context, runOnce func() (stopRequested b
 	}
 }
 
-// runOnce starts the node, waits for a reason to stop, and shuts the node down.
+// runOnce starts the node and shuts it down after a stop request or a failure. If stopRequested is true, the caller must not
+// restart the node.
 func (n *node) runOnce(ctx context.Context) (stopRequested bool, err error) {
 	startCtx, cancelStart := context.WithCancel(ctx)
 	startFailed := make(chan error, 1)
@@ -135,7 +136,8 @@ func (n *node) runOnce(ctx context.Context) (stopRequested bool, err error) {
 	return stopRequested, err
 }
 
-// waitForStop handles reload requests until the node must stop.
+// waitForStop handles reload requests until the node must stop. requested is true after a stop signal, the cancellation of
+// ctx, or leaving the cluster. cause is the error from startup or a failed component, if any.
 func (n *node) waitForStop(ctx context.Context, startFailed <-chan error) (requested bool, cause error) {
 	for {
 		select {

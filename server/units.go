@@ -74,8 +74,11 @@ func (s *Size) UnmarshalText(text []byte) error {
 			continue
 		}
 		n, err := strconv.ParseUint(digits, 10, 31)
-		if err != nil || n > uint64(1<<40/u.factor) {
+		if err != nil {
 			return fmt.Errorf("invalid size %q: use a value such as 65536, 64KiB or 1MiB", value)
+		}
+		if n > uint64(1<<40/u.factor) {
+			return fmt.Errorf("invalid size %q: must be at most 1024GiB", value)
 		}
 		*s = Size(int(n) * u.factor)
 		return nil

@@ -114,7 +114,7 @@ func (a *ACME) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// WaitLoaded waits until Run has loaded the stored certificates.
+// WaitLoaded blocks until Run has loaded the stored certificates or ctx is done.
 func (a *ACME) WaitLoaded(ctx context.Context) error {
 	select {
 	case <-a.loaded:

@@ -21,7 +21,7 @@ import (
 	"time"
 )
 
-// PollInterval is the interval at which certificate files are polled for changes.
+// PollInterval is how often a node checks its certificate files for changes.
 const PollInterval = 5 * time.Second
 
 // Reloader holds a certificate and its key, and reloads them when their files change. It is safe for concurrent use.
@@ -60,7 +60,7 @@ func Load(certFile, keyFile string, log *slog.Logger) (*Reloader, error) {
 func (r *Reloader) stat() (out [2]fs.FileInfo, err error) {
 	for i, path := range []string{r.certFile, r.keyFile} {
 		if out[i], err = os.Stat(path); err != nil {
-			return out, fmt.Errorf("check certificate files for changes: %w", err)
+			return out, fmt.Errorf("access TLS certificate or key: %w", err)
 		}
 	}
 	return out, nil
@@ -148,7 +148,7 @@ func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, err
 	return f[0].Certificate(), nil
 }
 
-// Reload reloads all files that have changed.
+// Reload calls [Reloader.Reload] on every certificate and joins the errors.
 func (f Files) Reload() error {
 	var failed []error
 	for _, r := range f {
@@ -197,8 +197,8 @@ type Source interface {
 	GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 }
 
-// ServerConfig returns the TLS configuration for a node's listeners. Either files or acme may be nil. An issued ACME
-// certificate takes precedence for its domain.
+// ServerConfig returns the TLS configuration for a node's listeners. At least one of files and acme must be non-nil. An
+// issued ACME certificate takes precedence for its domain.
 func ServerConfig(files Source, acme *ACME) *tls.Config {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
 	if acme == nil {

@@ -77,7 +77,8 @@ func OpenDevCA(dir string, hosts []string) (*DevCA, error) {
 	return d, err
 }
 
-// lockCA locks a file, waiting up to lockTimeout for other processes to release it.
+// lockCA opens and locks the file at path, waiting up to lockTimeout for another process to release it. The caller must
+// unlock and close the file.
 func lockCA(path string) (*os.File, error) {
 	f, err := osfile.OpenPrivate(path, os.O_CREATE|os.O_RDWR)
 	if err != nil {
@@ -98,8 +99,8 @@ func lockCA(path string) (*os.File, error) {
 	}
 }
 
-// load reads the CA and reports whether it is usable. A CA is unusable if it expires soon or if other users can read its
-// key.
+// load reads the stored CA into d. It returns false if the CA is missing, invalid or about to expire, or if other users can
+// read its key.
 func (d *DevCA) load(keyFile string) bool {
 	f, err := osfile.OpenPrivate(keyFile, os.O_RDONLY)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/mholt/acmez/v3/acme"
 )
 
-// dnsRecordPrefix is the prefix of DNS-01 challenge records. Their names are acme-dns/DOMAIN/CREATED, with CREATED in Unix
-// nanoseconds.
+// dnsRecordPrefix is the root of the DNS-01 challenge records in the table. Each record is named acme-dns/NAME/CREATED,
+// where NAME is the TXT record's name and CREATED is in Unix nanoseconds.
 const dnsRecordPrefix = "acme-dns"
 
 // challengeTTL is the age after which a challenge record is ignored. Records must expire, because a node that crashes during

@@ -22,7 +22,7 @@ type Table interface {
 	DeleteRecords(ctx context.Context, root string) error
 	// CatchUp blocks until this node has every record that was committed before the call.
 	CatchUp(ctx context.Context) error
-	// WaitReplicated blocks until all reachable nodes have this node's records.
+	// WaitReplicated blocks until all reachable nodes have caught up with this node.
 	WaitReplicated(ctx context.Context) error
 	Lock(ctx context.Context, name string) error
 	Unlock(ctx context.Context, name string) error
