@@ -13,8 +13,8 @@ import (
 
 // Source maps client addresses to regions.
 type Source interface {
-	// Nearest returns the region that is nearest to addr. ok is false if the region is unknown. In either case, bits is the
-	// prefix length of the network to which the result applies.
+	// Nearest returns the region nearest to addr, and a human-readable explanation in why. ok is false if the region is
+	// unknown. bits is the prefix length of the network that gets the same result, and is set even if ok is false.
 	Nearest(addr netip.Addr) (region string, bits int, why string, ok bool)
 }
 

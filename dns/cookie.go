@@ -32,8 +32,8 @@ func newCookieSigner(secret [32]byte) cookieSigner {
 	return cookieSigner{key}
 }
 
-// verifyAndRenew returns the cookie for the response, and reports whether the query's cookie proves that the source address is
-// genuine. If the query's cookie is malformed, ok is false.
+// verifyAndRenew checks a query's cookie and returns a fresh one for the response. verified reports whether the cluster
+// recently issued the cookie to this source address. ok is false if the cookie is malformed.
 func (c cookieSigner) verifyAndRenew(received string, from netip.Addr, now time.Time) (cookie string, verified, ok bool) {
 	b, err := hex.DecodeString(received)
 	if err != nil || len(b) != clientCookieSize && (len(b) < 2*clientCookieSize || len(b) > 40) {

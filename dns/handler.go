@@ -16,7 +16,7 @@ type query struct {
 	tcp       bool
 	from      netip.Addr // source address of the query, usually a resolver
 	client    netip.Addr // address of the EDNS client subnet; defaults to the source address
-	maxSize   int        // size limit of a UDP answer
+	maxSize   int        // maximum size of a UDP answer, in bytes
 	validated bool       // TCP or a cookie has validated the sender's address
 	subnet    *dns.EDNS0_SUBNET
 }

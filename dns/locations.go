@@ -23,7 +23,6 @@ type coordinates struct{ latitude, longitude float64 }
 // maxProbedNetworks is how many networks Reload inspects before it concludes that a database has no coordinates.
 const maxProbedNetworks = 10_000
 
-// errNoCoordinates is returned for a database without coordinates, such as a country database.
 var errNoCoordinates = errors.New("database has no coordinates; use a city database, such as dbip-city or GeoLite2-City")
 
 // OpenLocations reads databases in MaxMind's format. A lookup uses the first database that has the address.

@@ -9,7 +9,7 @@ import (
 type counts struct {
 	udp, tcp           atomic.Uint64
 	codes              [dns.RcodeBadVers + 1]atomic.Uint64
-	truncated, dropped atomic.Uint64 // answers above the rate limit
+	truncated, dropped atomic.Uint64 // rate-limited queries, by the action taken
 	choices            [numReasons]atomic.Uint64
 }
 

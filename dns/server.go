@@ -22,7 +22,7 @@ const (
 	// A TCP listener serves at most maxConns connections at a time, and closes each after maxQueries queries.
 	maxConns   = 512
 	maxQueries = 128
-	// ioTimeout is the read and write timeout of a TCP connection.
+	// ioTimeout is the read, write and idle timeout of a TCP connection.
 	ioTimeout = 2 * time.Second
 	// NodeCacheTTL is how long the server caches the list of nodes.
 	NodeCacheTTL = 100 * time.Millisecond
@@ -32,7 +32,8 @@ const (
 type Node struct {
 	Name, Region string
 	IPv4, IPv6   netip.Addr // zero if the node has no such address
-	// Ready is set if the node is live, responds to polls and is not draining. Answers use Live nodes if no node is ready.
+	// Live is set if the node is up. Ready is set if it also responds to polls and is not draining. Answers fall back to
+	// live nodes if none is ready.
 	Ready, Live bool
 	// ServesDNS is set if the node is a name server of the zone.
 	ServesDNS bool
@@ -48,8 +49,8 @@ type Config struct {
 	// NameServers lists the zone's name servers. If the list is empty, the server chooses among the nodes that serve DNS.
 	NameServers []NameServer
 	Overrides   Overrides
-	Learned     Source     // optional
-	Locations   *Locations // optional
+	Learned     Source     // routes by measured round trips; may be nil
+	Locations   *Locations // routes by GeoIP position; may be nil
 	// Challenges is an optional function that returns the ACME TXT records for a name.
 	Challenges func(name string) []string
 	// Secret is used to derive the key for DNS cookies. All nodes must have the same Secret.
@@ -93,12 +94,12 @@ func CheckZone(zone string) error {
 	return nil
 }
 
-// ServePackets answers queries over UDP until ctx ends.
+// ServePackets answers queries over UDP until ctx is done.
 func (s *Server) ServePackets(ctx context.Context, conn net.PacketConn) error {
 	return s.serve(ctx, &dns.Server{PacketConn: conn})
 }
 
-// ServeStreams answers queries over TCP until ctx ends.
+// ServeStreams answers queries over TCP until ctx is done.
 func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
 	return s.serve(ctx, &dns.Server{Listener: netutil.LimitListener(ln, maxConns)})
 }

@@ -162,7 +162,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 		c := s.chooseRegion(v, p, q.client, false)
 		s.counts.choices[c.by].Add(1)
 		nodes = c.nodes
-		if q.subnet != nil && q.subnet.SourceNetmask > 0 { // a query with prefix length 0 keeps scope 0
+		if q.subnet != nil && q.subnet.SourceNetmask > 0 { // a source prefix of 0 opts out of subnet routing, so the scope stays 0
 			q.subnet.SourceScope = uint8(c.scopeBits)
 		}
 	}

@@ -37,8 +37,7 @@ const (
 	prefixMask  = 1<<48 - 1
 )
 
-// networkOf returns the network that contains addr. bits and block are the prefix lengths of a network and a block in addr's
-// address family.
+// networkOf returns the network that contains addr, that network's prefix length, and the prefix length of its block.
 func networkOf(addr netip.Addr) (n network, bits, block int) {
 	if addr = addr.Unmap(); addr.Is4() {
 		b := addr.As4()
@@ -59,7 +58,6 @@ func (n network) valid() bool {
 	return of >= familyIPv4 && of <= familyNode && n&(1<<familyShift-1) <= prefixMask && (of != familyIPv4 || n&prefixMask < 1<<networkBits4)
 }
 
-// sample is a measured round trip.
 type sample struct {
 	rtt  uint16 // in multiples of rttUnit; 0 if unmeasured
 	hour uint16 // time of the measurement, in hours since the Unix epoch, modulo 1<<16
@@ -68,7 +66,7 @@ type sample struct {
 type nodeSamples struct {
 	region   string
 	networks map[network]sample
-	nextSeq  uint64 // sequence number for the next request to the node
+	nextSeq  uint64 // first sequence number not yet fetched from the node
 	lastSeen time.Time
 }
 

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// unknownRTT stands for a round trip that was not measured.
+	// unknownRTT marks an unmeasured round trip. It is the largest value, so min prefers any real measurement.
 	unknownRTT = math.MaxUint16
 	// minBlockSamples is how many measured networks a block needs for an estimate.
 	minBlockSamples = 3
@@ -86,8 +86,8 @@ func (r *region) blockMedian(n network, hour uint16) (rtt uint16, hasSamples boo
 	return list[len(list)/2], true
 }
 
-// Nearest returns the ready region that is nearest to addr. ok is false if the measurements are inconclusive. bits is the
-// prefix length of the network to which the result applies.
+// Nearest returns the ready region nearest to addr, and a human-readable explanation in why. ok is false if the measurements
+// are inconclusive. bits is the prefix length of the network that gets the same result.
 func (m *Map) Nearest(addr netip.Addr) (region string, bits int, why string, ok bool) {
 	n, bits, block := networkOf(addr)
 	m.mu.RLock()
@@ -154,7 +154,8 @@ func (m *Map) bestRegion(rtts, measured []uint16) (best int, certain bool) {
 	return best, certain
 }
 
-// lowerBoundRTT returns a lower bound for the round trip to a client. It applies the triangle inequality to the measurements of other regions.
+// lowerBoundRTT uses the triangle inequality to compute the smallest possible round trip from r to a client. known holds
+// each region's measured round trip to that client.
 func (r *region) lowerBoundRTT(known []uint16) uint16 {
 	least := uint16(0)
 	for i, rtt := range known {

@@ -26,7 +26,7 @@ const DefaultLogins = 20
 
 // Config configures the API.
 type Config struct {
-	// Listed disables the registerApp endpoint (--apps listed).
+	// Listed restricts the node to apps that an operator has created (--apps listed). It disables POST /registerApp.
 	Listed bool
 	// PublicURL is the URL advertised to clients, such as "https://edge.example.com:8443". The default is the request's
 	// Host.
@@ -45,7 +45,7 @@ type API struct {
 	cfg          Config
 	deps         Deps
 	mux          *http.ServeMux
-	public       *endpoint // if nil, the endpoint is derived from each request
+	public       *endpoint // parsed Config.PublicURL; nil means use each request's Host
 	loginBuckets *ratelimit.Buckets[netip.Prefix]
 	attempts     *idempotencyCache
 	counters     counters
@@ -193,7 +193,8 @@ type endpoint struct {
 	transport string // "tls" for wss, or "tcp" for ws
 }
 
-// publicEndpoint returns the endpoint at which clients reach this node.
+// publicEndpoint returns the endpoint in Config.PublicURL, or else in r's Host header. It returns false if that header is
+// invalid.
 func (a *API) publicEndpoint(r *http.Request) (*endpoint, bool) {
 	if a.public != nil {
 		return a.public, true
@@ -222,7 +223,8 @@ func parsePublicURL(s string) (*endpoint, error) {
 	return e, nil
 }
 
-// parseHost parses a host with an optional port. It validates the host strictly, because responses include the result.
+// parseHost parses a host with an optional port. Validation is strict, because the untrusted Host header is echoed in
+// responses.
 func parseHost(hostport string, secure bool) (*endpoint, bool) {
 	e := &endpoint{host: hostport, port: 80, transport: "tcp"}
 	if secure {

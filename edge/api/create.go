@@ -35,8 +35,8 @@ func requestCredential(r *http.Request) string {
 	return value
 }
 
-// authenticateUser returns the user ID in the request's token. It returns the given problem if the token is invalid, belongs to
-// another app or is restricted to one room.
+// authenticateUser returns the user ID in the request's token. If the token is invalid, belongs to another app or is
+// restricted to one room, the error is the problem passed as otherwise.
 func (a *API) authenticateUser(r *http.Request, app wire.AppID, otherwise *problem) (string, error) {
 	v, err := a.deps.Tokens.Verify([]byte(requestCredential(r)))
 	if err != nil || v.App != app.String() || v.Room != "" {

@@ -38,7 +38,7 @@ type Providers interface {
 type Logins interface {
 	Put(app string, id auth.Identity) bool // returns false if the write queue is full
 	Get(app, id string) (auth.Identity, bool)
-	Find(id string) (auth.Identity, bool) // succeeds if the ID exists in exactly one app
+	Find(id string) (auth.Identity, bool) // searches all apps; returns false unless exactly one has the ID
 }
 
 // Apps provides the settings of apps. Its methods are cheap and do not block.

@@ -60,8 +60,8 @@ func hashParts(parts ...[]byte) [sha256.Size]byte {
 	return [sha256.Size]byte(h.Sum(nil))
 }
 
-// runOnce calls run, unless an attempt with the same key is cached or in progress. In that case it waits for the earlier attempt
-// and returns its result.
+// runOnce calls run and caches the result under key. If key already has an attempt, runOnce waits for that result instead,
+// and sets replayed. request is a hash of the request, and detects a key reused for different content.
 func (t *idempotencyCache) runOnce(ctx context.Context, key, request [sha256.Size]byte, now time.Time, run func() (createResult, error)) (result createResult, replayed bool, err error) {
 	a, first, err := t.findOrAdd(key, request, now)
 	if err != nil {

@@ -33,26 +33,26 @@ var (
 	problemJSON        = &problem{400, "malformed_json", "The request body is not valid JSON for this endpoint.", 0}
 	problemNickname    = &problem{400, "bad_nickname", "The nickname must be at most 128 bytes of UTF-8.", 0}
 	problemCredential  = &problem{401, "invalid_credential", "The identity token was not accepted: check its issuer, audience and expiry.", 0}
-	problemIssuer      = &problem{503, "issuer_unavailable", "The keys of the identity provider cannot be fetched at the moment.", 10}
+	problemIssuer      = &problem{503, "issuer_unavailable", "The node could not fetch the identity provider's signing keys. Try again later.", 10}
 	problemForbidden   = &problem{403, "forbidden", "The Authorization header must contain a valid token for this app. Log in first.", 0}
 	problemToken       = &problem{401, "unauthorized", "The Authorization header must contain a valid token for this app. Log in first.", 0}
 	problemSecret      = &problem{401, "unauthorized", "The Authorization header must contain the app's secret or a valid token.", 0}
 	problemTooLarge    = &problem{413, "body_too_large", "The request body exceeds the limit of the endpoint or the app.", 0}
-	problemSlow        = &problem{408, "body_too_slow", "The request body arrived too slowly.", 0}
+	problemSlow        = &problem{408, "body_too_slow", "The request body arrived too slowly. Send at least 1 KiB per second.", 0}
 	problemBody        = &problem{400, "body_cut", "The request body is truncated.", 0}
 	problemKeyLength   = &problem{400, "bad_idempotency_key", "The Idempotency-Key must be at most 64 bytes.", 0}
-	problemKeyReused   = &problem{422, "idempotency_key_reused", "This Idempotency-Key was used with another request.", 0}
-	problemNoBackend   = &problem{503, "no_backend", "No backend of this app is connected.", 2}
+	problemKeyReused   = &problem{422, "idempotency_key_reused", "This Idempotency-Key was already used for a different request. Use a new key.", 0}
+	problemNoBackend   = &problem{503, "no_backend", "The app has no backend that accepts new rooms. Start a backend, or try again later.", 2}
 	problemBusy        = &problem{503, "busy", "The node is overloaded. Try again.", 1}
-	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its room limit.", 10}
-	problemRoom        = &problem{400, "bad_room_id", "A room id is a 64-bit number in base 36 (0-9, a-z).", 0}
-	problemVisibility  = &problem{400, "bad_lobby", "The visibility must be private, public or local. The region must be at most 64 printable characters.", 0}
+	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its room limit. Try again later, or ask the operator to raise the limit.", 10}
+	problemRoom        = &problem{400, "bad_room_id", "The room ID must be a 64-bit number in base 36 (0-9, a-z).", 0}
+	problemVisibility  = &problem{400, "bad_lobby", "The visibility must be private, public or local. The region must be at most 64 printable ASCII characters, without spaces.", 0}
 	problemUser        = &problem{404, "user_not_found", "The user ID is unknown, or exists in more than one app.", 0}
 	problemUserID      = &problem{400, "bad_user_id", "The user ID must be 1 to 255 bytes.", 0}
 	problemHost        = &problem{400, "bad_host", "The Host header is invalid.", 0}
-	problemUpgrade     = &problem{426, "upgrade_required", "This address is for WebSocket connections.", 0}
+	problemUpgrade     = &problem{426, "upgrade_required", "This endpoint requires a WebSocket upgrade.", 0}
 	problemNotReady    = &problem{503, "not_ready", "The node is not ready.", 1}
-	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled.", 1}
+	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled or timed out. Try again.", 1}
 )
 
 // writeProblem writes an error response. It adds jitter to Retry-After, which spreads out the retries.

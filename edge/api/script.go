@@ -34,7 +34,8 @@ func newModule(text []byte) (m module) {
 	return m
 }
 
-// handleWebTransportInfo serves the URL and the optional certificate hash for a WebTransport connection.
+// handleWebTransportInfo serves the WebTransport URL and the certificate hash that browsers must pin. The response is an
+// empty object if pinning is unnecessary.
 func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) error {
 	if a.deps.WebTransport == nil {
 		return problemNotFound

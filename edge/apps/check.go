@@ -24,7 +24,8 @@ const (
 // ErrInUse is returned when a name or secret already belongs to another app.
 var ErrInUse = errors.New("conflict with another app")
 
-// CheckSecret returns an error if the secret has an invalid length or belongs to another app.
+// CheckSecret returns an error if the secret has an invalid length or belongs to another app. allowWeak waives the minimum
+// length.
 func (p Policy) CheckSecret(app wire.AppID, secret wire.Secret, allowWeak bool) error {
 	hash := wire.AppIDOf(string(secret))
 	owner, inUse := p.Table.AppBySecret(hash)

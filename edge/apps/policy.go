@@ -45,8 +45,8 @@ func (p Policy) MaxMessage(app wire.AppID) int {
 // Login returns the app's login configuration.
 func (p Policy) Login(app wire.AppID) auth.LoginConfig { return parseLogin(p.Table.Login(app)) }
 
-// parseLogin parses a login configuration. If raw is invalid, the result disables all logins. Falling back to an empty
-// configuration would enable anonymous and nickname logins.
+// parseLogin parses a login configuration and fails closed: invalid input disables all logins. The zero LoginConfig would
+// instead allow anonymous and nickname logins.
 func parseLogin(raw json.RawMessage) auth.LoginConfig {
 	cfg, err := auth.ParseLogin(raw)
 	if err != nil {

@@ -33,7 +33,7 @@ const (
 	requestRelease
 )
 
-// request is one frame from a peer.
+// request is an operation that a peer asks this node to apply to a room or session.
 type request struct {
 	kind     requestKind
 	code     wire.Code
@@ -178,8 +178,9 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	return true, nil
 }
 
-// checkTable reports whether the table assigns the room to the flow's backend on this node. If the local table lags behind
-// the peer's, retry signals the next table change. retry is nil once the request has waited for tableTimeout.
+// checkTable reports whether the table assigns the room to the flow's backend on this node. A non-nil retry means that the
+// local table lags, and the caller should check again once retry fires. After tableTimeout, checkTable gives up and reports
+// false.
 func (rr *remoteRoom) checkTable(q *request) (key room.Key, ours bool, retry <-chan struct{}) {
 	in, e := rr.in, rr.in.env
 	if rr.epoch.Generation() != e.Table.Generation() {

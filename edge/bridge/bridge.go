@@ -63,7 +63,7 @@ type Bridge struct {
 	leases []wire.LeaseID // the peers at the last call of NodesChanged
 
 	inbound      sync.Map // set of *Inbound
-	creates      sync.Map // room.Key to *remoteCreate
+	creates      sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
 	synced       env.Expiring[syncKey, struct{}]
 	earlyNotices atomic.Int64 // number of notices that wait for their backend to appear in the table
 
@@ -209,8 +209,8 @@ func (b *Bridge) Inbound() (flows []*Inbound) {
 	return flows
 }
 
-// waitUntil blocks until done returns true, checking again after each change. It returns false if the timeout expires or ctx
-// is canceled first.
+// waitUntil blocks until done returns true, checking again whenever the channel from changed fires. It returns false if the
+// timeout expires or ctx is canceled first.
 func waitUntil(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -248,7 +248,7 @@ func (b *Bridge) newMeteredFlow(flow Flow, cut func()) meteredFlow {
 
 func (f meteredFlow) Charge(n int) { f.memory.Charge(n) }
 
-// closerConn is a net.Conn that supports only Close.
+// closerConn adapts a close function to net.Conn, so that the memory budget can evict a flow. All other methods panic.
 type closerConn struct {
 	net.Conn
 	close func()

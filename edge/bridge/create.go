@@ -9,8 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file creates rooms on a backend that is attached to another node. The requesting node commits the row. The owner node
-// passes the room to the backend and returns the reply.
+// This file creates rooms on a backend that is attached to another node. The requesting node adds the room to the placement
+// table. The owner node forwards the request to the backend and relays the reply.
 
 // Create implements owner.Creator.
 func (out *Outbound) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
@@ -81,8 +81,9 @@ func (rr *remoteRoom) replyToCreate(code wire.Code) {
 // once the row is removed.
 func (in *Inbound) NotOwner(id wire.RoomID, epoch wire.Epoch) { in.Released(id, epoch) }
 
-// RowChanged rechecks a room that a peer is creating on one of this node's backends. It asks the backend to drop the room if
-// the row was removed or reassigned. It confirms a pending row if the peer is gone.
+// RowChanged rechecks a room that a peer is creating on one of this node's backends. If the room was removed or reassigned,
+// it tells the backend to drop the room. If the peer has disconnected and does not return in time, it confirms the room on
+// the peer's behalf.
 func (b *Bridge) RowChanged(key room.Key) {
 	value, ok := b.creates.Load(key)
 	if !ok {

@@ -160,7 +160,8 @@ func (f *pendingFlush) flush() {
 	f.tunnels, f.acks = f.tunnels[:0], f.acks[:0]
 }
 
-// Flush flushes the tunnel and the flow. If only acknowledgements are queued on the flow, Flush delays them by ackDelay.
+// Flush writes the queued frames to the backend and the peer. If only acknowledgements are queued for the peer, they wait
+// for ackDelay.
 func (in *Inbound) Flush() {
 	in.unflushed.flush()
 	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {

@@ -126,7 +126,7 @@ func (b *Bridge) importLeaves(id wire.BackendID, sessions []tunnel.Session) bool
 		for i := range sessions {
 			b.owner.Accounts.ImportLeave(owner.ProcessOf(&entry), &sessions[i])
 		}
-		b.env.BackendChanged(entry.App, id) // makes the router send the leaves to the backend
+		b.env.BackendChanged(entry.App, id) // makes the router send the leave notifications to the backend
 	}
 	return known
 }
@@ -145,7 +145,7 @@ func decodeSynced(b []byte) (to owner.Attachment, ok bool) {
 	return to, true
 }
 
-// appendLeaves appends a notice with as many sessions as fit, and returns the rest.
+// appendLeaves appends a "leaves" notice of at most link.MaxNotice bytes to b. rest holds the sessions that did not fit.
 func appendLeaves(b []byte, backend wire.BackendID, sessions []tunnel.Session) (notice []byte, rest []tunnel.Session) {
 	b = binary.BigEndian.AppendUint64(append(b, noticeLeaves), uint64(backend))
 	for i, s := range sessions {

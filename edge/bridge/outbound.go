@@ -59,8 +59,8 @@ type channel struct {
 	ready   atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
 	closed  bool
 
-	// unreportedGap is set if a flow may have lost messages while the tunnel kept working. The backend is unaware of such a
-	// loss, so this node must notify the client.
+	// unreportedGap is set if messages to the client may have been lost between the two nodes. The backend cannot detect
+	// such a loss, so this node must notify the client.
 	unreportedGap bool
 }
 
@@ -152,7 +152,8 @@ func (out *Outbound) ToAll(id wire.RoomID, epoch wire.Epoch, except uint32, payl
 	}
 }
 
-// lockRoom locks and returns the room that a frame addresses. It returns nil if the caller must drop the frame.
+// lockRoom locks and returns a room on this flow. If the room has no open route at this epoch, it counts a dropped frame and
+// returns nil.
 func (out *Outbound) lockRoom(id wire.RoomID, epoch wire.Epoch) *room.Room {
 	rt := out.lastRoute
 	if rt == nil || rt.room.ID != id || rt.closed.Load() {

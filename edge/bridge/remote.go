@@ -101,7 +101,7 @@ func (in *Inbound) Ended(err error) {
 	})
 }
 
-// allRooms returns the flow's current rooms, and any released or replaced rooms that still have sessions.
+// allRooms returns the set of the flow's rooms, including released or replaced rooms that still have sessions.
 func (in *Inbound) allRooms() map[*remoteRoom]bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -188,7 +188,7 @@ func (out *Outbound) sweep(stalled bool) {
 	}
 }
 
-// leaveIfUnused sends a Released frame to the owner node if the room has no route on this flow. If the room still has queued
+// leaveIfUnused tells the owner node to release a room that no longer has a route on this flow. If the room still has queued
 // frames, the next sweep tries again.
 func (out *Outbound) leaveIfUnused(id wire.RoomID, epoch wire.Epoch) {
 	out.mu.Lock()
@@ -222,7 +222,8 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	rt := &route{out: out, room: r, row: row, channels: make(map[*channel]struct{})}
 	rt.downlink = room.Downlink{Downlink: out.near.Downlink(r.ID, row.Epoch), Conn: out.near}
 	out.routes[r.ID] = rt
-	// Send pending leaves first. Each leave briefly reopens an old session, which would displace the same client's new session.
+	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
+	// same client's new session.
 	if out.Process.Native {
 		b.owner.Accounts.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
 			owner.SendNativeLeave(out.near, row.Gen, out.channels.Add(nil), s)

@@ -185,7 +185,7 @@ type Config struct {
 	MessagesPerSecond, BytesPerSecond int
 	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
 	ExemptLoopback bool
-	// Ping is the ping interval for a silent client. The server disconnects a client after two missed pings.
+	// Ping is how often the server pings an idle client. It disconnects the client after two unanswered pings.
 	Ping time.Duration
 	// Stall is how long the server waits for a client that has stopped reading, before disconnecting the client.
 	Stall time.Duration

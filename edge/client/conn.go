@@ -36,7 +36,7 @@ type client struct {
 	throttle      throttle     // owned by the reader
 	maxMessage    int32        // in bytes
 	chargedBytes  int32        // bytes charged to the memory budget; owned by the reader
-	wheelIndex    int32        // position in the server's timing wheel, or -1
+	wheelIndex    int32        // position in the server's timing wheel; -1 if not in the wheel
 
 	rateLimited   bool
 	keepAliveOnly bool // use TCP keepalive instead of pings
@@ -51,7 +51,7 @@ type client struct {
 	stackGrown  atomic.Bool   // the reader has forwarded a message, so its stack may have grown
 	wantRestart atomic.Bool   // the sweep has requested a new reader goroutine
 	midMessage  atomic.Bool   // part of an unfinished message arrived since the last sweep
-	closeCode   atomic.Uint32 // the code of the first Close, 0 while open
+	closeCode   atomic.Uint32 // code from the first call to Close; 0 while the connection is open
 	closeLabel  atomic.Pointer[string]
 }
 
@@ -188,9 +188,9 @@ func (c *client) closeReasonLabel() string {
 // Only the reader calls read and partialSize. The append methods and sendDatagram run while the client's Writer is locked.
 // They must not block or call any Writer method except Append.
 type transport interface {
-	// read handles the complete messages in b and returns their total size. The caller must buffer at least need bytes
-	// before the next call, or stop reading if ok is false. Until the client has joined, read passes messages to the
-	// handshake.
+	// read handles the complete messages in b and returns the number of bytes consumed. If ok is false, the caller must stop
+	// reading. Otherwise it must buffer at least need bytes before the next call. Until the client has joined, read passes
+	// messages to the handshake.
 	read(b []byte) (used, need int, ok bool)
 	// partialSize returns the capacity of the reassembly buffers.
 	partialSize() int

@@ -19,7 +19,7 @@ type counters struct {
 	failed      ratelimit.Tally // failed handshakes, by reason
 }
 
-// Collect emits all metrics. Names have no prefix, and labels alternate between key and value.
+// Collect emits the server's connection and handshake metrics. Labels are passed as alternating keys and values.
 func (s *Server) Collect(emit func(name string, value float64, labels ...string)) {
 	s.mu.Lock()
 	half, open := s.halfOpen.Len(), s.openConns

@@ -33,7 +33,6 @@ func (c *client) refreshToken(token []byte) bool {
 	return true
 }
 
-// set stores the expiry time. The zero time means that the token never expires.
 func (t *tokenExpiry) set(expires time.Time) {
 	if expires.IsZero() {
 		t.expires.Store(0)

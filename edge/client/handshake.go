@@ -70,7 +70,6 @@ func (hs *handshake) unregister() {
 	delete(hs.srv.handshakes, hs)
 }
 
-// releaseHalfOpenSlot stops counting the connection against Config.MaxHalfOpen.
 func (hs *handshake) releaseHalfOpenSlot() {
 	hs.srv.halfOpen.Remove(hs)
 }
@@ -174,7 +173,6 @@ func (hs *handshake) serveTCP(ctx context.Context) {
 	hs.join(ctx)
 }
 
-// isProxy reports whether addr belongs to a trusted load balancer or HTTP proxy.
 func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }
 
 // newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
@@ -196,7 +194,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c, need, ok := hs.c, 1, true
 	for ok && hs.request.Out == nil {
 		if _, err := c.rd.Fill(need); err != nil {
-			c.closeWithLabel(wire.CodePolicy, "No first message in time", "silent")
+			c.closeWithLabel(wire.CodePolicy, "Timed out waiting for the first message", "silent")
 			break
 		}
 		need, ok = c.handleBuffered()
@@ -245,7 +243,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 
 func (hs *handshake) rejectAppFull() {
 	hs.srv.counters.refused.Add("per_app", 1)
-	hs.c.Close(wire.CodeTryLater, "Too many connections of this app")
+	hs.c.Close(wire.CodeTryLater, "Too many connections for this app")
 }
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
@@ -306,7 +304,7 @@ func (hs *handshake) requestRoom(claims Claims, room wire.RoomID, revision strin
 	return false
 }
 
-// requestRoomText is like requestRoom but parses the room ID from text.
+// requestRoomText is like requestRoom, but first parses the room ID and closes the client if the ID is invalid.
 func (hs *handshake) requestRoomText(claims Claims, text, revision string) bool {
 	room, err := wire.ParseRoomID(text)
 	if err != nil {

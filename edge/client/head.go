@@ -24,8 +24,8 @@ type requestHead struct {
 	xForwardedFor, forwarded []string // one element per header line
 }
 
-// headEnd returns the offset after the empty line that ends an HTTP request head, or 0 if the head is incomplete. It resumes
-// the search near offset from, where the previous call stopped.
+// headEnd returns the length of the HTTP request head in b, including the final empty line, or 0 if the head is incomplete.
+// from is the number of bytes that earlier calls have already searched.
 func headEnd(b []byte, from int) int {
 	for i := max(0, from-3); ; {
 		k := bytes.IndexByte(b[i:], '\n')

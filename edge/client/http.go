@@ -40,7 +40,7 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 	}
 	if !hs.negotiateTLS(hs.srv.httpTLS, hs.srv.cfg.PlainHTTP) {
 		if hs.rd != nil {
-			hs.rejectHTTP(http.StatusBadRequest, "tls_required", "This port requires TLS.")
+			hs.rejectHTTP(http.StatusBadRequest, "tls_required", "This port requires TLS. Connect with https:// or wss://.")
 		}
 		return
 	}
@@ -271,5 +271,5 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	s.deps.Handler.ServeHTTP(w, r)
 }
 
-// maxBody is the largest body size that the read deadline allows time for. Handlers enforce their own size limits.
+// maxBody caps the body size used to compute a request's read deadline. Handlers enforce their own size limits.
 const maxBody = 16 << 20

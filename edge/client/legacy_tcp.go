@@ -93,8 +93,8 @@ func (t *legacyTCP) startTimer(wait time.Duration, f func()) {
 	})
 }
 
-// appendFirstChunk appends the unframed first chunk and starts the Config.FirstPause timer. Later calls do nothing. If sent
-// is false, the caller must send message in a frame.
+// appendFirstChunk appends the unframed first chunk and starts the Config.FirstPause timer. Later calls do nothing. sent
+// reports whether the chunk carries message. If it does not, the caller must send message in a frame.
 func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != phaseAwaitingFirstChunk {
 		return b, false

@@ -136,7 +136,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	return in, n, 0, code
 }
 
-// opAllowed reports whether a frame with this opcode is valid in the decoder's current state.
+// opAllowed reports whether a frame follows the rules of RFC 6455 for fragment order and control frames.
 func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
 	switch op {
 	case ws.OpText, ws.OpBinary:
@@ -173,7 +173,7 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 	return wsMessage{op, payload}, 0
 }
 
-// releaseIfDone recycles the reassembly buffer after its message was handled.
+// releaseIfDone recycles the reassembly buffer, unless a fragmented message is still in progress.
 func (f *wsDecoder) releaseIfDone() {
 	if f.fragments == 0 && f.part != nil {
 		f.release()
@@ -182,7 +182,7 @@ func (f *wsDecoder) releaseIfDone() {
 
 func (n *native) handleMessage(text bool, payload []byte) bool {
 	if text {
-		n.c.Close(wire.CodeUnsupported, "Native frames are binary")
+		n.c.Close(wire.CodeUnsupported, "Native frames must be sent as binary messages")
 		return false
 	}
 	joins := n.c.hs != nil
@@ -379,7 +379,7 @@ func (c *client) chargePartial() {
 // of tokens. To save memory, a bucket is stored as the time at which its balance is zero. A time in the future means that
 // the client has exceeded its rate.
 type throttle struct {
-	frames         int   // messages read since the last call of charge
+	frames         int   // frames read since the last call to charge, including control frames
 	messages, size int64 // the two buckets, in Unix nanoseconds
 }
 

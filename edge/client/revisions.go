@@ -80,7 +80,7 @@ func (hs *handshake) verifyURLToken(query []byte) (claims Claims, ok bool) {
 	claims, err := hs.srv.verifyToken([]byte(token))
 	if err != nil {
 		hs.countFailure("bad_token")
-		hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", "The token is not valid.")
+		hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", "The token is invalid or expired. Log in again.")
 		return claims, false
 	}
 	return claims, true
@@ -177,8 +177,8 @@ const (
 	routeRoom                 // /{room}?token=: revision E
 )
 
-// findRoute parses the path of an upgrade request. It returns the unvalidated room ID for routeRoom, and the app for the
-// other routes.
+// findRoute classifies the path of an upgrade request. It sets app for routeApp and routeConnect. For routeRoom it sets
+// room, which the caller must validate.
 func findRoute(path []byte) (r route, app wire.AppID, room string) {
 	segment, ok := bytes.CutPrefix(path, []byte("/"))
 	if !ok {

@@ -144,8 +144,8 @@ func (s *Server) isStopping() bool {
 	return s.stopping
 }
 
-// Drain disconnects all clients, so that they reconnect to other nodes. The disconnections are distributed evenly over
-// spread. Native clients first receive a GoAway frame. Drain returns when all sessions have ended or ctx is done.
+// Drain disconnects all clients, so that they reconnect to other nodes. It sends GoAway to native clients, and then closes
+// the connections in equal batches over the duration spread. Drain returns when all sessions have ended or ctx is done.
 func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	all := s.wheel.all()
 	for _, c := range all {

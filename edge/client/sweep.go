@@ -60,7 +60,7 @@ func (w *timingWheel) all() []*client {
 	return slices.Concat(w.slots[:]...)
 }
 
-// advance calls f for each client in the next slot.
+// advance calls f for each client in the next slot. f runs without the wheel's lock, so clients may be removed concurrently.
 func (w *timingWheel) advance(f func(*client)) {
 	w.mu.Lock()
 	list := append([]*client(nil), w.slots[w.cursor]...)
