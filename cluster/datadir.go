@@ -14,8 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
-// These constants define the layout of the data directory. Both subdirectories hold secrets, so only their owner may access
-// them.
+// Layout of the data directory. Both raftDir and nodeDir hold secrets, so only their owner may access them.
 const (
 	raftDir    = "raft" // shared with package consensus
 	formatFile = "FORMAT"
@@ -26,7 +25,7 @@ const (
 	nodeKeyFile    = "node.key"
 	clusterKeyFile = "cluster.key" // used if Config.Keys is nil
 
-	obsoleteDir  = "table" // written by versions without Raft
+	obsoleteDir  = "table" // marks a data directory from a version that predates Raft
 	formatText   = "trunkline replica of the table, version 3\n"
 	maxStateFile = 1 << 20
 )
@@ -51,7 +50,7 @@ func (d *dataDir) open() (err error) {
 		return nil
 	}
 	if _, err := os.Lstat(d.path(obsoleteDir)); err == nil {
-		return fmt.Errorf("%s was written by an incompatible older version; use an empty data directory", d.root)
+		return fmt.Errorf("data directory %s was written by an incompatible older version; run that version, or use an empty data directory", d.root)
 	}
 	err = cmp.Or(os.MkdirAll(d.root, 0o700), osfile.MakePrivateDir(d.path(raftDir)), osfile.MakePrivateDir(d.path(nodeDir)))
 	if err != nil {
@@ -62,7 +61,7 @@ func (d *dataDir) open() (err error) {
 	}
 	switch locked, err := osfile.Lock(d.lock); {
 	case err != nil:
-		return fmt.Errorf("lock %s: %w", d.root, err)
+		return fmt.Errorf("lock data directory %s: %w", d.root, err)
 	case !locked:
 		return fmt.Errorf("data directory %s is in use by another process; stop that process or use another directory", d.root)
 	}
@@ -93,13 +92,14 @@ func (d *dataDir) checkFormat() error {
 	return osfile.WritePrivate(path, []byte(formatText))
 }
 
-// checkEmpty returns an error if the Raft directory has data even though a required file is absent. The missing argument is
-// that file's path.
+// checkEmpty tells a new directory from a damaged one when a required file is absent. If the Raft directory holds any data,
+// it returns an error that names the missing file.
 func (d *dataDir) checkEmpty(missing string) error {
 	entries, err := os.ReadDir(d.path(raftDir))
 	for _, e := range entries {
 		if e.Name() != lockFile && !strings.Contains(e.Name(), formatFile) {
-			return fmt.Errorf("%s exists but %s is missing; use an empty data directory", d.path(raftDir, e.Name()), missing)
+			return fmt.Errorf("data directory is incomplete: %s exists but %s is missing; restore the missing file, or rejoin with an empty data directory",
+				d.path(raftDir, e.Name()), missing)
 		}
 	}
 	return err
@@ -118,7 +118,7 @@ func (d *dataDir) readState() (*nodeState, error) {
 	if err == nil {
 		err = json.Unmarshal(text, s)
 	}
-	return s, wrapf(err, "read %s", path)
+	return s, wrapf(err, "read node state from %s", path)
 }
 
 func (d *dataDir) writeState(s *nodeState) error {

@@ -21,8 +21,8 @@ const (
 	// MaxInvites is the maximum number of invites in the table, including used and expired invites.
 	MaxInvites = 256
 
-	// inviteRetention is how long an expired invite stays in the table. During that time, a node that presents the invite
-	// gets a specific error about the expiry.
+	// inviteRetention is how long an expired invite stays in the table, so that it is rejected as expired rather than
+	// unknown.
 	inviteRetention    = 24 * time.Hour
 	inviteRecordPrefix = "invites"
 )
@@ -67,7 +67,8 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 	return out, expires, nil
 }
 
-// readInvite returns an invite, and the version of its record.
+// readInvite decrypts the named invite record and returns it with its version. ok is false if the record is missing or
+// unreadable.
 func (n *Node) readInvite(name string) (i storedInvite, version uint64, ok bool) {
 	r, ok := n.table.Record(name)
 	if !ok {
@@ -125,7 +126,7 @@ func (n *Node) cancelInvites(ctx context.Context) error {
 	return nil
 }
 
-// removeExpiredInvites removes invites that expired more than inviteRetention ago or cannot be read.
+// removeExpiredInvites removes unreadable invites and those that expired more than inviteRetention ago.
 func (n *Node) removeExpiredInvites(ctx context.Context, now time.Time) error {
 	var errs []error
 	for _, name := range n.table.Records(inviteRecordPrefix) {

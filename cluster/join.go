@@ -20,14 +20,13 @@ const (
 	minJoinBackoff   = 100 * time.Millisecond
 	maxJoinBackoff   = time.Second
 	joinTimeout      = 5 * time.Second  // timeout of one round of join calls
-	probeTimeout     = 2 * time.Second  // replaces joinTimeout for probes, and before the replica has started
+	probeTimeout     = 2 * time.Second  // timeout of a round of probes, or of a round before an existing replica starts
 	maxJoinPeers     = 8                // maximum number of randomly chosen peers to call per round
 	electionGrace    = 5 * time.Second  // how long a new node waits for a leader before it warns
 	maxProbeInterval = 10 * time.Second // longest interval between calls to a join address that has never responded
 )
 
-// joiner sends the join call in rounds until the leader grants a lease. It handles the first start, a restart and a rejoin
-// alike.
+// joiner sends rounds of join calls until the leader grants a lease. It runs at every start, even on an existing member.
 //
 // After the node has joined, the joiner repeats the call as a probe whenever lease renewals fail. A removed or revoked node
 // receives no more log entries, so it must ask its peers whether it is still a member.
@@ -243,7 +242,7 @@ func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) jo
 	return joinResult{addr, &resp, err}
 }
 
-// joinLocally runs the join without an RPC. It is used when this node is itself the leader.
+// joinLocally admits this node without an RPC. The node must be the leader.
 func (n *Node) joinLocally(ctx context.Context) joinResult {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
@@ -290,8 +289,8 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 		return j.acceptAdmission(ctx, results[granted].resp)
 	case !n.state().Cluster.exists():
 		return j.bootstrap(ctx, results)
-	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow: // the node has no replica, or may be a clone of another node and must not vote
-		return nil
+	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow:
+		return nil // the node has no replica, or may be a clone of another node and must not vote
 	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.startTime) < probeTimeout:
 		return nil // let peers report a newer log before this sole voter elects itself
 	}

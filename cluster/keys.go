@@ -48,8 +48,8 @@ func (n *Node) handleKeys(_ context.Context, _ nodeport.Peer, req keysRequest) (
 	return n.keys.List(), err
 }
 
-// broadcastKeys sends req to all nodes with a lease, and returns each node's list of secrets by node ID. The list is nil if
-// the call to that node failed.
+// broadcastKeys sends req to all nodes with a lease. It returns their secret IDs, keyed by node ID, even if some calls fail.
+// A peer whose call failed maps to nil.
 func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
 	if n.LeaseID() == 0 {
 		return nil, ErrNotMember
@@ -107,8 +107,8 @@ func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
 	return states, nil
 }
 
-// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd generates a secret, or reuses the previous
-// call's secret if that call failed.
+// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd generates one. After a failure, a retry
+// with a nil secret resumes adding the same secret.
 func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
 	if pending := n.pendingKey.Load(); pending != nil && secret == nil {
 		if s, ok := n.keys.Secret(*pending); ok {
@@ -135,9 +135,11 @@ func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
 	return wrapf(err, "use secret %s", id)
 }
 
-// KeyDrop removes a secret from all nodes. It returns ErrRotationIncomplete while any node encrypts with that secret.
-// It first re-encrypts the table's records. It also cancels all invites, because a holder of the old secret may have
-// decrypted the invite records.
+// KeyDrop removes a secret from all nodes. It returns ErrRotationIncomplete if any node is unreachable or still encrypts
+// with that secret.
+//
+// KeyDrop first cancels all invites, because a holder of the old secret may have read them. It also re-encrypts the table's
+// records with the primary secret.
 func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Primary }, "still encrypt with it")
 	if err == nil {
@@ -153,7 +155,7 @@ func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
 }
 
 // checkKeyStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. The
-// blocking function lists the nodes that are not ready. The error message includes reason.
+// blocking function lists the nodes that are not ready, and reason says why, as in "do not have it".
 func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
 	states, err := n.KeyStatus(ctx)
 	i := slices.IndexFunc(states, func(k KeyState) bool { return k.ID == id })

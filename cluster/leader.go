@@ -250,7 +250,8 @@ func (g *leaseGranter) renewAll(now time.Time) {
 	}
 }
 
-// recordRenewal records a renewal. It returns nil if this node is not the leader or the lease is overdue.
+// recordRenewal restarts the lease's timeout and queues the renewal until the next tick. It returns nil if this node is not
+// the leader or the lease is overdue.
 func (g *leaseGranter) recordRenewal(req renewRequest, now time.Time) pendingRenewal {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -303,7 +304,8 @@ func (g *leaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.D
 	return now.Sub(state.renewedAt), known
 }
 
-// lag returns how far the lease holder's last reported index trails index, or -1 if the holder has not renewed in this term.
+// lag returns how many entries the lease's node is behind index, as of its last renewal. It returns -1 if the node has not
+// renewed in this term.
 func (g *leaseGranter) lag(lease wire.LeaseID, index uint64) int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()

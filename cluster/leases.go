@@ -146,8 +146,7 @@ func (n *Node) CatchUp(ctx context.Context) error {
 	return n.table.WaitIndex(ctx, index)
 }
 
-// leaseHolder tracks the deadline of this node's lease. The deadline counts from the time at which the node sent the last
-// granted renewal.
+// leaseHolder tracks the deadline of this node's lease, measured from when the last granted renewal was sent.
 type leaseHolder struct {
 	mu       sync.Mutex
 	until    time.Time

@@ -77,7 +77,7 @@ func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.
 		return 0, err
 	}
 	if _, err := io.ReadFull(conn, head[:]); err != nil {
-		return 0, err
+		return 0, fmt.Errorf("read link header: %w", err)
 	}
 	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
 	if to != n.LeaseID() {
@@ -86,7 +86,10 @@ func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.
 	if err := n.table.WaitIndex(ctx, uint64(from)); err != nil {
 		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)
 	}
-	if s, ok := n.table.Lease(from); !ok || s.Node != peer.NodeID {
+	switch s, ok := n.table.Lease(from); {
+	case !ok:
+		return 0, fmt.Errorf("invalid link header: node lease %d is not in the table", from)
+	case s.Node != peer.NodeID:
 		return 0, fmt.Errorf("invalid link header: node lease %d does not belong to node %s", from, peer.NodeID)
 	}
 	return from, conn.SetReadDeadline(time.Time{})

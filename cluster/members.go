@@ -18,7 +18,7 @@ type Member struct {
 	Lease                wire.LeaseID // 0 if the node has no lease
 	Region               string
 	NodeAddr, GossipAddr string
-	Role                 string // "voter", "non-voter" or "joining"
+	Role                 string // "voter", "non-voter", "joining", or "" after the node's removal
 	Version              string
 	Status               string // "live", "suspect" (unreachable), "left" or "gone" (lease expired)
 	Draining             bool
@@ -86,7 +86,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	return m
 }
 
-// roles maps each node in the Raft configuration to its role.
+// roles returns "voter" or "non-voter" for each node in the Raft configuration, keyed by node ID.
 func (n *Node) roles() map[string]string {
 	roles := map[string]string{}
 	if r := n.replica.Load(); r != nil {

@@ -64,7 +64,7 @@ type Node struct {
 	admittingNode atomic.Value                    // ID of the node that this leader is admitting, as a string
 	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses
 	gossipProfile uint8                           // the profile that gossip was opened with
-	admissions    map[string]admission            // latest admission of each node; guarded by Leader.serversLock
+	admissions    map[string]admission            // latest admission by node ID; guarded by Leader.serversLock
 	pendingKey    atomic.Pointer[trust.KeyID]     // set while a KeyAdd is incomplete
 }
 
@@ -106,7 +106,7 @@ var (
 // new Node to rejoin.
 var ErrLeaseOver error = rpcErrorf(codeLeaseOver, "the cluster has ended this node's lease")
 
-// contextMutex is a mutex whose lock method can be canceled through a context.
+// contextMutex is a mutex with a cancelable lock method. The channel must have capacity 1.
 type contextMutex chan struct{}
 
 func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
@@ -191,8 +191,8 @@ func (n *Node) remoteLeader() (node, addr string, ok bool) {
 
 func (n *Node) rpcClient() *rpc.Client { return n.client }
 
-// leaderChanged returns a channel that is closed at the next change of leader. To avoid missing a change, get the channel
-// before looking up the leader.
+// leaderChanged returns a channel that is closed at the next change of leader, or nil if the node has no replica. To avoid
+// missing a change, get the channel before looking up the leader.
 func (n *Node) leaderChanged() <-chan struct{} {
 	if r := n.replica.Load(); r != nil {
 		return r.LeadershipChanged()
@@ -200,7 +200,7 @@ func (n *Node) leaderChanged() <-chan struct{} {
 	return nil
 }
 
-// Close releases the resources of a Node that was never run. Run calls Close before it returns.
+// Close releases the node's ports and files. Run calls it on exit, so callers need it only for a Node that was never run.
 func (n *Node) Close() error {
 	var err error
 	if r := n.replica.Load(); r != nil {

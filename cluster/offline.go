@@ -34,8 +34,8 @@ func InspectSnapshot(r io.Reader) (SnapshotInfo, error) { return consensus.Inspe
 type RecoverConfig struct {
 	// DataDir is the data directory of a stopped node.
 	DataDir string
-	// Apply enables the recovery. If it is false, Recover does a dry run and reports the node's state. If the node has no
-	// table, even a dry run restores any table files that were set aside.
+	// Apply performs the recovery. Without it, Recover only reports the node's state. Even such a dry run undoes
+	// consensus.SetAside on a node that has no table.
 	Apply bool
 	Log   *slog.Logger
 	Now   func() time.Time
@@ -146,7 +146,7 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineN
 		o.now = time.Now
 	}
 	if _, err := os.Lstat(o.dir.path(nodeDir, stateFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is not the data directory of a node; start and stop the node once to create it", root)
+		return nil, fmt.Errorf("%s is not the data directory of a node; check --data-dir, or start and stop the node once to create it", root)
 	}
 	err := o.dir.open()
 	if err == nil {
@@ -184,7 +184,7 @@ func (o *offlineNode) restoreAside() error {
 	}
 	o.state.Server = serverID(o.state.Node, 1)
 	if o.lacksTable() {
-		return fmt.Errorf("%s: %w", o.dir.root, errNoTable)
+		return fmt.Errorf("load table from %s: %w", o.dir.root, errNoTable)
 	}
 	return nil
 }

@@ -35,7 +35,6 @@ func Open(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// listen binds the node port and determines its advertised address.
 func (n *Node) listen() (err error) {
 	if n.cfg.Listener == nil {
 		if n.cfg.Listener, err = n.cfg.Network.Listen(n.cfg.NodeAddr); err != nil {

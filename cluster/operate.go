@@ -83,7 +83,8 @@ func (n *Node) Revoke(ctx context.Context, node string) error {
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeRevoke, Node: node}), "revoke node %q", node)
 }
 
-// requestRemoval retries a removal until a leader responds.
+// requestRemoval sends req to the leader, retrying while there is none. A node that is removing itself also retries if the
+// outcome is unknown.
 func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error) {
 	self := req.Mode == removeLeave
 	interrupted := n.retry(ctx, func() (done bool) {

@@ -191,7 +191,7 @@ func outcomeError(r placement.Result, err error) error {
 	return placement.ErrStale
 }
 
-// wrapf prefixes err with the failed operation. It returns nil if err is nil.
+// wrapf wraps err with a formatted prefix. It returns nil if err is nil.
 func wrapf(err error, format string, args ...any) error {
 	if err == nil {
 		return nil
@@ -231,7 +231,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 		defer cancel()
 	}
 	var responses []response
-	var lost error // the last error after which the proposal's outcome was unknown
+	var lost error // set if any attempt may have committed the proposal
 	err := p.retry(ctx, func() (done bool) {
 		var err error
 		if p.localLeader.isLeader() {

@@ -27,7 +27,8 @@ func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) erro
 	return wrapf(err, "store record %s", name)
 }
 
-// commitRecord commits a command that changes records or locks.
+// commitRecord commits a change to records or locks at most once. It returns placement.ErrStale if the node has left the
+// cluster.
 func (p *Proposer) commitRecord(ctx context.Context, cmd placement.Command) error {
 	if p.node.Left() { // the node has lost its locks and can no longer reach a leader
 		return placement.ErrStale
@@ -48,8 +49,8 @@ func (p *Proposer) Record(name string) (data []byte, ok bool) {
 	return data, err == nil
 }
 
-// Records lists the records in the local table that are named root or have the prefix root + "/". An empty root matches all
-// records.
+// Records returns the record names in the local table that equal root or start with root + "/". An empty root matches all
+// names.
 func (p *Proposer) Records(root string) []string { return p.table.Records(root) }
 
 // DeleteRecords removes the record named root and all records with the prefix root + "/".
@@ -93,8 +94,7 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 	return wrapf(err, "unlock %s", name)
 }
 
-// reencryptRecords re-encrypts all records that use the given secret with the primary secret, so that the old secret can be
-// dropped.
+// reencryptRecords switches all records from secret id to the primary secret, so that id can be dropped.
 func (p *Proposer) reencryptRecords(ctx context.Context, id trust.KeyID) error {
 	keys := p.node.Secrets()
 	for _, name := range p.table.Records("") {

@@ -55,7 +55,8 @@ func (r *Replica) Leader() (id string, ok bool) {
 	return string(leader), leader != ""
 }
 
-// changeConfiguration runs a raft configuration change and waits until it is committed. The error may wrap ErrNotLeader or ErrUnknown.
+// changeConfiguration runs a raft configuration change and waits until it is committed. The what and id arguments only label
+// the error, which may wrap ErrNotLeader or ErrUnknown.
 func (r *Replica) changeConfiguration(ctx context.Context, what string, id string, do func(rf *raft.Raft) raft.IndexFuture) error {
 	err := r.callRaft(ctx, func(rf *raft.Raft) error { return do(rf).Error() })
 	if err != nil {
@@ -131,7 +132,6 @@ func (r *Replica) AckedSince(id string, after time.Time) bool {
 	return r.contacts.acked[raft.ServerID(id)].After(after)
 }
 
-// contactTracker tracks when each follower last responded.
 type contactTracker struct {
 	mu          sync.Mutex
 	leaderSince time.Time

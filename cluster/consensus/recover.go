@@ -158,7 +158,8 @@ func SetAside(dir string) error {
 	return nil
 }
 
-// RestoreAside replaces the replica's current files with the files that SetAside saved.
+// RestoreAside replaces the replica's current files with the files that SetAside saved. If none were saved, it keeps the
+// current files.
 func RestoreAside(dir string) error {
 	err := SetAside(dir)
 	aside := filepath.Join(dir, asideDir)

@@ -58,10 +58,10 @@ var (
 	ErrNotLeader = errors.New("replica is not the leader")
 	// ErrUnknown means that the replica stopped or lost leadership, so a proposal may or may not be committed.
 	ErrUnknown = errors.New("proposal outcome unknown")
-	// ErrStuck means that the disk or raft is unresponsive.
+	// ErrStuck means that a disk write, a leadership transfer or raft's shutdown did not finish in time.
 	ErrStuck = errors.New("raft replica is unresponsive")
-	// ErrStaleLog means that the local log lists this replica as the only voter, although another replica leads or has newer
-	// entries. Such a log may contain entries that the cluster never committed.
+	// ErrStaleLog means that the local log lists this replica as the only voter, but another replica is the leader or has
+	// newer entries. Such a log may contain entries that the cluster never committed.
 	ErrStaleLog = errors.New("raft log is stale")
 )
 

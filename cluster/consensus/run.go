@@ -86,8 +86,8 @@ func (r *Replica) observe(o *raft.Observation) bool {
 // Fail stops the replica and makes Run return err.
 func (r *Replica) Fail(err error) { r.fsm.fail(err) }
 
-// abort handles a storage error on which raft would panic and kill the process. It stops the replica and exits the calling
-// raft goroutine. If raft has not started yet, abort just returns err.
+// abort handles a storage error that would make raft panic. It stops the replica and ends the calling goroutine with
+// runtime.Goexit. It returns err only if raft has not started yet.
 func (r *Replica) abort(err error) error {
 	if r.running.Load() {
 		r.Fail(err)
@@ -134,9 +134,10 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 	}
 }
 
-// drainRequests waits for pending requests, because raft never resolves some of them once it has shut down. The wait has a
-// timeout, because requests also hang if abort has ended raft's main goroutine. The timeout is disabled if stuck is true or
-// a restore is running.
+// drainRequests waits for pending requests, because raft would leave some of them unanswered after its shutdown.
+//
+// Requests hang forever if abort has ended raft's main goroutine, so the wait normally has a timeout. There is no timeout if
+// stuck is true or a restore is running.
 func (r *Replica) drainRequests(stuck bool) {
 	answered := make(chan struct{})
 	go func() {

@@ -58,7 +58,7 @@ type segment struct {
 	first uint64 // the log index encoded in the file name
 	used  int64
 
-	readers sync.WaitGroup // keeps the file open during reads
+	readers sync.WaitGroup // reads in progress, which must finish before file is closed
 }
 
 type entryRef struct {
@@ -161,7 +161,7 @@ func readBatch(b []byte) (out batch, ok bool) {
 	return out, len(body) == 0
 }
 
-// openPreallocated opens or creates a file and preallocates it to size.
+// openPreallocated opens or creates a file and extends it to at least size bytes.
 func openPreallocated(path string, size int64) (File, error) {
 	f, err := osfile.OpenPrivate(path, os.O_RDWR|os.O_CREATE)
 	if err != nil {

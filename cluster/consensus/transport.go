@@ -183,7 +183,7 @@ func (s *streamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to another replica. The target address is that replica's ID.
+// Dial connects to the replica whose ID is target.
 func (s *streamLayer) Dial(target raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
@@ -256,7 +256,7 @@ func (c *streamConn) checkTarget() error {
 		return err
 	}
 	if string(target) != c.wantTarget {
-		return fmt.Errorf("%w: %q", errWrongReplica, target)
+		return fmt.Errorf("%w: got %q, want %q", errWrongReplica, target, c.wantTarget)
 	}
 	return c.SetReadDeadline(time.Time{})
 }

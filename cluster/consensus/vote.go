@@ -20,7 +20,7 @@ var errNotFound = errors.New("not found")
 
 // The vote file stores the current term and this replica's vote. It holds the same record in two blocks:
 //
-//	u32 CRC-32C of all that follows it | u32 length of the text | text, JSON
+//	u32 CRC-32C of all that follows it | u32 length of the JSON | JSON object
 //
 // An update overwrites and syncs the first block, then the second. Updates therefore need no free disk space, and a crash
 // leaves at least one block intact. If the first block is damaged, the second block holds the last acknowledged update.
@@ -119,7 +119,7 @@ func (s *stableStore) write() error {
 		return err
 	}
 	if len(text) > voteBlockSize-voteHeaderSize {
-		return fmt.Errorf("vote record of %d bytes exceeds the 4 KiB block size", len(text))
+		return fmt.Errorf("vote record of %d bytes exceeds the limit of %d bytes", len(text), voteBlockSize-voteHeaderSize)
 	}
 	b := make([]byte, voteBlockSize)
 	binary.BigEndian.PutUint32(b[4:], uint32(len(text)))

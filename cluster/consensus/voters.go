@@ -89,7 +89,8 @@ func (p *plan) liveVotersIn(region string) int {
 	return p.count(func(q *Peer) bool { return q.Voter && q.Live && !q.Leaving && q.Region == region })
 }
 
-// regionVotes returns the number of live voters in q's region if p.spread is set, and 0 otherwise.
+// regionVotes ranks q for promotion or demotion by the number of live voters in its region. Unless p.spread is set, all
+// peers have rank 0.
 func (p *plan) regionVotes(q *Peer) int {
 	if !p.spread {
 		return 0
@@ -118,7 +119,6 @@ func (p *plan) count(want func(*Peer) bool) (n int) {
 	return n
 }
 
-// remainingVoters counts the voters that are not leaving.
 func (p *plan) remainingVoters() int {
 	return p.count(func(q *Peer) bool { return q.Voter && !q.Leaving })
 }

@@ -12,7 +12,7 @@ import (
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
-	// Cluster is the cluster's name, with which memberlist labels its packets and streams.
+	// Cluster is the cluster's name. It labels every packet and stream, and traffic with another label is dropped.
 	Cluster string
 	Meta    Meta
 	Profile Profile

@@ -85,7 +85,7 @@ func (g *Gossip) Addr() netip.AddrPort { return g.transport.bound }
 // AdvertiseAddr returns the address at which peers reach this node.
 func (g *Gossip) AdvertiseAddr() netip.AddrPort { return g.transport.advertise }
 
-// Close releases the sockets of a Gossip that was never run. Otherwise Run closes them.
+// Close releases the sockets. It is only needed if Run is never called.
 func (g *Gossip) Close() { _ = g.transport.Shutdown() }
 
 // Run gossips until ctx ends. Peers then consider this node dead, unless Leave was called first.
@@ -138,8 +138,8 @@ func (g *Gossip) localMeta() Meta {
 	return g.meta
 }
 
-// UpdateMeta changes this node's metadata. Peers usually see the change within a second. Set the incarnation before Run.
-// Changing a nonzero incarnation fails with ErrIncarnation.
+// UpdateMeta changes this node's metadata. Peers usually see the change within a second. Meta.Incarnation must be set before
+// Run, and any later attempt to change it fails with ErrIncarnation.
 func (g *Gossip) UpdateMeta(m Meta) error {
 	if err := m.Validate(); err != nil {
 		return fmt.Errorf("update gossip metadata: %w", err)

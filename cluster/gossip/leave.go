@@ -34,7 +34,7 @@ func (g *Gossip) AnnounceLeave(ctx context.Context) error {
 		return nil
 	})
 	if limited.Err() != nil && ctx.Err() == nil {
-		return nil // the announcement is best effort, so announceTimeout is not an error
+		return nil // the announcement is best effort, so ignore the timeout
 	}
 	return err
 }

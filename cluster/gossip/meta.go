@@ -48,7 +48,7 @@ func parseMeta(b []byte) (m Meta, err error) {
 		return m, errors.New("node metadata is not valid UTF-8")
 	}
 	if err := json.Unmarshal(b, &m); err != nil {
-		return m, err
+		return m, fmt.Errorf("decode node metadata: %w", err)
 	}
 	return m, m.Validate()
 }
@@ -63,7 +63,7 @@ func (m Meta) Validate() error {
 	case m.IPv4.Is6():
 		return fmt.Errorf("invalid IPv4 address %q", m.IPv4)
 	case m.IPv6.Unmap().Is4() || m.IPv6.Zone() != "":
-		return fmt.Errorf("invalid IPv6 address %q", m.IPv6)
+		return fmt.Errorf("invalid IPv6 address %q: must not be an IPv4 address or have a zone", m.IPv6)
 	case len(m.encode()) > memberlist.MetaMaxSize:
 		return fmt.Errorf("node metadata exceeds %d bytes; advertise a shorter address", memberlist.MetaMaxSize)
 	}

@@ -258,7 +258,8 @@ func isUnsafePacket(packet, label []byte) bool {
 	return labeled && (len(ciphertext) < minCiphertext || ciphertext[0] != encryptionVersion)
 }
 
-// validateInput returns an error if b makes the stream too long or could make memberlist panic.
+// validateInput checks b, the next bytes read from the stream. It fails if the stream is too long or could make memberlist
+// panic.
 func (s *stream) validateInput(b []byte) error {
 	if s.received += len(b); s.received > maxStream {
 		return errLongStream

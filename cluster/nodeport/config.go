@@ -14,7 +14,7 @@ const (
 	dialTimeout       = 10 * time.Second // includes the handshake
 	joinLifetime      = 30 * time.Second // maximum age of an accepted Join connection
 	maxHandshakeBytes = 32 << 10
-	maxPending        = 256 // maximum concurrent handshakes; Join connections have a separate limit of the same size
+	maxPending        = 256 // limit for concurrent handshakes and, separately, for Join connections
 	maxPendingPerAddr = 64
 	maxPerNode        = 256 // maximum inbound connections from one node
 	listenerBacklog   = 64

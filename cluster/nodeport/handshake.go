@@ -11,8 +11,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 )
 
-// ErrNoSharedSecret means that authentication failed in either direction: one node had neither a shared secret nor a trusted
-// key. The peer's rejection is unauthenticated, so an attacker can forge this error.
+// ErrNoSharedSecret means that one of the two nodes could not authenticate the other by a shared secret or a trusted key.
+// Rejections are not authenticated, so an attacker can forge this error.
 var ErrNoSharedSecret = errors.New("the two nodes have no secret in common; give the new node the cluster's key file or a new invite")
 
 // ErrInvitesUnavailable means that the dialed node cannot verify invites, because its table may be stale. The node sends
@@ -73,7 +73,7 @@ func handshakeTLS(conn *tls.Conn) (tlsSession, error) {
 	state := conn.ConnectionState()
 	b, err := state.ExportKeyingMaterial("EXPORTER-trunkline-peer-proof", nil, 64)
 	if err != nil {
-		return tlsSession{}, err
+		return tlsSession{}, fmt.Errorf("export TLS keying material: %w", err)
 	}
 	return tlsSession{trust.KeyHash(state.PeerCertificates[0]), b[:32], b[32:]}, nil
 }

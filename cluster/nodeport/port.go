@@ -28,7 +28,7 @@ type Port struct {
 	accepted, dialed, dialFailed, revoked atomic.Uint64
 
 	mu        sync.Mutex
-	conns     map[*Conn]bool // the value is true for authorized members; the map is nil once Run stops
+	conns     map[*Conn]bool // open connections, true if the peer is an authorized member; nil once Run stops
 	listeners map[Kind]*listener
 	rejected  map[Reason]uint64
 }

@@ -107,7 +107,7 @@ func (c *clientConn) waitReady(ctx context.Context) error {
 	}
 }
 
-// finishCall updates the call counters. If err is not nil, it returns err wrapped with the method name and the target node.
+// finishCall counts a call and adds the method and target to its error, if any.
 func (c *Client) finishCall(method, addr, nodeID string, err error) error {
 	c.calls.Add(1)
 	if err == nil {
@@ -279,7 +279,7 @@ func encode(v any, limit int) (body []byte, err error) {
 		body, err = json.Marshal(v)
 	}
 	if len(body) > limit {
-		return nil, fmt.Errorf("%w: %d bytes", ErrTooLarge, len(body))
+		return nil, fmt.Errorf("%w: %d bytes (limit %d)", ErrTooLarge, len(body), limit)
 	}
 	return body, err
 }
