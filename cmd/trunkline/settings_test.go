@@ -80,7 +80,7 @@ func TestInvalidSettingsAreUsageErrors(t *testing.T) {
 		{"dev --node-addr 10.0.0.1:7947", "--allow-remote"},
 		{"dev --nodes 10", "--nodes"},
 		{"dev --rtt us,eu", "--nodes"},
-		{"dev --nodes 2 --rtt us,moon", "us, eu and ap"},
+		{"dev --nodes 2 --rtt us,moon", "us, eu or ap"},
 		{"dev --nodes 2 --rtt us --region eu", "--region"},
 		{"dev --nodes 2 --bind-addr 127.0.0.9", "--bind-addr"},
 		{"dev --nodes 2 --client-addr :0", "--client-addr"},
