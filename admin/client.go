@@ -28,8 +28,8 @@ type Client struct {
 	http  *http.Client
 }
 
-// NewClient returns a client for the admin API at base. The token may be empty, and transport defaults to
-// [http.DefaultTransport].
+// NewClient returns a client for the admin API at base, which is a URL or HOST:PORT. The token may be empty. If transport is
+// nil, the client uses [http.DefaultTransport].
 func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Client, error) {
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
@@ -137,7 +137,7 @@ func appFilter(app string) url.Values {
 	return q
 }
 
-// Status returns the response to GET /v1/status.
+// Status returns the node's identity, addresses and usage counts.
 func (c *Client) Status(ctx context.Context) (s Status, err error) {
 	return s, c.do(ctx, http.MethodGet, "/v1/status", nil, nil, &s)
 }

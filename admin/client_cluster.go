@@ -74,7 +74,7 @@ func (c *Client) UseKey(ctx context.Context, id string) (k KeyID, err error) {
 	return k, c.do(ctx, http.MethodPost, "/v1/keys/"+url.PathEscape(id)+"/use", nil, nil, &k)
 }
 
-// DropKey removes a secret from the key file of every live member.
+// DropKey removes the cluster secret with the given ID from the key file of every live member.
 func (c *Client) DropKey(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/keys/"+url.PathEscape(id), nil, nil, nil)
 }

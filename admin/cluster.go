@@ -99,7 +99,7 @@ type Peer struct {
 	Addr          string `json:"address"`
 	Voter         bool   `json:"voter"`
 	Leader        bool   `json:"leader"`
-	Self          bool   `json:"self"`              // whether this node served the request
+	Self          bool   `json:"self"`              // whether this peer is the node that served the request
 	ContactMillis int64  `json:"lastContactMillis"` // time since the last contact with the leader; -1 if unknown
 }
 
@@ -117,7 +117,7 @@ type Key struct {
 	Missing []string `json:"missing"` // live members that lack the secret
 }
 
-// KeyMember lists the secrets of one live member.
+// KeyMember lists the fingerprints of the cluster secrets that one live member holds.
 type KeyMember struct {
 	NodeID  string   `json:"nodeId"`
 	Primary string   `json:"primary"`

@@ -56,7 +56,8 @@ func isPlainHealthCheck(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.URL.Path == "/livez" || r.URL.Path == "/readyz" && r.URL.RawQuery == "")
 }
 
-// hasToken reports whether r carries the bearer token. It compares hashes in constant time to hide the token's length.
+// hasToken reports whether r carries the bearer token. It compares fixed-size hashes in constant time, so timing reveals
+// neither the token's contents nor its length.
 func hasToken(r *http.Request, token wire.Secret) bool {
 	scheme, given, ok := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !ok || !strings.EqualFold(scheme, "Bearer") {

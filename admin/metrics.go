@@ -105,7 +105,7 @@ func newMetric(name string, value float64, pairs []string) (prometheus.Metric, s
 	return metric, name + "\xff" + strings.Join(pairs, "\xff"), err == nil
 }
 
-// histograms holds the histograms of one scrape by name.
+// histograms holds the histograms of one scrape, keyed by metric name without the _bucket or _sum suffix.
 type histograms map[string]*histogram
 
 type histogram struct {

@@ -37,7 +37,7 @@ type Certificate struct {
 	Expires time.Time `json:"expires,omitzero"` // zero until the certificate is issued
 }
 
-// Settings are the settings of one app. Zero values select the node's defaults.
+// Settings holds an app's limits and options. Zero values select the node's defaults.
 type Settings struct {
 	Name        string          `json:"name,omitempty"` // display name, at most 128 bytes
 	MaxRooms    int             `json:"maxRooms"`

@@ -16,7 +16,7 @@ const (
 	anonymousMAC    = 6
 	nicknameRandom  = 13
 
-	// Separator is the default separator between the words of a name.
+	// Separator is the default separator between the words of an anonymous user's generated name.
 	Separator = "-"
 )
 

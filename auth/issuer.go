@@ -89,8 +89,8 @@ type idClaims struct {
 	Picture       string `json:"picture"`
 }
 
-// identity returns the user that the token describes. It omits an unverified e-mail address, because some issuers let users
-// enter any address.
+// identity returns the user that the token describes, with prefix prepended to the user ID. It omits an unverified email
+// address, because some issuers let users enter any address.
 func (c *idClaims) identity(kind, prefix string) Identity {
 	id := Identity{Type: kind, ID: prefix + c.Subject, Name: c.Name, Email: c.Email, Locale: c.Locale, Picture: c.Picture}
 	if c.EmailVerified != true && c.EmailVerified != "true" {

@@ -35,7 +35,8 @@ type jwk struct {
 	Y   string `json:"y"`
 }
 
-// parseKeys parses a key set, and skips unsupported and weak keys. It returns an error if no usable key remains.
+// parseKeys parses a JSON Web Key Set into a map keyed by kid. It skips unsupported and weak keys, and returns an error if
+// none remain.
 func parseKeys(raw []byte) (map[string]issuerKey, error) {
 	var set struct {
 		Keys []jwk `json:"keys"`
@@ -54,7 +55,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 		}
 	}
 	if len(keys) == 0 {
-		return nil, errors.New("parse key set: no supported signing key")
+		return nil, errors.New("parse key set: no supported signing key; want RSA (2048 to 8192 bits), P-256, P-384 or Ed25519")
 	}
 	return keys, nil
 }

@@ -27,13 +27,13 @@ type LoginConfig struct {
 	Separator string
 	// Google lists the accepted OAuth client IDs. If it is empty, Google logins are disabled.
 	Google []string
-	// OIDC maps names to custom issuers.
+	// OIDC holds the custom issuers, keyed by the login method name that clients request.
 	OIDC map[string]OIDCLogin
 	// Ignored has one log message for each invalid part of the configuration that ParseLogin skipped.
 	Ignored []string
 }
 
-// OIDCLogin is one custom OpenID issuer.
+// OIDCLogin configures logins through a custom OpenID Connect issuer.
 type OIDCLogin struct {
 	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string
@@ -83,8 +83,9 @@ func isEnabled(raw json.RawMessage) bool {
 //
 //	{"anonymous":{"separator"}, "nickname":{}, "google":{"clientId"}, "oidc":{name:{"issuer","clientId","jwks"}}}
 //
-// For empty input, null, false or {}, ParseLogin returns the zero value. Any other input must be a JSON object of at most 1
-// MiB. Unknown keys are ignored. Invalid parts are skipped and listed in Ignored.
+// For empty input, null, false or {}, ParseLogin returns the zero value.
+// Any other input must be a JSON object of at most 1 MiB. Unknown keys are ignored. Invalid parts are skipped and listed in
+// Ignored.
 func ParseLogin(raw json.RawMessage) (LoginConfig, error) {
 	raw = bytes.TrimSpace(raw)
 	if !isEnabled(raw) {
@@ -125,7 +126,7 @@ func (c *LoginConfig) parseAnonymous(raw json.RawMessage) {
 		return
 	}
 	if len(*a.Separator) > maxSeparator {
-		c.ignore("anonymous: the separator has more than %d bytes", maxSeparator)
+		c.ignore("anonymous: separator has %d bytes, limit is %d", len(*a.Separator), maxSeparator)
 		return
 	}
 	c.Separator = *a.Separator
@@ -172,7 +173,7 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 		return
 	}
 	if len(in) > maxIssuers {
-		c.ignore("oidc: more than %d issuers", maxIssuers)
+		c.ignore("oidc: %d issuers configured, limit is %d", len(in), maxIssuers)
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(in)) {
@@ -180,7 +181,7 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 			continue
 		}
 		if !isProviderName(name) {
-			c.ignore("oidc: invalid issuer name %q: use 1 to 32 of a-z, 0-9 and -, and avoid built-in login names", truncateForLog(name))
+			c.ignore("oidc: invalid issuer name %q: must be 1 to 32 lowercase letters, digits or hyphens, and not a built-in login type", truncateForLog(name))
 			continue
 		}
 		login, err := parseIssuer(in[name])

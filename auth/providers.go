@@ -87,8 +87,7 @@ type LoginRequest struct {
 	Nickname string
 	// IDToken is the OIDC ID token for a login with Google or a custom issuer.
 	IDToken string
-	// Nonce is the nonce with which the client requested IDToken, if any. The token contains the nonce verbatim or as a
-	// SHA-256 hash.
+	// Nonce is the nonce that the client sent to the issuer, if any. IDToken must contain it verbatim or as a SHA-256 hash.
 	Nonce string
 }
 

@@ -61,7 +61,7 @@ func (c *Config) checkAndSetDefaults() error {
 	case c.KeyID == "" || len(c.KeyID) > maxKeyID:
 		return fmt.Errorf("auth: Config.KeyID has %d bytes, want 1 to %d", len(c.KeyID), maxKeyID)
 	case len(c.Private) != ed25519.PrivateKeySize:
-		return errors.New("auth: Config.Private must be an Ed25519 private key")
+		return fmt.Errorf("auth: Config.Private has %d bytes, want a %d-byte Ed25519 private key", len(c.Private), ed25519.PrivateKeySize)
 	case c.Clock == nil:
 		return errors.New("auth: Config.Clock is required")
 	case c.Public == nil:
@@ -231,8 +231,8 @@ func (c *claims) validate() (v Verified, ok bool) {
 	return v, v.ID != "" && len(v.ID) <= maxID && len(v.Name) <= maxName && len(v.Room) <= maxRoom && len(v.Data) <= maxDataClaim
 }
 
-// Verify verifies a token and returns its claims, or a [Refusal]. It does not allocate for a cached token. The caller must
-// compare App with the requested app.
+// Verify checks a token's signature and lifetime, and returns its claims. Any error is a [Refusal]. The caller must check
+// that [Verified.App] is the requested app. Verify does not allocate for a cached token.
 func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if len(token) == 0 || len(token) > MaxToken {
 		return Verified{}, t.refuse(RefusedSize)

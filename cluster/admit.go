@@ -55,7 +55,8 @@ type admission struct {
 	runID  string
 }
 
-// handleJoin serves the join call on every node. Only the leader admits the caller.
+// handleJoin serves the join RPC. Any node can respond, but only the leader admits the caller. A rejection goes in
+// resp.Error, so that the caller still receives the rest of resp.
 func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
 	if req.NodeAddr == "" || max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion ||
 		req.Server != "" && nodeOf(req.Server) != from.NodeID {
@@ -94,11 +95,11 @@ func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinReque
 func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinRequest, resp *joinResponse) (err error) {
 	switch own := resp.Cluster; {
 	case req.Cluster.Name != own.Name:
-		return rpcErrorf(codeOtherCluster, "the key file of node %s is for cluster %.128q instead of %q", from.NodeID, req.Cluster.Name, own.Name)
+		return rpcErrorf(codeOtherCluster, "the key file of node %s is for cluster %.128q instead of %q; check --join and the key file", from.NodeID, req.Cluster.Name, own.Name)
 	case !own.exists():
 		return ErrNoLeader
 	case req.Cluster.exists() && req.Cluster.ID != own.ID:
-		return rpcErrorf(codeOtherCluster, "node %s belongs to another cluster", from.NodeID)
+		return rpcErrorf(codeOtherCluster, "node %s belongs to another cluster with the same name; check its --join and --data-dir", from.NodeID)
 	case req.Cluster.exists() && req.Cluster.Incarnation != own.Incarnation:
 		return ErrNoLeader // the caller detects the generation mismatch from resp.Cluster
 	}
@@ -239,7 +240,8 @@ func (n *Node) commitJoin(ctx context.Context, from nodeport.Peer, req joinReque
 	return a, wrapf(err, "open node lease")
 }
 
-// addReplica replaces a node's replicas with a new non-voter. The server ID includes a log index, so it is never reused.
+// addReplica removes any Raft servers that belong to node, adds a new non-voter, and returns its server ID. The ID includes
+// a log index, so it is never reused.
 func (n *Node) addReplica(ctx context.Context, node string) (server string, err error) {
 	r := n.replica.Load()
 	for _, s := range r.Servers() {

@@ -28,8 +28,8 @@ func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.
 	return wrapf(err, "create app %s", app)
 }
 
-// SetApp updates an app's settings. It returns placement.ErrNoApp if the app is not listed. It may call change more than
-// once.
+// SetApp applies change to an app's settings. It calls change again after a conflicting update. It returns
+// placement.ErrNoApp if the app is not listed.
 func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*placement.AppSettings)) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		change(&a.Settings)
@@ -37,7 +37,8 @@ func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*plac
 	})
 }
 
-// AddSecret adds a secret to a listed app. It is idempotent. It can return placement.ErrNoApp or placement.ErrFull.
+// AddSecret adds a secret to an app. It is idempotent. It returns placement.ErrNoApp if the app is not listed, and
+// placement.ErrFull if the app already has [placement.MaxSecrets] secrets.
 func (p *Proposer) AddSecret(ctx context.Context, app wire.AppID, secret placement.Secret) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
 		if a.HasSecret(secret.Hash) {
@@ -99,8 +100,8 @@ func checkSettings(s *placement.AppSettings) error {
 	return checkLogin(s.PinnedLogin)
 }
 
-// DeleteApp removes an app with its backends and rows, or returns placement.ErrNoApp.
-// If the call is interrupted, the leader removes the remaining rows later.
+// DeleteApp removes an app, its backends and its rooms. It returns placement.ErrNoApp if the app does not exist. If the call
+// is interrupted, the leader removes the remaining rooms later.
 func (p *Proposer) DeleteApp(ctx context.Context, app wire.AppID) error {
 	err := retryIfStale(func() error {
 		a, _ := p.table.App(app) // the local table may lag, so the leader decides whether the app exists

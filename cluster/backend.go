@@ -17,7 +17,7 @@ import (
 // register at another node, and the abandoned registration must not overwrite the new one.
 const registerTimeout = 2500 * time.Millisecond
 
-// Register attaches a backend to this node. A backend that is already in the table keeps its rows. A native backend also
+// Register attaches a backend to this node. A backend that is already in the table keeps its rooms. A native backend also
 // reclaims each room in r.Holds that has not been reassigned.
 //
 // Register returns a *placement.HeldError if a backend with the same name is already attached. Set r.Replace to replace that
@@ -90,7 +90,8 @@ func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest,
 	return nil
 }
 
-// MarkGone marks a backend as gone, which frees its rows. It is idempotent. It returns placement.ErrStale if the backend has reattached since gen.
+// MarkGone marks a backend as gone, which frees its rooms for reassignment. It is idempotent. It returns placement.ErrStale
+// if the backend has reattached and gen is out of date.
 func (p *Proposer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
 	r, err := p.commit(ctx, &placement.MarkGone{Backend: id, Gen: gen})
 	if r.Outcome == placement.NoBackend {

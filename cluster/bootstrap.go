@@ -112,7 +112,7 @@ func (n *Node) formTable(ctx context.Context) error {
 			return err
 		}
 		if n.table.Incarnation() != c.Incarnation {
-			return errors.New("the table belongs to another cluster; use an empty data directory")
+			return errors.New("the table belongs to another cluster; check --data-dir, or use an empty data directory to form a new cluster")
 		}
 	}
 	return n.updateState(func(s *nodeState) { s.Forming = false })

@@ -303,7 +303,8 @@ func (b *batch) add(resp *response, request placement.Request, size int, cmds ..
 	e.waiting = append(e.waiting, pendingResponse{resp, len(cmds), request.Counter != 0})
 }
 
-// fillResponses distributes the results of all entries to the responses.
+// fillResponses completes each pending response. results must have one element per command, including each
+// placement.Request, in log order.
 func (b *batch) fillResponses(results []placement.Result) {
 	for _, e := range b.entries {
 		for _, resp := range e.waiting {

@@ -22,7 +22,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// File is a file of the Raft log.
+// File is an open segment file of the Raft log. See [Config.OpenFile].
 type File = consensus.File
 
 // Config configures a Node. Only NodeID is required.
@@ -33,8 +33,8 @@ type Config struct {
 	NodeID string
 	Region string
 
-	// Keys are the cluster's secrets. If nil, the node uses the key file in DataDir. A missing file is fetched with Invite,
-	// if set, or generated.
+	// Keys holds the cluster's secrets. If nil, the node reads the key file in DataDir. If that file is missing, the node
+	// fetches it with Invite, or generates one if Invite is nil.
 	Keys *trust.Keys
 	// Join lists the node port addresses of cluster members, as host or host:port. If Join is empty and the node has no
 	// data, the node forms a new cluster.
@@ -143,7 +143,7 @@ func checkNodeID(id string) error {
 func (c *Config) Validate() error {
 	switch {
 	case len(c.Region) > placement.MaxRegion:
-		return fmt.Errorf("region has %d bytes, the limit is %d; use a shorter --region", len(c.Region), placement.MaxRegion)
+		return fmt.Errorf("invalid --region %q: must be at most %d bytes", c.Region, placement.MaxRegion)
 	case c.ForgetAfter < 0:
 		return fmt.Errorf("invalid ForgetAfter %v: must not be negative", c.ForgetAfter)
 	case c.FreeRowTTL < 0:
@@ -155,7 +155,7 @@ func (c *Config) Validate() error {
 	case c.MaxVoters < 0 || c.MaxVoters > 0 && c.MaxVoters%2 == 0:
 		return fmt.Errorf("invalid MaxVoters %d: must be odd and positive", c.MaxVoters)
 	case c.Profile > placement.MultiRegion:
-		return fmt.Errorf("unknown profile %d: want OneRegion or MultiRegion", c.Profile)
+		return fmt.Errorf("invalid Profile %d: must be OneRegion or MultiRegion", c.Profile)
 	case c.BootstrapExpect < 0 || c.BootstrapExpect > MaxBootstrap:
 		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:

@@ -18,7 +18,7 @@ const (
 	batchHead        = len(batchMagic) + 4
 	maxExportRecords = 700 // maximum number of records per batch, which keeps every batch below 1 MiB
 	maxImportBytes   = 4 << 20
-	maxClockSkew     = 24 * time.Hour // Import skips records dated further in the future
+	maxClockSkew     = 24 * time.Hour // how far in the future an imported record may be dated
 	cursorLength     = 24
 )
 

@@ -94,8 +94,11 @@ func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
 		}
 	}
 	if v := meta.Get(keyVersion); v != nil {
-		if !bytes.Equal(v, fileVersion) || copy(b.id[:], meta.Get(keyStoreID)) != len(b.id) {
-			return errors.New("file was written by a newer version of Trunkline; upgrade this node, or move the file out of the data directory")
+		if !bytes.Equal(v, fileVersion) {
+			return fmt.Errorf("file has format %x from a newer version of Trunkline; upgrade this node, or move the file out of the data directory", v)
+		}
+		if copy(b.id[:], meta.Get(keyStoreID)) != len(b.id) {
+			return errors.New("store ID is missing or truncated; move the file out of the data directory to create a new store")
 		}
 		return nil
 	}
@@ -116,8 +119,10 @@ func (b *boltStorage) view(f func(*bbolt.Tx) error) (err error) {
 	return b.db.View(f)
 }
 
-// recoverCorrupt converts bbolt's panic on a corrupt file into an error, and renames the file. After a restart, the node
-// creates an empty store and copies the identities from its peers.
+// recoverCorrupt converts bbolt's panic on a corrupt file into *err, and renames the file. After a restart, the node creates
+// an empty store and copies the identities from its peers.
+//
+// It must be deferred. onFault is the [debug.SetPanicOnFault] setting to restore.
 func (b *boltStorage) recoverCorrupt(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
 	if p := recover(); p != nil {
@@ -301,8 +306,8 @@ func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed 
 	return removed, nil
 }
 
-// findExpired scans up to sweepBatch identities, starting at the given key. It returns the expired identities and the key at which
-// to continue. At the end of the bucket, next is nil.
+// findExpired scans up to sweepBatch identities, starting at the key from, and returns those last seen before the given
+// time. next is the key at which to resume, or nil at the end of the bucket.
 func findExpired(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()
 	k, v := c.Seek(from)

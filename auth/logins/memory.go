@@ -29,7 +29,7 @@ type memoryStorage struct {
 	order *list.List // holds *sequencedRecord values, oldest first
 	byKey map[key]*list.Element
 	byID  map[string][][32]byte
-	peers map[string][]byte // replication cursor of each peer
+	peers map[string][]byte // replication cursors, keyed by peer name
 }
 
 func newMemory(max int) *memoryStorage {

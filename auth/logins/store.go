@@ -79,7 +79,7 @@ type storage interface {
 	appsWithUser(id string) [][32]byte
 	// changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
 	changesSince(seq uint64, max int) ([]record, uint64, error)
-	// removeExpired removes the records last seen before the given time.
+	// removeExpired removes the records last seen before the given time, in Unix milliseconds.
 	removeExpired(ctx context.Context, before int64) (removed int, err error)
 	// storeID returns the store's random ID. Sequence numbers are valid only within one store.
 	storeID() [16]byte
@@ -165,7 +165,7 @@ func keyOf(app, id string) (key, bool) {
 	return k, err == nil && n == len(k.app) && id != "" && len(id) <= maxID
 }
 
-// Get returns the identity of an app's user.
+// Get returns the identity of an app's user. It returns false if the user is unknown or the identity has expired.
 func (s *Store) Get(app, id string) (auth.Identity, bool) {
 	k, ok := keyOf(app, id)
 	if !ok {
@@ -191,7 +191,7 @@ func (s *Store) lookup(k key) (auth.Identity, bool) {
 	return r.identity(), true
 }
 
-// Find returns a user's identity if the ID exists in exactly one app.
+// Find looks up a user ID across all apps. It returns false unless exactly one app has that user.
 func (s *Store) Find(id string) (auth.Identity, bool) {
 	if id == "" || len(id) > maxID {
 		return auth.Identity{}, false

@@ -26,8 +26,8 @@ const (
 // survive a panic in the test.
 const LogVariable = "TRUNKLINE_TEST_LOG"
 
-// Cluster runs nodes in one process, each on its own host. It compares the tables of the running nodes when the test
-// ends.
+// Cluster runs nodes in one process, each on its own simulated host. At cleanup, it fails the test if the running nodes'
+// tables differ.
 type Cluster struct {
 	// Net connects the nodes. Each host has the name of its node.
 	Net *Network
@@ -97,7 +97,7 @@ func (c *Cluster) Add(name, region string) *Node {
 	return n
 }
 
-// Node returns a node by its name.
+// Node returns the named node, or nil if it has not been added.
 func (c *Cluster) Node(name string) *Node { return c.nodes[name] }
 
 // All returns the nodes in the order in which they were added.
@@ -142,7 +142,7 @@ func (c *Cluster) Follower() *Node {
 			return n
 		}
 	}
-	c.t.Fatal("there is no other node")
+	c.t.Fatalf("no running follower: leader %s is the only running node", leader.Name)
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (c *Cluster) WaitVoters(want int) {
 
 const waitTimeout = 2 * time.Minute
 
-// WaitUntil polls a condition and fails the test on timeout.
+// WaitUntil polls done until it returns true. After two minutes it fails the test, using what to describe the condition.
 func (c *Cluster) WaitUntil(what string, done func() bool) {
 	c.t.Helper()
 	for end := time.Now().Add(waitTimeout); !done(); time.Sleep(10 * time.Millisecond) {
@@ -211,7 +211,7 @@ func (c *Cluster) WaitConverged() {
 	}
 }
 
-// Tables returns the tables of the running nodes.
+// Tables returns the tables of the running nodes, keyed by node name.
 func (c *Cluster) Tables() map[string]*placement.Table {
 	out := map[string]*placement.Table{}
 	for _, n := range c.Running() {

@@ -41,7 +41,7 @@ func (d *Disk) SetFull(full bool) {
 	d.full = full
 }
 
-// RejectedFiles returns the number of files that were rejected because the disk was full.
+// RejectedFiles returns the number of file creations that failed with ENOSPC.
 func (d *Disk) RejectedFiles() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -59,7 +59,7 @@ func New(seed uint64) *Network {
 	}
 }
 
-// Host adds a host. It panics if the address is invalid, or if the name or address is in use.
+// Host adds a host with the IP address addr. It panics if the address is invalid, or if the name or address is in use.
 func (n *Network) Host(name, addr string) *Host {
 	ip := netip.MustParseAddr(addr).Unmap()
 	n.mu.Lock()

@@ -61,7 +61,7 @@ func (n *Node) Start() *Node {
 // Open opens the node without running it. The caller must close the result.
 func (n *Node) Open() (*cluster.Node, error) { return n.open() }
 
-// Keys returns the node's secrets.
+// Keys returns the cluster secrets that the node uses. All nodes share them unless [Cluster.SeparateKeyFiles] is set.
 func (n *Node) Keys() *trust.Keys {
 	if !n.c.SeparateKeyFiles {
 		return n.c.Keys
@@ -86,7 +86,7 @@ func (n *Node) copyKeyFile() *trust.Keys {
 	return keys
 }
 
-// Move gives a stopped node another address.
+// Move puts a stopped node on a new host with the IP address addr.
 func (n *Node) Move(addr string) {
 	n.moves++
 	n.Host = n.c.Net.Host(fmt.Sprintf("%s-%d", n.Name, n.moves), addr)
@@ -104,7 +104,7 @@ func (n *Node) FlipBit(pattern string, at int64) {
 	n.c.t.Helper()
 	files, err := filepath.Glob(filepath.Join(n.Dir, "raft", pattern))
 	if err != nil || len(files) == 0 {
-		n.c.t.Fatalf("no file %s of %s: %v", pattern, n.Name, err)
+		n.c.t.Fatalf("flip bit: no Raft file of node %s matches %q (glob error: %v)", n.Name, pattern, err)
 	}
 	f, err := os.OpenFile(newestFile(files), os.O_RDWR, 0)
 	if err != nil {

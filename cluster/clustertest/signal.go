@@ -20,7 +20,7 @@ func (s *signal) broadcast() {
 	}
 }
 
-// waitForChange waits for a change or a deadline. A zero time means no deadline.
+// waitForChange blocks until changed is closed or the deadline passes. A zero time means no deadline.
 func waitForChange(changed <-chan struct{}, until time.Time) {
 	if until.IsZero() {
 		<-changed

@@ -139,7 +139,6 @@ func (s *stream) closeHost(h *Host, hostStaysUp bool) {
 	s.removeIfClosed()
 }
 
-// removeIfClosed removes the stream from the network once both ends are closed.
 func (s *stream) removeIfClosed() {
 	if s.ends[0].closed && s.ends[1].closed {
 		delete(s.net.conns, s)
@@ -155,7 +154,7 @@ func (c *conn) fail(err error) {
 	c.changed.broadcast()
 }
 
-// enqueue queues a chunk for delivery to this end. The caller holds the lock.
+// enqueue queues a chunk for delivery to this end. The caller holds the network's lock.
 func (c *conn) enqueue(p chunk) {
 	n := c.stream.net
 	way := n.path(c.peerHost.name, c.host.name)
@@ -233,7 +232,8 @@ func (c *conn) Read(b []byte) (int, error) {
 
 func (p chunk) arrived() bool { return !p.blocked && !p.at.After(time.Now()) }
 
-// readArrived copies delivered data into b. The caller holds the lock and has checked that the first chunk has arrived.
+// readArrived copies delivered data into b. The caller holds the network's lock and has checked that the first chunk has
+// arrived.
 func (c *conn) readArrived(b []byte) (int, error) {
 	got := 0
 	for got < len(b) && len(c.in) > 0 && c.in[0].arrived() {
@@ -281,7 +281,7 @@ func (c *conn) Write(b []byte) (int, error) {
 	}
 }
 
-// sendSegment sends one segment. A closed but reachable peer responds with a reset.
+// sendSegment queues a copy of b for the peer. A closed but reachable peer responds with a reset.
 func (c *conn) sendSegment(b []byte) {
 	n := c.stream.net
 	if !c.peer.isClosedOrFailed() {

@@ -127,8 +127,8 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 
 // Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader.
 //
-// The begin callback receives the ClusterInfo of the backup and of the current table. It returns the command that starts the
-// new generation.
+// The begin callback receives the ClusterInfo of the backup (saved) and of the current table (present). It returns the
+// command that starts the new generation.
 func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover) (BackupInfo, error) {
 	info, table, err := readBackup(src)
 	if err != nil {

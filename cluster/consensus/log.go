@@ -37,7 +37,6 @@ type logStore struct {
 	first  uint64     // index of the oldest entry; valid only if refs is not empty
 }
 
-// openLog opens or creates the log in dir.
 func openLog(dir string, open func(string, int64) (File, error), disk *diskMonitor) (*logStore, error) {
 	s := &logStore{dir: dir, open: open, disk: disk}
 	if err := s.load(); err != nil {
