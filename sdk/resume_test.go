@@ -288,3 +288,26 @@ func TestSessionThatItsRoomHasForgottenGetsAGap(t *testing.T) {
 	reopen(<-left)
 	c.awaitLine(t, "gap 7")
 }
+
+func TestRoomKeepsRunningWhenAMessageAndACloseArriveInOneRead(t *testing.T) {
+	c, j := newTunnelNode(t), newEventLog()
+	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, recordingHandlers(j))
+	a := c.nextTunnel(t)
+	s := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+	a.Downlink(2, 1).Open(s)
+	a.Flush()
+	j.expect(t, "load 2", "join 2 u")
+	for b.busyRooms.Load() > 0 {
+		time.Sleep(time.Millisecond)
+	}
+	a.Downlink(2, 1).Data(s, 1, []byte("hello"), false)
+	a.Close(wire.CodeTakenOver.String())
+
+	a = c.nextTunnel(t)
+	s.Resumed = true
+	l := a.Downlink(2, 1)
+	l.Open(s)
+	l.Data(s, 1, []byte("hello"), false)
+	a.Flush()
+	j.expect(t, "message u hello")
+}

@@ -29,6 +29,7 @@ func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
 		}
 		used, err := m.decodeFrames(b, handle)
 		if err != nil {
+			flush() // frames before the error may have queued work that only flush starts
 			return err
 		}
 		need = len(b) - used + 1
