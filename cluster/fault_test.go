@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -526,6 +528,21 @@ func TestRecoverAfterTwoOfThreeVoters(t *testing.T) {
 			n.Start()
 			c.WaitUntil(name+" follows", func() bool { return n.WaitJoined().Table().Generation() == report.NewGeneration })
 		}
+		c.WaitConverged()
+		c.WaitVoters(3)
+	})
+}
+
+func TestMissingTableIsRefetched(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		n := c.Follower()
+		n.Kill()
+		if err := os.RemoveAll(filepath.Join(n.Dir, "raft")); err != nil {
+			t.Fatal(err)
+		}
+		n.Start().WaitJoined()
 		c.WaitConverged()
 		c.WaitVoters(3)
 	})

@@ -199,7 +199,9 @@ func (n *Node) loadReplica(s *nodeState) error {
 		err = errReplicaMissing
 	}
 	if err != nil {
-		return errors.Join(err, r.Close())
+		err = errors.Join(err, r.Close())
+		n.raftListener = n.port.Listener(nodeport.Raft) // Close has closed the listener, and the next replica needs one
+		return err
 	}
 	n.replica.Store(r)
 	return nil
