@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -198,7 +199,7 @@ func (n *node) initEdge() (err error) {
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
 	n.client, err = client.New(clients, client.Deps{
-		Router: n.router.ForClients(), Auth: tokenVerifier{n.tokens}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
+		Router: n.router.ForClients(), Auth: tokenVerifier{n.tokens, n.checkClusterReady}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
 		Memory: n.memory, OnRTT: n.rtts.Record,
 	})
 	return err
@@ -231,10 +232,16 @@ func (n *node) publicKeys() map[string]ed25519.PublicKey {
 }
 
 // tokenVerifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
-type tokenVerifier struct{ tokens *auth.Tokens }
+type tokenVerifier struct {
+	tokens            *auth.Tokens
+	checkClusterReady func() error
+}
 
 func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
 	got, err := v.tokens.Verify(token)
+	if errors.Is(err, auth.RefusedKey) && v.checkClusterReady() != nil {
+		return client.Claims{}, client.ErrKeysOutdated
+	}
 	if err != nil {
 		return client.Claims{}, err
 	}

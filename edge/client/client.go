@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -124,6 +125,10 @@ func (v *Claims) allowsRoom(room wire.RoomID) bool {
 	only, err := wire.RoomOf(v.App, v.Room)
 	return err == nil && only == room
 }
+
+// ErrKeysOutdated is returned by an Authenticator that may be missing a token's signing key. The server then asks the client
+// to retry.
+var ErrKeysOutdated = errors.New("the node's signing keys may be outdated")
 
 // Authenticator verifies client tokens. Implementations must be safe for concurrent use. If Verify returns an error, the
 // server rejects the client.

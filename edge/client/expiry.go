@@ -26,7 +26,7 @@ func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
 func (c *client) refreshToken(token []byte) bool {
 	claims, err := c.srv.deps.Auth.Verify(token)
 	if err != nil || claims.App != c.app || claims.User != c.expiry.user || !claims.allowsRoom(c.expiry.room) {
-		c.Close(wire.CodeBadToken, "")
+		c.Close(tokenCloseCode(err), "")
 		return false
 	}
 	c.expiry.set(claims.Expires)

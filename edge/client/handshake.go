@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math"
 	"net"
@@ -250,10 +251,17 @@ func (hs *handshake) rejectAppFull() {
 func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
 	claims, err := hs.srv.verifyToken(token)
 	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {
-		hs.c.Close(wire.CodeBadToken, "")
+		hs.c.Close(tokenCloseCode(err), "")
 		return claims, false
 	}
 	return claims, hs.applyPolicy(claims)
+}
+
+func tokenCloseCode(err error) wire.Code {
+	if errors.Is(err, ErrKeysOutdated) {
+		return wire.CodeTryLater
+	}
+	return wire.CodeBadToken
 }
 
 // applyPolicy sets the client's app and maximum message size. If the node does not serve the app, applyPolicy closes the

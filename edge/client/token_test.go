@@ -21,6 +21,17 @@ func (roomTokenAuth) Verify(token []byte) (Claims, error) {
 	return Claims{}, errors.New("bad token")
 }
 
+type outdatedAuth struct{}
+
+func (outdatedAuth) Verify([]byte) (Claims, error) { return Claims{}, ErrKeysOutdated }
+
+func TestNodeWithOutdatedKeysAsksTheClientToRetry(t *testing.T) {
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Auth = outdatedAuth{} })
+	c := w.dial("/connect/" + testApp.String())
+	c.send(0x82, `{"stateId":"abc","token":"from a new node"}`)
+	c.expectClose(wire.CodeTryLater)
+}
+
 func TestTokenForOneRoom(t *testing.T) {
 	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
