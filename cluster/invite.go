@@ -49,7 +49,7 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 	case n.LeaseID() == 0:
 		return nil, expires, ErrNotMember
 	case len(n.table.Records(inviteRecordPrefix)) >= MaxInvites:
-		return nil, expires, fmt.Errorf("create invite: %w (%d invites); expired invites are removed after a day", placement.ErrFull, MaxInvites)
+		return nil, expires, fmt.Errorf("create invite: %w (maximum %d invites); retry after old invites are removed, one day after they expire", placement.ErrFull, MaxInvites)
 	}
 	out := &trust.Invite{Cluster: n.keys.Name(), ClusterID: n.state().Cluster.ID, Secret: trust.NewSecret(), Addrs: []string{n.nodeAddr}}
 	for _, l := range n.table.Leases() {

@@ -50,6 +50,8 @@ func (t Times) Validate() error {
 		stopMargin   = time.Second            // time to stop the work that needs the lease
 		renewMargin  = 250 * time.Millisecond // minimum time left on the lease after a worst-case failover
 	)
+	minExpireAfter := t.Lease + t.Lease*2*driftPercent/100 + stopMargin
+	minLease := t.FailOver + 2*t.Renew + 2*t.RoundTrip + t.BackendRenew + renewMargin
 	switch {
 	case t.Renew <= 0:
 		return fmt.Errorf("invalid Times.Renew %v: must be positive", t.Renew)
@@ -59,12 +61,12 @@ func (t Times) Validate() error {
 		return fmt.Errorf("invalid Times.ExpireAfter %v: must be positive", t.ExpireAfter)
 	case t.Tick <= 0:
 		return fmt.Errorf("invalid Times.Tick %v: must be positive", t.Tick)
-	case t.Lease+t.Lease*2*driftPercent/100+stopMargin > t.ExpireAfter:
-		return fmt.Errorf("lease duration %v is too close to the leader's timeout of %v; increase Times.ExpireAfter", t.Lease, t.ExpireAfter)
-	case t.FailOver+2*t.Renew+2*t.RoundTrip+t.BackendRenew+renewMargin > t.Lease:
-		return fmt.Errorf("lease duration %v is too short for a failover of %v; increase Times.Lease", t.Lease, t.FailOver)
+	case t.ExpireAfter < minExpireAfter:
+		return fmt.Errorf("invalid Times.ExpireAfter %v: must be at least %v for Times.Lease %v", t.ExpireAfter, minExpireAfter, t.Lease)
+	case t.Lease < minLease:
+		return fmt.Errorf("invalid Times.Lease %v: must be at least %v to outlast a failover", t.Lease, minLease)
 	case t.Renew > t.Lease/4:
-		return fmt.Errorf("lease duration %v is shorter than four renewal intervals of %v; decrease Times.Renew", t.Lease, t.Renew)
+		return fmt.Errorf("invalid Times.Renew %v: must be at most %v (a quarter of Times.Lease)", t.Renew, t.Lease/4)
 	}
 	return nil
 }

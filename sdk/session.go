@@ -112,8 +112,7 @@ func (r *Room) trimInbox() {
 	}
 }
 
-// endedSession records a past session. If the same client joins again, the room uses the record to drop duplicate messages
-// and to report a gap.
+// endedSession holds the state that a room needs to drop duplicate messages and report gaps when a client rejoins.
 type endedSession struct {
 	client      clientKey
 	conn        wire.ConnID

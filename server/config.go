@@ -32,7 +32,7 @@ type Config struct {
 
 	ForgetAfter Duration `help:"Time before the cluster removes a dead node, or 0 to disable automatic removal. Minimum: 10m." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Hosts to bind when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	BindAddr      []string `help:"Local addresses to bind to when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
 	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Ignored by 'trunkline serve' if --tls is 'off'." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
@@ -75,7 +75,7 @@ type Config struct {
 	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
 	MaxMessage       Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence." placeholder:"SIZE" default:"1MiB" group:"Limits"`
-	BufferMemory     Size      `help:"Maximum memory for buffered messages, or 0 for a quarter of the process's memory limit (at least 128MiB)." placeholder:"SIZE" default:"0" group:"Limits"`
+	BufferMemory     Size      `help:"Maximum memory for buffered messages, or 0 for the larger of 128MiB and a quarter of the process's memory limit." placeholder:"SIZE" default:"0" group:"Limits"`
 	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections to this node per IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
 	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages that each client may send per second, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
 	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes that each client may send per second, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`

@@ -9,7 +9,7 @@ import (
 )
 
 type completionCommand struct {
-	Shell string `arg:"" enum:"bash,zsh,fish" help:"Shell to generate the script for."`
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"Shell to generate the completion script for."`
 }
 
 func (c *completionCommand) Run(w *cli, k *kong.Kong) error {

@@ -53,7 +53,7 @@ func (p Policy) CheckName(app wire.AppID, name string) error {
 	}
 	for _, a := range p.Table.Apps() {
 		if name != "" && a.Settings.Name == name && a.ID != app {
-			return fmt.Errorf("%w: name %q is in use; choose another name, or reuse that app with 'trunkline apps secret add %.12s'", ErrInUse, name, a.ID)
+			return fmt.Errorf("%w: name %q is in use; choose another name, or run 'trunkline apps secret add %.12s' to add a secret to the existing app", ErrInUse, name, a.ID)
 		}
 	}
 	return nil

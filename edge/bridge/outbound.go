@@ -43,7 +43,7 @@ type Outbound struct {
 
 	mu              sync.Mutex
 	routes          map[wire.RoomID]*route
-	pendingReleases map[wire.RoomID]wire.Epoch // unused rooms that still have queued frames
+	pendingReleases map[wire.RoomID]wire.Epoch // rooms with no route, to be released once their queued frames are sent
 
 	// Only the link's reader uses these fields.
 	batch     room.Batch

@@ -17,8 +17,8 @@ type closeInfo struct {
 	reason string
 }
 
-// transports holds a connect function for each transport. A connect function asks to join the room "abc", and returns a
-// function that waits for the close code and reason.
+// transports maps each transport to a dialer that tries to join room "abc". The returned function
+// waits for the close code and reason.
 var transports = map[string]func(w *fixture, token string) func() closeInfo{
 	"websocket": func(w *fixture, token string) func() closeInfo {
 		c := w.dial("/connect/" + testApp.String())

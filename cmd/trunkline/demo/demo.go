@@ -30,8 +30,8 @@ type Options struct {
 	Clients int           `default:"25" placeholder:"N" help:"Total number of clients across all rooms."`
 	Rooms   int           `default:"5" placeholder:"N" help:"Number of rooms, from 1 to the number of clients."`
 	Rate    float64       `default:"20" placeholder:"N" help:"Number of messages that each client sends per second."`
-	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Time to run before the first simulated failure."`
-	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to run after each recovery."`
+	Before  time.Duration `default:"3s" placeholder:"TIME" help:"Delay before the first simulated failure."`
+	After   time.Duration `default:"3s" placeholder:"TIME" help:"Time to keep the demo running after each recovery."`
 	Keep    bool          `help:"Whether to keep the cluster running after the demo ends."`
 }
 
