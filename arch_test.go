@@ -61,6 +61,10 @@ var importRules = []importRule{
 		"every package that recovers from panics logs them by the same rule",
 	},
 	{
+		"console", nil,
+		"the pages reach the node only through the admin API",
+	},
+	{
 		"osfile", nil,
 		"it is independent of file contents",
 	},
