@@ -34,6 +34,10 @@ const (
 	CodeBadToken        Code = 4002
 	CodeBadRoomID       Code = 4003
 	CodeTokenExpired    Code = 4401
+	CodeBanned          Code = 4403
+	CodeDisconnected    Code = 4404
+	CodeRoomClosed      Code = 4405
+	CodeBackendVersion  Code = 4406
 	CodeSlow            Code = 4408
 	CodeUndelivered     Code = 4409
 	CodeVersion         Code = 4500
@@ -70,6 +74,10 @@ var codeTable = [...]CodeInfo{
 	{CodeBadToken, "bad_token", "Invalid token", ReconnectNever, "Log in again. The client tries one new token."},
 	{CodeBadRoomID, "bad_room_id", "Invalid room id", ReconnectNever, "Fix the room: a name has 1 to 64 bytes of UTF-8, and an id is a 64-bit number in base 36."},
 	{CodeTokenExpired, "token_expired", "Token expired", ReconnectNever, "Log in again. The client tries one new token."},
+	{CodeBanned, "banned", "User is banned", ReconnectNever, "Wait until the ban ends, or lift the ban with 'trunkline users unban'."},
+	{CodeDisconnected, "disconnected", "Disconnected by an operator", ReconnectNever, "An operator ended this session. The user may join again."},
+	{CodeRoomClosed, "room_closed", "Room closed by an operator", ReconnectNever, "An operator ended all sessions of the room. The user may join again."},
+	{CodeBackendVersion, "backend_version", "Wrong backend version", ReconnectNever, "The room runs on another backend version than the client requires. Update the client, or join another room."},
 	{CodeSlow, "slow", "Reading too slowly", ReconnectLater, "Read faster. The queued messages were dropped."},
 	{CodeUndelivered, "undelivered", "Messages may be lost", ReconnectNow, "Load the room again: messages to or from the backend may have been lost."},
 	{CodeVersion, "version", "No common protocol version", ReconnectNever, "Upgrade the SDK or the node: their version ranges do not overlap."},

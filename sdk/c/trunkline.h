@@ -190,7 +190,7 @@ static inline void tl__down(tl_client *c) {
 /* tl__closed handles a close code, see docs/close-codes.md. "Elsewhere" is "now" here, because connect chooses the node. */
 static inline void tl__closed(tl_client *c, int code) {
 	int now = code == 1001 || code == 1005 || code == 1006 || code == 1012 || code == 4409;
-	int never = code == 4000 || code == 4002 || code == 4003 || code == 4401;
+	int never = code == 4000 || code == 4002 || code == 4003 || code == 4401 || (code >= 4403 && code <= 4406);
 	int later = !now && !never && (code == 1011 || code == 1013 || (code >= 3000 && code < 3500) || (code >= 4000 && code < 4500));
 	c->code = code;
 	if (later && c->pause < 200) c->pause = 200; /* half of the backoff is jitter */

@@ -202,7 +202,7 @@ func _down():
 # _closed handles a close code. "Elsewhere" is "now" here, because the client knows one host.
 func _closed(code):
 	var now = code in [1001, 1005, 1006, 1012, 4409]
-	var never = code in [4000, 4002, 4003, 4401]
+	var never = code in [4000, 4002, 4003, 4401, 4403, 4404, 4405, 4406]
 	var later = not now and not never and (code in [1011, 1013] or code >= 3000 and code < 3500 or code >= 4000 and code < 4500)
 	if later:
 		_pause = int(max(_pause, 200)) # half of the backoff is jitter

@@ -50,7 +50,7 @@ export const reconnect = (code) => {
   if ([1001, 1005, 1006, 1012].includes(code)) return "elsewhere";
   if (code === 4409) return "now";
   const later = code === 1011 || code === 1013 || (code >= 3000 && code < 3500) || (code >= 4000 && code < 4500);
-  return later && ![4000, 4002, 4003, 4401].includes(code) ? "later" : "never";
+  return later && ![4000, 4002, 4003, 4401, 4403, 4404, 4405, 4406].includes(code) ? "later" : "never";
 };
 
 /**
