@@ -1,0 +1,107 @@
+package admin
+
+import "time"
+
+// Roles of a [Viewer].
+const (
+	RoleOperator = "operator" // sees the whole cluster
+	RoleApp      = "app"      // sees one app
+)
+
+// Viewer is the response to GET /v1/viewer. A browser that must log in first gets status 401.
+type Viewer struct {
+	Role       string      `json:"role"`
+	LoggedIn   bool        `json:"loggedIn"` // whether the request had a login cookie, which DELETE /v1/console/login removes
+	NodeID     string      `json:"nodeId"`
+	Apps       []ViewerApp `json:"apps"`
+	ClientURL  string      `json:"clientUrl"`  // the only other origin to which the console may connect
+	Dev        bool        `json:"dev"`        // whether 'trunkline dev' runs the node
+	DevActions bool        `json:"devActions"` // whether the viewer can use the endpoints under /v1/dev/
+}
+
+// ViewerApp is an app that a viewer can see. The dev app is named "dev".
+type ViewerApp struct {
+	ID   string `json:"appId"`
+	Name string `json:"name,omitempty"`
+}
+
+// LoginCode is the response to POST /v1/console/codes. The console reads the code from its URL: /#once=CODE.
+type LoginCode struct {
+	Code    string    `json:"code"`
+	Expires time.Time `json:"expires"`
+}
+
+// LoginRequest is the request body of POST /v1/console/login, with exactly one field set. The response sets a cookie.
+type LoginRequest struct {
+	Code      string `json:"code,omitempty"`
+	AppSecret string `json:"appSecret,omitempty"`
+}
+
+// Live is the data of one unnamed server-sent event of GET /v1/live?app=. The node sends an event every second.
+//
+// In the first event of a stream, Samples and Events hold the recent past. In later events, they hold only new entries. Both
+// lists are sorted oldest first. The other fields always hold the current state. No list is null.
+type Live struct {
+	Samples  []Sample   `json:"samples"`
+	Events   []Event    `json:"events"`
+	Nodes    []LiveNode `json:"nodes"`
+	Links    []LiveLink `json:"links"`    // empty in the stream of one app
+	Backends []Backend  `json:"backends"` // the first MaxLiveBackends
+	Rooms    []Room     `json:"rooms"`    // the first MaxLiveRooms
+}
+
+// Maximum lengths of the lists in [Live].
+const (
+	MaxLiveSamples  = 300
+	MaxLiveEvents   = 100
+	MaxLiveBackends = 200
+	MaxLiveRooms    = 500
+)
+
+// Sample holds the totals of one moment, summed over the nodes that responded.
+type Sample struct {
+	Time             time.Time      `json:"time"`
+	Sessions         int            `json:"sessions"`
+	SessionsByRegion map[string]int `json:"sessionsByRegion"`
+	Rooms            int            `json:"rooms"`
+	Backends         int            `json:"backends"`
+	PerSecond        *Rates         `json:"perSecond,omitempty"` // missing in the stream of one app, and in the first sample after a pause
+}
+
+// Rates holds the traffic of all apps, per second.
+type Rates struct {
+	Messages float64 `json:"messages"` // from and to clients
+	Joins    float64 `json:"joins"`
+	Leaves   float64 `json:"leaves"`
+}
+
+// Event describes a change in the cluster.
+type Event struct {
+	Time    time.Time `json:"time"`
+	Text    string    `json:"text"`            // complete sentences
+	Warning bool      `json:"warning"`         // whether the change is a failure
+	App     string    `json:"appId,omitempty"` // empty for nodes and links
+}
+
+// LiveNode describes a node on the console's map.
+type LiveNode struct {
+	NodeID   string    `json:"nodeId"`
+	Region   string    `json:"region"`
+	Status   string    `json:"status"` // "live", "draining", "silent" (no response, so Sessions is unknown) or "gone" (no lease)
+	Leader   bool      `json:"leader"`
+	Sessions int       `json:"sessions"`
+	Position *Position `json:"position,omitempty"` // missing if unknown; the nodes of a region may share a position
+}
+
+// Position is a place on Earth, in degrees.
+type Position struct {
+	Latitude  float64 `json:"latitude"`
+	Longitude float64 `json:"longitude"`
+}
+
+// LiveLink describes the link between two nodes. From sorts before To.
+type LiveLink struct {
+	From      string `json:"from"`
+	To        string `json:"to"`
+	Connected bool   `json:"connected"`
+}
