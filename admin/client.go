@@ -191,7 +191,7 @@ func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l Roo
 // FindRoom looks up a room in an app, or in all apps if app is empty.
 func (c *Client) FindRoom(ctx context.Context, app, room string) ([]RoomLocation, error) {
 	var l RoomLocationList
-	err := c.do(ctx, http.MethodGet, "/v1/rooms/"+url.PathEscape(room), appFilter(app), nil, &l)
+	err := c.do(ctx, http.MethodGet, roomPath(room), appFilter(app), nil, &l)
 	return l.Where, err
 }
 

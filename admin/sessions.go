@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// SessionList is the response to GET /v1/rooms/{room}/sessions. The oldest session is first.
+type SessionList struct {
+	Sessions     []Session `json:"sessions"`
+	Total        int       `json:"total"`                       // includes the sessions beyond the limit
+	Unresponsive []string  `json:"unresponsiveNodes,omitempty"` // nodes whose sessions are missing
+}
+
+// Session describes a client's membership of a room.
+type Session struct {
+	App       string  `json:"appId"`
+	Room      string  `json:"room"`
+	RoomName  string  `json:"roomName,omitempty"` // empty if the client used the room's ID
+	User      string  `json:"user"`
+	Name      string  `json:"name,omitempty"` // the user's display name
+	NodeID    string  `json:"nodeId"`
+	Transport string  `json:"transport"` // "websocket", "webtransport", "quic", "tcp" or "udp"
+	RTTMillis float64 `json:"rttMillis"` // round-trip time between the client and the node; 0 if not measured
+
+	SessionID string    `json:"sessionId,omitempty"` // empty if the join was rejected
+	JoinedAt  time.Time `json:"joinedAt,omitzero"`   // zero if the join was rejected
+}
+
+// ClosedSessions is the response to DELETE /v1/rooms/{room} and DELETE /v1/rooms/{room}/sessions/{id}.
+type ClosedSessions struct {
+	Closed       int      `json:"closedSessions"`
+	Unresponsive []string `json:"unresponsiveNodes,omitempty"` // nodes whose clients may still be connected
+}
+
+// DisconnectList is the response to GET /v1/disconnects. The newest disconnect is first.
+type DisconnectList struct {
+	Disconnects  []Disconnect `json:"disconnects"`
+	Total        int          `json:"total"`                       // includes the matching disconnects beyond the limit
+	Unresponsive []string     `json:"unresponsiveNodes,omitempty"` // nodes whose disconnects are missing
+}
+
+// Disconnect describes a session that ended, or a rejected join. For a rejected join, the app, room and user may be empty.
+type Disconnect struct {
+	Time time.Time `json:"time"`
+	Session
+	Rejected bool   `json:"rejected"` // whether the connection ended before the client joined
+	Code     uint16 `json:"code"`     // close code; 1006 if the connection ended without a code
+	Reason   string `json:"reason"`
+	Fault    string `json:"fault"`            // "none", "client", "network", "backend", "node" or "operator"
+	Advice   string `json:"advice,omitempty"` // the next step for the app's developer
+}
+
+// Filter selects sessions or disconnects. Empty fields match everything.
+type Filter struct {
+	App   string // app ID
+	Room  string // room name or ID
+	User  string // user ID or display name
+	Limit int    // maximum number of results; defaults to DefaultPage
+}
+
+func (f Filter) query() url.Values {
+	query := url.Values{"app": {f.App}, "room": {f.Room}, "user": {f.User}}
+	if f.Limit > 0 {
+		query.Set("limit", strconv.Itoa(f.Limit))
+	}
+	return query
+}
+
+func roomPath(room string) string { return "/v1/rooms/" + url.PathEscape(room) }
+
+// Sessions lists the sessions of filter.Room on all nodes. filter.App is required only if several apps have the room.
+func (c *Client) Sessions(ctx context.Context, filter Filter) (l SessionList, err error) {
+	return l, c.do(ctx, http.MethodGet, roomPath(filter.Room)+"/sessions", filter.query(), nil, &l)
+}
+
+// DisconnectSession closes one session of a room with code 4404. The app is required only if several apps have the room.
+func (c *Client) DisconnectSession(ctx context.Context, app, room, sessionID string) (s ClosedSessions, err error) {
+	return s, c.do(ctx, http.MethodDelete, roomPath(room)+"/sessions/"+url.PathEscape(sessionID), appFilter(app), nil, &s)
+}
+
+// CloseRoom closes all sessions of a room with code 4405. The app is required only if several apps have the room.
+func (c *Client) CloseRoom(ctx context.Context, app, room string) (s ClosedSessions, err error) {
+	return s, c.do(ctx, http.MethodDelete, roomPath(room), appFilter(app), nil, &s)
+}
+
+// Disconnects lists the recent disconnects and rejected joins of all nodes.
+func (c *Client) Disconnects(ctx context.Context, filter Filter) (l DisconnectList, err error) {
+	return l, c.do(ctx, http.MethodGet, "/v1/disconnects", filter.query(), nil, &l)
+}
