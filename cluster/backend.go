@@ -42,10 +42,14 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 		ctx, cancel = context.WithTimeout(ctx, registerTimeout)
 		defer cancel()
 	}
-	return p.commitOnce(ctx, &placement.Register{
+	cmd := placement.Register{
 		App: r.App, Key: r.Key, BackendName: r.BackendName, Native: r.Native, Incarnation: r.Incarnation, Region: r.Region,
 		Capacity: r.Capacity, Login: r.Login, Node: p.node.LeaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
-	})
+	}
+	if r.Version != "" && p.table.Level() >= placement.VersionsLevel {
+		return p.commitOnce(ctx, &placement.RegisterVersioned{Register: cmd, Version: r.Version})
+	}
+	return p.commitOnce(ctx, &cmd)
 }
 
 func checkRegistration(r *placement.RegisterRequest) error {
@@ -54,6 +58,8 @@ func checkRegistration(r *placement.RegisterRequest) error {
 		return fmt.Errorf("backend name must be 1 to %d bytes, got %d", placement.MaxBackendName, len(r.BackendName))
 	case len(r.Region) > placement.MaxRegion:
 		return fmt.Errorf("region must be at most %d bytes, got %d", placement.MaxRegion, len(r.Region))
+	case len(r.Version) > wire.MaxVersionText:
+		return fmt.Errorf("version must be at most %d bytes, got %d", wire.MaxVersionText, len(r.Version))
 	case r.Native && r.Incarnation == [16]byte{}:
 		return errors.New("native backend must have a nonzero incarnation")
 	case !r.Native && r.Incarnation != [16]byte{}:

@@ -155,7 +155,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		resp.Status = statusTooManyRooms
 		return
 	}
-	resp.Backend = l.chooseBackend(b, p.App, placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint})
+	resp.Backend = l.chooseBackend(b, p.App, placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint, Version: p.Version})
 	var cmd placement.Command
 	switch {
 	case resp.Backend == 0:
@@ -282,7 +282,7 @@ type pendingResponse struct {
 // add appends cmds to the batch, all in the same entry. size is an upper bound for their encoded length.
 func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
 	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
-		return cmd.Kind() == placement.KindRegister || cmd.Kind() == placement.KindOpenLease
+		return cmd.Kind() == placement.KindRegister || cmd.Kind() == placement.KindRegisterVersioned || cmd.Kind() == placement.KindOpenLease
 	})
 	open := &b.plain
 	if request.Counter != 0 {
@@ -342,7 +342,7 @@ func codeProposal(c *codec, item **proposal) {
 		*item = new(proposal)
 	}
 	p := *item
-	codeInt(c, &p.Kind)
+	codeKindAndVersion(c, p)
 	if c.decoding {
 		copy(p.App[:], c.read(uint64(len(p.App))))
 	} else {
@@ -354,6 +354,21 @@ func codeProposal(c *codec, item **proposal) {
 	codeBytes(c, &p.Commands)
 	codeInt(c, &p.Request.Lease)
 	codeInt(c, &p.Request.Counter)
+}
+
+// codeKindAndVersion omits an empty version, so that nodes below placement.VersionsLevel can decode the proposal.
+func codeKindAndVersion(c *codec, p *proposal) {
+	const versionFollows = 0x80
+	kind := p.Kind
+	if p.Version != "" {
+		kind |= versionFollows
+	}
+	if codeInt(c, &kind); c.decoding {
+		p.Kind = kind &^ versionFollows
+	}
+	if kind&versionFollows != 0 {
+		codeBytes(c, &p.Version)
+	}
 }
 
 func codeResponse(c *codec, r *response) {

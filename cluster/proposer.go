@@ -68,10 +68,11 @@ type proposal struct {
 	Kind proposalKind
 
 	// These fields are set for proposeCreate and proposePlace.
-	App    wire.AppID
-	Room   wire.RoomID
-	Region string
-	Avoid  wire.BackendID
+	App     wire.AppID
+	Room    wire.RoomID
+	Region  string
+	Avoid   wire.BackendID
+	Version string
 
 	// These fields are set for proposeCommands.
 	Commands []byte            // encoded by placement.AppendCommand
@@ -124,7 +125,7 @@ const (
 // It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Create(ctx context.Context, r placement.CreateRequest) (placement.Placed, error) {
 	// All attempts use the same ID, so a retry cannot create a second room.
-	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid}
+	create := &proposal{Kind: proposeCreate, App: r.App, Room: randomRoomID(), Region: r.Region, Avoid: r.Avoid, Version: r.Version}
 	for range maxConflicts {
 		resp, err := p.submit(ctx, create)
 		if err != nil {

@@ -15,7 +15,7 @@ const bulkSize = 1000
 // free row gets a new backend and epoch. It can return placement.ErrNoBackend or placement.ErrTooManyRooms.
 func (p *Proposer) Place(ctx context.Context, r placement.PlaceRequest) (placement.Row, error) {
 	placed := false
-	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid}
+	place := &proposal{Kind: proposePlace, App: r.App, Room: r.Room, Region: r.Region, Avoid: r.Avoid, Version: r.Version}
 	for range maxConflicts {
 		if row, ok := p.table.Lookup(r.App, r.Room); ok && !row.Free {
 			return row, nil
@@ -41,6 +41,13 @@ func (p *Proposer) Remove(ctx context.Context, app wire.AppID, room wire.RoomID,
 // placement.ErrStale if the row has another epoch.
 func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
 	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
+}
+
+// RequireVersion records that a client requires the version of the room's backend. It returns placement.ErrStale if the row
+// has another epoch.
+func (p *Proposer) RequireVersion(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+	err := outcomeError(p.commit(ctx, &placement.RequireVersion{App: app, Room: room, Epoch: epoch}))
+	return wrapf(err, "record the required version of room %s", room)
 }
 
 // Untaint records that the named backend has dropped its stale copy of a room.

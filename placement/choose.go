@@ -12,6 +12,7 @@ type Candidate struct {
 	ID           wire.BackendID
 	BackendName  string
 	Region       string
+	Version      string
 	Capacity     uint32 // preferred number of rooms, or 0 for the default of 1,000
 	Rows         int    // rooms assigned in the table
 	Pending      int    // rooms assigned but not yet committed
@@ -45,6 +46,7 @@ func (c *Candidate) betterThan(d *Candidate) bool {
 // Inputs holds the candidate backends and the preferences for placing one room.
 type Inputs struct {
 	Candidates []Candidate    // Choose reorders this slice
+	Version    string         // required backend version, if any
 	Region     string         // preferred region, if any
 	Taint      string         // name of a backend that is chosen only as a last resort
 	Avoid      wire.BackendID // backend to use only if all other candidates are tainted
@@ -53,11 +55,11 @@ type Inputs struct {
 
 // Choose selects a backend for a room. Equal inputs yield the same choice.
 //
-// Choose excludes draining backends, and returns ErrNoBackend if no candidate remains. It then filters by Taint, Avoid,
-// spare capacity and Region, skipping any filter that would exclude all candidates. Finally it uses Random to draw two
-// candidates, and returns the less loaded of the two.
+// Choose excludes backends that are draining or lack the required version, and returns ErrNoBackend if no candidate remains.
+// It then filters by Taint, Avoid, spare capacity and Region, skipping any filter that would exclude all candidates. Finally
+// it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
-	left := filter(in.Candidates, func(c *Candidate) bool { return !c.Draining })
+	left := filter(in.Candidates, func(c *Candidate) bool { return !c.Draining && (in.Version == "" || c.Version == in.Version) })
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
@@ -132,7 +134,7 @@ func (t *Table) Candidates(app wire.AppID, dst []Candidate) []Candidate {
 		backend := c.backends.get(slot)
 		dst = append(dst, Candidate{
 			ID: backend.ID, BackendName: backend.BackendName, Region: backend.Region, Capacity: backend.Capacity,
-			Rows: c.rowCounts[slot], Draining: backend.Draining,
+			Rows: c.rowCounts[slot], Draining: backend.Draining, Version: backend.Version,
 		})
 	}
 	return dst

@@ -41,6 +41,9 @@ const (
 	KindSetApp     Kind = 48
 	KindDeleteApp  Kind = 49
 
+	KindRegisterVersioned Kind = 19
+	KindRequireVersion    Kind = 39
+
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65
 	KindTakeLock      Kind = 66

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -44,7 +45,9 @@ func (g *Register) decode(r *reader) {
 	g.Replace, g.ReplaceGen = r.backend(), wire.Gen(r.u32())
 }
 
-func (g *Register) apply(c *tableState, index uint64) Result {
+func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "") }
+
+func (g *Register) attach(c *tableState, index uint64, version string) Result {
 	switch {
 	case g.BackendName == "" || g.Native == (g.Incarnation == [16]byte{}):
 		return Result{Outcome: Refused}
@@ -53,7 +56,7 @@ func (g *Register) apply(c *tableState, index uint64) Result {
 	}
 	name := backendKey{app: g.App, backendName: g.BackendName, native: g.Native, incarnation: g.Incarnation}
 	if slot, ok := c.byName[name]; ok {
-		return g.reattach(c, slot)
+		return g.reattach(c, slot, version)
 	}
 	e := c.appIndex.find(g.App)
 	switch {
@@ -72,14 +75,14 @@ func (g *Register) apply(c *tableState, index uint64) Result {
 	c.clearIdle(e)
 	backend := &Backend{
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
-		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: 1, Login: g.Login,
+		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: 1, Login: g.Login, Version: version,
 	}
 	e.live = append(e.live, c.addBackend(backend))
 	c.recordChange(Change{Kind: BackendChanged, App: g.App, Backend: backend.ID})
 	return Result{Outcome: Done, Backend: backend.ID, Gen: 1, Node: g.Node}
 }
 
-func (g *Register) reattach(c *tableState, slot uint32) Result {
+func (g *Register) reattach(c *tableState, slot uint32, version string) Result {
 	backend := *c.backends.get(slot)
 	held := Result{Outcome: Held, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node}
 	if !g.Native && (g.Replace != backend.ID || g.ReplaceGen != backend.Gen) {
@@ -89,6 +92,7 @@ func (g *Register) reattach(c *tableState, slot uint32) Result {
 		return Result{Outcome: Full}
 	}
 	backend.Gen++
+	backend.Version = cmp.Or(backend.Version, version)
 	backend.Node, backend.Region, backend.Capacity, backend.Login = g.Node, g.Region, g.Capacity, g.Login
 	c.backends.set(slot, &backend)
 	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})

@@ -97,6 +97,9 @@ func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index u
 	if left := c.backends.get(from).BackendName; left != c.backends.get(slot).BackendName {
 		row.taint = c.retainTaint(left)
 	}
+	if c.backends.get(from).Version != c.backends.get(slot).Version {
+		row.flags &^= flagVersionRequired
+	}
 	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
 	c.rowCounts[slot]++
 	c.putRow(row)
@@ -127,8 +130,8 @@ func (f *Confirm) apply(c *tableState, _ uint64) Result {
 	if !known || row.epoch != f.Epoch {
 		return Result{Outcome: Stale}
 	}
-	if row.flags != 0 {
-		row.flags = 0
+	if row.flags&unconfirmedFlags != 0 {
+		row.flags &^= unconfirmedFlags
 		c.putRow(row)
 		c.recordChange(Change{Kind: RowChanged, App: f.App, Room: f.Room, Backend: c.backends.get(row.backend).ID})
 	}
@@ -151,7 +154,7 @@ func (m *Remove) decode(r *reader) { m.App, m.Room, m.Epoch = r.app(), r.room(),
 
 func (m *Remove) apply(c *tableState, index uint64) Result {
 	_, row, known := c.findRow(m.App, m.Room)
-	if known && row.flags == 0 && !c.backends.get(row.backend).Gone {
+	if known && row.flags&unconfirmedFlags == 0 && !c.backends.get(row.backend).Gone {
 		return Result{Outcome: Stale}
 	}
 	return c.removeRow(m.App, row, known, m.Epoch, index)
@@ -253,7 +256,7 @@ func (k *Claim) apply(c *tableState, index uint64) Result {
 	case known && row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
 		return Result{Outcome: Again}
 	case known:
-		row.flags = 0
+		row.flags &^= unconfirmedFlags
 		return Result{Outcome: Done, Epoch: c.moveRow(k.App, row, slot, index)}
 	case k.Held.Generation() == 0 || k.Held.Generation() >= c.cluster.Generation:
 		return Result{Outcome: Stale}

@@ -116,7 +116,10 @@ func fuzzInputFromSnapshot(snapshot []byte) (raw []byte) {
 // Restore either fails and leaves the table unchanged, or yields a consistent table that survives another snapshot and
 // restore.
 func FuzzRestore(f *testing.F) {
-	good := snapshotOf(f, sampleTable(f).table)
+	w := sampleTable(f)
+	f.Add(snapshotOf(f, w.table))
+	w.mustApply(&RaiseLevel{Level: MaxLevel})
+	good := snapshotOf(f, w.table)
 	f.Add(good)
 	f.Add(fuzzInputFromSnapshot(good))
 	f.Add(snapshotOf(f, New()))

@@ -37,6 +37,8 @@ func sampleCommands() []Command {
 			App: app, Key: [32]byte{22}, BackendName: "store", Native: true, Incarnation: [16]byte{5}, Region: "eu", Capacity: 100,
 			Login: []byte(`{"anonymous":{}}`), Node: 3, Replace: 6, ReplaceGen: 7,
 		},
+		&RegisterVersioned{Register: Register{App: app, BackendName: "store", Node: 3}, Version: "1.4"},
+		&RequireVersion{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&MarkGone{Backend: 6, Gen: 7},
 		&Drain{Backend: 6, Draining: true},
 		&Create{App: app, Room: 8, Backend: 6, Mode: TentativeRow},

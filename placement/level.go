@@ -9,7 +9,8 @@ import (
 // snapshot format. CONTRIBUTING.md describes how to add a level.
 //
 //	1: version 0.1.0
-const MaxLevel = 1
+//	2: backend versions
+const MaxLevel = 2
 
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of Trunkline is too old")

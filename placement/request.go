@@ -38,9 +38,10 @@ func (e *HeldError) Unwrap() error { return ErrHeld }
 
 // CreateRequest holds the app and placement preferences for a new room.
 type CreateRequest struct {
-	App    wire.AppID
-	Region string         // preferred region
-	Avoid  wire.BackendID // backend to use only as a last resort, or 0
+	App     wire.AppID
+	Region  string         // preferred region
+	Avoid   wire.BackendID // backend to use only as a last resort, or 0
+	Version string         // required backend version, if any; needs VersionsLevel
 }
 
 // Placed identifies a newly created room and the backend that was chosen for it.
@@ -52,10 +53,11 @@ type Placed struct {
 
 // PlaceRequest asks for a room to be assigned to a live backend.
 type PlaceRequest struct {
-	App    wire.AppID
-	Room   wire.RoomID
-	Region string
-	Avoid  wire.BackendID
+	App     wire.AppID
+	Room    wire.RoomID
+	Region  string
+	Avoid   wire.BackendID
+	Version string // backend version for a room that needs a backend, if any; needs VersionsLevel
 	// KeepRemoved makes Place return a zero Row instead of retrying if the new row is removed during the call.
 	KeepRemoved bool
 }
@@ -68,6 +70,7 @@ type RegisterRequest struct {
 	Native      bool
 	Incarnation [16]byte // random for a native backend, zero for a legacy backend
 	Region      string
+	Version     string          // version of the backend's program; ignored below VersionsLevel
 	Capacity    uint32          // preferred number of rooms, or 0
 	Login       json.RawMessage // optional, at most MaxLogin bytes
 	Holds       []wire.Held     // rooms that a native backend has in memory

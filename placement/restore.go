@@ -239,6 +239,9 @@ func (s *restorer) readBackend(in *reader) error {
 	i.Region, i.Capacity = in.text(MaxRegion), in.u32()
 	i.Node, i.Gen = in.lease(), wire.Gen(in.u32())
 	i.Draining, i.Gone, i.Login = in.bool(), in.bool(), in.bytes(MaxLogin)
+	if s.c.level >= VersionsLevel {
+		i.Version = in.text(wire.MaxVersionText)
+	}
 	if in.failed || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
 		return snapshotError("malformed backend %d", i.ID)
 	}

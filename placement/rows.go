@@ -28,8 +28,10 @@ type rowFlags uint8
 const (
 	flagPending rowFlags = 1 << iota
 	flagTentative
+	flagVersionRequired
 
-	allFlags = flagPending | flagTentative
+	unconfirmedFlags = flagPending | flagTentative
+	allFlags         = unconfirmedFlags | flagVersionRequired
 )
 
 // storedRow is the compact form of a row. It refers to its app, backend and taint by slot number (see slots).
@@ -329,6 +331,7 @@ func (c *tableState) resolveRow(r *storedRow, out *Row) {
 	*out = Row{
 		Backend: backend.ID, Node: backend.Node, Epoch: r.epoch, Gen: backend.Gen, Native: backend.Native,
 		Pending: r.flags&flagPending != 0, Tentative: r.flags&flagTentative != 0, Free: backend.Gone,
+		VersionRequired: r.flags&flagVersionRequired != 0, Version: backend.Version,
 	}
 	if r.taint != 0 {
 		if t := c.taints.get(r.taint); t != nil {

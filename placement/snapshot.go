@@ -222,6 +222,9 @@ func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 			b = appendU32(appendText(b, i.Region), i.Capacity)
 			b = appendU32(appendU64(b, i.Node), i.Gen)
 			b = appendText(appendBool(appendBool(b, i.Draining), i.Gone), i.Login)
+			if s.level >= VersionsLevel {
+				b = appendText(b, i.Version)
+			}
 		}
 		o.writeSection(sectionBackends, b)
 	}

@@ -241,6 +241,10 @@ func newCommand(k Kind) Command {
 	switch k {
 	case KindRegister:
 		return new(Register)
+	case KindRegisterVersioned:
+		return new(RegisterVersioned)
+	case KindRequireVersion:
+		return new(RequireVersion)
 	case KindMarkGone:
 		return new(MarkGone)
 	case KindDrain:

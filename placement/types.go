@@ -21,6 +21,9 @@ type Row struct {
 	Tentative bool
 	// Free means that the backend is gone and the room can be placed again. Backend and Epoch describe the last assignment.
 	Free bool
+	// VersionRequired means that a client of the room has required Version. A move to another version clears the field.
+	VersionRequired bool
+	Version         string // the backend's version, or empty
 	// Taint names a previous backend that may still hold a stale copy of the room. It is empty if there is no such backend.
 	Taint string
 }
@@ -33,6 +36,7 @@ type Backend struct {
 	Native      bool
 	Incarnation [16]byte // zero for legacy backends
 	Region      string   // at most MaxRegion bytes
+	Version     string   // version of the backend's program, or empty
 	Capacity    uint32   // preferred number of rooms, or 0 if undeclared
 	Node        wire.LeaseID
 	Gen         wire.Gen // starts at 1 and increases each time the backend reattaches
