@@ -43,7 +43,7 @@ type DisconnectList struct {
 	Unresponsive []string     `json:"unresponsiveNodes,omitempty"` // nodes whose disconnects are missing
 }
 
-// Disconnect describes a session that ended, or a rejected join. For a rejected join, the app, room and user may be empty.
+// Disconnect describes a session that ended, or a rejected join. For a rejected join, the fields of Session may be empty.
 type Disconnect struct {
 	Time time.Time `json:"time"`
 	Session
@@ -63,14 +63,21 @@ type Filter struct {
 }
 
 func (f Filter) query() url.Values {
-	query := url.Values{"app": {f.App}, "room": {f.Room}, "user": {f.User}}
+	query := appFilter(f.App)
+	query.Set("room", f.Room)
+	query.Set("user", f.User)
 	if f.Limit > 0 {
 		query.Set("limit", strconv.Itoa(f.Limit))
 	}
 	return query
 }
 
-func roomPath(room string) string { return "/v1/rooms/" + url.PathEscape(room) }
+func roomPath(room string) string {
+	if room == "." { // URL.JoinPath would drop the segment and reach a different endpoint
+		return "/v1/rooms/%2E"
+	}
+	return "/v1/rooms/" + url.PathEscape(room)
+}
 
 // Sessions lists the sessions of filter.Room on all nodes. filter.App is required only if several apps have the room.
 func (c *Client) Sessions(ctx context.Context, filter Filter) (l SessionList, err error) {

@@ -168,7 +168,7 @@ type RoomLocation struct {
 	Owner *Backend `json:"owner,omitempty"`
 }
 
-// MaxPage and DefaultPage are the maximum and default number of rooms in a RoomList.
+// MaxPage and DefaultPage are the maximum and default number of entries in a RoomList, SessionList or DisconnectList.
 const (
 	MaxPage     = 10_000
 	DefaultPage = 1_000

@@ -238,6 +238,10 @@ func (o *fakeOut) Flush() {
 	}
 }
 
+func (o *fakeOut) Info() client.SessionInfo { return client.SessionInfo{} }
+
+func (o *fakeOut) Kick(code wire.Code, reason string) { o.Close(code, reason) }
+
 func (o *fakeOut) Close(code wire.Code, reason string) {
 	if !o.closed.Swap(true) {
 		o.record(fmt.Sprintf("closed %d %s", code, reason))

@@ -59,3 +59,4 @@ type closingOut struct {
 }
 
 func (o *closingOut) Close(wire.Code, string) { o.onClose() }
+func (o *closingOut) Kick(wire.Code, string)  { o.onClose() }

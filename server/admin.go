@@ -32,6 +32,12 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"GET /v1/rooms":        n.requireJoined(n.listRooms),
 		"GET /v1/rooms/{room}": n.requireJoined(n.findRoom),
 
+		// These handlers are in admin_sessions.go.
+		"GET /v1/rooms/{room}/sessions":         n.withRoom(n.listSessions),
+		"DELETE /v1/rooms/{room}/sessions/{id}": n.withRoom(n.disconnectSession),
+		"DELETE /v1/rooms/{room}":               n.withRoom(n.closeRoom),
+		"GET /v1/disconnects":                   n.requireJoined(n.listDisconnects),
+
 		// These handlers are in admin_apps.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),

@@ -75,10 +75,17 @@ type roomPage struct {
 	room   wire.RoomID
 }
 
+func parseLimit(query url.Values) (int, error) {
+	limit, err := strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(admin.DefaultPage)))
+	if err != nil || limit < 1 || limit > admin.MaxPage {
+		return 0, admin.BadRequest.Errorf("invalid 'limit' parameter %.64q: must be between 1 and %d", query.Get("limit"), admin.MaxPage)
+	}
+	return limit, nil
+}
+
 func parseRoomPage(query url.Values) (p roomPage, err error) {
-	p.limit, err = strconv.Atoi(cmp.Or(query.Get("limit"), strconv.Itoa(admin.DefaultPage)))
-	if err != nil || p.limit < 1 || p.limit > admin.MaxPage {
-		return p, admin.BadRequest.Errorf("invalid 'limit' parameter %.64q: must be between 1 and %d", query.Get("limit"), admin.MaxPage)
+	if p.limit, err = parseLimit(query); err != nil {
+		return p, err
 	}
 	if p.resume = query.Get("after") != ""; !p.resume {
 		return p, nil

@@ -27,6 +27,10 @@ var (
 	methodLobbies  = rpc.Raw{Name: "lobbies", Bulk: true}
 	methodAdmin    = rpc.Raw{Name: "admin", Bulk: true}
 	methodSessions = rpc.Raw{Name: "sessions", Bulk: true}
+
+	methodListSessions  = rpc.Raw{Name: "list-sessions", Bulk: true}
+	methodCloseSessions = rpc.Raw{Name: "close-sessions", Bulk: true}
+	methodDisconnects   = rpc.Raw{Name: "disconnects", Bulk: true}
 )
 
 // rpcHandlers returns the handlers for the RPCs that package cluster does not serve itself.
@@ -39,6 +43,9 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodProbe.Handler(jsonHandler(n, n.handleProbe)),
 		methodLobbies.Handler(jsonHandler(n, n.handleLobbies)),
 		methodSessions.Handler(jsonHandler(n, n.countLocalSessions)),
+		methodListSessions.Handler(jsonHandler(n, n.listLocalSessions)),
+		methodCloseSessions.Handler(jsonHandler(n, n.closeLocalSessions)),
+		methodDisconnects.Handler(jsonHandler(n, n.listLocalDisconnects)),
 		methodRTTs.Handler(n.handleRTTs),
 	}
 }

@@ -46,8 +46,8 @@ const (
 	CodeTakenOver       Code = 4503
 )
 
-// codeAbnormal indicates that a connection ended without a close code. It never appears on the wire.
-const codeAbnormal Code = 1006
+// CodeAbnormal indicates that a connection ended without a close code. It never appears on the wire.
+const CodeAbnormal Code = 1006
 
 // CodeInfo describes a close code.
 type CodeInfo struct {
@@ -106,6 +106,14 @@ func (c Code) Reason() string {
 	return fmt.Sprintf("Closed with code %d", uint16(c))
 }
 
+// Advice returns guidance for the developer, or "" for a custom code.
+func (c Code) Advice() string {
+	if i := c.info(); i != nil {
+		return i.Advice
+	}
+	return ""
+}
+
 // Reconnect returns the reconnect policy of the code. For custom codes, clients reconnect only if the code is in the range
 // 3000-3499 or 4000-4499. They also reconnect after 1005 and 1006, which mean that a connection ended without a code.
 func (c Code) Reconnect() Reconnect {
@@ -113,7 +121,7 @@ func (c Code) Reconnect() Reconnect {
 		return i.Reconnect
 	}
 	switch {
-	case c == 1005 || c == codeAbnormal:
+	case c == 1005 || c == CodeAbnormal:
 		return ReconnectElsewhere
 	case c >= 3000 && c < 3500 || c >= 4000 && c < 4500:
 		return ReconnectLater
@@ -134,7 +142,7 @@ func CodeOfStatus(status int) Code {
 	case 429, 503:
 		return CodeTryLater
 	}
-	return codeAbnormal
+	return CodeAbnormal
 }
 
 // Sendable reports whether a WebSocket close frame may carry the code (RFC 6455 §7.4).

@@ -71,7 +71,7 @@ func TestGoldenCodesForOtherLanguages(t *testing.T) {
 		}
 	}
 	for status := 300; status < 600; status++ {
-		if code := CodeOfStatus(status); code != codeAbnormal {
+		if code := CodeOfStatus(status); code != CodeAbnormal {
 			all.Statuses[status] = code
 		}
 	}

@@ -24,6 +24,11 @@ type commands struct {
 	Connect  connectCommand  `cmd:"" help:"Join a room, send each input line and print incoming messages." group:"A running node:"`
 	Token    tokenCommand    `cmd:"" help:"Issue a user token for testing." group:"A running node:"`
 
+	Sessions    sessionsCommand    `cmd:"" help:"List who is in a room." group:"Sessions:"`
+	Disconnects disconnectsCommand `cmd:"" help:"List recent disconnects and rejected joins, with their reasons." group:"Sessions:"`
+	Disconnect  disconnectCommand  `cmd:"" help:"Disconnect one session of a room." group:"Sessions:"`
+	CloseRoom   closeRoomCommand   `cmd:"" help:"Disconnect all sessions of a room." group:"Sessions:"`
+
 	Raft        raftCommand        `cmd:"" help:"Inspect the Raft configuration." group:"A cluster:"`
 	Invite      inviteCommand      `cmd:"" help:"Create an invite that lets one new node join." group:"A cluster:"`
 	Leave       leaveCommand       `cmd:"" help:"Remove a running node from its cluster and stop it." group:"A cluster:"`

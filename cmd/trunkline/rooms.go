@@ -53,9 +53,16 @@ type roomsCommand struct {
 	After string `help:"Pagination cursor, as printed at the end of the previous page." placeholder:"APP/ROOM"`
 }
 
+func checkLimit(limit int) error {
+	if limit < 1 || limit > admin.MaxPage {
+		return usageErrorf("invalid --limit %d: must be between 1 and %d", limit, admin.MaxPage)
+	}
+	return nil
+}
+
 func (c *roomsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if c.Limit < 1 || c.Limit > admin.MaxPage {
-		return usageErrorf("invalid --limit %d: must be between 1 and %d", c.Limit, admin.MaxPage)
+	if err := checkLimit(c.Limit); err != nil {
+		return err
 	}
 	list, err := client.Rooms(ctx, app, c.After, c.Limit)
 	if err != nil {

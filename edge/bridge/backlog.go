@@ -162,7 +162,7 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	case q.kind == requestClose:
 		f.flush()
 		code := q.code
-		s.room.Load().Update(func() { s.Close(code, "") })
+		s.room.Load().Update(func() { s.Kick(code, "") })
 	default:
 		key, ours, retry := rr.checkTable(q)
 		switch {

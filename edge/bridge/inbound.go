@@ -84,7 +84,7 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *
 		if why == nil {
 			return false
 		}
-		r.Update(func() { s.Close(why.Code, why.Reason) })
+		r.Update(func() { s.Kick(why.Code, why.Reason) })
 	}
 	s.parent.uplink.Consumed(len(payload))
 	return true

@@ -245,7 +245,7 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		}
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend
-		c.session.Close(code, cmp.Or(string(reason), code.Reason()))
+		c.session.Kick(code, cmp.Or(string(reason), code.Reason()))
 	})
 }
 

@@ -318,8 +318,8 @@ func (s *remoteSession) Gap() {
 	s.parent.in.flushSoon()
 }
 
-// Close implements owner.Client.
-func (s *remoteSession) Close(code wire.Code, reason string) {
+// Kick implements owner.Client.
+func (s *remoteSession) Kick(code wire.Code, reason string) {
 	s.leave(code)
 	s.parent.uplink.CloseSession(s.channel, s.parent.in.lastSeq.Load()+1, code, reason)
 	s.parent.in.flushSoon()

@@ -59,6 +59,10 @@ type Out interface {
 	// Close sends the queued messages and then closes the connection with code and reason. An empty reason defaults to
 	// code.Reason().
 	Close(code wire.Code, reason string)
+	// Kick is like Close, but records the backend as the cause of the disconnect.
+	Kick(code wire.Code, reason string)
+	// Info describes the client, with its current round-trip time.
+	Info() SessionInfo
 	// Queued returns the number of unsent bytes.
 	Queued() int
 }
@@ -95,8 +99,9 @@ type CreateRequest struct {
 
 // Refusal holds the close code and reason for a rejected request.
 type Refusal struct {
-	Code   wire.Code
-	Reason string // defaults to Code.Reason()
+	Code      wire.Code
+	Reason    string // defaults to Code.Reason()
+	ByBackend bool   // whether the backend caused the refusal
 }
 
 // Router creates rooms and connects clients to the backends of their rooms.

@@ -22,6 +22,8 @@ const (
 // client is one client connection. It implements [Out] and the logic that all protocols share, such as rate limiting and
 // closing. One goroutine, called the reader, reads from the connection. Any goroutine may write.
 type client struct {
+	identity
+
 	srv           *Server
 	transport     transport
 	hs            *handshake // nil once the client has joined; owned by the reader
@@ -52,7 +54,15 @@ type client struct {
 	wantRestart atomic.Bool   // the sweep has requested a new reader goroutine
 	midMessage  atomic.Bool   // part of an unfinished message arrived since the last sweep
 	closeCode   atomic.Uint32 // code from the first call to Close; 0 while the connection is open
-	closeLabel  atomic.Pointer[string]
+	closed      atomic.Pointer[closeDetails]
+}
+
+// closeDetails records why the server closed a connection.
+type closeDetails struct {
+	code   wire.Code
+	reason string
+	label  string // reason label of the close metric
+	kicked bool   // closed through Out.Kick
 }
 
 // Metric labels for sessions that end without a standard close code.
@@ -66,9 +76,16 @@ const (
 	labelCustom = "own_code" // the backend used a custom close code
 )
 
-// Close sends a close frame after the queued bytes. The code and reason may come from a backend, so Close replaces invalid
-// codes and invalid UTF-8.
-func (c *client) Close(code wire.Code, reason string) {
+func (c *client) Close(code wire.Code, reason string) { c.close(newCloseDetails(code, reason)) }
+
+func (c *client) Kick(code wire.Code, reason string) {
+	details := newCloseDetails(code, reason)
+	details.kicked = true
+	c.close(details)
+}
+
+// newCloseDetails replaces invalid codes and invalid UTF-8, because the code and reason may come from a backend.
+func newCloseDetails(code wire.Code, reason string) *closeDetails {
 	if !code.Sendable() {
 		code = wire.CodeNormal
 	}
@@ -76,26 +93,31 @@ func (c *client) Close(code wire.Code, reason string) {
 	if !code.Known() {
 		label = labelCustom // keeps the number of metric labels small
 	}
-	c.closeWithLabel(code, strings.ToValidUTF8(reason, "\ufffd"), label)
+	return &closeDetails{code: code, reason: strings.ToValidUTF8(reason, "\ufffd"), label: label}
 }
 
 // closeWithLabel is like Close, but lets the caller choose the reason label of the close metric.
 func (c *client) closeWithLabel(code wire.Code, reason, label string) {
-	if reason == "" {
-		reason = code.Reason()
+	c.close(&closeDetails{code: code, reason: reason, label: label})
+}
+
+// close sends a close frame after the queued bytes. Only the first call has an effect.
+func (c *client) close(details *closeDetails) {
+	if details.reason == "" {
+		details.reason = details.code.Reason()
 	}
 	b := c.w.Acquire()
-	if !c.closeCode.CompareAndSwap(0, uint32(code)) {
+	if !c.closed.CompareAndSwap(nil, details) {
 		c.w.Release(b)
 		return
 	}
-	c.closeLabel.Store(&label)
+	c.closeCode.Store(uint32(details.code))
 	if t, ok := c.transport.(*legacyTCP); ok && len(t.delayed) > 0 {
 		c.w.Release(b)
 		c.Flush()
 		return // endPause sends the delayed frames and completes the close
 	}
-	c.w.Release(c.transport.appendClose(b, code, reason))
+	c.w.Release(c.transport.appendClose(b, details.code, details.reason))
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
@@ -139,6 +161,7 @@ func (c *client) leaveSession() {
 // teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
 // client to close its end.
 func (c *client) teardown() {
+	c.recordDisconnect()
 	for c.closeCode.Load() != 0 {
 		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
@@ -177,8 +200,8 @@ func (c *client) closeReasonLabel() string {
 	case errors.Is(err, pipe.ErrMemory):
 		return labelMemory
 	}
-	if label := c.closeLabel.Load(); label != nil {
-		return *label
+	if closed := c.closed.Load(); closed != nil {
+		return closed.label
 	}
 	return labelGone
 }

@@ -9,14 +9,13 @@ import (
 
 // tokenExpiry tracks when the token of a native session expires. The client can extend the session by sending a new token.
 type tokenExpiry struct {
-	user         string
 	room         wire.RoomID
 	expires      atomic.Int64 // Unix milliseconds, 0 for never
 	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
 }
 
 func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
-	t := &tokenExpiry{user: claims.User, room: room}
+	t := &tokenExpiry{room: room}
 	t.set(claims.Expires)
 	return t
 }
@@ -25,7 +24,7 @@ func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
 // room. Otherwise refreshToken closes the connection and returns false.
 func (c *client) refreshToken(token []byte) bool {
 	claims, err := c.srv.deps.Auth.Verify(token)
-	if err != nil || claims.App != c.app || claims.User != c.expiry.user || !claims.allowsRoom(c.expiry.room) {
+	if err != nil || claims.App != c.app || claims.User != c.user || !claims.allowsRoom(c.expiry.room) {
 		c.Close(tokenCloseCode(err), "")
 		return false
 	}

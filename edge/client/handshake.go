@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"time"
@@ -109,6 +110,7 @@ func (hs *handshake) admitAddr(addr netip.Addr) bool {
 	exempt := !addr.IsValid() || hs.srv.cfg.ExemptLoopback && addr.IsLoopback()
 	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
 		hs.srv.counters.refused.Add("per_ip", 1)
+		hs.recordRejection(wire.CodeTryLater, "The client's address has reached --limit-conns-per-ip")
 		return false
 	}
 	hs.addr = addr
@@ -222,6 +224,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 			s.perApp.Release(c.app)
 		}
 	}()
+	c.sessionID, c.joinedAt = rand.Uint64(), s.deps.Clock.Now().UnixNano()
 	c.pc.SetOwner(c.app.Hash())
 	session, refusal := s.deps.Router.Join(ctx, hs.request)
 	if refusal != nil {
@@ -264,15 +267,16 @@ func tokenCloseCode(err error) wire.Code {
 	return wire.CodeBadToken
 }
 
-// applyPolicy sets the client's app and maximum message size. If the node does not serve the app, applyPolicy closes the
+// applyPolicy sets the client's app, user and maximum message size. If the node does not serve the app, applyPolicy closes the
 // client and returns false.
 func (hs *handshake) applyPolicy(claims Claims) bool {
+	hs.c.app, hs.c.user, hs.c.name = claims.App, claims.User, claims.Name
 	allowed, limit := hs.srv.deps.Policy(claims.App)
 	if !allowed {
 		hs.c.Close(wire.CodeUnknownApp, "App is not served here")
 		return false
 	}
-	hs.c.app, hs.c.maxMessage = claims.App, int32(min(limit, math.MaxInt32))
+	hs.c.maxMessage = int32(min(limit, math.MaxInt32))
 	return true
 }
 
@@ -300,6 +304,9 @@ const reasonWrongRoom = "The token is for another room"
 // requestRoom records the join request, or closes the client if its token is for another room. It always returns false, so
 // that the transport stops reading until the client has joined.
 func (hs *handshake) requestRoom(claims Claims, room wire.RoomID, revision string) bool {
+	if hs.c.room == "" { // a native client has already named its room
+		hs.c.room = room.String()
+	}
 	if !claims.allowsRoom(room) {
 		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false

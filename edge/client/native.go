@@ -78,6 +78,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 // handleConnect authenticates the client and builds the join request from its Connect frame.
 func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	c, hs := n.c, n.c.hs
+	c.room = string(body.Room)
 	if !body.App.IsZero() {
 		if !c.app.IsZero() && c.app != body.App {
 			c.Close(wire.CodeBadToken, "App ID does not match the URL")
@@ -93,14 +94,13 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	if resumed {
 		n.sent = body.Seen
 	}
-	name := string(body.Room)
-	room, _ := wire.RoomOf(claims.App, name) // Decode has validated the name
+	room, _ := wire.RoomOf(claims.App, c.room) // Decode has validated the name
 	c.expiry = newTokenExpiry(claims, room)
 	hs.requestRoom(claims, room, "native")
 	r := &hs.request
 	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
-	if name != room.String() {
-		r.RoomName = name
+	if c.room != room.String() {
+		r.RoomName = c.room
 	}
 }
 

@@ -29,6 +29,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	case r == routeRoom && !echo:
 		var ok bool
 		if claims, ok = hs.verifyURLToken(h.query); !ok {
+			hs.recordRejection(wire.CodeBadToken, "The URL has no valid token")
 			return
 		}
 		app = claims.App

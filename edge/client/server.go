@@ -32,6 +32,9 @@ type Server struct {
 	halfOpen   ratelimit.HalfOpen[*handshake]
 	counters   counters
 
+	// The two histories are separate, so that clients without a valid token cannot evict the records of sessions.
+	endedSessions, rejectedJoins history
+
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
 	openConns  int

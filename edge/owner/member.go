@@ -23,8 +23,8 @@ type Client interface {
 	Repeat(first uint64)
 	// Gap notifies the client that it may have missed messages.
 	Gap()
-	// Close disconnects the client.
-	Close(code wire.Code, reason string)
+	// Kick disconnects the client.
+	Kick(code wire.Code, reason string)
 }
 
 type memberState uint8
@@ -155,7 +155,7 @@ func (m *Member) pause() {
 // Kick closes the member and disconnects its client.
 func (m *Member) Kick(code wire.Code, reason string) {
 	m.Close(code)
-	m.client.Close(code, reason)
+	m.client.Kick(code, reason)
 }
 
 // Close implements room.Channel.

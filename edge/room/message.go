@@ -82,7 +82,7 @@ func (s *Session) Down(payload []byte) error {
 	for !s.trySend(payload, &a) {
 		if why := a.Refusal; why != nil {
 			s.room.Update(func() { s.remove(why) })
-			s.out.Close(why.Code, why.Reason) // close the connection here, because the caller does not know the close code
+			s.closeConnection(why) // close the connection here, because the caller does not know the close code
 			return errClosed
 		}
 		s.Flush()
@@ -144,7 +144,7 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	a.Since, r.stuckSince = cmp.Or(a.Since, now), cmp.Or(r.stuckSince, now)
 	a.timeout = r.env.Config.Hold - min(now.Sub(a.Since), now.Sub(r.stuckSince))
 	if a.timeout <= 0 {
-		a.Refusal = &client.Refusal{Code: wire.CodeTryLater, Reason: StuckReason}
+		a.Refusal = &client.Refusal{Code: wire.CodeTryLater, Reason: StuckReason, ByBackend: true}
 	}
 	return false
 }

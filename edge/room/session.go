@@ -183,9 +183,27 @@ func (s *Session) Leave() {
 
 // Close ends the session and disconnects the client.
 func (s *Session) Close(code wire.Code, reason string) {
+	s.close(&client.Refusal{Code: code, Reason: reason})
+}
+
+// Kick is like Close, but records the backend as the cause.
+func (s *Session) Kick(code wire.Code, reason string) {
+	s.close(&client.Refusal{Code: code, Reason: reason, ByBackend: true})
+}
+
+func (s *Session) close(why *client.Refusal) {
 	if s.closeReason == nil {
-		s.room.AfterUnlock(func() { s.out.Close(code, reason) })
-		s.remove(&client.Refusal{Code: code, Reason: reason})
+		s.room.AfterUnlock(func() { s.closeConnection(why) })
+		s.remove(why)
+	}
+}
+
+// closeConnection disconnects the client. The caller must not hold the room's lock.
+func (s *Session) closeConnection(why *client.Refusal) {
+	if why.ByBackend {
+		s.out.Kick(why.Code, why.Reason)
+	} else {
+		s.out.Close(why.Code, why.Reason)
 	}
 }
 

@@ -1,6 +1,7 @@
 package udpport
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -279,8 +280,13 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// RTT returns the round-trip time measured during the DTLS handshake, or 0 if it is unknown.
-func (s *Stream) RTT() time.Duration { return s.rtt }
+// RTT returns the smoothed round-trip time, which includes the client's delay in acknowledging. Until the first
+// acknowledgement, RTT returns the time measured during the DTLS handshake, or 0.
+func (s *Stream) RTT() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cmp.Or(s.out.smoothedRTT, s.rtt)
+}
 
 // SetDeadline sets the read and write deadlines.
 func (s *Stream) SetDeadline(t time.Time) error {

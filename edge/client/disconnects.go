@@ -1,0 +1,161 @@
+package client
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// SessionInfo describes a client for operators. For a rejected join, only the fields known at the rejection are set.
+type SessionInfo struct {
+	ID        uint64 // random
+	App       wire.AppID
+	Room      string // room name or ID, as the client sent it
+	User      string
+	Name      string // the user's display name
+	Transport string
+	JoinedAt  time.Time
+	RTT       time.Duration // 0 if not measured
+}
+
+// identity holds the parts of SessionInfo that the handshake sets. It is read-only once Router.Join has been called.
+type identity struct {
+	sessionID        uint64
+	joinedAt         int64 // Unix nanoseconds
+	room, user, name string
+}
+
+func (c *client) Info() SessionInfo {
+	return SessionInfo{
+		ID: c.sessionID, App: c.app, Room: c.room, User: c.user, Name: c.name,
+		Transport: c.transportName, JoinedAt: time.Unix(0, c.joinedAt), RTT: c.pc.RTT(),
+	}
+}
+
+// Fault names the party that caused a disconnect.
+type Fault string
+
+// The faults are explained in docs/operations/sessions.md.
+const (
+	FaultNone     Fault = "none"
+	FaultClient   Fault = "client"
+	FaultNetwork  Fault = "network"
+	FaultBackend  Fault = "backend"
+	FaultNode     Fault = "node"
+	FaultOperator Fault = "operator"
+)
+
+// faultOf returns the party at fault when the node itself closes a connection with code.
+func faultOf(code wire.Code) Fault {
+	switch code {
+	case wire.CodeGoingAway, wire.CodeInternal, wire.CodeRestart, wire.CodeTryLater:
+		return FaultNode
+	case wire.CodeRoomNotFound, wire.CodeNoBackend, wire.CodeUndelivered:
+		return FaultBackend
+	case wire.CodeBanned, wire.CodeDisconnected, wire.CodeRoomClosed:
+		return FaultOperator
+	}
+	return FaultClient
+}
+
+// Cause explains why a connection ended.
+type Cause struct {
+	Code   wire.Code
+	Reason string
+	Fault  Fault
+	Advice string // the next step for the app's developer, if any
+}
+
+// Disconnect describes a session that ended, or a rejected join.
+type Disconnect struct {
+	SessionInfo
+	Cause
+	Time     time.Time
+	Rejected bool
+}
+
+const (
+	adviceNetwork = "Check the client's network, and whether the client crashed. SDK clients reconnect automatically."
+	adviceBackend = "Check the backend's log."
+)
+
+// cause explains why the connection ended.
+func (c *client) cause() Cause {
+	switch c.closeReasonLabel() {
+	case labelSlow:
+		return Cause{wire.CodeSlow, wire.CodeSlow.Reason(), FaultClient, wire.CodeSlow.Advice()}
+	case labelMemory:
+		return Cause{wire.CodeAbnormal, "The node's memory budget is exhausted", FaultNode, "Give the node more memory, or add nodes."}
+	case labelGone:
+		return Cause{wire.CodeAbnormal, "Connection lost without a close code", FaultNetwork, adviceNetwork}
+	}
+	closed := c.closed.Load()
+	code, reason := closed.code, strings.Clone(wire.ClipReason(closed.reason))
+	switch {
+	case closed.label == labelClient:
+		return Cause{code, "The client left", FaultNone, ""}
+	case closed.label == labelIdle:
+		return Cause{code, reason, FaultNetwork, adviceNetwork}
+	case closed.kicked && code != wire.CodeTooBig: // an owner node also kicks the sender of an oversized message
+		return Cause{code, reason, FaultBackend, adviceBackend}
+	}
+	return Cause{code, reason, faultOf(code), code.Advice()}
+}
+
+// recordDisconnect adds the client to the server's history. It skips connections that never asked to join, such as port
+// scans and latency probes.
+func (c *client) recordDisconnect() {
+	rejected := c.session == nil
+	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
+		return
+	}
+	c.srv.record(Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Rejected: rejected})
+}
+
+// recordRejection records a connection that was rejected before it named a verifiable app, room or user.
+func (hs *handshake) recordRejection(code wire.Code, reason string) {
+	hs.srv.record(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Rejected: true})
+}
+
+func (s *Server) record(d Disconnect) {
+	d.Time = s.deps.Clock.Now()
+	if d.Rejected {
+		s.rejectedJoins.add(d)
+	} else {
+		s.endedSessions.add(d)
+	}
+}
+
+// Disconnects returns the last 1,000 ended sessions and the last 1,000 rejected joins, in no particular order.
+func (s *Server) Disconnects() []Disconnect {
+	return append(s.endedSessions.all(), s.rejectedJoins.all()...)
+}
+
+const historySize = 1_000
+
+// history is a ring buffer of the last historySize disconnects.
+type history struct {
+	mu      sync.Mutex
+	entries []Disconnect
+	oldest  int
+}
+
+func (h *history) add(d Disconnect) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.entries) < historySize {
+		h.entries = append(h.entries, d)
+		return
+	}
+	h.entries[h.oldest] = d
+	h.oldest = (h.oldest + 1) % historySize
+}
+
+func (h *history) all() []Disconnect {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.Clone(h.entries)
+}

@@ -1,0 +1,22 @@
+package edge
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// ListSessions describes a room's sessions on this node.
+func (r *Router) ListSessions(app wire.AppID, id wire.RoomID) []client.SessionInfo {
+	return r.rooms.ListSessions(room.Key{App: app, ID: id})
+}
+
+// DisconnectSession closes one session for an operator, and reports whether this node had the session.
+func (r *Router) DisconnectSession(app wire.AppID, id wire.RoomID, sessionID uint64) bool {
+	return r.rooms.DisconnectSession(room.Key{App: app, ID: id}, sessionID)
+}
+
+// CloseRoom closes a room's sessions on this node for an operator, and returns their number. The backend keeps the room.
+func (r *Router) CloseRoom(app wire.AppID, id wire.RoomID) int {
+	return r.rooms.CloseRoom(room.Key{App: app, ID: id})
+}
