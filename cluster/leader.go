@@ -296,7 +296,8 @@ func (g *leaseGranter) markOverdue(open []placement.Lease, now time.Time, limit 
 	return overdue
 }
 
-// sinceRenewal returns the time since the last renewal of a lease. known is always false on a follower.
+// sinceRenewal returns the time since the last renewal of a lease. known reports whether g tracks the lease. Only the leader
+// tracks leases.
 func (g *leaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -294,8 +294,11 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	if !ok {
 		return nil, errors.New("forward proposals: malformed response from the leader")
 	}
+	if len(responses) != len(batch) {
+		return nil, fmt.Errorf("forward proposals: got %d responses, want %d", len(responses), len(batch))
+	}
 	if !slices.EqualFunc(responses, batch, response.matches) {
-		return nil, fmt.Errorf("forward proposals: the leader's %d responses do not match the %d proposals sent", len(responses), len(batch))
+		return nil, errors.New("forward proposals: a response has an invalid status or result count")
 	}
 	return responses, nil
 }

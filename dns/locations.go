@@ -47,7 +47,7 @@ func (l *Locations) Reload() error {
 			return fmt.Errorf("parse location database %s: %w; use a MaxMind .mmdb file", path, err)
 		}
 		if !hasCoordinates(readers[i]) {
-			return fmt.Errorf("check location database %s of type %.80q: %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
+			return fmt.Errorf("load location database %s (type %.80q): %w", path, readers[i].Metadata.DatabaseType, errNoCoordinates)
 		}
 	}
 	l.readers.Store(&readers)

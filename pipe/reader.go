@@ -22,7 +22,7 @@ type Reader struct {
 	r, w       int
 	size       int
 	need       int // number of bytes that Fill is waiting for
-	charged    int // bytes charged to the Budget
+	charged    int // buffer bytes that currently count against the Budget
 	err        error
 }
 

@@ -462,8 +462,8 @@ func TestIdleAppIsDeletedAtOnce(t *testing.T) {
 	}
 }
 
-// Login prefers the pinned configuration to the merged configurations of the live backends. If neither exists, Login uses
-// the configuration of the last backend to leave.
+// Login returns the pinned configuration, if any. Otherwise it merges the configurations of the live backends. With no live
+// backend, it returns the last backend's configuration.
 func TestLoginUnion(t *testing.T) {
 	w := newFixture(t)
 	n := w.openLease()

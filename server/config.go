@@ -23,7 +23,7 @@ type Config struct {
 	DataDir string `help:"Directory for the node's persistent data. Required by 'trunkline serve'." placeholder:"DIR" group:"Node"`
 
 	KeyFile string   `help:"Cluster key file (mode 0600). Default: node/cluster.key in the data directory." placeholder:"FILE" group:"Cluster"`
-	Join    []string `help:"Addresses of the nodes to join, or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
+	Join    []string `help:"Addresses of other nodes in the cluster, or an invite. If omitted, a new node starts its own cluster." placeholder:"HOST[:PORT]" group:"Cluster"`
 
 	BootstrapExpect int `help:"Number of nodes, including this node, required to form a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
@@ -49,14 +49,14 @@ type Config struct {
 	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'. See also --proxy-protocol." placeholder:"CIDR" default:"none" group:"Addresses"`
 	ProxyProtocol string   `help:"Client listeners that require a PROXY protocol header from trusted proxies." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`
 
-	TLS     string   `name:"tls" help:"TLS mode for clients: required ('on'), optional ('both'), or terminated by a proxy ('off')." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
+	TLS     string   `name:"tls" help:"TLS mode for clients: 'on' (required), 'both' (optional) or 'off' (terminated by a proxy)." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
 	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. If omitted, 'trunkline dev' generates a certificate." placeholder:"FILE" group:"TLS"`
 	TLSKey  []string `name:"tls-key" help:"PEM private key files (mode 0600), in the same order as --tls-cert." placeholder:"FILE" group:"TLS"`
 
 	ACMEDomain   []string `name:"acme-domain" help:"Host names (at most 100) to obtain ACME certificates for. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
 	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting this flag, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
 	ACMEServer   string   `name:"acme-server" help:"Directory URL of the ACME server." placeholder:"URL" default:"https://acme-v02.api.letsencrypt.org/directory" group:"TLS"`
-	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address for ACME HTTP-01 challenges and HTTPS redirects, such as :80. If omitted, the listener is disabled." placeholder:"[HOST]:PORT" group:"TLS"`
+	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address, such as :80, for ACME HTTP-01 challenges and redirects to HTTPS. Default: disabled." placeholder:"[HOST]:PORT" group:"TLS"`
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`

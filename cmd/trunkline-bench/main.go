@@ -50,7 +50,7 @@ var defaults = kong.Vars{
 
 type commonFlags struct {
 	Binary  string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
-	Against string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to compare with --binary, in alternating rounds."`
+	Against string      `type:"existingfile" placeholder:"FILE" help:"Second Trunkline binary to benchmark against --binary, in alternating rounds."`
 	Nodes   positiveInt `default:"${nodes}" help:"Number of nodes in the cluster. If greater than 1, the benchmark also measures a single node."`
 	Disk    bool        `help:"Whether to store node data on disk instead of in memory."`
 	Conns   positiveInt `default:"${conns}" help:"Number of client connections."`

@@ -101,7 +101,8 @@ func (h *history) add(e entry, err error) {
 		// These results need not be linearizable. Either the node read its possibly stale local table, or it gave up after
 		// the assigned backend left.
 		h.uncheckedPlaces = append(h.uncheckedPlaces, e)
-	case e.outcome == noEffect, e.kind == move && e.outcome == stale: // a move is also rejected if the backend is live
+	case e.outcome == noEffect, e.kind == move && e.outcome == stale:
+		// Skip operations that reveal nothing about the row. A move can be stale just because the backend is still live.
 	default:
 		h.highest = max(h.highest, e.epoch)
 		h.entries = append(h.entries, e)

@@ -89,7 +89,7 @@ func (c *Config) Validate() error {
 		{"TunnelsPerAddr", c.TunnelsPerAddr},
 	} {
 		if limit.v <= 0 {
-			return fmt.Errorf("invalid Config.%s %d: must be positive", limit.name, limit.v)
+			return fmt.Errorf("edge: Config.%s must be positive, got %d", limit.name, limit.v)
 		}
 	}
 	return nil
