@@ -34,20 +34,20 @@ type Config struct {
 
 	BindAddr      []string `help:"Local addresses to bind to when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
-	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Ignored by 'trunkline serve' if --tls is 'off'." default:"true" negatable:"" group:"Addresses"`
+	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. With --tls off, 'trunkline serve' disables both." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
-	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, the listener requires --insecure-udp." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, UDP is disabled unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
 	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
 	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
-	NodeAddr      string   `help:"Listen address for Raft, RPC and messages from other nodes (mutual TLS)." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Address to advertise to other nodes, with PORT for gossip and PORT+1 for Raft, RPC and messages. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
+	NodeAddr      string   `help:"Listen address for traffic between nodes: Raft, RPC and forwarded messages." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
+	AdvertiseAddr string   `help:"Address that other nodes use to reach this node. PORT must reach --gossip-addr, and PORT+1 must reach --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
 	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients. Default: derived from each request's Host header." placeholder:"URL" group:"Addresses"`
 	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
 	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'. See also --proxy-protocol." placeholder:"CIDR" default:"none" group:"Addresses"`
-	ProxyProtocol string   `help:"Client listeners that require a PROXY protocol header from trusted proxies." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`
+	ProxyProtocol string   `help:"Client listeners on which trusted proxies must send a PROXY protocol header." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`
 
 	TLS     string   `name:"tls" help:"TLS mode for clients: 'on' (required), 'both' (optional) or 'off' (terminated by a proxy)." enum:"on,both,off" placeholder:"MODE" default:"on" dev:"both" group:"TLS"`
 	TLSCert []string `name:"tls-cert" help:"PEM certificate chain files, reloaded when they change. If omitted, 'trunkline dev' generates a certificate." placeholder:"FILE" group:"TLS"`
@@ -62,25 +62,25 @@ type Config struct {
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`
 	DNSNS      []string `name:"dns-ns" help:"Name servers for the zone's NS records, such as ns1=203.0.113.53. Default: up to four cluster nodes." placeholder:"LABEL=ADDRESS" group:"DNS"`
 	DNSRegion  []string `name:"dns-region" help:"Fixed mappings from client networks to regions, such as 10.0.0.0/8=eu." placeholder:"CIDR=REGION" group:"DNS"`
-	GeoDB      []string `name:"geo-db" help:"GeoIP city databases in MaxMind format (.mmdb), in search order." placeholder:"FILE" group:"DNS"`
+	GeoDB      []string `name:"geo-db" help:"GeoIP city databases (MaxMind .mmdb files) for locating clients. The node searches them in the given order." placeholder:"FILE" group:"DNS"`
 	PublicAddr []string `name:"public-addr" help:"Public IP addresses of the node, at most one IPv4 and one IPv6. Default: the IP address from --advertise-addr." placeholder:"IP" group:"DNS"`
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
 	Apps           string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
-	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Required by Hathora client-sdk 1.3.x." default:"true" negatable:"" group:"Apps and tokens"`
+	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Hathora client-sdk 1.3.x sends its token this way." default:"true" negatable:"" group:"Apps and tokens"`
 	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
 	LoginRetention Duration `help:"Time to keep a stored user identity after the user's last login." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
 
-	IssuerHosts []string `help:"Identity provider hosts that may use plain HTTP or private addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
+	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
 	MaxMessage       Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence." placeholder:"SIZE" default:"1MiB" group:"Limits"`
 	BufferMemory     Size      `help:"Maximum memory for buffered messages, or 0 for the larger of 128MiB and a quarter of the process's memory limit." placeholder:"SIZE" default:"0" group:"Limits"`
-	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections to this node per IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
+	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections that this node accepts from one IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
 	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages that each client may send per second, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
 	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes that each client may send per second, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`
 	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum number of login requests that each IP address may send to this node per second." placeholder:"N" default:"20" group:"Limits"`
-	LimitConnsPerApp ConnLimit `help:"Maximum number of client connections to this node per app. Use 0 for no limit, or 'half' for half the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+	LimitConnsPerApp ConnLimit `help:"Maximum number of client connections that this node accepts for one app. Use 0 for no limit, or 'half' for half the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
 
 	BackendWait Duration `help:"Maximum time to wait for a backend when a client joins or creates a room." placeholder:"TIME" default:"5s" group:"Failure"`
 	Hold        Duration `help:"Time to keep clients connected while their room has no reachable backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`

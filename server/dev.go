@@ -26,7 +26,7 @@ const DevSecret = "dev-secret"
 type DevConfig struct {
 	Config
 	Nodes       int      `help:"Number of nodes to run, from 1 to 9." placeholder:"N" default:"1" group:"Node"`
-	RTT         []string `name:"rtt" help:"Regions for simulated latency between nodes: us, eu or ap. Requires at least two nodes." placeholder:"REGION" group:"Node"`
+	RTT         []string `name:"rtt" help:"Simulated regions for the nodes, such as us,eu,ap. Requires at least two nodes. Default: no simulated latency." placeholder:"REGION" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 }

@@ -14,7 +14,7 @@ const (
 type idleCommand struct {
 	commonFlags
 	protocolFlags
-	Duration time.Duration `default:"2s" help:"Time to wait between garbage collection and the memory measurement."`
+	Duration time.Duration `default:"2s" help:"Time to wait after a forced garbage collection before measuring memory."`
 }
 
 func (c *idleCommand) Run(ctx context.Context, out io.Writer) error {

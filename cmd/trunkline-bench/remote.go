@@ -13,7 +13,7 @@ import (
 
 // remoteFlags select a node that is already running.
 type remoteFlags struct {
-	Target string `placeholder:"URL" help:"Client URL of a running node to measure. If omitted, the benchmark starts local nodes."`
+	Target string `placeholder:"URL" help:"URL at which a running node accepts clients. If omitted, the benchmark starts local nodes."`
 	Admin  string `placeholder:"URL" help:"Admin API URL of the --target node. If omitted, the results exclude the node's CPU and memory usage."`
 	Tunnel string `placeholder:"HOST:PORT" help:"Tunnel address of the --target node. Default: the --target host, port 7147."`
 	App    string `placeholder:"ID" help:"ID of an app that already has an echo backend on --target. If omitted, the benchmark starts a local backend."`

@@ -38,9 +38,9 @@ type secretFlags struct {
 type appSettings struct {
 	Name       *string      `help:"Name of the app, usable in place of the app ID." placeholder:"NAME"`
 	MaxRooms   *int         `help:"Maximum number of rooms in the app, or 0 for the default of 1,000,000." placeholder:"N"`
-	MaxMessage *server.Size `help:"Maximum size of a message from a client, or 0 for the node's --max-message." placeholder:"SIZE"`
+	MaxMessage *server.Size `help:"Maximum size of a message from a client, or 0 to use the node's --max-message." placeholder:"SIZE"`
 	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`
-	Login      string       `help:"JSON file that overrides the backends' login configuration, or 'none' to remove the override." placeholder:"FILE"`
+	Login      string       `help:"JSON file with login settings that override those of the app's backends. Use 'none' to remove the override." placeholder:"FILE"`
 }
 
 func (s *appSettings) toChange() (admin.SettingsChange, error) {
@@ -192,7 +192,7 @@ type secretRemoveCommand struct {
 	adminFlags
 	outputFlags
 	appArg
-	Fingerprint string `arg:"" help:"Fingerprint of the secret, from 'trunkline apps list --json'."`
+	Fingerprint string `arg:"" help:"Fingerprint of the secret, as shown by 'trunkline apps list --json'."`
 }
 
 func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {

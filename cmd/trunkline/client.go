@@ -29,7 +29,7 @@ type adminFlags struct {
 type queryFlags struct {
 	adminFlags
 	outputFlags
-	Node string `help:"Name of the node to query. Default: the node at --admin." placeholder:"NAME"`
+	Node string `help:"Name of the node to query. Default: the first reachable node in --admin." placeholder:"NAME"`
 }
 
 func (f *queryFlags) targetNode() string { return f.Node }

@@ -21,8 +21,8 @@ type connectCommand struct {
 	URL       []string        `name:"url" help:"Node URLs to connect to (ws, wss, tcp, tls or quic). Default: URLs discovered through --admin." placeholder:"URL"`
 	CA        string          `name:"ca" help:"PEM file with additional CA certificates to trust. Default: the 'trunkline dev' CA, unless --url is set." placeholder:"FILE"`
 	TokenFile string          `help:"File (mode 0600) with a user token. If omitted, the command requests a token through --admin." placeholder:"FILE"`
-	User      string          `help:"User ID for the requested token. If omitted, the token identifies a new anonymous user." placeholder:"ID"`
-	Timeout   server.Duration `help:"Timeout for joining the room, and for delivering pending messages after standard input ends." placeholder:"TIME" default:"10s"`
+	User      string          `help:"User ID to connect as when --token-file is omitted. Default: a new anonymous user." placeholder:"ID"`
+	Timeout   server.Duration `help:"Timeout for joining the room. The same timeout applies to messages still undelivered when standard input ends." placeholder:"TIME" default:"10s"`
 	Wait      server.Duration `help:"Time to wait for replies after standard input ends." placeholder:"TIME" default:"1s"`
 }
 

@@ -218,7 +218,7 @@ type dnsCommand struct {
 
 type dnsExplainCommand struct {
 	queryFlags
-	Address netip.Addr `arg:"" help:"IP address of a client or its resolver."`
+	Address netip.Addr `arg:"" help:"IP address of a client, or of the client's DNS resolver."`
 }
 
 func (c *dnsExplainCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
