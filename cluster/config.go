@@ -161,7 +161,7 @@ func (c *Config) Validate() error {
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("BootstrapExpect is %d, but Join is empty; list the addresses of the initial nodes in Join", c.BootstrapExpect)
 	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
-		return errors.New("a node that joins a cluster needs its key file or an invite; set Keys or Invite")
+		return errors.New("join cluster: Config.Keys or Config.Invite is required")
 	}
 	return cmp.Or(checkNodeID(c.NodeID), TimesOf(c.Profile).Validate())
 }

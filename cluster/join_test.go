@@ -141,7 +141,7 @@ func TestDataOfAnotherNodeIsRefused(t *testing.T) {
 			`to node "n1"`:       func(cfg *cluster.Config) { cfg.NodeID = "other" },
 			`to cluster "test"`:  func(cfg *cluster.Config) { cfg.Keys = trust.NewKeys("games") },
 			"must be odd":        func(cfg *cluster.Config) { cfg.MaxVoters = 4 },
-			"needs its key file": func(cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, []string{"10.0.0.9"} },
+			"Invite is required": func(cfg *cluster.Config) { cfg.Keys, cfg.Join = nil, []string{"10.0.0.9"} },
 		} {
 			c.Configure = func(_ string, cfg *cluster.Config) { change(cfg) }
 			if node, err := n.Open(); err == nil || !strings.Contains(err.Error(), want) {

@@ -22,7 +22,7 @@ import (
 
 const (
 	proposalTimeout = 10 * time.Second      // used if the caller's context has no deadline
-	forwardTimeout  = 5 * time.Second       // timeout for forwarding one batch
+	forwardTimeout  = 5 * time.Second       // per batch
 	retryInterval   = 50 * time.Millisecond // delay between attempts to reach the leader
 	maxConflicts    = 16                    // maximum attempts for a proposal that conflicts with concurrent changes
 	maxForwards     = 4                     // maximum number of forwarded batches in flight

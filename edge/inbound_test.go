@@ -271,8 +271,8 @@ func TestClientWithALongBacklogIsPaused(t *testing.T) {
 	})
 }
 
-// A peer ends its flow, and then the backend attaches to another node. Only the former owner node knows the session, so it
-// must report the leave.
+// A peer ends its flow, and then the backend attaches to another node. Only the former owner node has the session's state,
+// so it must notify the new owner node that the user left.
 func TestRemoteSessionOfAnEndedFlowIsUnsubscribedAtTheNextOwner(t *testing.T) {
 	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
 		b, in, row := hostRoom7(w[0], w[1], tunnel.Legacy)

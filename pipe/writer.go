@@ -17,7 +17,7 @@ type Writer struct {
 	mu           sync.Mutex
 	flushing     bool // a flush is running or paused
 	inFlight     int  // size of the write in progress
-	yieldBackoff int  // starting value of yieldSkips; grows while yielding adds nothing to the batch
+	yieldBackoff int  // starting value of yieldSkips; increases when a yield adds no data to the batch
 	yieldSkips   int  // number of upcoming FlushShared calls that will not yield
 	paused       bool // flushing is suspended until the Conn calls resume
 	buf          []byte

@@ -6,7 +6,8 @@
 //
 // # Rows
 //
-// A row assigns a room to a backend under an epoch. The row of a newly created room is pending. If a client asks for an
+// A row assigns a room to a backend. Each assignment has an epoch.
+// The row of a newly created room is pending. If a client asks for an
 // unknown room, the new row is tentative. Either kind becomes firm when the backend accepts the room. A row is free
 // when its backend is gone.
 //

@@ -30,11 +30,11 @@ type Config struct {
 	Profile   string `help:"Preset for cluster timeouts. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
-	ForgetAfter Duration `help:"Time before the cluster removes a dead node, or 0 to disable automatic removal. Minimum: 10m." placeholder:"TIME" default:"24h" group:"Cluster"`
+	ForgetAfter Duration `help:"Time before the cluster removes a dead node (at least 10m), or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`
 
 	BindAddr      []string `help:"Local addresses to bind to when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
 	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
-	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. With --tls off, 'trunkline serve' disables both." default:"true" negatable:"" group:"Addresses"`
+	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Disabled by 'trunkline serve --tls off'." default:"true" negatable:"" group:"Addresses"`
 	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
 	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, UDP is disabled unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`

@@ -124,7 +124,7 @@ func (r *keyring) parseLine(line string) error {
 	marked := len(words) == 2 && words[1] == primaryMark
 	switch {
 	case len(words) > 1 && !marked:
-		return fmt.Errorf("only %q may follow a secret; remove the extra text", primaryMark)
+		return fmt.Errorf("unexpected text after secret; remove it (only %q is allowed)", primaryMark)
 	case r.index(s.ID()) >= 0:
 		return fmt.Errorf("secret %s appears twice; remove this line", s.ID())
 	case len(r.secrets) == MaxSecrets:

@@ -65,7 +65,7 @@ type configCommand struct {
 
 type configCheckCommand struct {
 	server.Config
-	For string `help:"Command that will use the configuration: 'serve' or 'dev'." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
+	For string `help:"Command that will use the configuration." enum:"serve,dev" default:"serve" placeholder:"COMMAND"`
 }
 
 func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) error {

@@ -74,7 +74,7 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 // they may have missed messages.
 func (in *Inbound) Cut() { in.Ended(errCut) }
 
-// Ended shuts down the flow. The flow's sessions are removed after reopenTimeout, or earlier if the peer's lease ends.
+// Ended releases the flow's resources. The flow's sessions are removed after reopenTimeout, or earlier if the peer's lease ends.
 func (in *Inbound) Ended(err error) {
 	if in.ended.Swap(true) {
 		return

@@ -32,8 +32,8 @@ func (r *Room) reconcile() bool {
 	case r.removed:
 		return false
 
-	// Drop a stale or unused route or host. Subscribe first, so that the room misses no backend change while it has no
-	// route.
+	// Drop the route or host if it is stale or unused. Subscribe first, so that the room still sees backend changes
+	// afterward.
 	case (staleHost || staleRoute) && !r.subscribed:
 		r.setSubscribed(true)
 	case staleHost || r.Host != nil && r.Host.Idle():
