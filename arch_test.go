@@ -224,6 +224,11 @@ var importRules = []importRule{
 		"the rules for apps depend only on the table and the login configuration",
 	},
 	{
+		"server/live",
+		[]string{"admin"},
+		"the caller supplies the observations of the cluster",
+	},
+	{
 		"server/certs",
 		[]string{"osfile"},
 		"the caller supplies the shared storage",

@@ -48,6 +48,23 @@ func (c *Client) ForNode(node string) *Client {
 	return &at
 }
 
+// WithToken returns a copy of c that authenticates with the given admin token or app secret.
+func (c *Client) WithToken(token wire.Secret) *Client {
+	changed := *c
+	changed.token = token
+	return &changed
+}
+
+// CreateLoginCode creates a one-time code that logs a browser in to the console.
+func (c *Client) CreateLoginCode(ctx context.Context) (code LoginCode, err error) {
+	return code, c.do(ctx, http.MethodPost, "/v1/console/codes", nil, nil, &code)
+}
+
+// LoginURL returns the console's URL with the code in the fragment, which browsers omit from requests and Referer headers.
+func (c *Client) LoginURL(code LoginCode) string {
+	return strings.TrimSuffix(c.base.String(), "/") + "/#once=" + url.QueryEscape(code.Code)
+}
+
 // Host returns the host name or IP address that the client connects to.
 func (c *Client) Host() string { return c.base.Hostname() }
 

@@ -3,8 +3,11 @@
 // The server handles authentication, health checks, metrics, profiles and forwarding to other nodes (?node=NAME). It holds
 // no node state. Package server supplies the /v1 endpoints in [Config.Endpoints].
 //
-// If a token is configured, every request except a plain health check must carry the token. Without a token, the server
-// listens only on loopback and requires a loopback Host header. Cross-origin writes from browsers are always rejected.
+// If a token is configured, a request needs the token, an app's secret or a login cookie. Plain health checks, the console's
+// files and its login are public. An app's secret opens only [Config.AppRoutes] and the live stream, for that app.
+//
+// Without a token, the server listens only on loopback and requires a loopback Host header. Cross-origin writes from browsers
+// are always rejected.
 //
 // [Server.Run] owns the goroutines of the listeners and connections. The client starts no goroutines.
 package admin

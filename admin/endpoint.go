@@ -111,6 +111,9 @@ func (s *Server) writeError(w http.ResponseWriter, r *http.Request, err error) {
 		s.cfg.Log.Error("admin request failed", "method", r.Method, "path", r.URL.Path, "err", err)
 		failure = &Failure{internalError.Status, internalError.Name, err.Error()}
 	}
+	if failure.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="trunkline"`)
+	}
 	writeJSON(w, failure.Status, errorBody{*failure})
 }
 

@@ -9,7 +9,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
+
+const appSecret = "the secret of the only app"
 
 // fakeNode supplies the callbacks of a Config.
 type fakeNode struct {
@@ -19,19 +23,25 @@ type fakeNode struct {
 	failure error // returned by GET /v1/status and GET /v1/snapshot
 	collect func(Emit)
 
+	app        wire.AppID // the only app
+	cookieKeys [][]byte
+
 	peer      *Server // receives the requests that are forwarded to n2
 	forwarded []string
 	snapshot  string
 }
 
 func newFakeNode() *fakeNode {
-	return &fakeNode{checks: []Check{{Name: "serving", OK: true}}, collect: func(Emit) {}}
+	return &fakeNode{checks: []Check{{Name: "serving", OK: true}}, collect: func(Emit) {}, app: wire.AppIDOf(appSecret), cookieKeys: [][]byte{{1}}}
 }
 
 func (f *fakeNode) config() Config {
 	return Config{
 		NodeID: "n1", Log: slog.New(slog.DiscardHandler), Collect: f.collect, Forward: f.forward,
-		Checks: func() []Check { return f.checks },
+		Checks:      func() []Check { return f.checks },
+		AppBySecret: func(fingerprint wire.AppID) (wire.AppID, bool) { return fingerprint, fingerprint == f.app },
+		CookieKeys:  func() [][]byte { return f.cookieKeys },
+		AppRoutes:   []string{"GET /v1/rooms"},
 		Snapshot: func(w io.Writer) error {
 			_, err := io.Copy(w, strings.NewReader(f.snapshot))
 			return cmp.Or(err, f.failure)

@@ -18,25 +18,13 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer s.recoverPanic(w, r)
 	w.Header().Set("X-Content-Type-Options", "nosniff")
 	w.Header().Set("Cache-Control", "no-store")
-	if err := s.authorize(w, r); err != nil {
+	authorized, err := s.authorize(r)
+	if err != nil {
 		s.writeError(w, r, err)
 		return
 	}
-	r.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
-	s.mux.ServeHTTP(w, r)
-}
-
-func (s *Server) authorize(w http.ResponseWriter, r *http.Request) error {
-	switch token := *s.token.Load(); {
-	case s.crossOrigin.Check(r) != nil:
-		return Code{http.StatusForbidden, "cross_origin"}.Errorf("cross-origin browser requests are not allowed; use the trunkline command or curl")
-	case token == "" && !isLoopbackHost(r.Host):
-		return Code{http.StatusForbidden, "bad_host"}.Errorf("the Host header must be localhost or a loopback address, because the node has no admin token")
-	case token != "" && !isPlainHealthCheck(r) && !hasToken(r, token):
-		w.Header().Set("WWW-Authenticate", `Bearer realm="trunkline"`)
-		return Code{http.StatusUnauthorized, "unauthorized"}.Errorf("missing or invalid admin token; use --admin-token-file or send it as a bearer token")
-	}
-	return nil
+	authorized.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
+	s.mux.ServeHTTP(w, authorized)
 }
 
 // recoverPanic turns a panic in a handler into a 500 response.
@@ -56,14 +44,17 @@ func isPlainHealthCheck(r *http.Request) bool {
 	return r.Method == http.MethodGet && (r.URL.Path == "/livez" || r.URL.Path == "/readyz" && r.URL.RawQuery == "")
 }
 
-// hasToken reports whether r carries the bearer token. It compares fixed-size hashes in constant time, so timing reveals
-// neither the token's contents nor its length.
-func hasToken(r *http.Request, token wire.Secret) bool {
-	scheme, given, ok := strings.Cut(r.Header.Get("Authorization"), " ")
-	if !ok || !strings.EqualFold(scheme, "Bearer") {
-		return false
+func bearerToken(r *http.Request) wire.Secret {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return ""
 	}
-	a, b := sha256.Sum256([]byte(strings.TrimSpace(given))), sha256.Sum256([]byte(token))
+	return wire.Secret(strings.TrimSpace(token))
+}
+
+// secretsEqual compares fixed-size hashes in constant time, so timing reveals neither a secret's contents nor its length.
+func secretsEqual(given, want wire.Secret) bool {
+	a, b := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(want))
 	return subtle.ConstantTimeCompare(a[:], b[:]) == 1
 }
 

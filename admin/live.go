@@ -28,6 +28,7 @@ type ViewerApp struct {
 // LoginCode is the response to POST /v1/console/codes. The console reads the code from its URL: /#once=CODE.
 type LoginCode struct {
 	Code    string    `json:"code"`
+	App     string    `json:"appId,omitempty"` // the only app that the login shows; empty for an operator
 	Expires time.Time `json:"expires"`
 }
 
@@ -47,7 +48,7 @@ type Live struct {
 	Nodes    []LiveNode `json:"nodes"`
 	Links    []LiveLink `json:"links"`    // empty in the stream of one app
 	Backends []Backend  `json:"backends"` // the first MaxLiveBackends
-	Rooms    []Room     `json:"rooms"`    // the first MaxLiveRooms
+	Rooms    []Room     `json:"rooms"`    // the MaxLiveRooms with the most sessions
 }
 
 // Maximum lengths of the lists in [Live].
@@ -83,11 +84,19 @@ type Event struct {
 	App     string    `json:"appId,omitempty"` // empty for nodes and links
 }
 
+// Values of [LiveNode.Status].
+const (
+	NodeLive     = "live"
+	NodeDraining = "draining"
+	NodeSilent   = "silent" // the node did not respond, so its sessions are unknown
+	NodeGone     = "gone"   // the node has stopped or has lost its lease
+)
+
 // LiveNode describes a node on the console's map.
 type LiveNode struct {
 	NodeID   string    `json:"nodeId"`
 	Region   string    `json:"region"`
-	Status   string    `json:"status"` // "live", "draining", "silent" (no response, so Sessions is unknown) or "gone" (no lease)
+	Status   string    `json:"status"`
 	Leader   bool      `json:"leader"`
 	Sessions int       `json:"sessions"`
 	Position *Position `json:"position,omitempty"` // missing if unknown; the nodes of a region may share a position

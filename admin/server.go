@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -54,6 +55,19 @@ type Config struct {
 	Snapshot func(io.Writer) error
 	// Forward calls [Server.ServeForwarded] on another node.
 	Forward func(ctx context.Context, node, path string) (status int, body []byte, err error)
+
+	// AppRoutes lists the patterns in Endpoints that accept an app's secret. The server sets ?app= for such a request.
+	AppRoutes []string
+	// AppBySecret returns the app that has a secret with the given SHA-256 fingerprint.
+	AppBySecret func(fingerprint wire.AppID) (app wire.AppID, ok bool)
+	// CookieKeys returns the keys of login cookies. The first key signs, and all keys verify.
+	CookieKeys func() [][]byte
+	// ConsoleFiles holds the console's files by name. The server serves them without authentication.
+	ConsoleFiles map[string][]byte
+	// ClientURL returns the URL of the client port for the browser that sent the request.
+	ClientURL func(*http.Request) string
+	// NextLive waits until it can return at least one sample that is newer than after. An empty app selects all apps.
+	NextLive func(ctx context.Context, app string, after time.Time) (Live, error)
 }
 
 func (c *Config) validate() error {
@@ -82,6 +96,10 @@ type Server struct {
 	crossOrigin    http.CrossOriginProtection
 	mux            http.ServeMux
 	forwardableMux http.ServeMux
+	routes         []string
+	publicRoutes   map[string]bool // routes that need no authentication
+	codes          loginCodes
+	streams        streamCounts
 }
 
 // New validates cfg and returns a server. Call [Server.Run] to start serving.
@@ -89,7 +107,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg}
+	s := &Server{cfg: cfg, publicRoutes: make(map[string]bool)}
 	s.token.Store(&cfg.Token)
 	s.addRoutes()
 	return s, nil
@@ -135,29 +153,42 @@ func (s *Server) Run(ctx context.Context) error {
 	return cmp.Or(g.Wait(), ctx.Err())
 }
 
-const indexPage = "Trunkline admin API: /v1/status /v1/cluster /v1/members /v1/apps /v1/backends /v1/rooms /metrics /livez /readyz?verbose"
+// Routes returns the [http.ServeMux] patterns of everything that the server serves.
+func (s *Server) Routes() []string { return slices.Clone(s.routes) }
+
+func (s *Server) handle(route string, handler http.HandlerFunc) {
+	s.routes = append(s.routes, route)
+	s.mux.Handle(route, handler)
+}
+
+func (s *Server) handlePublic(route string, handler http.HandlerFunc) {
+	s.publicRoutes[route] = true
+	s.handle(route, handler)
+}
+
+const routeForwardable = "GET /v1/"
 
 func (s *Server) addRoutes() {
-	mux := &s.mux
-	mux.Handle("GET /{$}", plainTextHandler(http.StatusOK, indexPage))
-	mux.Handle("GET /livez", plainTextHandler(http.StatusOK, "ok"))
-	mux.Handle("GET /metrics", metricsHandler(s.cfg.Version, s.cfg.Collect))
-	mux.HandleFunc("GET /v1/snapshot", s.serveSnapshot)
-	mux.HandleFunc("GET /v1/", s.serveOrForward)
-	mux.HandleFunc("GET /readyz", s.serveOrForward)
+	s.addConsoleRoutes()
+	s.handle("GET /livez", plainTextHandler(http.StatusOK, "ok"))
+	s.handle("GET /metrics", metricsHandler(s.cfg.Version, s.cfg.Collect).ServeHTTP)
+	s.handle("GET /v1/snapshot", s.serveSnapshot)
+	s.handle(routeForwardable, s.serveOrForward)
+	s.handle("GET /readyz", s.serveOrForward)
 	s.forwardableMux.HandleFunc("GET /readyz", s.serveReadyz)
 	for pattern, endpoint := range s.cfg.Endpoints {
 		if strings.HasPrefix(pattern, "GET ") {
+			s.routes = append(s.routes, pattern)
 			s.forwardableMux.Handle(pattern, s.endpointHandler(endpoint))
 		} else {
-			mux.Handle(pattern, s.endpointHandler(endpoint))
+			s.handle(pattern, s.endpointHandler(endpoint))
 		}
 	}
 	if s.cfg.Pprof {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/cmdline", http.NotFound) // the command line may contain an invite
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+		s.handle("GET /debug/pprof/", pprof.Index)
+		s.handle("GET /debug/pprof/cmdline", http.NotFound) // the command line may contain an invite
+		s.handle("GET /debug/pprof/profile", pprof.Profile)
+		s.handle("GET /debug/pprof/symbol", pprof.Symbol)
+		s.handle("GET /debug/pprof/trace", pprof.Trace)
 	}
 }

@@ -89,6 +89,12 @@ func coordinatesOf(network maxminddb.Result) (coordinates, bool) {
 	return coordinates{}, false
 }
 
+// Position returns the coordinates of addr in degrees.
+func (l *Locations) Position(addr netip.Addr) (latitude, longitude float64, ok bool) {
+	at, _, ok := l.lookup(addr)
+	return at.latitude, at.longitude, ok
+}
+
 // lookup returns the coordinates of addr, and the prefix length of the network to which the result applies.
 func (l *Locations) lookup(addr netip.Addr) (at coordinates, bits int, ok bool) {
 	for _, reader := range *l.readers.Load() {

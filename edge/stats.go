@@ -47,6 +47,33 @@ func (r *Router) RoomName(app wire.AppID, id wire.RoomID) string {
 	return name
 }
 
+// OccupiedRoom describes a room and counts its sessions. Nodes exchange it as JSON.
+type OccupiedRoom struct {
+	App      wire.AppID  `json:"app"`
+	ID       wire.RoomID `json:"id"`
+	Name     string      `json:"name"`
+	Sessions int         `json:"sessions"`
+}
+
+// OccupiedRooms returns an app's rooms that have sessions on this node. A nil app selects all apps.
+func (r *Router) OccupiedRooms(app *wire.AppID) (rooms []OccupiedRoom) {
+	for _, rm := range r.rooms.All() {
+		if app != nil && rm.Key.App != *app {
+			continue
+		}
+		if name, sessions := rm.NameAndSessions(); sessions > 0 {
+			rooms = append(rooms, OccupiedRoom{rm.Key.App, rm.Key.ID, name, sessions})
+		}
+	}
+	return rooms
+}
+
+// Traffic returns the number of messages from and to this node's clients, and the number of their joins.
+func (r *Router) Traffic() (messages, joins int64) {
+	s := &r.env.Stats
+	return int64(s.FramesDown.Load() + s.FramesUp.Load()), int64(s.Joins.Load())
+}
+
 // Tunnels returns the number of tunnels on this node.
 func (r *Router) Tunnels() int { return len(r.owner.Conns()) }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,6 +26,7 @@ import (
 func (n *node) adminEndpoints() map[string]admin.Endpoint {
 	return map[string]admin.Endpoint{
 		"GET /v1/status":        n.getStatus,
+		"GET /v1/viewer":        n.requireJoined(n.getViewer),
 		"GET /v1/dns/{address}": n.requireJoined(n.explainDNS),
 
 		// These handlers are in admin_rooms.go.
@@ -71,9 +73,16 @@ func (n *node) initAdmin() (err error) {
 			return err
 		}
 	}
+	files, err := readConsoleFiles()
+	if err != nil {
+		return err
+	}
+	n.live = live.NewHub(n.observe)
 	n.admin, err = admin.New(admin.Config{
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
 		Endpoints: n.adminEndpoints(), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
+		AppRoutes: appRoutes, AppBySecret: n.appBySecret, CookieKeys: n.cluster.Secrets().CookieKeys,
+		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
 	})
 	return err
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -58,6 +59,7 @@ type node struct {
 	cluster *cluster.Node
 	logins  *logins.Store
 	admin   *admin.Server
+	live    *live.Hub
 
 	// joined is set once initAfterJoin has succeeded. Code that can run earlier must check joined before using the fields
 	// below.
@@ -127,6 +129,7 @@ func (n *node) start(ctx context.Context) error {
 	}
 	run.start(ctx, "session tickets", n.syncTicketKeys)
 	run.start(ctx, "router", n.router.Run)
+	run.start(ctx, "console", n.live.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {
 		run.start(ctx, "tunnels", func(ctx context.Context) error { return n.router.ServeTunnels(ctx, ln, n.tls) })

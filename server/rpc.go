@@ -23,6 +23,7 @@ import (
 var (
 	methodProbe    = rpc.Raw{Name: "probe"}
 	methodRTTs     = rpc.Raw{Name: "rtts"}
+	methodLive     = rpc.Raw{Name: "live", Bulk: true}
 	methodLogins   = rpc.Raw{Name: "logins", Bulk: true}
 	methodLobbies  = rpc.Raw{Name: "lobbies", Bulk: true}
 	methodAdmin    = rpc.Raw{Name: "admin", Bulk: true}
@@ -40,6 +41,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 			return n.logins.ServePoll(ctx, body)
 		}),
 		methodAdmin.Handler(n.handleAdmin),
+		methodLive.Handler(jsonHandler(n, n.reportLive)),
 		methodProbe.Handler(jsonHandler(n, n.handleProbe)),
 		methodLobbies.Handler(jsonHandler(n, n.handleLobbies)),
 		methodSessions.Handler(jsonHandler(n, n.countLocalSessions)),

@@ -118,6 +118,9 @@ func (k *Keys) TicketKeys() (all [][32]byte) {
 	return all
 }
 
+// CookieKeys returns the keys for the console's login cookies. The first key signs, and all keys verify.
+func (k *Keys) CookieKeys() [][]byte { return k.derive(labelCookies) }
+
 // QUICKeys returns the keys for QUIC address validation tokens and for stateless resets.
 func (k *Keys) QUICKeys() (token, reset [32]byte) {
 	primary := k.Primary()

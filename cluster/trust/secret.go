@@ -19,6 +19,7 @@ const (
 	labelGossip    = "trunkline gossip 1"
 	labelProof     = "trunkline peer proof 1"
 	labelTickets   = "trunkline session tickets 1"
+	labelCookies   = "trunkline console cookies 1"
 	labelSeal      = "trunkline sealing 1"
 	labelQUICToken = "trunkline quic address tokens 1"
 	labelQUICReset = "trunkline quic stateless resets 1"

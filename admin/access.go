@@ -1,0 +1,134 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var (
+	unauthorized = Code{http.StatusUnauthorized, "unauthorized"}
+	forbidden    = Code{http.StatusForbidden, "forbidden"}
+	tooMany      = Code{http.StatusTooManyRequests, "too_many"}
+)
+
+// Caller identifies the sender of a request. The zero value is an operator.
+type Caller struct {
+	App      string // ID of the only app that the caller may access; empty for an operator
+	LoggedIn bool   // whether a login cookie authenticated the request
+
+	fingerprint string // of the app secret that grants the access
+}
+
+type callerKey struct{}
+
+// CallerOf returns the sender of a request that the server has passed to an [Endpoint].
+func CallerOf(r *http.Request) Caller {
+	caller, _ := r.Context().Value(callerKey{}).(Caller)
+	return caller
+}
+
+// authorize checks that the sender may make the request. It returns a copy of r that is limited to the sender's app.
+func (s *Server) authorize(r *http.Request) (*http.Request, error) {
+	route := s.routeOf(r)
+	switch {
+	case s.crossOrigin.Check(r) != nil, route == routeLive && isFromOtherOrigin(r):
+		return nil, Code{http.StatusForbidden, "cross_origin"}.Errorf(
+			"cross-origin browser requests are not allowed; use the node's own console, the trunkline command or curl")
+	case *s.token.Load() == "" && !isLoopbackHost(r.Host):
+		return nil, Code{http.StatusForbidden, "bad_host"}.Errorf(
+			"the Host header must be localhost or a loopback address, because the node has no admin token")
+	case isPlainHealthCheck(r), s.publicRoutes[route]:
+		return r, nil
+	}
+	caller, err := s.authenticate(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.checkRoute(caller, route); err != nil {
+		return nil, err
+	}
+	r = r.Clone(context.WithValue(r.Context(), callerKey{}, caller))
+	if caller.App != "" {
+		return r, limitToApp(r, route, caller.App)
+	}
+	return r, nil
+}
+
+func isFromOtherOrigin(r *http.Request) bool {
+	site := r.Header.Get("Sec-Fetch-Site")
+	return site == "cross-site" || site == "same-site"
+}
+
+// routeOf returns the pattern that matches r, or "".
+func (s *Server) routeOf(r *http.Request) string {
+	_, route := s.mux.Handler(r)
+	if route == routeForwardable {
+		_, route = s.forwardableMux.Handler(r)
+	}
+	return route
+}
+
+func (s *Server) authenticate(r *http.Request) (Caller, error) {
+	token, bearer := *s.token.Load(), bearerToken(r)
+	if token != "" && secretsEqual(bearer, token) {
+		return Caller{}, nil
+	}
+	if caller, ok := s.callerBySecret(bearer); ok {
+		return caller, nil
+	}
+	if caller, ok := s.callerByCookie(r); ok {
+		return caller, nil
+	}
+	if token == "" {
+		return Caller{}, nil // the server listens only on loopback
+	}
+	return Caller{}, unauthorized.Errorf(
+		"missing or invalid admin token; use --admin-token-file, send a bearer token, or log a browser in with 'trunkline console'")
+}
+
+func (s *Server) callerBySecret(secret wire.Secret) (Caller, bool) {
+	if secret == "" {
+		return Caller{}, false
+	}
+	return s.callerByFingerprint(wire.AppIDOf(string(secret)))
+}
+
+func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
+	app, ok := s.cfg.AppBySecret(fingerprint)
+	return Caller{App: app.String(), fingerprint: fingerprint.String()}, ok
+}
+
+// checkRoute denies by default, so a new route is closed to apps until Config.AppRoutes lists it.
+//
+// Browsers send a cookie to every port of a host, so a cookie leaks more easily than the admin token. An operator's cookie
+// therefore cannot create credentials or change the cluster.
+func (s *Server) checkRoute(caller Caller, route string) error {
+	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
+	switch {
+	case route == routeLive, slices.Contains(s.cfg.AppRoutes, route), route == routeCodes && !caller.LoggedIn:
+		return nil
+	case caller.App != "":
+		return forbidden.Errorf("authorize request: an app's secret does not grant access to this endpoint; use the admin token")
+	case caller.LoggedIn && route != "" && !isRead && !strings.HasPrefix(route, "POST /v1/dev/"):
+		return forbidden.Errorf("authorize request: a console login does not grant access to this endpoint; use the admin token")
+	}
+	return nil
+}
+
+// limitToApp rejects a request that names another app, and sets the ?app= parameter of any other request.
+func limitToApp(r *http.Request, route, app string) error {
+	query := r.URL.Query()
+	otherInQuery := slices.ContainsFunc(query["app"], func(id string) bool { return id != "" && id != app })
+	otherInPath := strings.Contains(route, "{app}") && !strings.HasPrefix(r.URL.EscapedPath()+"/", "/v1/apps/"+app+"/")
+	if otherInQuery || otherInPath {
+		return forbidden.Errorf("authorize request: the secret grants access only to app %s; use the other app's secret or the admin token", app)
+	}
+	query.Del("node") // a forwarded request would lose its Caller
+	query.Set("app", app)
+	r.URL.RawQuery = query.Encode()
+	return nil
+}

@@ -1,0 +1,133 @@
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"mime"
+	"net/http"
+	"path"
+	"regexp"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	routeLive  = "GET /v1/live"
+	routeCodes = "POST /v1/console/codes"
+
+	// Streams use at most half of maxConnsPerPort, and apps cannot use the operators' share.
+	maxOperatorStreams = 64
+	maxAppStreams      = 64
+	maxStreamsPerApp   = 16
+
+	streamWriteTimeout = 10 * time.Second
+)
+
+// contentPolicy lets a page load only the console's own files, and forbids the DOM functions that parse HTML.
+const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; frame-ancestors 'none'; " +
+	"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'; connect-src 'self'"
+
+// originPattern keeps the syntax of a hostile Host header out of the policy.
+var originPattern = regexp.MustCompile(`^https?://[\w.-]+(:\d+)?`)
+
+// contentTypes takes priority over the system's table, which maps .js to text/plain on some Windows machines.
+var contentTypes = map[string]string{".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8"}
+
+func (s *Server) addConsoleRoutes() {
+	s.handle(routeLive, s.serveLive)
+	s.handle(routeCodes, s.endpointHandler(s.createLoginCode))
+	s.handlePublic("POST /v1/console/login", s.serveLogin)
+	s.handlePublic("DELETE /v1/console/login", serveLogout)
+	for name, content := range s.cfg.ConsoleFiles {
+		route := "GET /" + name
+		if name == "index.html" {
+			route = "GET /{$}"
+		}
+		s.handlePublic(route, s.fileHandler(path.Ext(name), content))
+	}
+}
+
+func (s *Server) fileHandler(extension string, content []byte) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		policy := contentPolicy
+		if origin := originPattern.FindString(s.cfg.ClientURL(r)); origin != "" {
+			policy += " " + origin + " ws" + strings.TrimPrefix(origin, "http")
+		}
+		w.Header().Set("Content-Security-Policy", policy)
+		w.Header().Set("Referrer-Policy", "no-referrer")
+		w.Header().Set("Content-Type", cmp.Or(contentTypes[extension], mime.TypeByExtension(extension)))
+		_, _ = w.Write(content)
+	}
+}
+
+// serveLive streams server-sent events. It authorizes the request again for each event, so a stream ends with its login.
+func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
+	owner, app := CallerOf(r).App, r.URL.Query().Get("app")
+	if err := s.streams.acquire(owner); err != nil {
+		s.writeError(w, r, err)
+		return
+	}
+	defer s.streams.release(owner)
+	live, err := s.cfg.NextLive(r.Context(), app, time.Time{})
+	if err != nil {
+		s.writeError(w, r, err)
+		return
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise delay the events
+	for err == nil && r.Method != http.MethodHead {
+		if _, err := s.authorize(r); err != nil || writeEvent(w, live) != nil {
+			return
+		}
+		live, err = s.cfg.NextLive(r.Context(), app, live.Samples[len(live.Samples)-1].Time)
+	}
+}
+
+func writeEvent(w http.ResponseWriter, live Live) error {
+	data, err := json.Marshal(live)
+	if err != nil {
+		return err
+	}
+	control := http.NewResponseController(w)
+	if err := control.SetWriteDeadline(time.Now().Add(streamWriteTimeout)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(w, "data: %s\n\n", data)
+	return cmp.Or(err, control.Flush())
+}
+
+// streamCounts counts the open streams by [Caller.App].
+type streamCounts struct {
+	mu    sync.Mutex
+	byApp map[string]int
+	total int
+}
+
+func (c *streamCounts) acquire(app string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	full := c.byApp[""] >= maxOperatorStreams
+	if app != "" {
+		full = c.byApp[app] >= maxStreamsPerApp || c.total-c.byApp[""] >= maxAppStreams
+	}
+	if full {
+		return tooMany.Errorf("open live stream: too many consoles are open on this node; close a window or use another node")
+	}
+	if c.byApp == nil {
+		c.byApp = make(map[string]int)
+	}
+	c.byApp[app]++
+	c.total++
+	return nil
+}
+
+func (c *streamCounts) release(app string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.total--
+	if c.byApp[app]--; c.byApp[app] == 0 {
+		delete(c.byApp, app)
+	}
+}

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"runtime"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type consoleCommand struct {
+	adminFlags
+	outputFlags
+	AppSecretFile string `help:"File (mode 0600) with an app's secret, for a login that shows only that app." placeholder:"FILE"`
+	NoBrowser     bool   `help:"Whether to print the link without opening a browser."`
+}
+
+type consoleLink struct {
+	URL     string    `json:"url"`
+	Expires time.Time `json:"expires"`
+}
+
+func (c *consoleCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	code, err := c.createCode(ctx, client)
+	if err != nil {
+		return err
+	}
+	link := consoleLink{client.LoginURL(code), code.Expires}
+	if !c.JSON {
+		_, _ = fmt.Fprintln(w.stderr, "Open this link within a minute. It works once.")
+		if !c.NoBrowser && isCharDevice(w.stdout) {
+			openBrowser(link.URL)
+		}
+	}
+	return c.print(w, link, func(t io.Writer) { writeRow(t, link.URL) })
+}
+
+func (c *consoleCommand) createCode(ctx context.Context, client *admin.Client) (admin.LoginCode, error) {
+	secret, err := readOptionalSecret("--app-secret-file", c.AppSecretFile)
+	if err != nil {
+		return admin.LoginCode{}, err
+	}
+	if secret != "" {
+		client = client.WithToken(wire.Secret(secret))
+	}
+	code, err := client.CreateLoginCode(ctx)
+	failure, _ := errors.AsType[*admin.Failure](err)
+	rejected := failure != nil && failure.Status == http.StatusUnauthorized
+	switch {
+	case secret != "" && (rejected || err == nil && code.App == ""): // a node without an admin token ignores an unknown secret
+		return code, fmt.Errorf("create login link: no app has the secret in %s; use the secret with which the app's backends connect", c.AppSecretFile)
+	case rejected:
+		return code, errors.New("create login link: missing or invalid admin token; use --admin-token-file, or --app-secret-file for one app")
+	}
+	return code, err
+}
+
+func isCharDevice(w io.Writer) bool {
+	file, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// openBrowser ignores failures, because the command also prints the link.
+func openBrowser(url string) {
+	switch {
+	case runtime.GOOS == "darwin":
+		_ = exec.Command("open", url).Start()
+	case runtime.GOOS == "windows":
+		_ = exec.Command("rundll32", "url.dll,FileProtocolHandler", url).Start()
+	case os.Getenv("DISPLAY") != "" || os.Getenv("WAYLAND_DISPLAY") != "":
+		_ = exec.Command("xdg-open", url).Start()
+	}
+}

@@ -1,0 +1,199 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxScannedRows limits the search for rooms without sessions, which runs every second.
+const maxScannedRows = 5000
+
+// liveRequest asks a node for its part of the console's overview.
+type liveRequest struct {
+	App        *wire.AppID      `json:"app"`      // nil for all apps
+	Backends   []wire.BackendID `json:"backends"` // the backends to report on
+	TotalsOnly bool             `json:"totalsOnly"`
+}
+
+// liveReport is the response to a liveRequest. It counts only the sessions of the responding node.
+type liveReport struct {
+	Node            string                     `json:"node"`
+	Counters        live.Counters              `json:"counters"`
+	Sessions        int                        `json:"sessions"`
+	Links           []admin.Link               `json:"links"`
+	Rooms           []edge.OccupiedRoom        `json:"rooms"` // the fullest rooms
+	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
+	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
+}
+
+func (n *node) reportLive(_ context.Context, req liveRequest) liveReport {
+	messages, joins := n.router.Traffic()
+	report := liveReport{Node: n.cfg.NodeID, Sessions: n.router.Sessions()}
+	report.Counters = live.Counters{Uptime: time.Since(n.started), Messages: messages, Joins: joins, Leaves: joins - int64(report.Sessions)}
+	if req.App == nil {
+		report.Links = n.links()
+	}
+	if req.TotalsOnly {
+		return report
+	}
+	rooms := n.router.OccupiedRooms(req.App)
+	report.Sessions = 0
+	for _, room := range rooms {
+		report.Sessions += room.Sessions
+	}
+	report.Rooms = fullestRooms(rooms)
+	report.BackendSessions, report.TunnelRTTMillis = map[wire.BackendID]int{}, map[wire.BackendID]float64{}
+	for _, id := range req.Backends {
+		attachment := n.router.Attachment(id)
+		report.BackendSessions[id], report.TunnelRTTMillis[id] = attachment.Sessions, float64(attachment.RTT.Microseconds())/1000
+	}
+	return report
+}
+
+func fullestRooms(rooms []edge.OccupiedRoom) []edge.OccupiedRoom {
+	slices.SortFunc(rooms, func(a, b edge.OccupiedRoom) int { return cmp.Or(b.Sessions-a.Sessions, cmp.Compare(a.ID, b.ID)) })
+	return rooms[:min(len(rooms), admin.MaxLiveRooms)]
+}
+
+// observe implements [live.Observer]. Without a viewer, it queries other nodes only if they run in this process.
+func (n *node) observe(ctx context.Context, app string, watched bool) (state live.State) {
+	table, req := n.cluster.Table(), liveRequest{TotalsOnly: !watched}
+	var backends []placement.Backend
+	if app == "" {
+		backends, state.TotalRooms = table.AllBackends(), table.Stats().Rows
+	} else {
+		id, _ := wire.ParseAppID(app) // validated by nextLive
+		entry, _ := table.App(id)
+		req.App, backends, state.TotalRooms = &id, table.Backends(id), entry.Rooms
+	}
+	state.AllBackends = make(map[uint64]live.Backend, len(backends))
+	for _, b := range backends {
+		lease, _ := table.Lease(b.Node)
+		state.AllBackends[uint64(b.ID)] = live.Backend{App: b.App.String(), Name: b.BackendName, Node: lease.Node, Rooms: b.Rows, Draining: b.Draining}
+	}
+	backends = backends[:min(len(backends), admin.MaxLiveBackends)]
+	for _, b := range backends {
+		req.Backends = append(req.Backends, b.ID)
+	}
+	members := n.cluster.Members()
+	var reports map[string]liveReport
+	if watched || len(members) == 1 || n.dev != nil && len(n.dev.otherNodes) > 0 {
+		reports, state.Counters = map[string]liveReport{}, map[string]live.Counters{}
+		for _, report := range append(queryPeers[liveReport](ctx, n, methodLive, req), n.reportLive(ctx, req)) {
+			reports[report.Node], state.Counters[report.Node] = report, report.Counters
+		}
+	}
+	state.Nodes, state.Links = n.liveNodes(members, reports), liveLinks(reports)
+	if watched {
+		state.Backends, state.Rooms = n.liveBackends(backends, reports), n.liveRooms(req.App, reports)
+	}
+	return state
+}
+
+// liveNodes relies on gossip to detect silent nodes if reports is nil.
+func (n *node) liveNodes(members []cluster.Member, reports map[string]liveReport) []admin.LiveNode {
+	leader, _ := n.cluster.Leader()
+	nodes := make(map[string]admin.LiveNode) // a restarted node briefly has two leases, and the newer lease comes last
+	for _, m := range members {
+		report, responded := reports[m.Node]
+		node := admin.LiveNode{NodeID: m.Node, Region: m.Region, Status: admin.NodeLive, Leader: m.Node == leader, Sessions: report.Sessions}
+		switch {
+		case m.Revoked, m.Lease == 0 && m.Role == "":
+			continue
+		case m.Lease == 0, m.Status == "left" && !responded:
+			node.Status = admin.NodeGone
+		case m.Draining:
+			node.Status = admin.NodeDraining
+		case !responded && (reports != nil || m.Status != "live"):
+			node.Status = admin.NodeSilent
+		}
+		if reports != nil {
+			node.Position = n.positionOf(m)
+		}
+		nodes[m.Node] = node
+	}
+	return emptyIfNil(slices.SortedFunc(maps.Values(nodes), func(a, b admin.LiveNode) int { return cmp.Compare(a.NodeID, b.NodeID) }))
+}
+
+func (n *node) positionOf(m cluster.Member) *admin.Position {
+	if addr := cmp.Or(m.IPv4, m.IPv6); n.cfg.locations != nil && addr.IsValid() {
+		if latitude, longitude, ok := n.cfg.locations.Position(addr); ok {
+			return &admin.Position{Latitude: latitude, Longitude: longitude}
+		}
+	}
+	return live.GuessPosition(m.Region, m.Node)
+}
+
+// liveLinks reports a link as down if either end does.
+func liveLinks(reports map[string]liveReport) []admin.LiveLink {
+	down := make(map[admin.LiveLink]bool)
+	for node, report := range reports {
+		for _, link := range report.Links {
+			pair := admin.LiveLink{From: min(node, link.Peer), To: max(node, link.Peer)}
+			down[pair] = down[pair] || !link.Connected
+		}
+	}
+	links := []admin.LiveLink{}
+	for link, isDown := range down {
+		link.Connected = !isDown
+		links = append(links, link)
+	}
+	slices.SortFunc(links, func(a, b admin.LiveLink) int { return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To)) })
+	return links
+}
+
+func (n *node) liveBackends(backends []placement.Backend, reports map[string]liveReport) []admin.Backend {
+	out := make([]admin.Backend, len(backends))
+	for i, b := range backends {
+		out[i] = n.describeBackend(b)
+		out[i].RTTMillis = reports[out[i].NodeID].TunnelRTTMillis[b.ID]
+		for _, report := range reports {
+			out[i].Sessions += report.BackendSessions[b.ID]
+		}
+	}
+	return out
+}
+
+// liveRooms returns the fullest rooms. It sorts them by ID, so that a room keeps its place on the page.
+func (n *node) liveRooms(app *wire.AppID, reports map[string]liveReport) []admin.Room {
+	type roomKey struct {
+		app wire.AppID
+		id  wire.RoomID
+	}
+	table, merged, scanned := n.cluster.Table(), make(map[roomKey]edge.OccupiedRoom), 0
+	for row := range table.All() {
+		if app == nil || row.App == *app {
+			merged[roomKey{row.App, row.Room}] = edge.OccupiedRoom{App: row.App, ID: row.Room}
+		}
+		if scanned++; scanned == maxScannedRows || len(merged) == admin.MaxLiveRooms {
+			break
+		}
+	}
+	for _, report := range reports {
+		for _, room := range report.Rooms {
+			key := roomKey{room.App, room.ID}
+			room.Name, room.Sessions = cmp.Or(room.Name, merged[key].Name), room.Sessions+merged[key].Sessions
+			merged[key] = room
+		}
+	}
+	out := []admin.Room{}
+	for _, room := range fullestRooms(slices.Collect(maps.Values(merged))) {
+		if row, ok := table.Lookup(room.App, room.ID); ok {
+			described := n.describeRoom(room.App, room.ID, row)
+			described.Name, described.Sessions = room.Name, room.Sessions
+			out = append(out, described)
+		}
+	}
+	slices.SortFunc(out, func(a, b admin.Room) int { return cmp.Or(cmp.Compare(a.App, b.App), cmp.Compare(a.Room, b.Room)) })
+	return out
+}

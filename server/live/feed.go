@@ -1,0 +1,91 @@
+package live
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// A feed holds the current state and the recent past of one app, or of the cluster.
+type feed struct {
+	app                string
+	readAt, observedAt time.Time
+	updated            chan struct{} // closed and replaced by notify
+
+	state    State
+	complete bool // whether state was observed for a viewer, and so has all fields
+	samples  []admin.Sample
+	events   []admin.Event
+}
+
+func newFeed(app string) *feed { return &feed{app: app, updated: make(chan struct{})} }
+
+func (f *feed) notify() {
+	close(f.updated)
+	f.updated = make(chan struct{})
+}
+
+func (f *feed) update(state State, complete bool) {
+	now := time.Now()
+	if f.state.Nodes != nil {
+		for _, event := range describeChanges(f.state, state) {
+			event.Time = now
+			f.events = appendBounded(f.events, event, admin.MaxLiveEvents)
+		}
+	}
+	if state.Counters != nil {
+		f.samples = appendBounded(f.samples, f.newSample(now, state), admin.MaxLiveSamples)
+	}
+	f.state, f.complete = state, complete
+	f.notify()
+}
+
+func (f *feed) newSample(now time.Time, state State) admin.Sample {
+	sample := admin.Sample{Time: now, Rooms: state.TotalRooms, Backends: len(state.AllBackends), SessionsByRegion: map[string]int{}}
+	for _, node := range state.Nodes {
+		sample.Sessions += node.Sessions
+		sample.SessionsByRegion[node.Region] += node.Sessions
+	}
+	// The counters include every app, so the feed of one app must not reveal them.
+	if f.app == allApps && f.state.Counters != nil {
+		sample.PerSecond = ratesBetween(f.state.Counters, state.Counters)
+	}
+	return sample
+}
+
+// ratesBetween skips the nodes that have restarted or that are missing from either observation.
+func ratesBetween(before, after map[string]Counters) *admin.Rates {
+	var rates admin.Rates
+	for node, current := range after {
+		previous, ok := before[node]
+		if seconds := (current.Uptime - previous.Uptime).Seconds(); ok && seconds > 0 {
+			rates.Messages += float64(max(0, current.Messages-previous.Messages)) / seconds
+			rates.Joins += float64(max(0, current.Joins-previous.Joins)) / seconds
+			rates.Leaves += float64(max(0, current.Leaves-previous.Leaves)) / seconds
+		}
+	}
+	return &rates
+}
+
+func (f *feed) since(after time.Time) admin.Live {
+	return admin.Live{
+		Samples: filter(f.samples, func(s admin.Sample) bool { return s.Time.After(after) && time.Since(s.Time) <= history }),
+		Events:  filter(f.events, func(e admin.Event) bool { return e.Time.After(after) }),
+		Nodes:   f.state.Nodes, Links: f.state.Links, Backends: f.state.Backends, Rooms: f.state.Rooms,
+	}
+}
+
+func appendBounded[T any](list []T, item T, limit int) []T {
+	return append(list[max(0, len(list)+1-limit):], item)
+}
+
+// filter returns a new list, which is never nil.
+func filter[T any](list []T, keep func(T) bool) []T {
+	kept := []T{}
+	for _, item := range list {
+		if keep(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}

@@ -1,0 +1,170 @@
+// Package live turns the state of a cluster into the console's stream: totals with a short past, and changes as sentences.
+//
+// A [Hub] has one feed for the whole cluster, and one for each of at most 128 watched apps. All viewers of a feed share one
+// observation per second. Feeds are in memory only, and hold at most [admin.MaxLiveSamples] and [admin.MaxLiveEvents].
+//
+// [Hub.Run] owns all goroutines.
+package live
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+const (
+	interval = time.Second
+	// history is the maximum age of a sample. A feed counts as watched for this long after its last viewer, so that a hidden
+	// tab finds no gap when it returns.
+	history     = admin.MaxLiveSamples * interval
+	maxAppFeeds = 128 // one for each stream that package admin allows
+	allApps     = ""
+)
+
+// An Observer returns the current state of an app, or of the cluster if app is empty. If watched is false, only
+// State.Nodes and State.AllBackends are required.
+type Observer func(ctx context.Context, app string, watched bool) State
+
+// State is one observation. The hub shares its lists between viewers, so they must not change.
+type State struct {
+	Nodes       []admin.LiveNode
+	Links       []admin.LiveLink
+	Backends    []admin.Backend
+	Rooms       []admin.Room
+	AllBackends map[uint64]Backend // by backend ID
+	TotalRooms  int
+	Counters    map[string]Counters // by node; nil if the observer has not queried the nodes
+}
+
+// Backend holds the fields of a backend that events mention.
+type Backend struct {
+	App, Name, Node string
+	Rooms           int
+	Draining        bool
+}
+
+// Counters holds the traffic of one node since its start.
+type Counters struct {
+	Uptime   time.Duration `json:"uptime"`
+	Messages int64         `json:"messages"`
+	Joins    int64         `json:"joins"`
+	Leaves   int64         `json:"leaves"`
+}
+
+// Hub holds the feeds of one node. It is safe for concurrent use.
+type Hub struct {
+	observe Observer
+	wake    chan struct{}
+	stopped chan struct{}
+
+	mu    sync.Mutex // also guards the fields of the feeds
+	feeds map[string]*feed
+}
+
+// NewHub returns a hub. Call [Hub.Run] to start observing.
+func NewHub(observe Observer) *Hub {
+	return &Hub{
+		observe: observe, wake: make(chan struct{}, 1), stopped: make(chan struct{}),
+		feeds: map[string]*feed{allApps: newFeed(allApps)},
+	}
+}
+
+// Run updates the feeds until ctx is canceled.
+func (h *Hub) Run(ctx context.Context) error {
+	defer close(h.stopped)
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		var updates sync.WaitGroup
+		for f, watched := range h.dueFeeds() {
+			updates.Go(func() {
+				state := h.observe(ctx, f.app, watched)
+				h.mu.Lock()
+				defer h.mu.Unlock()
+				f.update(state, watched)
+			})
+		}
+		updates.Wait()
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		case <-h.wake:
+		}
+	}
+}
+
+// dueFeeds returns the feeds that need an update, and whether each is watched. It deletes the feeds of unwatched apps.
+func (h *Hub) dueFeeds() map[*feed]bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	due := make(map[*feed]bool)
+	for app, f := range h.feeds {
+		switch watched := time.Since(f.readAt) < history; {
+		case !watched && app != allApps:
+			h.deleteFeed(f)
+		case watched && !f.complete, time.Since(f.observedAt) >= interval/2:
+			due[f] = watched
+		}
+		if _, ok := due[f]; ok {
+			f.observedAt = time.Now()
+		}
+	}
+	return due
+}
+
+// Next waits for a sample that is newer than after. It returns the current state, with the samples and events since that time.
+func (h *Hub) Next(ctx context.Context, app string, after time.Time) (admin.Live, error) {
+	for {
+		live, updated := h.read(app, after)
+		if len(live.Samples) > 0 {
+			return live, nil
+		}
+		select {
+		case <-updated:
+		case <-ctx.Done():
+			return live, admin.Unavailable.Errorf("read live stream: %v; open the stream again", ctx.Err())
+		case <-h.stopped:
+			return live, admin.Unavailable.Errorf("read live stream: the node is stopping; use another node")
+		}
+	}
+}
+
+func (h *Hub) read(app string, after time.Time) (live admin.Live, updated <-chan struct{}) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	f := h.feeds[app]
+	if f == nil {
+		f = h.addFeed(app)
+	}
+	f.readAt = time.Now()
+	if f.complete {
+		return f.since(after), f.updated
+	}
+	select {
+	case h.wake <- struct{}{}:
+	default:
+	}
+	return admin.Live{}, f.updated
+}
+
+// addFeed starts an app's feed with the app's events from the cluster's feed.
+func (h *Hub) addFeed(app string) *feed {
+	if len(h.feeds) > maxAppFeeds {
+		appFeeds := filter(slices.Collect(maps.Values(h.feeds)), func(f *feed) bool { return f.app != allApps })
+		h.deleteFeed(slices.MinFunc(appFeeds, func(a, b *feed) int { return a.readAt.Compare(b.readAt) }))
+	}
+	f := newFeed(app)
+	f.events = filter(h.feeds[allApps].events, func(e admin.Event) bool { return e.App == app })
+	h.feeds[app] = f
+	return f
+}
+
+func (h *Hub) deleteFeed(f *feed) {
+	delete(h.feeds, f.app)
+	f.notify() // a waiting viewer creates the feed again
+}
