@@ -229,6 +229,11 @@ var importRules = []importRule{
 		"the caller supplies the observations of the cluster",
 	},
 	{
+		"server/bots",
+		[]string{"sdk", "wire"},
+		"bots reach a node only through its public ports",
+	},
+	{
 		"server/certs",
 		[]string{"osfile"},
 		"the caller supplies the shared storage",

@@ -49,8 +49,8 @@ type Deps struct {
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
-	// OnAttached, if set, is called with the app of each backend that attaches to this node.
-	OnAttached func(app wire.AppID)
+	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
+	OnAttached func(wire.BackendID)
 	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
 	Links *link.Config
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.

@@ -62,6 +62,10 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/keys":                  n.addKey,
 		"POST /v1/keys/{id}/use":         withKey(n.useKey),
 		"DELETE /v1/keys/{id}":           withKey(n.dropKey),
+
+		// These handlers are in dev_bots.go.
+		"POST /v1/dev/backends/{id}/stop": n.requireBots(n.stopBotBackend),
+		"POST /v1/dev/links/{a}/{b}/cut":  n.requireBots(n.cutLink),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/dns/nearest"
@@ -42,6 +44,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 		r.dev.listenHTTPS(r.cfg, b, httpsPort)
 	}
 	n := &node{runner: r, sockets: b, started: time.Now(), components: newComponents(), left: make(chan struct{})}
+	n.warnings = loglimit.New(n.log, loglimit.Interval)
 	if err := n.openCluster(ctx); err != nil {
 		b.close()
 		return nil, err
@@ -167,18 +170,16 @@ func (n *node) initEdge() (err error) {
 	cfg.ExemptLoopback = n.dev != nil
 	tunnels := tunnel.Default()
 	n.tunnels = &tunnel.Counters{}
-	tunnels.Log, tunnels.Counters = n.log, n.tunnels
+	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
-	if n.dev != nil {
-		deps.OnAttached = func(app wire.AppID) { n.dev.warnIfNotDevApp(n.log, app) }
-	}
+	deps.OnAttached = n.warnOfBackendMistakes
 	n.router, err = edge.New(cfg, deps)
 	if err != nil {
 		return err
 	}
 	public := api.Deps{
-		Tokens: n.tokens, Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
+		Tokens: n.clientTokens(), Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
 		Keys: n.publicKeys, Ready: n.checkReady, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
@@ -199,10 +200,24 @@ func (n *node) initEdge() (err error) {
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
 	n.client, err = client.New(clients, client.Deps{
-		Router: n.router.ForClients(), Auth: tokenVerifier{n.tokens, n.checkClusterReady}, Policy: n.apps.Limits, Handler: n.endpoints, TLS: n.tls, Log: n.log,
-		Memory: n.memory, OnRTT: n.rtts.Record,
+		Router: n.router.ForClients(), Auth: tokenVerifier{n.clientTokens(), n.checkClusterReady}, Policy: n.apps.Limits,
+		Handler: n.clientHandler(), TLS: n.tls, Log: n.log, Memory: n.memory, OnRTT: n.rtts.Record, OnWrongPort: n.warnOfWrongPort,
 	})
 	return err
+}
+
+func (n *node) warnOfBackendMistakes(id wire.BackendID) {
+	backend, ok := n.cluster.Table().Backend(id)
+	if !ok {
+		return
+	}
+	if err := apps.CheckLogin(backend.Login); err != nil {
+		app := backend.App.String()
+		n.warnings.Log(slog.LevelWarn, "login "+app, "ignoring a backend's invalid login settings; see docs/logins.md", "app", app, "err", err)
+	}
+	if n.dev != nil {
+		n.warnOfMistypedSecret(backend.App)
+	}
 }
 
 func (n *node) initDNS() (err error) {
@@ -233,7 +248,7 @@ func (n *node) publicKeys() map[string]ed25519.PublicKey {
 
 // tokenVerifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
 type tokenVerifier struct {
-	tokens            *auth.Tokens
+	tokens            api.Tokens
 	checkClusterReady func() error
 }
 

@@ -92,7 +92,7 @@ type Config struct {
 	AdminTokenFile string `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
 	Pprof          bool   `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
 	LogFormat      string `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
-	LogLevel       string `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" group:"Operating"`
+	LogLevel       string `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" dev:"warn" group:"Operating"`
 }
 
 // zone returns --dns-zone in lower case, without a trailing dot.

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -66,7 +65,7 @@ func (n *node) getViewer(r *http.Request) (any, error) {
 	}
 	if caller.App == "" {
 		viewer.Role = admin.RoleOperator
-		viewer.DevActions = slices.ContainsFunc(n.admin.Routes(), func(route string) bool { return strings.Contains(route, " /v1/dev/") })
+		viewer.DevActions = n.hasBots()
 	}
 	for _, id := range ids {
 		app, _ := n.cluster.Table().App(id)

@@ -5,18 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/bots"
 	"github.com/trunkline-edge/trunkline/server/certs"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // DevSecret is the well-known secret of the app that [Dev] creates.
@@ -27,6 +26,7 @@ type DevConfig struct {
 	Config
 	Nodes       int      `help:"Number of nodes to run, from 1 to 9." placeholder:"N" default:"1" group:"Node"`
 	RTT         []string `name:"rtt" help:"Simulated regions for the nodes, such as us,eu,ap. Requires at least two nodes. Default: no simulated latency." placeholder:"REGION" group:"Node"`
+	Bots        int      `help:"Number of simulated players, up to 1000. They use a separate app with its own backends." placeholder:"N" default:"0" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 }
@@ -38,6 +38,9 @@ func (c *DevConfig) Check() error {
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
+	if c.Bots < 0 || c.Bots > maxBots {
+		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
+	}
 	return cmp.Or(c.Config.Check(), c.checkNodes(), c.checkLoopback())
 }
 
@@ -47,9 +50,6 @@ func Dev(ctx context.Context, c *DevConfig, proc Process) error {
 	r, err := newRunner(&c.Config, proc)
 	if err != nil {
 		return err
-	}
-	if c.LogLevel == "info" {
-		proc.LogLevel.Set(slog.LevelWarn) // hide startup logs, which would clutter the banner
 	}
 	if r.cert == nil && (c.TLS != "off" || c.QUIC) {
 		ca, remove, err := c.openCA(proc)
@@ -131,13 +131,15 @@ func (c *DevConfig) certificateHosts() []string {
 
 // devNode holds the state that only development nodes have.
 type devNode struct {
-	keys       *trust.Keys                   // shared cluster secrets; nil for a single node
-	rtt        func(ip string) time.Duration // simulated round-trip time; nil without --rtt
-	otherNodes []Config                      // configurations of the additional nodes, for the banner
+	// All nodes of the process share these values.
+	nodes    []Config
+	keys     *trust.Keys // nil for a single node
+	bots     *bots.Group // nil without --bots
+	linkCuts *linkCuts
 
-	starting      *atomic.Int32              // number of nodes that have not finished starting
-	httpsError    string                     // error from binding httpsPort, shown in the banner
-	lastWarnedApp atomic.Pointer[wire.AppID] // app in the most recent warning, used to suppress duplicates
+	rtt        func(ip string) time.Duration // simulated round-trip time; nil without --rtt
+	started    chan bots.Node                // receives the node's addresses when the node is up
+	httpsError string                        // error from binding httpsPort, shown in the banner
 }
 
 // httpsPort is the client port that is hard-coded in the Hathora SDKs.
@@ -159,12 +161,16 @@ func (d *devNode) listenHTTPS(s *Config, b sockets, port string) {
 	}
 }
 
-// warnIfNotDevApp warns when a backend attaches to an app other than the dev app, which usually means a mistyped secret.
-func (d *devNode) warnIfNotDevApp(log *slog.Logger, app wire.AppID) {
-	if app == wire.AppIDOf(DevSecret) {
-		return
+// createDevApps creates the dev app and, with --bots, the bots' app. It leaves existing apps unchanged.
+func (n *node) createDevApps(ctx context.Context) error {
+	create := func(secret placement.Secret, settings placement.AppSettings) error {
+		if err := n.cluster.PutApp(ctx, secret.Hash, secret, settings); !errors.Is(err, placement.ErrAppExists) {
+			return err
+		}
+		return nil
 	}
-	if last := d.lastWarnedApp.Swap(&app); last == nil || *last != app {
-		log.Warn("a backend of another app has attached; check its secret if it should serve the dev app", "app", app.String())
+	if err := create(placement.SecretOf(DevSecret), placement.AppSettings{}); err != nil || !n.hasBots() {
+		return err
 	}
+	return create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"})
 }

@@ -7,23 +7,25 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/trunkline-edge/trunkline/server/bots"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// finishDevStartup prints the banner. Once all dev nodes are up, it restores the log level that Dev raised during startup.
+// finishDevStartup prints the banner and lets the bots connect.
 func (n *node) finishDevStartup() {
-	// Restore the level first, because a script may start a backend as soon as the banner appears.
-	if n.dev.starting.Add(-1) == 0 {
-		n.proc.LogLevel.Set(n.cfg.logLevel())
-	}
 	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
+	addrs := bots.Node{ClientAddr: localAddr(n.sockets.addr("client")), TunnelAddr: localAddr(n.sockets.addr("tunnel")), TLS: n.tls != nil}
+	select {
+	case n.dev.started <- addrs:
+	default: // the node has restarted within the process
+	}
 }
 
-// banner returns the text that `trunkline dev` prints at startup: the bound addresses, the dev app and example commands.
+// banner returns the text that `trunkline dev` prints at startup: the console's URL, the addresses, the dev app and example commands.
 func (r runner) banner(addrs map[string][]string) string {
 	nodes, storage, udp := "one node", "everything in memory", "DTLS"
-	if len(r.dev.otherNodes) > 0 {
-		nodes = fmt.Sprintf("%d nodes", len(r.dev.otherNodes)+1)
+	if len(r.dev.nodes) > 1 {
+		nodes = fmt.Sprintf("%d nodes", len(r.dev.nodes))
 	}
 	if r.cfg.DataDir != "" {
 		storage = "data in " + r.cfg.DataDir
@@ -32,6 +34,7 @@ func (r runner) banner(addrs map[string][]string) string {
 		udp = "not encrypted"
 	}
 	var out strings.Builder
+	fmt.Fprintf(&out, "Open %s\n\n", consoleURL(addrs["admin"][0]))
 	fmt.Fprintf(&out, "Trunkline %s is up: %s, %s.\n\n", r.proc.Version, nodes, storage)
 	line := func(name, description string, addrs ...string) {
 		if len(addrs) > 0 {
@@ -50,8 +53,8 @@ func (r runner) banner(addrs map[string][]string) string {
 	line("tcp", "TCP clients", addrs["tcp"]...)
 	line("udp", "UDP clients ("+udp+")", addrs["udp"]...)
 	line("dns", "name server for "+r.cfg.DNSZone, addrs["dns"]...)
-	line("admin", "metrics, health, JSON API", addrs["admin"]...)
-	for _, other := range r.dev.otherNodes {
+	line("admin", "console, metrics, health, JSON API", addrs["admin"]...)
+	for _, other := range r.dev.nodes[1:] {
 		line(other.NodeID, "region "+other.Region, other.BindAddr...)
 	}
 	_ = bannerExamples.Execute(&out, map[string]string{ // writing to memory cannot fail
@@ -69,8 +72,7 @@ var clientProtocols = map[string]string{
 }
 
 // bannerExamples is the template for the example commands in the banner. It suggests the echo example if the tunnel address
-// is custom, because the chat example has a fixed address. The browser snippet runs on a page that the node serves, because
-// other sites may block local connections.
+// is custom, because the chat example has a fixed address.
 var bannerExamples = template.Must(template.New("").Parse(`
 {{- $url := print "http://" .Client}}{{if eq .TLS "on"}}{{$url = print "https://" .Client}}{{end}}
 {{- $admin := ""}}{{if ne .Admin "127.0.0.1:7180"}}{{$admin = print " --admin http://" .Admin}}{{end}}
@@ -95,11 +97,12 @@ Shell:
   trunkline token{{$admin}}
   trunkline connect lobby{{$admin}}
 
-Browser (open {{$url}}/livez, press F12, paste into the console, then: room.send("hello")):
-  import("/trunkline.js").then(({connect}) => {room = connect({nodes: location.origin, app: "{{.App}}", room: "lobby"}); room.on("message", m => console.log(String(m))); room.on("status", console.log)})
-
 Ctrl-C stops it. Press it twice to skip the drain.
 `))
+
+func consoleURL(adminAddr string) string {
+	return "http://" + net.JoinHostPort(hostOf(localAddr(adminAddr)), portOf(adminAddr))
+}
 
 // localAddr replaces a wildcard host, such as 0.0.0.0, with localhost.
 func localAddr(address string) string {

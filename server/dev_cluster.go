@@ -5,19 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/server/bots"
 )
 
-const maxDevNodes = 9
+const (
+	maxDevNodes = 9
+	logLevelOff = slog.LevelError + 1
+)
 
 // roundTrips maps a pair of regions, in alphabetical order, to the round-trip time that --rtt simulates between them.
 var roundTrips = map[[2]string]time.Duration{
@@ -90,34 +95,49 @@ func (c *DevConfig) nodeConfigs() []Config {
 	return out
 }
 
-// runNodes runs all nodes in this process, each with a copy of base. If one node fails, the other nodes stop.
-func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
-	all := c.nodeConfigs()
-	starting := new(atomic.Int32)
-	starting.Store(int32(len(all)))
-	if len(all) == 1 {
-		base.dev = &devNode{starting: starting}
-		return base.run(ctx)
+func (c *DevConfig) newDevNodes(configs []Config) []*devNode {
+	shared := devNode{nodes: configs, linkCuts: &linkCuts{pairs: map[[2]string]*linkCut{}}}
+	if c.Nodes > 1 {
+		shared.keys = trust.NewKeys("dev")
 	}
-	keys := trust.NewKeys("dev")
-	regions := make(map[string]string, len(all))
-	for _, s := range all {
-		regions[s.BindAddr[0]] = s.Region
+	if c.Bots > 0 {
+		shared.bots = bots.New(c.Bots, c.Nodes)
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	var signals []chan os.Signal
-	for i := range all {
-		r, stop := base, make(chan os.Signal, 2)
-		r.cfg, r.proc.Stop = &all[i], stop
-		r.dev = &devNode{keys: keys, otherNodes: all[1:], starting: starting}
+	var nodes []*devNode
+	regionByIP := map[string]string{}
+	for _, cfg := range configs {
+		node := shared
+		node.started = make(chan bots.Node, 1)
 		if len(c.RTT) > 0 {
-			r.dev.rtt = func(ip string) time.Duration { return roundTrip(r.cfg.Region, regions[ip]) }
+			regionByIP[cfg.BindAddr[0]] = cfg.Region
+			node.rtt = func(ip string) time.Duration { return roundTrip(cfg.Region, regionByIP[ip]) }
 		}
+		nodes = append(nodes, &node)
+	}
+	return nodes
+}
+
+// runNodes runs the bots and all nodes in this process. Each node gets a copy of base. If one node fails, the other nodes stop.
+func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
+	configs := c.nodeConfigs()
+	nodes := c.newDevNodes(configs)
+	g, nodesCtx := errgroup.WithContext(ctx)
+	var signals []chan os.Signal
+	for i, node := range nodes {
+		r, stop := base, make(chan os.Signal, 2)
+		r.cfg, r.dev, r.proc.Stop = &configs[i], node, stop
 		if i > 0 {
 			r.proc.Stdout = io.Discard // only the first node prints the banner
 		}
 		signals = append(signals, stop)
-		g.Go(func() error { return r.run(ctx) })
+		g.Go(func() error { return r.run(nodesCtx) })
+	}
+	var botsRunning sync.WaitGroup
+	defer botsRunning.Wait()
+	botsCtx, stopBots := context.WithCancel(nodesCtx)
+	defer stopBots()
+	if c.Bots > 0 {
+		botsRunning.Go(func() { runBots(botsCtx, nodes[0].bots, nodes, base.log) })
 	}
 	done := make(chan error, 1)
 	go func() { done <- g.Wait() }()
@@ -126,6 +146,11 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 		case err := <-done:
 			return err
 		case sig := <-base.proc.Stop:
+			// Nodes and bots that stop together report each other as failed. A failed shutdown still returns its error.
+			if c.LogLevel != "debug" && (c.Nodes > 1 || c.Bots > 0) {
+				base.proc.LogLevel.Set(logLevelOff)
+			}
+			stopBots()
 			for _, stop := range signals {
 				select {
 				case stop <- sig:

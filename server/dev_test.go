@@ -92,7 +92,7 @@ func TestBannerMatchesBoundAddresses(t *testing.T) {
 		for name, port := range map[string]string{"client": "8080", "tunnel": "7147", "admin": "7180", "dns": "8053"} {
 			addrs[name] = []string{net.JoinHostPort(host, port)}
 		}
-		text := runner{cfg: &Config{}, dev: &devNode{}}.banner(addrs)
+		text := runner{cfg: &Config{}, dev: &devNode{nodes: make([]Config, 1)}}.banner(addrs)
 		if !strings.Contains(text, want) || !strings.Contains(text, addrs["dns"][0]) {
 			t.Errorf("banner on %s lacks %q or the DNS address:\n%s", host, want, text)
 		}

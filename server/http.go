@@ -91,6 +91,10 @@ func (n *node) adminListeners() []net.Listener {
 		for i := range list {
 			list[i] = tlsListener{list[i], n.tls, isLoopback}
 		}
+	} else if n.dev != nil {
+		for i := range list {
+			list[i] = devAdminListener{list[i], n.warnOfWrongPort}
+		}
 	}
 	return list
 }

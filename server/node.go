@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/dns/nearest"
 	"github.com/trunkline-edge/trunkline/edge"
@@ -23,7 +24,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/pipe"
-	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -47,6 +47,7 @@ type node struct {
 	runner
 	started    time.Time
 	components *components
+	warnings   *loglimit.Logger // for mistakes that clients and backends repeat
 	draining   atomic.Bool
 	left       chan struct{} // closed when the node has left the cluster at an operator's request
 	leaveOnce  sync.Once
@@ -117,8 +118,7 @@ func (n *node) start(ctx context.Context) error {
 		return fmt.Errorf("publish signing key: %w", err)
 	}
 	if n.dev != nil {
-		secret := placement.SecretOf(DevSecret)
-		if err := n.cluster.PutApp(ctx, secret.Hash, secret, placement.AppSettings{}); err != nil && !errors.Is(err, placement.ErrAppExists) {
+		if err := n.createDevApps(ctx); err != nil {
 			return fmt.Errorf("create dev app: %w", err)
 		}
 	}

@@ -71,10 +71,17 @@ func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) 
 	if !n.joined.Load() {
 		return // the peer will dial again
 	}
+	cut := n.linkCutSignal(from)
+	select {
+	case <-cut:
+		return
+	default:
+	}
 	c := &notifyingConn{Conn: conn, closed: make(chan struct{})}
 	n.router.ServeLink(ctx, c, from)
 	select {
 	case <-c.closed:
+	case <-cut:
 	case <-ctx.Done():
 	}
 }

@@ -33,6 +33,9 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	if err != nil {
 		e := registrationError(ctx, err)
 		cfg.Counters.countRefused(e.Reason)
+		if cfg.OnWrongPort != nil && (e.Reason == ReasonBareText || e.Reason == ReasonType) {
+			cfg.OnWrongPort(nc.LocalAddr())
+		}
 		r.Close()
 		nc.Close()
 		return nil, nil, e

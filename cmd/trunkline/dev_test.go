@@ -21,23 +21,26 @@ func TestDevWarnsOfABackendOfAnotherApp(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- b.Run(t.Context()) }()
 	a.err.await(t, "a backend of another app has attached")
-	if n := strings.Count(a.err.String(), "a backend of another app"); n != 1 || !strings.Contains(a.err.String(), "app="+shortID(wire.AppIDOf(mistyped).String())+" ") {
+	if n := strings.Count(a.err.String(), "a backend of another app"); n != 1 || !strings.Contains(a.err.String(), "app="+shortID(wire.AppIDOf(mistyped).String())+"\n") {
 		t.Errorf("warned %d times: %s", n, a.err.String())
 	}
 	a.stop(t)
 	t.Cleanup(func() { <-ended })
 }
 
-func TestFirstScreenOfDevHasNoLogLines(t *testing.T) {
+func TestDevPrintsOneURLFirstAndLogsOnlyWarnings(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
-	for line := range strings.Lines(a.err.String()) {
-		if !strings.Contains(line, "this leader was paused") { // a valid warning on a busy machine
-			t.Errorf("logged before the node was up: %s", line)
-		}
+	if want := "Open " + strings.Replace(a.adminURL(), "127.0.0.1", "localhost", 1) + "\n"; !strings.HasPrefix(a.out.String(), want) {
+		t.Errorf("the output does not begin with %q:\n%s", want, a.out.String())
 	}
 	startEcho(t, a)
-	a.err.await(t, "backend attached")
+	a.expectEcho(t, "hello\n", "lobby")
+	for line := range strings.Lines(a.err.String()) {
+		if !strings.Contains(line, "this leader was paused") { // a valid warning on a busy machine
+			t.Errorf("logged without a mistake: %s", line)
+		}
+	}
 }
 
 func TestClientsOfDevTrustItAfterARestart(t *testing.T) {

@@ -66,14 +66,17 @@ func startJoiningNode(t *testing.T, args ...string) *testNode {
 
 func launchNode(t *testing.T, args ...string) *testNode {
 	a := &testNode{testCLI: newTestCLI(""), status: make(chan int, 1), portsFile: filepath.Join(t.TempDir(), "ports.json")}
-	args = append(withFreePorts(args...), "--ports-file", a.portsFile)
+	a.launch(t, append(withFreePorts(args...), "--ports-file", a.portsFile))
+	return a
+}
+
+func (a *testNode) launch(t *testing.T, args []string) {
 	go func() { a.status <- run(context.Background(), args, &a.cli) }()
 	t.Cleanup(func() {
 		if a.status != nil {
 			a.stop(t)
 		}
 	})
-	return a
 }
 
 func (a *testNode) readPorts(t *testing.T) {
@@ -198,7 +201,7 @@ func TestDevPrintsBanner(t *testing.T) {
 	app := wire.AppIDOf(server.DevSecret).String()
 	for _, want := range []string{
 		a.ports.Client[0], a.ports.Tunnel[0], a.ports.TCP[0], a.ports.Admin[0], app, server.DevSecret, "NODE_EXTRA_CA_CERTS=" + a.ports.CAFile,
-		"curl", `import("/trunkline.js")`, "trunkline token --admin " + a.adminURL(),
+		"curl", "trunkline token --admin " + a.adminURL(),
 	} {
 		if !strings.Contains(a.out.String(), want) {
 			t.Errorf("the banner lacks %s:\n%s", want, a.out.String())

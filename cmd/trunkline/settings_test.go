@@ -78,6 +78,7 @@ func TestInvalidSettingsAreUsageErrors(t *testing.T) {
 		{"serve --advertise-addr a:65535", "--advertise-addr"},
 		{"serve --advertise-addr a:b:c", "--advertise-addr"},
 		{"dev --node-addr 10.0.0.1:7947", "--allow-remote"},
+		{"dev --bots 1001", "--bots 1001"},
 		{"dev --nodes 10", "--nodes"},
 		{"dev --rtt us,eu", "--nodes"},
 		{"dev --nodes 2 --rtt us,moon", "us, eu or ap"},

@@ -75,8 +75,12 @@ func CheckLogin(raw json.RawMessage) error {
 	if len(raw) > placement.MaxLogin {
 		return fmt.Errorf("login configuration must be at most %d bytes, got %d", placement.MaxLogin, len(raw))
 	}
-	if _, err := auth.ParseLogin(raw); err != nil {
+	login, err := auth.ParseLogin(raw)
+	if err != nil {
 		return fmt.Errorf("invalid login configuration: %w", err)
+	}
+	if len(login.Ignored) > 0 {
+		return fmt.Errorf("invalid login configuration: %s", strings.Join(login.Ignored, "; "))
 	}
 	return nil
 }

@@ -87,6 +87,12 @@ func (hs *handshake) reportRTT(rtt time.Duration) {
 	}
 }
 
+func (hs *handshake) reportWrongPort() {
+	if f := hs.srv.deps.OnWrongPort; f != nil {
+		f(hs.pc.LocalAddr())
+	}
+}
+
 // resolveAddr sets hs.sourceAddr, and must run before any other read. If expectProxyHeader is true, a trusted proxy must
 // send the address in a PROXY header. resolveAddr returns false if that header is missing or malformed.
 func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
@@ -165,6 +171,9 @@ func (hs *handshake) serveTCP(ctx context.Context) {
 	if beginsWithProxyHeader(b) {
 		hs.countFailure("proxy_header")
 		return
+	}
+	if start := string(b[:len(wire.Magic)]); start == "GET " || start == "POST" || start == "OPTI" || start[:2] == `{"` {
+		hs.reportWrongPort() // an HTTP request or a legacy backend's registration
 	}
 	isNative := string(b[:len(wire.Magic)]) == wire.Magic
 	c := hs.newClient("tcp", sessionBufferSize)

@@ -84,7 +84,8 @@ func (hs *handshake) readHead() (n, status int) {
 			seen = len(b)
 		}
 		switch {
-		case bytes.HasPrefix(b, []byte(wire.Magic)): // fail fast if a backend dialed the wrong port
+		case bytes.HasPrefix(b, []byte(wire.Magic)), bytes.HasPrefix(b, []byte("{")): // a native or legacy backend
+			hs.reportWrongPort()
 			hs.countFailure("bad_request")
 			return 0, http.StatusBadRequest
 		case seen >= maxHead:

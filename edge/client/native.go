@@ -55,6 +55,9 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 		return 0, len(b) + 1, true
 	}
 	if err == nil && f.Type != wire.Connect {
+		if f.Type == wire.Register {
+			n.c.hs.reportWrongPort()
+		}
 		err = wire.ErrType
 	}
 	if err == nil {

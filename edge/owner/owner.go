@@ -74,8 +74,8 @@ func ProcessOf(entry *placement.Backend) Process {
 type Owner struct {
 	// Remote must be set before the Owner is used.
 	Remote Remote
-	// OnAttached, if set, is called with the app of each backend that attaches.
-	OnAttached func(wire.AppID)
+	// OnAttached, if set, is called with the ID of each backend that attaches.
+	OnAttached func(wire.BackendID)
 	Accounts   Accounts
 
 	env        *env.Env

@@ -47,7 +47,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	defer func() { b.detach(ctx, t, reason) }()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
 	if t.owner.OnAttached != nil {
-		t.owner.OnAttached(b.App)
+		t.owner.OnAttached(b.id)
 	}
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {

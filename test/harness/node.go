@@ -69,7 +69,7 @@ func (n *Node) SetIP(ip string) {
 func NewDev(t *testing.T, flags ...string) *Node {
 	ip, file := NewIP(), filepath.Join(t.TempDir(), "ports.json")
 	n := &Node{t: t, Name: "node", portsFile: file}
-	n.Args = append([]string{"dev", "--bind-addr", ip, "--admin-addr", ip + ":7180", "--ports-file", file}, flags...)
+	n.Args = append([]string{"dev", "--bind-addr", ip, "--admin-addr", ip + ":7180", "--ports-file", file, "--log-level=info"}, flags...)
 	n.SetIP(ip)
 	return n
 }
@@ -77,7 +77,8 @@ func NewDev(t *testing.T, flags ...string) *Node {
 // NewLocalDev configures `trunkline dev` with free ports on 127.0.0.1, for clients that expect localhost.
 func NewLocalDev(t *testing.T, flags ...string) *Node {
 	file := filepath.Join(t.TempDir(), "ports.json")
-	return &Node{t: t, Name: "node", IP: "127.0.0.1", Args: append(process.DevArgs(file), flags...), portsFile: file}
+	args := slices.Concat(process.DevArgs(file), []string{"--log-level=info"}, flags)
+	return &Node{t: t, Name: "node", IP: "127.0.0.1", Args: args, portsFile: file}
 }
 
 // NewServe configures `trunkline serve` on its own loopback address. The node has a data directory, accepts any app and
