@@ -128,7 +128,7 @@ type Backend struct {
 	Connected   bool    `json:"connected"`           // whether the tunnel is up on this node
 	Elsewhere   bool    `json:"elsewhere,omitempty"` // whether another node holds the tunnel
 	Remote      string  `json:"remote,omitempty"`    // remote address of the tunnel
-	Version     string  `json:"version,omitempty"`   // set only in responses from the owner node
+	Version     string  `json:"version,omitempty"`   // version of the backend's program
 	RTTMillis   float64 `json:"rttMillis"`           // round-trip time of the tunnel; 0 if not measured
 	Queued      int     `json:"queuedBytes"`         // bytes waiting to be sent to the backend
 	Draining    bool    `json:"draining"`

@@ -30,8 +30,11 @@ var (
 // Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
 // to Config.BackendWait for one to attach.
 //
-// Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig and api.ErrBusy.
+// Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig, api.ErrVersionsDisabled and api.ErrBusy.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
+	if q.BackendVersion != "" && r.env.Table.Level() < placement.VersionsLevel {
+		return 0, api.ErrVersionsDisabled
+	}
 	start := time.Now()
 	changed := make(backendSignal, 1)
 	var timeout <-chan time.Time
@@ -77,7 +80,7 @@ func (r *Router) tryBackends(ctx context.Context, q *api.CreateRequest) (wire.Ro
 	if r.env.Draining.Load() {
 		return 0, api.ErrBusy
 	}
-	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region)}
+	request := placement.CreateRequest{App: q.App, Region: cmp.Or(q.Region, r.env.Config.Region), Version: q.BackendVersion}
 	failure := errNoTunnel // Create retries on this error; an attempt that reaches a backend overwrites it
 	for range createAttempts {
 		placed, err := r.env.Placer.Create(ctx, request)
@@ -110,6 +113,9 @@ func (r *Router) completeCreate(ctx context.Context, placed placement.Placed, q 
 	backend, err := r.findCreator(placed.Backend), errNoTunnel
 	if backend != nil {
 		err = r.sendRoom(ctx, backend, placed, q)
+	}
+	if err == nil && q.BackendVersion != "" {
+		err = r.env.Placer.RequireVersion(ctx, q.App, placed.Room, placed.Epoch)
 	}
 	if err == nil {
 		err = r.env.Placer.Confirm(ctx, q.App, placed.Room, placed.Epoch)

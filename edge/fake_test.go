@@ -55,6 +55,7 @@ type fakeTunnel struct {
 	onFlush          func()
 	onData           func(s *tunnel.Session, seq uint64, p []byte)
 
+	version      string
 	maxMessage   int    // the message size limit that the backend states when it registers
 	lastJoinBody []byte // join body of the last Open
 
@@ -311,7 +312,7 @@ func (w *testNode) attach(tun *fakeTunnel, secret, name string) {
 
 // startTunnel registers a backend in the background.
 func (w *testNode) startTunnel(tun *fakeTunnel, secret, name string) {
-	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.maxMessage}
+	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.maxMessage, Version: tun.version}
 	if tun.kind == tunnel.Native {
 		copy(reg.Incarnation[:], name+"-incarnation")
 	}

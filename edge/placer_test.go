@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -118,8 +119,8 @@ func (p *fakePlacer) LeaseID() wire.LeaseID   { return p.node }
 
 // chooseBackend returns p.preferredBackend if that backend belongs to the app. Otherwise it returns the app's first backend,
 // skipping avoid if possible.
-func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID) (wire.BackendID, error) {
-	list := p.table.Backends(app)
+func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID, version string) (wire.BackendID, error) {
+	list := slices.DeleteFunc(p.table.Backends(app), func(b placement.Backend) bool { return version != "" && b.Version != version })
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var first wire.BackendID
@@ -138,7 +139,7 @@ func (p *fakePlacer) chooseBackend(app wire.AppID, avoid wire.BackendID) (wire.B
 }
 
 func (p *fakePlacer) Create(_ context.Context, q placement.CreateRequest) (placement.Placed, error) {
-	to, err := p.chooseBackend(q.App, q.Avoid)
+	to, err := p.chooseBackend(q.App, q.Avoid, q.Version)
 	if err != nil {
 		return placement.Placed{}, err
 	}
@@ -158,7 +159,7 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 	if known && !row.Free {
 		return row, nil
 	}
-	to, err := p.chooseBackend(q.App, q.Avoid)
+	to, err := p.chooseBackend(q.App, q.Avoid, q.Version)
 	if err != nil {
 		return placement.Row{}, err
 	}
@@ -200,16 +201,28 @@ func (p *fakePlacer) Release(_ context.Context, app wire.AppID, id wire.RoomID, 
 	return p.resultError(p.apply(&placement.Release{App: app, Room: id, Epoch: epoch}))
 }
 
+func (p *fakePlacer) RequireVersion(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	if p.leaderless.Load() {
+		return context.DeadlineExceeded
+	}
+	return p.resultError(p.apply(&placement.RequireVersion{App: app, Room: id, Epoch: epoch}))
+}
+
 func (p *fakePlacer) Untaint(_ context.Context, app wire.AppID, id wire.RoomID, name string) error {
 	return p.resultError(p.apply(&placement.Untaint{App: app, Room: id, BackendName: name}))
 }
 
 func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (placement.Attached, error) {
 	time.Sleep(time.Duration(p.registerDelay.Load()))
-	res := p.apply(&placement.Register{
+	register := placement.Register{
 		App: q.App, Key: q.Key, BackendName: q.BackendName, Native: q.Native, Incarnation: q.Incarnation, Region: q.Region, Capacity: q.Capacity,
 		Login: q.Login, Node: p.node, Replace: q.Replace, ReplaceGen: q.ReplaceGen,
-	})
+	}
+	var cmd placement.Command = &register
+	if q.Version != "" {
+		cmd = &placement.RegisterVersioned{Register: register, Version: q.Version}
+	}
+	res := p.apply(cmd)
 	if p.loseReplies.Load() {
 		return placement.Attached{}, placement.ErrUnknown
 	}

@@ -42,7 +42,10 @@ func (r *Router) applyChange(c *placement.Change) {
 	switch c.Kind {
 	case placement.NodesChanged:
 		r.bridge.NodesChanged()
-	case placement.BackendChanged, placement.BackendLeft:
+	case placement.BackendChanged:
+		r.reconcileBackend(c.App, c.Backend)
+	case placement.BackendLeft:
+		r.rooms.NoteBackendGone(c.Backend)
 		r.reconcileBackend(c.App, c.Backend)
 	case placement.RowChanged, placement.RowRemoved:
 		key := room.Key{App: c.App, ID: c.Room}

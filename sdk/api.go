@@ -25,6 +25,8 @@ type API struct {
 	URL string
 	// App is the app's ID, 64 lowercase hex digits.
 	App string
+	// BackendVersion, if set, makes Create choose a backend with that BackendConfig.Version.
+	BackendVersion string
 	// HTTPClient sends the requests. The default is http.DefaultClient.
 	HTTPClient *http.Client
 }
@@ -82,7 +84,11 @@ func (a API) Create(ctx context.Context, token string, data []byte) (room string
 	var response struct {
 		Room string `json:"stateId"`
 	}
-	if err := a.post(ctx, "create", header, data, &response); err != nil {
+	path := "create"
+	if a.BackendVersion != "" {
+		path += "?backendVersion=" + url.QueryEscape(a.BackendVersion)
+	}
+	if err := a.post(ctx, path, header, data, &response); err != nil {
 		return "", fmt.Errorf("create room: %w", err)
 	}
 	return response.Room, nil

@@ -53,7 +53,8 @@ type BackendConfig struct {
 	BackendName string
 	// Region is the optional name of the backend's region, at most 64 bytes.
 	Region string
-	// Version is the optional version of the backend program, at most 64 bytes.
+	// Version is the optional version of the backend program, at most 64 bytes. Clients can require the version
+	// with ClientConfig.BackendVersion.
 	Version string
 	// Capacity is a soft limit on both the number of sessions and the number of rooms. Once either number reaches Capacity,
 	// the cluster prefers other backends for new rooms. If Load is set, its result replaces the session count as the measure

@@ -38,6 +38,9 @@ type ClientConfig struct {
 	Room string
 	// Version is the optional version of the application, at most 64 bytes. The backend receives it in Info.Version.
 	Version string
+	// BackendVersion, if set, must equal the BackendConfig.Version of the room's backend. A room without a backend is placed
+	// on that version. If the room runs on another version, Run returns a CloseError with code 4406.
+	BackendVersion string
 	// Token authenticates the user. It is ignored if TokenSource is set.
 	Token string
 	// TokenSource returns the user's token. It is called before each connection attempt, and from another goroutine when the
@@ -162,6 +165,9 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	}
 	if len(cfg.Version) > wire.MaxVersionText {
 		return nil, fmt.Errorf("sdk: ClientConfig.Version must be at most %d bytes, got %d", wire.MaxVersionText, len(cfg.Version))
+	}
+	if len(cfg.BackendVersion) > wire.MaxVersionText {
+		return nil, fmt.Errorf("sdk: ClientConfig.BackendVersion must be at most %d bytes, got %d", wire.MaxVersionText, len(cfg.BackendVersion))
 	}
 	if cfg.Keep < 0 {
 		return nil, fmt.Errorf("sdk: ClientConfig.Keep must not be negative, got %d", cfg.Keep)

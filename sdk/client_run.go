@@ -115,7 +115,7 @@ func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err e
 func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.ConnectedBody, error) {
 	body := wire.ConnectBody{
 		App: c.app, Client: c.id, Next: c.firstSeq(), Seen: c.lastReceived, Room: []byte(c.cfg.Room), Token: []byte(token),
-		Version: []byte(c.cfg.Version),
+		Version: []byte(c.cfg.Version), BackendVersion: []byte(c.cfg.BackendVersion),
 	}
 	if err := body.Check(); err != nil {
 		return nil, fmt.Errorf("build connect request: %w", err)

@@ -1,6 +1,9 @@
 package wire
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"errors"
+)
 
 // Limits for the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
 const (
@@ -133,6 +136,9 @@ func DecodeHolds(dst []Held, p []byte, max int) ([]Held, error) {
 	return dst, nil
 }
 
+// ErrBackendVersion means that a required backend version exceeds MaxVersionText.
+var ErrBackendVersion = errors.New("required backend version must be at most 64 bytes")
+
 // ConnectBody is the Payload of a Connect frame. It identifies a client and the room that the client wants to join.
 type ConnectBody struct {
 	App     AppID    // defaults to the audience of the token
@@ -142,6 +148,9 @@ type ConnectBody struct {
 	Room    []byte   // room name, which RoomOf converts to an ID
 	Token   []byte   // at most MaxToken bytes
 	Version []byte   // optional program version, at most MaxVersionText bytes
+	// BackendVersion is the version that the room's backend must have. The encoding omits an empty value. Any other value
+	// needs FeatureBackendVersion.
+	BackendVersion []byte
 }
 
 // Append appends the encoded body to dst. It panics if Check fails.
@@ -153,13 +162,20 @@ func (b *ConnectBody) Append(dst []byte) []byte {
 	dst = binary.BigEndian.AppendUint64(dst, b.Seen)
 	dst = appendField(dst, b.Room)
 	dst = appendField(dst, b.Token)
-	return appendField(dst, b.Version)
+	dst = appendField(dst, b.Version)
+	if len(b.BackendVersion) > 0 {
+		dst = appendField(dst, b.BackendVersion)
+	}
+	return dst
 }
 
-// Check returns ErrTooBig if a field exceeds its limit, and ErrRoomName for an invalid room name.
+// Check returns ErrTooBig or ErrBackendVersion if a field exceeds its limit, and ErrRoomName for an invalid room name.
 func (b *ConnectBody) Check() error {
 	if len(b.Token) > MaxToken || len(b.Version) > MaxVersionText {
 		return ErrTooBig
+	}
+	if len(b.BackendVersion) > MaxVersionText {
+		return ErrBackendVersion
 	}
 	return checkRoomName(b.Room)
 }
@@ -169,6 +185,11 @@ func (b *ConnectBody) Decode(p []byte) error {
 	r := reader{b: p}
 	*b = ConnectBody{
 		App: r.bytes32(), Client: r.bytes16(), Next: r.u64(), Seen: r.u64(), Room: r.field(), Token: r.field(), Version: r.field(),
+	}
+	if len(r.b) > 0 {
+		if b.BackendVersion = r.field(); len(b.BackendVersion) == 0 {
+			return ErrTrailing
+		}
 	}
 	if err := r.finish(); err != nil {
 		return err

@@ -179,3 +179,22 @@ func TestHolds(t *testing.T) {
 		}
 	}
 }
+
+func TestGoldenConnectWithBackendVersion(t *testing.T) {
+	body := ConnectBody{Room: []byte("a"), Token: []byte("t"), Version: []byte("7"), BackendVersion: []byte("1.4")}
+	withFields := func(hex string) []byte { return append(make([]byte, 64), unhex("0001 61 0001 74 0001 37 "+hex)...) }
+	want := withFields("0003 312e34")
+	if got := body.Append(nil); !bytes.Equal(got, want) {
+		t.Errorf("encoded %x, want %x", got, want)
+	}
+	var decoded ConnectBody
+	if err := decoded.Decode(want); err != nil || !reflect.DeepEqual(decoded, body) {
+		t.Errorf("decoded %+v, %v", decoded, err)
+	}
+	if err := decoded.Decode(withFields("0000")); !errors.Is(err, ErrTrailing) {
+		t.Errorf("empty version: %v", err)
+	}
+	if err := decoded.Decode(append(withFields("0041"), make([]byte, 65)...)); !errors.Is(err, ErrBackendVersion) {
+		t.Errorf("long version: %v", err)
+	}
+}

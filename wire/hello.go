@@ -17,9 +17,11 @@ const (
 	MaxVersion = 1
 )
 
-// Features is a set of optional protocol features. A connection uses a feature only if both ends offer it. No features are
-// defined yet.
+// Features is a set of optional protocol features. A connection uses a feature only if both ends offer it.
 type Features uint32
+
+// FeatureBackendVersion allows the field ConnectBody.BackendVersion.
+const FeatureBackendVersion Features = 1
 
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
@@ -36,7 +38,9 @@ var (
 )
 
 // OurHello returns the versions and features that this package supports.
-func OurHello() Hello { return Hello{Min: MinVersion, Max: MaxVersion} }
+func OurHello() Hello {
+	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion}
+}
 
 // AppendHello appends the encoded hello to dst.
 func AppendHello(dst []byte, h Hello) []byte {

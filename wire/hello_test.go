@@ -39,7 +39,7 @@ func TestNegotiation(t *testing.T) {
 		features     Features
 		err          error
 	}{
-		{ours: OurHello(), theirs: OurHello(), version: MaxVersion},
+		{ours: OurHello(), theirs: OurHello(), version: MaxVersion, features: OurHello().Features},
 		{ours: Hello{1, 2, 7}, theirs: Hello{2, 3, 5}, version: 2, features: 5},
 		{ours: Hello{2, 3, 1}, theirs: Hello{1, 2, 2}, version: 2},
 		{ours: Hello{1, 9, 0}, theirs: Hello{3, 4, 9}, version: 4},

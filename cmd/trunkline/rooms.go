@@ -26,10 +26,10 @@ func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 	return c.print(w, admin.BackendList{Backends: list}, func(t io.Writer) {
-		writeRow(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY")
+		writeRow(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY", "VERSION")
 		for _, b := range list {
 			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
-				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"))
+				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"), orDash(b.Version))
 		}
 	})
 }

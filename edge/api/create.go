@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -77,12 +79,18 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 	if len(key) > maxIdempotencyKey {
 		return createResult{}, problemKeyLength
 	}
+	if q.BackendVersion = r.URL.Query().Get("backendVersion"); len(q.BackendVersion) > wire.MaxVersionText {
+		return createResult{}, problemVersionLength
+	}
 	run := func(ctx context.Context) (createResult, error) {
 		at := time.Time{}
 		if q.Lobby != nil {
 			at = q.Lobby.CreatedAt
 		}
 		room, err := a.deps.Rooms.Create(ctx, q)
+		if errors.Is(err, ErrNoBackend) && q.BackendVersion != "" {
+			err = problemNoBackendWithVersion(q.BackendVersion)
+		}
 		return createResult{room: room, at: at}, err
 	}
 	if key == "" {
@@ -91,7 +99,7 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 	q.IdempotencyKey = key
 	result, replayed, err := a.attempts.runOnce(r.Context(),
 		hashParts(q.App[:], []byte(q.User), []byte(key)),
-		hashParts([]byte(kind), request),
+		hashParts([]byte(kind), []byte(q.BackendVersion), request),
 		a.deps.Clock(),
 		func() (createResult, error) {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), createTimeout)
@@ -102,6 +110,12 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 		a.counters.createsReplayed.Add(1)
 	}
 	return result, err
+}
+
+func problemNoBackendWithVersion(version string) *problem {
+	p := *problemNoBackend
+	p.message = fmt.Sprintf("No backend with version %q accepts new rooms. Start such a backend, or update the client.", version)
+	return &p
 }
 
 // lobbyJSON is the JSON form of a lobby that @hathora/client-sdk and cloud-sdk expect.

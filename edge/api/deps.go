@@ -20,6 +20,8 @@ var (
 	ErrTooManyRooms = errors.New("the app has reached its room limit")
 	ErrBusy         = errors.New("the node is overloaded or stopping")
 	ErrTooBig       = errors.New("room data exceeds the message limit of the app's backends")
+
+	ErrVersionsDisabled = errors.New("the cluster's feature level is too low for backend versions")
 )
 
 // Tokens issues and verifies tokens. *auth.Tokens implements it.
@@ -71,6 +73,7 @@ type CreateRequest struct {
 	User           string
 	Data           []byte
 	Region         string // optional
+	BackendVersion string // version that the backend must have, or empty for any version
 	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
 	IdempotencyKey string // informational; the API has already deduplicated the request
 }
@@ -78,7 +81,7 @@ type CreateRequest struct {
 // Rooms creates and lists rooms.
 type Rooms interface {
 	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
-	// ErrTooManyRooms, ErrTooBig, ErrBusy and context errors.
+	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled and context errors.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby

@@ -53,6 +53,9 @@ var (
 	problemUpgrade     = &problem{426, "upgrade_required", "This endpoint requires a WebSocket upgrade.", 0}
 	problemNotReady    = &problem{503, "not_ready", "The node is not ready.", 1}
 	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled or timed out. Try again.", 1}
+
+	problemVersionLength    = &problem{400, "bad_backend_version", "The backendVersion must be at most 64 bytes.", 0}
+	problemVersionsDisabled = &problem{503, "versions_disabled", "Backend versions need feature level 2. Upgrade all nodes, and see 'trunkline status'.", 10}
 )
 
 // writeProblem writes an error response. It adds jitter to Retry-After, which spreads out the retries.
@@ -101,6 +104,8 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 		p = problemRooms
 	case errors.Is(err, ErrTooBig):
 		p = problemTooLarge
+	case errors.Is(err, ErrVersionsDisabled):
+		p = problemVersionsDisabled
 	case errors.Is(err, ErrBusy):
 		p = problemBusy
 	case errors.Is(err, auth.ErrLoginDisabled):

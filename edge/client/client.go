@@ -80,6 +80,8 @@ type JoinRequest struct {
 	Resumed bool          // whether the native client had an earlier session, on any node
 	Out     Out
 
+	BackendVersion string // version that the room's backend must have, or empty for any version
+
 	// The fields below are passed to native backends.
 
 	RoomName  string // empty if the client used the room's ID

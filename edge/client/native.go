@@ -71,6 +71,8 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 		n.c.Close(wire.CodeBadRoomID, err.Error())
 	case err != nil:
 		n.c.Close(wire.CodeProtocol, err.Error())
+	case len(body.BackendVersion) > 0 && answer.Features&wire.FeatureBackendVersion == 0:
+		n.c.Close(wire.CodeProtocol, "Connect has a backend version; offer feature 1 in the hello")
 	default:
 		n.hello = answer
 		n.handleConnect(&body, f.Flags&wire.Resumed != 0)
@@ -102,6 +104,7 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	hs.requestRoom(claims, room, "native")
 	r := &hs.request
 	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
+	r.BackendVersion = string(body.BackendVersion)
 	if c.room != room.String() {
 		r.RoomName = c.room
 	}

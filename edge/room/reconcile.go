@@ -60,10 +60,10 @@ func (r *Room) reconcile() bool {
 	case unbound != r.subscribed:
 		r.setSubscribed(unbound)
 	case unbound && !row.Placed() && !r.placing && !r.placeTried:
-		r.startPlacement()
+		r.startPlacement(r.versionToPlace(row))
 
 	case ready && len(r.joining) > 0:
-		r.admitNext()
+		r.admitNext(row)
 	case !r.HasClients() && r.Host == nil && !r.placing && !r.frozen:
 		r.resetTimer()
 		r.registry.remove(r, row)
@@ -86,7 +86,11 @@ func (r *Room) tryOpenRoute(row Row) bool {
 	previous := r.row
 	r.row, r.stuckSince = row, time.Time{}
 	for _, s := range slices.Clone(r.sessions) {
-		s.reopen(previous)
+		if refusal := s.checkVersion(row); refusal != nil {
+			s.Close(refusal.Code, refusal.Reason)
+		} else {
+			s.reopen(previous)
+		}
 	}
 	return true
 }
@@ -116,8 +120,8 @@ func (r *Room) BackendsChanged() {
 }
 
 // startPlacement asks the cluster for a backend in the background.
-func (r *Room) startPlacement() {
-	r.placing, r.placeTried = true, true
+func (r *Room) startPlacement(version string) {
+	r.placing, r.placeTried, r.placeVersion = true, true, version
 	slots := r.registry.placementSlots(r.App)
 	r.env.Go(func(ctx context.Context) {
 		placed, refusal := false, Refusal(wire.CodeInternal) // these values apply if r.place panics
@@ -130,20 +134,20 @@ func (r *Room) startPlacement() {
 				r.CloseAll(refusal)
 			}
 		})
-		r.env.CallWithRecover(func() { placed, refusal = r.place(ctx, slots) })
+		r.env.CallWithRecover(func() { placed, refusal = r.place(ctx, slots, version) })
 	})
 }
 
 // place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. A result of (false, nil)
 // means that the clients keep waiting for a backend.
-func (r *Room) place(ctx context.Context, slots chan struct{}) (placed bool, refusal *client.Refusal) {
+func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (placed bool, refusal *client.Refusal) {
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-ctx.Done():
 		return false, nil
 	}
-	_, err := r.env.Placer.Place(ctx, placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, KeepRemoved: true})
+	_, err := r.env.Placer.Place(ctx, placement.PlaceRequest{App: r.App, Room: r.ID, Region: r.env.Config.Region, Version: version, KeepRemoved: true})
 	switch {
 	case err == nil:
 		r.env.Stats.Placements.Add(1)

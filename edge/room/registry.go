@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/ratelimit"
@@ -48,8 +49,9 @@ type Registry struct {
 	perUser *ratelimit.Buckets[appUser]
 	perApp  *ratelimit.Buckets[wire.AppID]
 
-	mu      sync.Mutex
-	waiting map[wire.AppID]*waitList
+	mu        sync.Mutex
+	waiting   map[wire.AppID]*waitList
+	goneSince map[wire.BackendID]time.Time // backends that are gone but still have rows
 }
 
 type shard struct {
@@ -71,12 +73,13 @@ type waitList struct {
 func NewRegistry(e *env.Env, backends Backends) *Registry {
 	rate := e.Config.UnknownRate
 	g := &Registry{
-		env:      e,
-		backends: backends,
-		perAddr:  ratelimit.NewBuckets[netip.Prefix](rate.PerAddr, int(burstSeconds*rate.PerAddr)),
-		perUser:  ratelimit.NewBuckets[appUser](rate.PerUser, int(burstSeconds*rate.PerUser)),
-		perApp:   ratelimit.NewBuckets[wire.AppID](rate.PerApp, int(burstSeconds*rate.PerApp)),
-		waiting:  make(map[wire.AppID]*waitList),
+		env:       e,
+		backends:  backends,
+		perAddr:   ratelimit.NewBuckets[netip.Prefix](rate.PerAddr, int(burstSeconds*rate.PerAddr)),
+		perUser:   ratelimit.NewBuckets[appUser](rate.PerUser, int(burstSeconds*rate.PerUser)),
+		perApp:    ratelimit.NewBuckets[wire.AppID](rate.PerApp, int(burstSeconds*rate.PerApp)),
+		waiting:   make(map[wire.AppID]*waitList),
+		goneSince: make(map[wire.BackendID]time.Time),
 	}
 	g.denied.Limit = maxDenied
 	for i := range g.shards {
@@ -150,8 +153,11 @@ func (g *Registry) remove(r *Room, row Row) {
 // Deny makes Join reject the room's clients with wire.CodeRoomNotFound until Config.DeniedTTL has passed.
 func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.DeniedTTL) }
 
-// Sweep deletes the expired entries that Deny added.
-func (g *Registry) Sweep() { g.denied.Sweep() }
+// Sweep deletes the expired entries that Deny and NoteBackendGone added.
+func (g *Registry) Sweep() {
+	g.denied.Sweep()
+	g.forgetRemovedBackends()
+}
 
 // Subscribe registers s for changes to the app's backends.
 func (g *Registry) Subscribe(app wire.AppID, s Subscriber) {

@@ -15,7 +15,7 @@
 //
 // # Goroutines
 //
-// The package starts one goroutine per placement, expired timer and large broadcast. The router's Env owns them.
+// The package starts one goroutine per proposal, expired timer and large broadcast. The router's Env owns them.
 package room
 
 import (
@@ -104,6 +104,9 @@ type Room struct {
 	subscribed bool  // the registry notifies the room of backend changes
 	placing    bool
 	placeTried bool // a placement has started since the app's backends last changed
+
+	placeVersion       string     // backend version that the latest placement required
+	versionRecordedFor wire.Epoch // latest epoch for which recordRequiredVersion has started a proposal
 
 	gracefulShutdown bool // the previous route's backend announced its shutdown
 

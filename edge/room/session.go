@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -24,6 +25,8 @@ type Session struct {
 	out     client.Out
 	output  Output
 	usesSDK bool // the client can resend messages and handle gaps
+
+	backendVersion string // version that the client requires, or empty
 
 	channel     Channel         // nil until the join completes
 	closeReason *client.Refusal // why the session ended, or nil
@@ -44,6 +47,9 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 	if _, denied := g.denied.Get(key); denied {
 		return nil, Refusal(wire.CodeRoomNotFound)
 	}
+	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
+		return nil, &client.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
+	}
 	s := g.newSession(q)
 	g.Update(key, func(r *Room) {
 		s.room = r
@@ -53,6 +59,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 			return
 		}
 		r.joining = append(r.joining, s)
+		r.placeTried = r.placeTried && r.placeVersion == s.backendVersion
 	})
 	if refusal := s.awaitAdmission(ctx); refusal != nil {
 		stats.JoinsRefused.Add(1)
@@ -81,7 +88,7 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	if q.Addr.IsValid() {
 		body.Addr = []byte(q.Addr.WithZone("").String())
 	}
-	s := &Session{out: q.Out, usesSDK: q.Native, output: Output{To: q.Out}}
+	s := &Session{out: q.Out, usesSDK: q.Native, backendVersion: q.BackendVersion, output: Output{To: q.Out}}
 	s.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
@@ -113,7 +120,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 	case <-s.wake:
 	case <-time.After(r.env.Config.BackendWait):
 		r.env.Stats.JoinsTimedOut.Add(1)
-		refusal = Refusal(wire.CodeNoBackend)
+		refusal = s.noBackendRefusal()
 	case <-ctx.Done():
 		refusal = Refusal(wire.CodeGoingAway)
 	case <-r.env.Done():
@@ -130,10 +137,14 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 	return refusal
 }
 
-// admitNext completes the oldest waiting join.
-func (r *Room) admitNext() {
+// admitNext completes the oldest waiting join, or rejects the join if the backend has the wrong version.
+func (r *Room) admitNext(row Row) {
 	s := r.joining[0]
 	r.joining[0], r.joining = nil, r.joining[1:]
+	if s.closeReason = s.checkVersion(row); s.closeReason != nil {
+		env.Wake(s.wake)
+		return
+	}
 	r.SetNameFromJoin(s.Info.Join)
 	if r.users == nil {
 		r.users = make(map[string]*Session)
@@ -157,6 +168,9 @@ func (s *Session) open(previous Channel) {
 	s.Info.Epoch, s.Info.Next = s.room.row.Epoch, s.progress.Sent+1
 	s.accepted = false
 	s.channel = s.room.route.Open(s, previous)
+	if s.backendVersion != "" {
+		s.room.recordRequiredVersion()
+	}
 	env.Wake(s.wake)
 }
 

@@ -50,6 +50,8 @@ typedef struct {
 	void (*message)(void *user, const void *data, size_t size, int unreliable);
 	/* gap is called when messages may be missing, in either direction. Reload the room. */
 	void (*gap)(void *user);
+	/* backend_version is the version that the room's backend must have, at most 64 bytes. NULL accepts any version. */
+	const char *backend_version;
 } tl_config;
 
 /* A client. Callers may read the first group of fields. */
@@ -221,7 +223,8 @@ static inline void tl__begin(tl_client *c) {
 	uint8_t b[256 + 8192], *p = b;
 	const char *token = c->config.token(c->config.user);
 	size_t room = strlen(c->config.room), size = token ? strlen(token) : 0;
-	if (room > 64 || size > 8192) { tl__closed(c, 1008); return; }
+	size_t version = c->config.backend_version ? strlen(c->config.backend_version) : 0;
+	if (room > 64 || version > 64 || size > 8192) { tl__closed(c, 1008); return; }
 	c->state = TL_JOINING;
 	c->heard = c->since = c->now;
 	c->loose_sent = c->loose_seen = c->acked = c->got = c->timed_at = 0;
@@ -229,7 +232,7 @@ static inline void tl__begin(tl_client *c) {
 	c->window = 10 * TL__PART;
 	c->threshold = sizeof c->out;
 	c->equal = c->timeouts = c->owed = c->greeted = 0;
-	memcpy(c->out, "TRK1\1\1\0\0\0\0", 10);
+	memcpy(c->out, "TRK1\1\1\0\0\0\1", 10);
 	c->size = 10;
 	c->due = c->now + tl__timeout(c);
 	memset(p, 0, 32); /* the token identifies the app */
@@ -239,7 +242,12 @@ static inline void tl__begin(tl_client *c) {
 	memcpy(p, c->config.room, room);
 	p = tl__put(p + room, size, 2);
 	if (size) memcpy(p, token, size);
-	tl__frame(c, TL__CONNECT, c->resumed ? TL__RESUMED : 0, b, (size_t)(tl__put(p + size, 0, 2) - b));
+	p = tl__put(p + size, 0, 2);
+	if (version) {
+		p = tl__put(p, version, 2);
+		memcpy(p, c->config.backend_version, version);
+	}
+	tl__frame(c, TL__CONNECT, c->resumed ? TL__RESUMED : 0, b, (size_t)(p + version - b));
 }
 
 static inline void tl__data(tl_client *c, int flags, uint64_t seq, const uint8_t *p, size_t n) {

@@ -34,6 +34,7 @@ const IDLE = 5000           # idle milliseconds before a heartbeat
 const DIAL_TIMEOUT = 5000   # handshake timeout in milliseconds. A connection that outlasts it resets the backoff
 
 var token = ""              # may be replaced by a newer one at any time
+var backend_version = ""    # the version that the room's backend must have, or "" for any version
 var certificate = null      # an X509Certificate to trust, or null for the project's certificates
 var certificate_name = ""   # the name in the certificate, if that is not the host
 var validate = true         # whether to check the certificate
@@ -175,7 +176,7 @@ func _begin(now):
 	_timeouts = 0
 	_timed_at = 0
 	_queued = 0
-	_out = "TRK1".to_ascii() + PoolByteArray([1, 1, 0, 0, 0, 0])
+	_out = "TRK1".to_ascii() + PoolByteArray([1, 1, 0, 0, 0, 1])
 	_due = now + _timeout()
 	var b = _buffer()
 	for _i in range(4):
@@ -183,7 +184,7 @@ func _begin(now):
 	b.put_data(_id)
 	b.put_u64(_first())
 	b.put_u64(_seen)
-	for text in [_room, token, "godot"]:
+	for text in [_room, token, "godot"] + ([backend_version] if backend_version else []):
 		b.put_u16(text.to_utf8().size())
 		b.put_data(text.to_utf8())
 	_stream(_frame(CONNECT, RESUMED if _resumed else 0, b.data_array))

@@ -37,8 +37,8 @@ export const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, RO
 
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
-/** The preamble that the dialer sends before its first frame: version 1, no features. */
-export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 0, 0);
+/** The preamble that the dialer sends before its first frame: version 1, and the feature for backend versions. */
+export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 0, 1);
 
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;
@@ -54,7 +54,7 @@ const fields = {
 };
 
 // The fields of each frame type, starting with type 1.
-const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtv rxd cqi zp cqi c re resiu".split(" ");
+const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtvp rxd cqi zp cqi c re resiu".split(" ");
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {
@@ -87,7 +87,7 @@ export function encode(frame) {
   for (const [name, kind] of list) {
     const value = frame[name] ?? (kind > 8 || kind < 1 ? [] : 0);
     if (kind === TEXT) put(2, value.length);
-    if (kind === 8n) for (const shift of [32n, 0n]) put(4, Number(BigInt.asUintN(32, BigInt(value) >> shift)));
+    if (kind === 8n) for (const shift of [32n, 0n]) put(4, Number((BigInt(value) >> shift) % 2n ** 32n));
     else if (typeof value === "number") put(Number(kind), value);
     else out.set(value, at), at += kind > 0 ? Number(kind) : value.length;
   }
@@ -114,6 +114,6 @@ export function decode(b) {
       : kind > 8 || kind < 1 ? b.subarray(at, at += size)
       : get(size);
   }
-  if (at !== b.length) throw new Error(`a frame of type ${type} has the wrong length`);
+  if (at !== b.length) throw new Error(`frame of type ${type} has the wrong length`);
   return frame;
 }

@@ -26,6 +26,8 @@ type Placer interface {
 	Confirm(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Remove(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	// RequireVersion records that a client requires the version of the room's backend.
+	RequireVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// Untaint records that a backend has dropped its stale copy of a room.
 	Untaint(ctx context.Context, app wire.AppID, roomID wire.RoomID, backendName string) error
 

@@ -28,7 +28,7 @@ export { issueToken } from "./token.js";
  * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`
  * @property {string} [name] the backend's unique name within its app. The default is the host name with a random suffix
  * @property {string} [region] the backend's region
- * @property {string} [version] the version of your program
+ * @property {string} [version] the version of your program, which clients can require
  * @property {number} [capacity] a soft limit on the number of sessions and of rooms, for placing new rooms
  * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
  * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default

@@ -47,11 +47,13 @@ export async function login({ nickname, ...app }) {
 }
 
 /**
- * Creates a room and returns its ID. The backend receives `data`.
- * @param {App & { token: string, data?: string | Uint8Array }} options
+ * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set.
+ * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string }} options
  * @returns {Promise<string>}
  */
-export async function createRoom({ token, data = "", ...app }) {
+export async function createRoom({ token, data = "", backendVersion = "", ...app }) {
   const key = crypto.getRandomValues(new Uint8Array(16)).join(""); // keeps a retry on another node from creating a second room
-  return (await post(app, "create", 30_000, data, { Authorization: token, "Idempotency-Key": key })).stateId;
+  return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
+    Authorization: token, "Idempotency-Key": key,
+  })).stateId;
 }

@@ -19,11 +19,12 @@ export { createRoom, login, Message, RoomError };
  * @property {boolean} [unreliable] use WebTransport if possible, so that `send` can send unreliable messages
  * @property {number} [keep] the maximum bytes of unacknowledged messages; 4 MiB by default
  * @property {string} [version] the version of your program, for the backend
+ * @property {string} [backendVersion] the version that the room's backend must have
  * @property {string} [certificateHash] for WebTransport in development: the SHA-256 of the node's certificate in base64
  * @property {any} [WebSocket] a WebSocket constructor, for runtimes without one
  */
 
-const encoder = new TextEncoder(), decoder = new TextDecoder();
+const encoder = new TextEncoder();
 const LARGEST = 16 << 20; // byte limit for one message, and for all unread messages
 const COST = 64; // bytes of overhead counted per queued message
 const DATAGRAM = 1000; // the largest payload that fits into a datagram on any network
@@ -164,8 +165,8 @@ export class Room {
   async *[Symbol.asyncIterator]() {
     for (;;) {
       for (let m; (m = this.#read());) yield m[0];
-      if (this.#end && this.#end.code !== 1000) throw new RoomError(this.#end);
-      if (this.#end) return;
+      if (this.#end?.code === 1000) return;
+      if (this.#end) throw new RoomError(this.#end);
       await /** @type {Promise<void>} */ (new Promise((resolve) => this.#arrived = resolve));
     }
   }
@@ -239,7 +240,7 @@ export class Room {
    * @returns {Promise<Reconnect>}
    */
   async #connect(node) {
-    const { app, room, version = "", unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
+    const { app, room, version, backendVersion, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
     const token = await this.#getToken(node);
     signal.throwIfAborted();
     const pipe = unreliable && await openWebTransport(node, app, signal, certificateHash) || await openWebSocket(node, app, WebSocket, signal);
@@ -258,10 +259,12 @@ export class Room {
       });
       if (this.#end) return connection.leave();
       this.#next = connection;
+      const required = encoder.encode(backendVersion);
       connection.send({
         type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
         client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seen, name: encoder.encode(room),
         token: encoder.encode(token), version: encoder.encode(version),
+        payload: backendVersion ? Uint8Array.of(required.length >> 8, required.length, ...required) : undefined,
       });
     });
   }
@@ -296,7 +299,7 @@ export class Room {
 
   /** @param {Connection} connection @param {Required<Frame>} frame @param {string} node */
   #handleFrame(connection, { type, flags, seq, index, code, payload, next, down, room }, node) {
-    if (type === CLOSE) connection.end(code, decoder.decode(payload));
+    if (type === CLOSE) connection.end(code, new TextDecoder().decode(payload));
     else if (type === CONNECTED) this.#join(connection, node, next, down, room.toString(36));
     else if (type === DATA) this.#receive(new Message(payload), flags & UNRELIABLE ? 0 : seq);
     else if (type === GAP) this.#miss(index, seq);

@@ -23,7 +23,7 @@ const AVOID_TIME = 300_000; // how long to skip WebTransport after two failures,
 async function open(opened, connection, signal) {
   /** @type {() => void} */
   let giveUp = () => {};
-  const late = new Promise((_, reject) => giveUp = () => reject(new Error("the node does not answer")));
+  const late = new Promise((_, reject) => giveUp = () => reject(new Error("The node does not answer")));
   const timer = setTimeout(giveUp, OPEN_TIME);
   signal.addEventListener("abort", giveUp);
   if (signal.aborted) giveUp();
@@ -71,7 +71,7 @@ let failures = 0, avoidUntil = 0, /** @type {Promise<unknown>} */ attempt = Prom
  * @returns {Promise<Pipe | undefined>}
  */
 export function openWebTransport(node, app, signal, hash) {
-  const mine = attempt.then(async () => {
+  return attempt = attempt.then(async () => {
     if (!globalThis.WebTransport || Date.now() < avoidUntil) return;
     const answer = await fetch(node + "/webtransport.json", { signal: AbortSignal.timeout(OPEN_TIME) }).catch(() => {});
     if (!answer) return; // an unreachable node does not count as a WebTransport failure
@@ -83,8 +83,6 @@ export function openWebTransport(node, app, signal, hash) {
       if (!signal.aborted && ++failures > 1) failures = 0, avoidUntil = Date.now() + AVOID_TIME;
     }
   });
-  attempt = mine;
-  return mine;
 }
 
 /**
