@@ -62,7 +62,7 @@ export async function openWebSocket(node, app, Socket, signal) {
   return pipe;
 }
 
-let failures = 0, avoidUntil = 0, /** @type {Promise<unknown>} */ attempt = Promise.resolve();
+let failures = 0, avoidUntil = 0, /** @type {Promise<any>} */ attempt = Promise.resolve();
 
 /**
  * Opens a WebTransport session, one attempt at a time. Returns undefined if the browser or the node lacks support, and for five
