@@ -35,7 +35,9 @@ type sweeper struct {
 
 func (s *sweeper) sweep(ctx context.Context) error {
 	now := s.cfg.Now()
-	for _, step := range []func(context.Context, time.Time) error{s.sweepRows, s.node.removeExpiredInvites, s.sweepKeys, s.raiseLevel, s.forgetNodes} {
+	for _, step := range []func(context.Context, time.Time) error{
+		s.sweepRows, s.node.removeExpiredInvites, s.sweepKeys, s.sweepBans, s.raiseLevel, s.forgetNodes,
+	} {
 		if err := step(ctx, now); err != nil {
 			return err
 		}

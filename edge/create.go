@@ -30,8 +30,11 @@ var (
 // Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
 // to Config.BackendWait for one to attach.
 //
-// Callers can test the error for api.ErrNoBackend, api.ErrTooManyRooms, api.ErrTooBig, api.ErrVersionsDisabled and api.ErrBusy.
+// Callers can test for the errors that [api.Rooms] lists.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
+	if refusal := r.rooms.CheckBan(q.App, q.User); refusal != nil {
+		return 0, api.BanError(refusal.Reason)
+	}
 	if q.BackendVersion != "" && r.env.Table.Level() < placement.VersionsLevel {
 		return 0, api.ErrVersionsDisabled
 	}
@@ -215,6 +218,8 @@ func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.
 		return 0, room.Refusal(wire.CodeTryLater)
 	case errors.Is(err, api.ErrTooBig):
 		return 0, room.Refusal(wire.CodeTooBig)
+	case errors.As(err, new(api.BanError)):
+		return 0, &client.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
 	}
 	return 0, room.Refusal(wire.CodeInternal)
 }

@@ -25,6 +25,7 @@ func (r *Router) watch(ctx context.Context) {
 			r.env.CallWithRecover(func() { r.applyChange(&changes[i]) })
 			latest = max(latest, changes[i].Index)
 		}
+		r.env.CallWithRecover(func() { r.enforceBans(changes) })
 		index = latest
 		for id, app := range r.changed.take() {
 			r.env.CallWithRecover(func() { r.reconcileBackend(app, id) })
@@ -58,6 +59,24 @@ func (r *Router) applyChange(c *placement.Change) {
 	}
 }
 
+// enforceBans disconnects newly banned users. It scans the rooms only once, regardless of the number of bans in changes.
+func (r *Router) enforceBans(changes []placement.Change) {
+	apps := map[wire.AppID]bool{}
+	for i := range changes {
+		if changes[i].Kind == placement.UserBanned {
+			apps[changes[i].App] = true
+		}
+	}
+	if len(apps) == 0 {
+		return
+	}
+	for _, rm := range r.rooms.All() {
+		if apps[rm.App] {
+			rm.Update(rm.CloseBanned)
+		}
+	}
+}
+
 // reconcileAll reconciles all peers, backends and rooms with the table. The router calls it after falling too far behind to
 // replay the table's individual changes.
 func (r *Router) reconcileAll() {
@@ -72,7 +91,7 @@ func (r *Router) reconcileAll() {
 		r.changed.add(entry.App, entry.ID)
 	}
 	for _, rm := range r.rooms.All() {
-		rm.Update(nil)
+		rm.Update(rm.CloseBanned)
 	}
 }
 

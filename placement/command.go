@@ -48,6 +48,10 @@ const (
 	KindDeleteRecords Kind = 65
 	KindTakeLock      Kind = 66
 	KindDropLock      Kind = 67
+
+	KindPutBan     Kind = 80
+	KindRemoveBan  Kind = 81
+	KindExpireBans Kind = 82
 )
 
 // Outcome is the status of an applied command.

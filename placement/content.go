@@ -73,6 +73,7 @@ type tableState struct {
 	requests  map[wire.LeaseID]*requestLog
 	records   map[string]Record
 	locks     map[string]wire.LeaseID // holders by lock name
+	bans      banSet
 	idleApps  int
 	rows      int
 
@@ -95,6 +96,7 @@ func newTableState() *tableState {
 		requests:  map[wire.LeaseID]*requestLog{},
 		records:   map[string]Record{},
 		locks:     map[string]wire.LeaseID{},
+		bans:      banSet{byUser: map[banKey]Ban{}, appCounts: map[wire.AppID]int{}},
 	}
 }
 

@@ -59,6 +59,9 @@ func sampleCommands() []Command {
 		&DeleteRecords{Name: "certificates"},
 		&TakeLock{Name: "issue", Lease: 3},
 		&DropLock{Name: "issue", Lease: 3},
+		&PutBan{Ban{App: app, User: "eve", Reason: "spam", Expires: 1_700_000_000}},
+		&RemoveBan{App: app, User: "eve"},
+		&ExpireBans{At: 1_700_000_000},
 	}
 }
 

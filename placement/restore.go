@@ -343,7 +343,7 @@ func (s *restorer) readRecords(in *reader) error {
 		}
 		s.c.locks[name] = lease
 	}
-	return nil
+	return s.readList(in, s.readBan)
 }
 
 func (s *restorer) readRequests(in *reader) error {

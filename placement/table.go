@@ -297,6 +297,12 @@ func newCommand(k Kind) Command {
 		return new(TakeLock)
 	case KindDropLock:
 		return new(DropLock)
+	case KindPutBan:
+		return new(PutBan)
+	case KindRemoveBan:
+		return new(RemoveBan)
+	case KindExpireBans:
+		return new(ExpireBans)
 	}
 	return nil
 }

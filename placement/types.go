@@ -171,6 +171,7 @@ const (
 	AppRemoved     // an app was deleted by an operator, or dropped as unused
 	NodesChanged   // a lease opened or ended, or a node was bound, unbound or revoked
 	KeysChanged    // a token key was added, retired or removed
+	UserBanned     // PutBan banned a user of the app
 )
 
 // Change describes one effect of the entry at Index.

@@ -50,6 +50,11 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
 
+		// These handlers are in admin_bans.go.
+		"GET /v1/apps/{app}/bans":    n.withApp(n.listBans),
+		"POST /v1/apps/{app}/bans":   n.withApp(n.banUser),
+		"DELETE /v1/apps/{app}/bans": n.withApp(n.unbanUser),
+
 		// These handlers are in admin_cluster.go.
 		"GET /v1/cluster":                n.clusterStatus,
 		"GET /v1/members":                n.listMembers,

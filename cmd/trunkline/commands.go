@@ -18,6 +18,7 @@ type commands struct {
 	Health   healthCommand   `cmd:"" help:"Exit with status 0 if the node is ready, 1 if not." group:"A running node:"`
 	Members  membersCommand  `cmd:"" help:"List the nodes of a cluster." group:"A running node:"`
 	Apps     appsCommand     `cmd:"" help:"Create, list and change apps." group:"A running node:"`
+	Users    usersCommand    `cmd:"" help:"Ban and unban users." group:"A running node:"`
 	Backends backendsCommand `cmd:"" help:"List backends." group:"A running node:"`
 	Rooms    roomsCommand    `cmd:"" help:"List rooms." group:"A running node:"`
 	Where    whereCommand    `cmd:"" help:"Show which backend has a room." group:"A running node:"`

@@ -24,6 +24,11 @@ var (
 	ErrVersionsDisabled = errors.New("the cluster's feature level is too low for backend versions")
 )
 
+// BanError is returned by [Rooms.Create] for a banned user. The API sends its text to the client.
+type BanError string
+
+func (e BanError) Error() string { return string(e) }
+
 // Tokens issues and verifies tokens. *auth.Tokens implements it.
 type Tokens interface {
 	Mint(app string, id auth.Identity) (string, error)
@@ -81,7 +86,7 @@ type CreateRequest struct {
 // Rooms creates and lists rooms.
 type Rooms interface {
 	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
-	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled and context errors.
+	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError and context errors.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby

@@ -108,6 +108,8 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 		p = problemVersionsDisabled
 	case errors.Is(err, ErrBusy):
 		p = problemBusy
+	case errors.As(err, new(BanError)):
+		p = &problem{status: http.StatusForbidden, code: "banned", message: err.Error()}
 	case errors.Is(err, auth.ErrLoginDisabled):
 		p = problemDisabled
 	case errors.Is(err, auth.ErrUnavailable):

@@ -53,6 +53,10 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 	s := g.newSession(q)
 	g.Update(key, func(r *Room) {
 		s.room = r
+		// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
+		if s.closeReason = g.CheckBan(q.App, q.User); s.closeReason != nil {
+			return
+		}
 		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
 			stats.JoinsRateLimited.Add(1)
 			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}

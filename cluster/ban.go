@@ -1,0 +1,57 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// PutBan creates or replaces a user's ban. It returns placement.ErrNoApp if the app is not in the table.
+func (p *Proposer) PutBan(ctx context.Context, ban placement.Ban) error {
+	err := checkBan(ban)
+	if err == nil {
+		err = outcomeError(p.commitOnce(ctx, &placement.PutBan{Ban: ban}))
+	}
+	if errors.Is(err, placement.ErrFull) {
+		err = fmt.Errorf("the limit of %d bans per app or %d per cluster is reached; lift a ban with 'trunkline users unban'",
+			placement.MaxBansPerApp, placement.MaxBans)
+	}
+	return wrapf(err, "ban user")
+}
+
+// RemoveBan lifts a user's ban. It returns placement.ErrStale if the user has no ban.
+func (p *Proposer) RemoveBan(ctx context.Context, app wire.AppID, user string) error {
+	err := checkBan(placement.Ban{User: user})
+	if err == nil {
+		err = outcomeError(p.commitOnce(ctx, &placement.RemoveBan{App: app, User: user}))
+	}
+	return wrapf(err, "unban user")
+}
+
+func checkBan(ban placement.Ban) error {
+	switch {
+	case ban.User == "" || len(ban.User) > placement.MaxBanUser:
+		return fmt.Errorf("user ID must be 1 to %d bytes, got %d; find the ID with 'trunkline sessions ROOM'", placement.MaxBanUser, len(ban.User))
+	case len(ban.Reason) > placement.MaxBanReason:
+		return fmt.Errorf("reason must be at most %d bytes, got %d; shorten the reason", placement.MaxBanReason, len(ban.Reason))
+	case strings.ContainsFunc(ban.Reason, unicode.IsControl):
+		return fmt.Errorf("reason %q contains a control character; use one line of plain text", ban.Reason)
+	}
+	return nil
+}
+
+// sweepBans frees the space of expired bans. Nodes stop enforcing a ban at its expiry, without waiting for the sweep.
+func (s *sweeper) sweepBans(ctx context.Context, now time.Time) error {
+	expired := s.table.Bans(func(b placement.Ban) bool { return !b.ActiveAt(now.Unix()) })
+	if len(expired) == 0 {
+		return nil
+	}
+	_, err := s.proposer.commit(ctx, &placement.ExpireBans{At: now.Unix()})
+	return err
+}

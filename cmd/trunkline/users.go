@@ -1,0 +1,68 @@
+package main
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+type usersCommand struct {
+	Ban   banCommand     `cmd:"" help:"Disconnect a user on every node, and reject the user until the ban expires."`
+	Unban unbanCommand   `cmd:"" help:"Lift a user's ban."`
+	Bans  banListCommand `cmd:"" help:"List an app's banned users."`
+}
+
+type banCommand struct {
+	adminFlags
+	outputFlags
+	devAppFlag
+	User   string          `arg:"" help:"ID of the user, from 'trunkline sessions'."`
+	For    server.Duration `help:"Duration of the ban, such as 10m or 30d." default:"24h" placeholder:"TIME"`
+	Reason string          `help:"Explanation that the user's clients receive, at most 64 bytes." placeholder:"TEXT"`
+}
+
+func (c *banCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	seconds := int64(c.For.Duration() / time.Second)
+	ban, err := client.BanUser(ctx, app, admin.BanRequest{User: c.User, DurationSeconds: seconds, Reason: c.Reason})
+	if err != nil {
+		return err
+	}
+	return c.print(w, ban, func(t io.Writer) { writeBans(t, ban) })
+}
+
+type unbanCommand struct {
+	adminFlags
+	outputFlags
+	devAppFlag
+	User string `arg:"" help:"ID of the user, from 'trunkline users bans'."`
+}
+
+func (c *unbanCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := client.UnbanUser(ctx, app, c.User); err != nil {
+		return err
+	}
+	return c.print(w, map[string]string{"unbanned": c.User}, func(t io.Writer) { writeRow(t, "unbanned", c.User) })
+}
+
+type banListCommand struct {
+	queryFlags
+	devAppFlag
+}
+
+func (c *banListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	list, err := client.Bans(ctx, app)
+	if err != nil {
+		return err
+	}
+	return c.print(w, list, func(t io.Writer) { writeBans(t, list.Bans...) })
+}
+
+func writeBans(t io.Writer, bans ...admin.Ban) {
+	writeRow(t, "USER", "BANNED UNTIL", "REASON")
+	for _, b := range bans {
+		writeRow(t, b.User, b.Expires.Format(time.RFC3339), orDash(b.Reason))
+	}
+}
