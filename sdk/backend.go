@@ -127,7 +127,7 @@ var (
 	// ErrGone means that the room, the session or the client has ended.
 	ErrGone = errors.New("the room or session has ended")
 	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message.
-	ErrTooBig = errors.New("message exceeds the size limit")
+	ErrTooBig = errors.New("message exceeds the size limit; split the message into smaller parts")
 )
 
 func (l *Login) encode() (json.RawMessage, error) {

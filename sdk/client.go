@@ -102,7 +102,7 @@ const (
 )
 
 // ErrFull means that the send buffer is full of unsent messages, because the connection is slow or down.
-var ErrFull = errors.New("send buffer is full")
+var ErrFull = errors.New("send buffer is full; wait with Client.Flush, or raise ClientConfig.Keep")
 
 // Client is a connection to one room that reconnects automatically. Create one with [NewClient].
 type Client struct {

@@ -284,7 +284,7 @@ func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 func (m *reassembler) add(f *wire.Frame, limit int) ([]byte, error) {
 	if f.Flags&wire.Cont == 0 {
 		if int(f.Size) > limit {
-			return nil, fmt.Errorf("read from node: %w (got %d bytes, limit is %d)", ErrTooBig, f.Size, limit)
+			return nil, fmt.Errorf("read %d bytes from node with a limit of %d: %w", f.Size, limit, ErrTooBig)
 		}
 		*m = reassembler{seq: f.Seq, size: int(f.Size), buf: append([]byte(nil), f.Payload...)}
 		return nil, nil

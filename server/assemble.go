@@ -258,11 +258,25 @@ func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
 		return client.Claims{}, client.ErrKeysOutdated
 	}
 	if err != nil {
-		return client.Claims{}, err
+		return client.Claims{}, explainRejectedToken(err)
 	}
 	app, err := wire.ParseAppID(got.App)
 	if err != nil {
 		return client.Claims{}, fmt.Errorf("parse token audience: %w", err)
 	}
 	return client.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires}, nil
+}
+
+// explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share
+// one text, so that the text does not reveal which apps exist.
+func explainRejectedToken(err error) error {
+	switch {
+	case errors.Is(err, auth.RefusedTime):
+		return client.TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
+	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
+		return client.TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
+	case errors.Is(err, auth.RefusedClaims):
+		return client.TokenError("A claim of the token is missing or too long; check sub, aud, exp, name, room and data in docs/logins.md")
+	}
+	return err
 }

@@ -100,8 +100,8 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 		end   func(w *fixture)
 		want  closeInfo
 	}{
-		"bad token":  {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
-		"other room": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
+		"bad token": {token: "bad", want: closeInfo{wire.CodeBadToken, "Invalid token"}},
+		"other app": {token: "other.bob.x", want: closeInfo{wire.CodeBadToken, string(errOtherApp)}},
 		"no backend": {
 			set:  func(_ *Config, _ *Deps, r *fakeRouter) { r.refusal = &Refusal{Code: wire.CodeNoBackend} },
 			want: closeInfo{wire.CodeNoBackend, "No backend of this app is connected"},

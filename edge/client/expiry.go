@@ -24,8 +24,11 @@ func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
 // room. Otherwise refreshToken closes the connection and returns false.
 func (c *client) refreshToken(token []byte) bool {
 	claims, err := c.srv.deps.Auth.Verify(token)
-	if err != nil || claims.App != c.app || claims.User != c.user || !claims.allowsRoom(c.expiry.room) {
-		c.Close(tokenCloseCode(err), "")
+	if err == nil && (claims.App != c.app || claims.User != c.user || !claims.allowsRoom(c.expiry.room)) {
+		err = errOtherSession
+	}
+	if err != nil {
+		c.rejectToken(err)
 		return false
 	}
 	c.expiry.set(claims.Expires)

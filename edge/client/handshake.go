@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -262,18 +261,14 @@ func (hs *handshake) rejectAppFull() {
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
 func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
 	claims, err := hs.srv.verifyToken(token)
-	if err != nil || !hs.c.app.IsZero() && claims.App != hs.c.app {
-		hs.c.Close(tokenCloseCode(err), "")
+	if err == nil && !hs.c.app.IsZero() && claims.App != hs.c.app {
+		err = errOtherApp
+	}
+	if err != nil {
+		hs.c.rejectToken(err)
 		return claims, false
 	}
 	return claims, hs.applyPolicy(claims)
-}
-
-func tokenCloseCode(err error) wire.Code {
-	if errors.Is(err, ErrKeysOutdated) {
-		return wire.CodeTryLater
-	}
-	return wire.CodeBadToken
 }
 
 // applyPolicy sets the client's app, user and maximum message size. If the node does not serve the app, applyPolicy closes the

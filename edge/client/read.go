@@ -256,7 +256,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 func (n *native) handleData(f *wire.Frame) bool {
 	if f.Flags&wire.Unreliable != 0 {
 		if len(f.Payload) > int(n.c.maxMessage) {
-			n.c.Close(wire.CodeTooBig, "")
+			n.c.rejectMessage(wire.CodeTooBig)
 			return false
 		}
 		if n.acceptUnreliableSeq(f.Seq) {
@@ -282,7 +282,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 	n.repeatSent = false
 	payload, code := n.assemble(f, int(n.c.maxMessage))
 	if code != 0 {
-		n.c.Close(code, "")
+		n.c.rejectMessage(code)
 		return false
 	}
 	if f.Flags&(wire.More|wire.Cont) != 0 {

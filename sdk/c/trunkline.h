@@ -29,7 +29,7 @@ typedef enum {
 	TL_CONNECTING, /* connecting or reconnecting */
 	TL_JOINING,
 	TL_CONNECTED,
-	TL_CLOSED /* the reason is in tl_client.code */
+	TL_CLOSED /* see tl_client.code and tl_client.reason */
 } tl_state;
 
 /* A client's configuration. Every callback receives user. All callbacks except send run only inside tl_update. */
@@ -58,8 +58,10 @@ typedef struct {
 typedef struct {
 	tl_state state;
 	int code;          /* the close code, see docs/close-codes.md */
+	char reason[124];  /* the explanation of the close code, in UTF-8 */
 	size_t kept;       /* bytes of messages that the room has not acknowledged */
 	uint32_t trip;     /* round-trip time in milliseconds */
+	const char *send_error; /* the cause and remedy of the last failed send, or NULL */
 
 	tl_config config;
 	uint64_t now, heard, since, retry, began;
@@ -200,6 +202,19 @@ static inline void tl__closed(tl_client *c, int code) {
 	else c->state = TL_CLOSED;
 }
 
+/* tl__set_reason stores a close reason, truncated to the size of the field. */
+static inline void tl__set_reason(tl_client *c, const void *text, size_t size) {
+	if (size >= sizeof c->reason) size = sizeof c->reason - 1;
+	memcpy(c->reason, text, size);
+	c->reason[size] = 0;
+}
+
+/* tl__fail closes the client after an error that the client itself has detected. */
+static inline void tl__fail(tl_client *c, int code, const char *reason) {
+	tl__set_reason(c, reason, strlen(reason));
+	tl__closed(c, code);
+}
+
 /* tl__find returns the offset of message seq in keep. */
 static inline size_t tl__find(const tl_client *c, uint64_t seq) {
 	size_t at = 0;
@@ -224,7 +239,9 @@ static inline void tl__begin(tl_client *c) {
 	const char *token = c->config.token(c->config.user);
 	size_t room = strlen(c->config.room), size = token ? strlen(token) : 0;
 	size_t version = c->config.backend_version ? strlen(c->config.backend_version) : 0;
-	if (room > 64 || version > 64 || size > 8192) { tl__closed(c, 1008); return; }
+	if (room > 64) { tl__fail(c, 4003, "room name exceeds 64 bytes; shorten config.room"); return; }
+	if (size > 8192) { tl__fail(c, 4002, "token exceeds 8192 bytes; issue a token with fewer claims"); return; }
+	if (version > 64) { tl__fail(c, 1008, "backend version exceeds 64 bytes; shorten config.backend_version"); return; }
 	c->state = TL_JOINING;
 	c->heard = c->since = c->now;
 	c->loose_sent = c->loose_seen = c->acked = c->got = c->timed_at = 0;
@@ -263,7 +280,10 @@ static inline void tl__data(tl_client *c, int flags, uint64_t seq, const uint8_t
 			c->whole_size = 0;
 			p += 4, n -= 4;
 		}
-		if (c->whole_of > TL_MESSAGE || c->whole_size + n > c->whole_of) { tl__closed(c, 1009); return; }
+		if (c->whole_of > TL_MESSAGE || c->whole_size + n > c->whole_of) {
+			tl__fail(c, 1009, "incoming message exceeds TL_MESSAGE; define a larger TL_MESSAGE");
+			return;
+		}
 		memcpy(c->whole + c->whole_size, p, n);
 		c->whole_size += n;
 		if (flags & TL__MORE) return;
@@ -281,7 +301,7 @@ static inline void tl__handle(tl_client *c, int type, int flags, const uint8_t *
 	uint64_t seq = n >= 12 ? tl__get(p + 4, 8) : 0;
 	const char *token;
 	if (type == TL__DATA && n >= 12) tl__data(c, flags, seq, p + 12, n - 12);
-	else if (type == TL__CLOSE && n >= 14) tl__closed(c, (int)tl__get(p + 12, 2));
+	else if (type == TL__CLOSE && n >= 14) tl__set_reason(c, p + 14, n - 14), tl__closed(c, (int)tl__get(p + 12, 2));
 	else if (type == TL__ACK) tl__forget(c, seq + 1, c->queued);
 	else if (type == TL__REPEAT && seq >= tl__first(c)) c->queued = tl__find(c, seq);
 	else if (type == TL__HEARTBEAT && n >= 12) tl__frame(c, TL__HEARTBEAT_ACK, 0, p, 12);
@@ -315,7 +335,7 @@ static inline void tl__stream(tl_client *c, uint64_t offset, const uint8_t *p, s
 	if (!c->greeted && c->in_size >= 10) c->greeted = 1, used = 10;
 	while (c->greeted && (c->state == TL_JOINING || c->state == TL_CONNECTED) && c->in_size - used >= 6) {
 		size = 4 + (size_t)tl__get(c->in + used, 4);
-		if (size < 6 || size > 34816) { tl__closed(c, 1002); return; }
+		if (size < 6 || size > 34816) { tl__fail(c, 1002, "invalid frame size; check the host and port"); return; }
 		if (c->in_size - used < size) break;
 		tl__handle(c, c->in[used + 4], c->in[used + 5], c->in + used + 6, size - 6);
 		used += size;
@@ -373,10 +393,17 @@ static inline tl_state tl_update(tl_client *c, uint64_t now) {
 	return c->state;
 }
 
-/* tl_send sends a message, now or when the client is connected. It returns -1 if the message is too large or too many are kept. */
+static inline int tl__reject_send(tl_client *c, const char *error) {
+	c->send_error = error;
+	return -1;
+}
+
+/* tl_send sends a message, now or when the client is connected. On failure it returns -1 and sets send_error. */
 static inline int tl_send(tl_client *c, const void *data, size_t size) {
 	uint8_t *p = c->keep + c->kept;
-	if (size > TL_LARGEST || c->kept + 18 + size > TL_KEEP || c->state == TL_CLOSED) return -1;
+	if (c->state == TL_CLOSED) return tl__reject_send(c, "client is closed; see tl_client.reason");
+	if (size > TL_LARGEST) return tl__reject_send(c, "message exceeds 32768 bytes; split the message");
+	if (c->kept + 18 + size > TL_KEEP) return tl__reject_send(c, "send buffer is full; retry after tl_update, or define a larger TL_KEEP");
 	p = tl__put(tl__put(tl__put(p, 14 + size, 4), TL__DATA, 1), 0, 5); /* no flags, channel 0 */
 	p = tl__put(p, ++c->last, 8);
 	if (size) memcpy(p, data, size);
@@ -384,10 +411,11 @@ static inline int tl_send(tl_client *c, const void *data, size_t size) {
 	return 0;
 }
 
-/* tl_send_unreliable sends a message that may be lost. It returns -1 if the message is too large or the client is not connected. */
+/* tl_send_unreliable sends a message that may be lost. On failure it returns -1 and sets send_error. */
 static inline int tl_send_unreliable(tl_client *c, const void *data, size_t size) {
 	uint8_t d[19 + TL_UNRELIABLE], *p = d;
-	if (size > TL_UNRELIABLE || c->state != TL_CONNECTED) return -1;
+	if (size > TL_UNRELIABLE) return tl__reject_send(c, "unreliable message exceeds 1000 bytes; use tl_send");
+	if (c->state != TL_CONNECTED) return tl__reject_send(c, "client is not connected; wait for TL_CONNECTED");
 	p = tl__put(tl__put(tl__put(tl__put(p, 0, 1), 14 + size, 4), TL__DATA, 1), TL__LOOSE, 1);
 	p = tl__put(tl__put(p, 0, 4), ++c->loose_sent, 8);
 	if (size) memcpy(p, data, size);
@@ -398,7 +426,7 @@ static inline int tl_send_unreliable(tl_client *c, const void *data, size_t size
 /* tl_close leaves the room. Call tl_update until it returns TL_CLOSED, then close the connection. To avoid loss, first wait until kept is 0. */
 static inline void tl_close(tl_client *c) {
 	static const uint8_t body[14] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1000 >> 8, 1000 & 255};
-	c->closing = 1, c->code = 1000;
+	c->closing = 1, c->code = 1000, c->reason[0] = 0;
 	if (c->state != TL_CONNECTED || tl__frame(c, TL__CLOSE, 0, body, sizeof body)) c->state = TL_CLOSED;
 }
 

@@ -41,5 +41,5 @@ func on_gap():
 	print("messages may be missing")
 
 func on_closed(code):
-	print("closed: ", code)
+	print("closed: ", code, " ", room.close_reason)
 	quit()

@@ -13,7 +13,7 @@ extends Node
 signal connected()                # also emitted after each reconnect
 signal message(data, unreliable)  # a PoolByteArray, and whether it was sent as unreliable
 signal gap()                      # messages may be missing, in either direction: reload the room
-signal closed(code)               # see docs/close-codes.md. After 4002 and 4401, call open with a new token
+signal closed(code)               # see close_reason and docs/close-codes.md. After 4002 and 4401, call open with a new token
 
 enum State { IDLE, WAITING, HANDSHAKE, JOINING, CONNECTED, CLOSED }
 enum { DATA = 2, CLOSE = 3, ACK = 4, REPEAT = 5, HEARTBEAT = 17, HEARTBEAT_ACK = 18, GO_AWAY = 19
@@ -39,6 +39,8 @@ var certificate = null      # an X509Certificate to trust, or null for the proje
 var certificate_name = ""   # the name in the certificate, if that is not the host
 var validate = true         # whether to check the certificate
 var state = State.IDLE
+var close_reason = ""       # the explanation of the last close code
+var send_error = ""         # the cause and remedy of the last failed send
 
 var _host
 var _port
@@ -87,20 +89,29 @@ func open(host, port, room, new_token):
 	_room = room
 	token = new_token
 	_leaving = false
-	_down()
+	if room.to_utf8().size() > 64:
+		_closed(4003, "room name exceeds 64 bytes; shorten the name")
+	else:
+		_down()
 
-# send sends a message, now or when the client is connected. It returns false if the message is too large or too many are kept.
+# send sends a message, now or when the client is connected. On failure it returns false and sets send_error.
 func send(data):
-	if data.size() > LARGEST or _kept.size() >= MOST_KEPT or state == State.CLOSED:
-		return false
+	if state == State.CLOSED:
+		return _reject_send("client is closed; see close_reason")
+	if data.size() > LARGEST:
+		return _reject_send("message exceeds %d bytes; split the message" % LARGEST)
+	if _kept.size() >= MOST_KEPT:
+		return _reject_send("send buffer is full; retry when unacknowledged() is below %d" % MOST_KEPT)
 	_last += 1
 	_kept.append([_last, _data(0, _last, data)])
 	return true
 
-# send_unreliable sends a message that may be lost. It returns false if the message is too large or the client is not connected.
+# send_unreliable sends a message that may be lost. On failure it returns false and sets send_error.
 func send_unreliable(data):
-	if data.size() > LARGEST_UNRELIABLE or state != State.CONNECTED:
-		return false
+	if data.size() > LARGEST_UNRELIABLE:
+		return _reject_send("unreliable message exceeds %d bytes; use send" % LARGEST_UNRELIABLE)
+	if state != State.CONNECTED:
+		return _reject_send("client is not connected; wait for the connected signal")
 	_loose_sent += 1
 	_dtls.put_packet(PoolByteArray([0]) + _data(UNRELIABLE, _loose_sent, data))
 	return true
@@ -120,6 +131,10 @@ func leave():
 		_stream(_frame(CLOSE, 0, b.data_array))
 	else:
 		_closed(1000)
+
+func _reject_send(error):
+	send_error = error
+	return false
 
 func _process(_delta):
 	var now = OS.get_ticks_msec()
@@ -201,7 +216,8 @@ func _down():
 	_pause = int(clamp(2 * _pause, 100, 5000))
 
 # _closed handles a close code. "Elsewhere" is "now" here, because the client knows one host.
-func _closed(code):
+func _closed(code, reason = "Closed"):
+	close_reason = reason
 	var now = code in [1001, 1005, 1006, 1012, 4409]
 	var never = code in [4000, 4002, 4003, 4401, 4403, 4404, 4405, 4406]
 	var later = not now and not never and (code in [1011, 1013] or code >= 3000 and code < 3500 or code >= 4000 and code < 4500)
@@ -244,7 +260,8 @@ func _handle(type, flags, b):
 		CLOSE:
 			b.seek(b.get_position() + 12)
 			_part(_next, 0) # acknowledges it
-			_closed(b.get_u16())
+			var code = b.get_u16()
+			_closed(code, b.get_utf8_string(b.get_available_bytes()))
 		ACK, REPEAT, GAP, LOST:
 			b.get_u32()
 			_numbers(type, b.get_u64())

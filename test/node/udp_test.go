@@ -73,6 +73,20 @@ func TestGodotClientLeavesANodeThatDies(t *testing.T) {
 	}
 }
 
+func TestGodotClientExplainsInvalidInput(t *testing.T) {
+	t.Parallel()
+	const want = `
+False message exceeds 32768 bytes; split the message
+False unreliable message exceeds 1000 bytes; use send
+send buffer is full; retry when unacknowledged() is below 1000
+room name exceeds 64 bytes; shorten the name
+`
+	out, err := godotCommand(t, "testdata/errors.gd").Output()
+	if err != nil || !strings.HasSuffix(string(out), want) {
+		t.Errorf("%v\n%s", err, out)
+	}
+}
+
 func TestCodesMeanTheSameInCAndGodot(t *testing.T) {
 	t.Parallel()
 	for name, program := range map[string]func(*testing.T) *exec.Cmd{
@@ -144,7 +158,7 @@ func TestGodotClientLosesNothing(t *testing.T) {
 	proxy.Rebind() // forces the client to reconnect
 	sendToGodot("after the break")
 	sendToGodot("bye")
-	harness.WaitFor(t, "the end of the Godot client", func() bool { return inGodot.hasPrinted("closed: 1000") })
+	harness.WaitFor(t, "the end of the Godot client", func() bool { return inGodot.hasPrinted("closed: 1000 Closed") })
 	_ = inC.Stdin.Close()
 	if err := errors.Join(inGodot.Wait(), inC.Wait()); err != nil {
 		t.Error(err)

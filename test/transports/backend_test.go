@@ -8,7 +8,9 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -30,12 +32,15 @@ type backend struct {
 	app     harness.App
 	tunnel  *faultnet.TCPProxy // nil unless testCase.cutsTunnel is set
 	players map[string]*player // keyed by user ID
+
+	admin         *admin.Client // of the owner node
+	tokenLifetime time.Duration // 0 for the default
 }
 
 // startBackend starts a backend for a new app, and prepares a player for each client.
 func startBackend(t *testing.T, l layout, clients []clientKind, addrs ...string) *backend {
 	t.Helper()
-	b := &backend{app: harness.NewApp("transports"), players: map[string]*player{}}
+	b := &backend{app: harness.NewApp("transports"), players: map[string]*player{}, admin: l.backend[0].AdminAPI()}
 	for _, k := range clients {
 		b.players[k.name] = &player{clientKind: k, backend: b, user: k.name}
 	}

@@ -7,7 +7,10 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // testCase is a scenario that every client must pass.
@@ -19,6 +22,9 @@ type testCase struct {
 	inject     func(w *fixture, backends []*backend)
 	stopsNode  bool // whether the case stops a node and therefore needs its own cluster
 	cutsTunnel bool // whether the backends connect through a proxy that inject can reset
+	// prepare, if set, runs before the players connect.
+	prepare   func(t *testing.T, b *backend)
+	oneLayout bool // whether the client's node alone decides the outcome, so that one layout suffices
 }
 
 var cases = []testCase{
@@ -33,6 +39,15 @@ var cases = []testCase{
 			b.tunnel.Reset()
 		}
 	}},
+	{name: "banned while connected", run: checkBanWhileConnected, inject: func(w *fixture, backends []*backend) {
+		for _, b := range backends {
+			banPlayers(w.t, b)
+		}
+	}},
+	{name: "banned before joining", oneLayout: true, prepare: banPlayers, run: expectClose(wire.CodeBanned, banReason)},
+	{name: "expired token", oneLayout: true, prepare: useExpiredTokens, run: expectClose(wire.CodeBadToken, "has expired")},
+	{name: "secret of another app", oneLayout: true, prepare: useAnotherSecret, run: expectClose(wire.CodeBadToken, "this app's secret")},
+	{name: "message above the limit", oneLayout: true, prepare: limitMessageSize, run: checkMessageLimit},
 	{name: "node dies", stopsNode: true, run: checkFailover, inject: func(w *fixture, _ []*backend) { w.nodes[0].Kill() }},
 	{name: "node stops as planned", stopsNode: true, run: checkFailover, inject: func(w *fixture, _ []*backend) { w.nodes[0].Terminate() }},
 }
@@ -138,7 +153,7 @@ func checkRejection(ctx context.Context, p *player) error {
 	if err != nil {
 		return err
 	}
-	if joined := len(p.joins.All()); e.Code != 4600 || e.Reason != "You are banned" && p.transport != "udp" || joined != 1 {
+	if joined := len(p.joins.All()); e.Code != 4600 || e.Reason != "You are banned" || joined != 1 {
 		return fmt.Errorf("%v, after %d attempts", e, joined)
 	}
 	return nil

@@ -39,7 +39,8 @@ type player struct {
 }
 
 func (p *player) connect(w *fixture, nodes harness.Cluster, room string) {
-	token, err := sdk.IssueToken(sdk.Secret(p.backend.app.Secret), sdk.UserToken{User: p.user})
+	claims := sdk.UserToken{App: p.backend.app.ID, User: p.user, Lifetime: p.backend.tokenLifetime}
+	token, err := sdk.IssueToken(sdk.Secret(p.backend.app.Secret), claims)
 	harness.Check(w.t, err)
 	p.driver = p.open(w, destination{nodes, p.backend.app, room, token})
 }

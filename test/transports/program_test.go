@@ -72,6 +72,7 @@ func (p *program) onLine(line string) {
 		e.Data, _ = base64.StdEncoding.DecodeString(value)
 	case "closed":
 		_, _ = fmt.Sscan(value, &e.Code)
+		_, e.Reason, _ = strings.Cut(value, " ")
 	}
 	p.add(e)
 }

@@ -57,6 +57,10 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 			} else {
 				layouts["only one node"] = layout{backend: alone, clients: alone}
 			}
+			if c.oneLayout {
+				c.runAll(w, installed, layouts)
+				return
+			}
 			layouts["backend at the same node"] = layout{backend: w.nodes, clients: w.nodes}
 			layouts["backend at another node"] = layout{backend: w.nodes[2:], clients: w.nodes}
 			if testenv.HasTools(t, "node") {
@@ -74,6 +78,9 @@ func (c *testCase) runAll(w *fixture, clients []clientKind, layouts map[string]l
 	for name, l := range layouts {
 		b := c.startBackend(w.t, clients, l)
 		backends = append(backends, b)
+		if c.prepare != nil {
+			c.prepare(w.t, b)
+		}
 		for _, p := range b.players {
 			p.connect(w, l.clients, cmp.Or(c.room, "Café №7"))
 			players[p.user+", "+name] = p

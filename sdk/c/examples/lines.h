@@ -84,6 +84,6 @@ static int run(int argc, char **argv, tl_config config) {
 		if (in && line[0] == '~') tl_send_unreliable(&c, line + 1, strlen(line + 1));
 		else if (in) tl_send(&c, line, strlen(line));
 	}
-	if (c.code != 1000) fprintf(stderr, "closed: %d\n", c.code);
+	if (c.code != 1000) fprintf(stderr, "closed: %d %s\n", c.code, c.reason);
 	return c.code != 1000;
 }

@@ -124,6 +124,17 @@ static int long_names(tl_config config) {
 	return 0;
 }
 
+static int explains_invalid_input(tl_config config) {
+	static const uint8_t large[TL_LARGEST + 1] = {0};
+	config.room = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef+";
+	tl_init(&c, &config);
+	if (!tl_send(&c, large, sizeof large) || !strstr(c.send_error, "split")) return printf("no advice for a large message\n");
+	while (!tl_send(&c, large, 1000)) continue;
+	if (!strstr(c.send_error, "TL_KEEP")) return printf("no advice for a full send buffer\n");
+	if (tl_update(&c, 1) != TL_CLOSED || c.code != 4003 || !strstr(c.reason, "shorten")) return printf("no advice for a long name\n");
+	return 0;
+}
+
 /* The node fails before it reads the client's Close frame. */
 static int leave_dead_node(const tl_config *config) {
 	uint64_t now = 2;
@@ -218,5 +229,6 @@ int main(void) {
 	config.message = on_message;
 	config.gap = on_gap;
 	return early_acknowledgement(&config) || closed_each_time(&config, 4100) || closed_each_time(&config, 1012) || new_token(&config) ||
+		explains_invalid_input(config) ||
 		long_names(config) || busy(config) || acknowledge_close(&config, 4401) || acknowledge_close(&config, 1012) || leave_dead_node(&config) || random_node(config);
 }

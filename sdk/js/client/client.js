@@ -140,7 +140,7 @@ export class Room {
       this.#current?.sendUnreliable(bytes);
       return 0;
     }
-    if (bytes.length > LARGEST) throw new RangeError("message exceeds 16 MiB");
+    if (bytes.length > LARGEST) throw new RangeError("message exceeds 16 MiB: send less");
     if (this.#kept.length && this.buffered + bytes.length + COST * this.#kept.length > this.#keep) {
       throw new DOMException(`${this.buffered} bytes are unacknowledged: send less, or raise the keep option`, "QuotaExceededError");
     }

@@ -27,6 +27,11 @@ test("send rejects invalid data and the client stays usable", async (t) => {
   assert.equal((await socket.frame()).seq, 1);
 });
 
+test("a long room name and an oversized message throw with the limit", (t) => {
+  assert.throws(() => join(t, { room: "x".repeat(65) }), /room name must be 1 to 64 bytes/);
+  assert.throws(() => join(t).room.send(new Uint8Array((16 << 20) + 1)), /exceeds 16 MiB: send less/);
+});
+
 test("a token function may reject without an error", async (t) => {
   const tokens = [Promise.reject(), "t"];
   const { first, events } = join(t, { token: () => tokens.shift() });

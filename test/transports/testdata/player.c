@@ -80,7 +80,7 @@ int main(int argc, char **argv) {
 			size += (size_t)n;
 		}
 	}
-	printf("closed %d\n", c.code);
+	printf("closed %d %s\n", c.code, c.reason);
 	SSL_shutdown(ssl);
 	return 0;
 }

@@ -59,5 +59,5 @@ func on_gap():
 	print("gap")
 
 func on_closed(code):
-	print("closed ", code)
+	print("closed ", code, " ", room.close_reason)
 	quit()
