@@ -171,6 +171,8 @@ type Info struct {
 	Data []byte
 	// Addr is the client's IP address without a port, or empty if unknown.
 	Addr string
+	// Region is the region of the node that the client is connected to.
+	Region string
 	// Transport is the client's transport, such as "websocket" or "tcp".
 	Transport string
 	// RTT is the round-trip time between the client and its node at connect time. It is zero if unknown, as on plain UDP.
@@ -187,13 +189,16 @@ func (s *Session) Info() Info {
 	s.room.mu.Unlock()
 	return Info{
 		Name: string(body.Name), Data: bytes.Clone(body.Data), Addr: string(body.Addr), Transport: string(body.Transport),
-		RTT: time.Duration(body.RTTMs) * time.Millisecond, Version: string(body.Version),
+		RTT: time.Duration(body.RTTMs) * time.Millisecond, Version: string(body.Version), Region: string(body.Region),
 	}
 }
 
 // ClientID returns the client's ID, which is not secret. An SDK client keeps its ID across reconnects. Other clients are
 // assigned a random ID.
 func (s *Session) ClientID() wire.ClientID { return s.client.id }
+
+// Resumed reports whether the client was in the room before this session began, for example on a backend that has failed.
+func (s *Session) Resumed() bool { return s.resumed }
 
 // Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }

@@ -14,7 +14,8 @@ const maxFrameHeader = 128
 // messages.
 type mux struct {
 	*core
-	transport transport
+	transport   transport
+	sendsRegion bool // the peer supports wire.FeatureRegion
 
 	// Guarded by w.Acquire.
 	rooms      map[wire.RoomID]*muxRoom

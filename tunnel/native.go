@@ -11,6 +11,7 @@ type native struct {
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
+	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
 	c.onClose = func(err *Error) {
 		if err.Reason != ReasonPeer {
 			t.sendClose(err.Reason)

@@ -173,6 +173,11 @@ func (r *muxRoom) Open(s *Session) {
 	if len(s.Join) == 0 {
 		f.Payload = new(wire.JoinBody).Append(nil)
 	}
+	var body wire.JoinBody
+	if r.m.sendsRegion && s.Region != "" && body.Decode(f.Payload) == nil {
+		body.Region = []byte(s.Region)
+		f.Payload = body.Append(nil)
+	}
 	r.sendFrame(&f)
 }
 

@@ -136,6 +136,8 @@ type Session struct {
 	Resumed bool
 	// Join is an encoded wire.JoinBody. It may be empty.
 	Join []byte
+	// Region is the region of the client's node. Downlink.Open adds it to Join if the backend supports wire.FeatureRegion.
+	Region string
 }
 
 // Load is a native backend's load report.

@@ -227,6 +227,7 @@ type JoinBody struct {
 	Transport []byte // the client's transport, such as "websocket" or "tcp"
 	RTTMs     uint32 // the client's round-trip time when it joined, in milliseconds; 0 if unknown
 	Version   []byte // version of the client program, at most MaxVersionText bytes
+	Region    []byte // region of the client's node, at most MaxRegion bytes; requires FeatureRegion, and is omitted if empty
 }
 
 // Append appends the encoded body to dst. It panics if Check fails.
@@ -238,13 +239,17 @@ func (b *JoinBody) Append(dst []byte) []byte {
 	dst = appendField(dst, b.Addr)
 	dst = appendField(dst, b.Transport)
 	dst = binary.BigEndian.AppendUint32(dst, b.RTTMs)
-	return appendField(dst, b.Version)
+	dst = appendField(dst, b.Version)
+	if len(b.Region) > 0 {
+		dst = appendField(dst, b.Region)
+	}
+	return dst
 }
 
 // Check returns ErrTooBig if a field exceeds its limit.
 func (b *JoinBody) Check() error {
 	if len(b.Room) > MaxRoomName || len(b.Name) > MaxName || len(b.Data) > MaxJoinData || len(b.Addr) > MaxAddr ||
-		len(b.Transport) > MaxTransport || len(b.Version) > MaxVersionText {
+		len(b.Transport) > MaxTransport || len(b.Region) > MaxRegion || len(b.Version) > MaxVersionText {
 		return ErrTooBig
 	}
 	return nil
@@ -255,6 +260,9 @@ func (b *JoinBody) Decode(p []byte) error {
 	r := reader{b: p}
 	*b = JoinBody{
 		Room: r.field(), Name: r.field(), Data: r.field(), Addr: r.field(), Transport: r.field(), RTTMs: r.u32(), Version: r.field(),
+	}
+	if len(r.b) > 2 { // an encoded region is longer than its length prefix
+		b.Region = r.field()
 	}
 	if err := r.finish(); err != nil {
 		return err

@@ -105,7 +105,7 @@
 //	RegisteredBody  │ backend u64 │ gen u32 │ heartbeat ms u32 │ credit u32 │ lease ms u32 │
 //	ConnectBody     │ app 32 │ client 16 │ next u64 │ seen u64 │ room │ token │ version │ required backend version, unless empty │
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
-//	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │
+//	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │ [region] │
 //
 // The "lease ms" field is reserved and always 0. ConnectBody and JoinBody contain the room's name, which RoomOf converts to
 // the ID used in frames.

@@ -23,6 +23,9 @@ type Features uint32
 // FeatureBackendVersion allows the field ConnectBody.BackendVersion.
 const FeatureBackendVersion Features = 1
 
+// FeatureRegion allows the field JoinBody.Region on a tunnel.
+const FeatureRegion Features = 2
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {
@@ -39,7 +42,7 @@ var (
 
 // OurHello returns the versions and features that this package supports.
 func OurHello() Hello {
-	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion}
+	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion}
 }
 
 // AppendHello appends the encoded hello to dst.

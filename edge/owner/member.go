@@ -118,6 +118,9 @@ func (m *Member) open(sendFrame bool) {
 		m.resume()
 	}
 	if sendFrame {
+		if lease, ok := h.tunnel.env.Table.Lease(m.info.Conn.Node); ok {
+			m.info.Region = lease.Region
+		}
 		h.downlink.Open(m.info)
 		h.room.FlushLater(h.downlink.Conn)
 	}
