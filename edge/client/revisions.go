@@ -26,6 +26,9 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 		hs.countFailure("not_found")
 		hs.rejectHTTP(http.StatusNotFound, "not_found", "")
 		return
+	case r == routeAgent:
+		hs.upgradeForAgent(ctx, room, string(h.query), raw)
+		return
 	case r == routeRoom && !echo:
 		var ok bool
 		if claims, ok = hs.verifyURLToken(h.query); !ok {
@@ -176,10 +179,11 @@ const (
 	routeApp                  // /{appID}: revision A, B or C, depending on the first message
 	routeConnect              // /connect/{appID}: revision D or native, depending on the subprotocol
 	routeRoom                 // /{room}?token=: revision E
+	routeAgent                // /agent/{room}?token=: a plain WebSocket client
 )
 
-// findRoute classifies the path of an upgrade request. It sets app for routeApp and routeConnect. For routeRoom it sets
-// room, which the caller must validate.
+// findRoute classifies the path of an upgrade request. It sets app for routeApp and routeConnect. For routeRoom and
+// routeAgent it sets room, which the caller must validate.
 func findRoute(path []byte) (r route, app wire.AppID, room string) {
 	segment, ok := bytes.CutPrefix(path, []byte("/"))
 	if !ok {
@@ -191,6 +195,9 @@ func findRoute(path []byte) (r route, app wire.AppID, room string) {
 			return routeNone, app, ""
 		}
 		return routeConnect, app, ""
+	}
+	if name, ok := bytes.CutPrefix(segment, []byte("agent/")); ok {
+		return routeAgent, app, string(name)
 	}
 	if bytes.IndexByte(segment, '/') >= 0 {
 		return routeNone, app, ""
