@@ -120,7 +120,7 @@ browser: build ## test the JavaScript client in Chromium
 transports: build ## test every client on every transport
 	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/transports)
 
-examples: build ## test the programs in examples
+examples: build npm ## test the programs in examples
 	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/examples)
 
 cover: ## measure the coverage of the packages in COVERED
@@ -235,11 +235,11 @@ $(OPENSTACK):
 $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 	go build -C test/terraform/testdata/hcloud -o $@ .
 
-npm: $(NODE)/node_modules/.package-lock.json ## install the locked npm packages
+npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) examples/socketio examples/ws) ## install the locked npm packages
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund --ignore-scripts
 	touch $@
 
 clean: ## remove all generated files
-	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules $(JS)/node_modules
+	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules examples/*/node_modules $(JS)/node_modules

@@ -200,6 +200,11 @@ var importRules = []importRule{
 		"every Go backend inherits its dependencies",
 	},
 	{
+		"agent",
+		[]string{"sdk", "wire"},
+		"the agent is an ordinary backend",
+	},
+	{
 		"sdk/js", nil,
 		"it only embeds the JavaScript files",
 	},
@@ -210,7 +215,7 @@ var importRules = []importRule{
 	},
 	{
 		"cmd/trunkline",
-		[]string{"admin", "cluster", "cluster/trust", "cmd/trunkline/demo", "osfile", "sdk", "server", "wire"},
+		[]string{"admin", "agent", "cluster", "cluster/trust", "cmd/trunkline/demo", "osfile", "sdk", "server", "wire"},
 		"the command line parses flags and prints results; package server runs the node",
 	},
 	{
@@ -274,9 +279,9 @@ type dependency struct {
 
 var dependencies = []dependency{
 	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "socket options, file locks and process statistics"},
-	{"golang.org/x/sync", []string{"edge", "auth", "admin", "cluster", "server", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "errgroup; tunnel and sdk avoid it to stay small"},
-	{"golang.org/x/time", []string{"auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rate limits"},
-	{"github.com/gobwas/ws", []string{"edge/client", "tunnel", "sdk", "cmd/trunkline-bench", "test"}, "WebSocket connections"},
+	{"golang.org/x/sync", []string{"agent", "edge", "auth", "admin", "cluster", "server", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "errgroup; tunnel and sdk avoid it to stay small"},
+	{"golang.org/x/time", []string{"agent", "auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rate limits"},
+	{"github.com/gobwas/ws", []string{"agent", "edge/client", "tunnel", "sdk", "cmd/trunkline-bench", "test"}, "WebSocket connections"},
 	{"github.com/quic-go/quic-go", []string{"edge/quicport", "edge/webtransport", "sdk", "cmd/trunkline-bench"}, "QUIC connections"},
 	{"github.com/quic-go/webtransport-go", []string{"edge/webtransport", "cmd/trunkline-bench"}, "WebTransport sessions"},
 	{"github.com/pion/dtls/v4", []string{"edge/udpport", "cmd/trunkline-bench"}, "DTLS connections"},

@@ -57,7 +57,7 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
-	case "dev", "demo", "connect":
+	case "dev", "demo", "connect", "agent":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}

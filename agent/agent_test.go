@@ -1,0 +1,102 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gobwas/ws"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+func newTestRelay(t *testing.T, cfg Config, budget *semaphore.Weighted) *relay {
+	cfg.ServerURL, cfg.Backend = "ws://localhost", sdk.BackendConfig{Addrs: []string{"localhost:7147"}, Secret: "s"}
+	a, err := New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &relay{agent: a, queue: newQueue(budget)}
+	r.ctx, r.stop = context.WithCancelCause(t.Context())
+	return r
+}
+
+func TestInvalidServerURLsAreRejected(t *testing.T) {
+	for _, url := range []string{"localhost:3000", "http://localhost", "ws://{room}.example.com", "ws://ann:pw@localhost"} {
+		if _, err := New(Config{ServerURL: url}); err == nil || !strings.Contains(err.Error(), "invalid server URL") {
+			t.Errorf("%s: got %v", url, err)
+		}
+	}
+}
+
+func TestFullAgentQueueEndsTheSessionAndFreesItsMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, total := range []int64{maxQueuedTotal, maxQueuedPerSession / 2} {
+			budget := semaphore.NewWeighted(total)
+			r := newTestRelay(t, Config{}, budget)
+			for range 2000 {
+				r.enqueue(make([]byte, 1024-messageOverhead))
+			}
+			if got, want := int64(len(r.queue.messages)), min(total, maxQueuedPerSession)/1024; got != want {
+				t.Errorf("queued %d messages, want %d", got, want)
+			}
+			if err := context.Cause(r.ctx); !errors.Is(err, errServerSlow) {
+				t.Errorf("session ended with %v, want %v", err, errServerSlow)
+			}
+			if r.queue.discard(); !budget.TryAcquire(total) {
+				t.Error("the discarded queue still holds part of the budget")
+			}
+		}
+	})
+}
+
+func TestBinaryOptionOverridesTextDetection(t *testing.T) {
+	r := newTestRelay(t, Config{Binary: true}, semaphore.NewWeighted(maxQueuedTotal))
+	r.enqueue([]byte("text"))
+	if m, _ := r.queue.peek(); m.op != ws.OpBinary {
+		t.Errorf("got opcode %v, want binary", m.op)
+	}
+}
+
+func TestSessionEndsAfterServerWait(t *testing.T) {
+	r := newTestRelay(t, Config{ServerWait: 100 * time.Millisecond}, nil)
+	r.url = "ws://127.0.0.1:0"
+	if err := r.connectLoop(); !errors.Is(err, errServerUnreachable) {
+		t.Errorf("got %v, want %v", err, errServerUnreachable)
+	}
+}
+
+func TestOnlyJoinedNamespacesAreRejoined(t *testing.T) {
+	var n namespaces
+	for _, packet := range []string{`40{"a":1}`, "40/left,", "40/denied,", "41/left,", `42["event"]`, "3"} {
+		n.observeClient(message{ws.OpText, []byte(packet)})
+	}
+	n.observeServer(message{ws.OpText, []byte("44/denied,{}")})
+	packets, rejoined, _ := n.beginRejoin()
+	if got := fmt.Sprintf("%s", packets); got != `[40{"a":1}]` {
+		t.Fatalf("resent %s", got)
+	}
+	n.observeServer(message{ws.OpText, []byte("40{}")})
+	<-rejoined
+	for i := range maxNamespaces {
+		n.observeClient(message{ws.OpText, fmt.Appendf(nil, "40/%d,", i)})
+	}
+	if _, _, err := n.beginRejoin(); err == nil || len(n.connectPackets) > maxNamespaces {
+		t.Errorf("kept %d namespaces, with error %v", len(n.connectPackets), err)
+	}
+}
+
+func FuzzParsePacket(f *testing.F) {
+	f.Add("40/chat,{}")
+	f.Fuzz(func(t *testing.T, packet string) {
+		prefix, namespace := parsePacket(message{ws.OpText, []byte(packet)})
+		if len(namespace) > 0 && !strings.HasPrefix(packet, prefix+"/"+string(namespace)) {
+			t.Errorf("parsed %q as %q and %q", packet, prefix, namespace)
+		}
+	})
+}

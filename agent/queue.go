@@ -1,0 +1,90 @@
+package agent
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/gobwas/ws"
+	"golang.org/x/sync/semaphore"
+)
+
+// Limits of the queues, in bytes.
+const (
+	maxQueuedPerSession = 1 << 20 // an empty queue also accepts one larger message
+	maxQueuedTotal      = 256 << 20
+	messageOverhead     = 64 // added to each message's size, so that empty messages also fill a queue
+)
+
+type message struct {
+	op   ws.OpCode
+	data []byte
+}
+
+func (m message) totalCost() int64   { return int64(len(m.data) + messageOverhead) }
+func (m message) sessionCost() int64 { return min(m.totalCost(), maxQueuedPerSession) }
+
+// queue holds a session's messages until they are written to the server. It has one producer and one consumer.
+type queue struct {
+	sessionBudget, totalBudget *semaphore.Weighted
+	pushed                     chan struct{} // wakes the consumer
+
+	mu       sync.Mutex
+	messages []message
+}
+
+func newQueue(totalBudget *semaphore.Weighted) *queue {
+	return &queue{sessionBudget: semaphore.NewWeighted(maxQueuedPerSession), totalBudget: totalBudget, pushed: make(chan struct{}, 1)}
+}
+
+// push waits for space and appends a copy of m. It fails only if ctx ends.
+func (q *queue) push(ctx context.Context, m message) error {
+	if err := q.sessionBudget.Acquire(ctx, m.sessionCost()); err != nil {
+		return err
+	}
+	if err := q.totalBudget.Acquire(ctx, m.totalCost()); err != nil {
+		q.sessionBudget.Release(m.sessionCost())
+		return err
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if err := ctx.Err(); err != nil { // the consumer may have called discard already
+		q.release(m)
+		return err
+	}
+	q.messages = append(q.messages, message{m.op, slices.Clone(m.data)})
+	select {
+	case q.pushed <- struct{}{}:
+	default:
+	}
+	return nil
+}
+
+func (q *queue) peek() (m message, ok bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.messages) == 0 {
+		return m, false
+	}
+	return q.messages[0], true
+}
+
+func (q *queue) pop() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.release(q.messages[0])
+	q.messages[0] = message{}
+	q.messages = q.messages[1:]
+}
+
+// discard drops all messages. The caller must first cancel the producer's context.
+func (q *queue) discard() {
+	for _, ok := q.peek(); ok; _, ok = q.peek() {
+		q.pop()
+	}
+}
+
+func (q *queue) release(m message) {
+	q.sessionBudget.Release(m.sessionCost())
+	q.totalBudget.Release(m.totalCost())
+}

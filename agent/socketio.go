@@ -1,0 +1,93 @@
+package agent
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Prefixes of the Socket.IO packets that join and leave a namespace.
+const (
+	packetConnect      = "40"
+	packetDisconnect   = "41"
+	packetConnectError = "44"
+)
+
+const (
+	maxNamespaces    = 16
+	maxConnectPacket = 8 << 10
+)
+
+var errReconnectSocketIO = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The agent cannot restore the Socket.IO session; reconnect"}
+
+// namespaces records the CONNECT packets of a Socket.IO client. A client sends them only once per connection, so the agent
+// resends them to a restarted server.
+type namespaces struct {
+	mu             sync.Mutex
+	connectPackets map[string][]byte // by namespace
+	exceededLimits bool
+	pendingReplies int
+	rejoined       chan struct{} // closed when pendingReplies reaches zero
+}
+
+// parsePacket returns the prefix and the namespace of a packet such as `40/chat,{}`. The main namespace is empty.
+func parsePacket(m message) (prefix string, namespace []byte) {
+	if m.op != ws.OpText || len(m.data) < 2 {
+		return "", nil
+	}
+	if rest, ok := bytes.CutPrefix(m.data[2:], []byte("/")); ok {
+		namespace, _, _ = bytes.Cut(rest, []byte(","))
+	}
+	return string(m.data[:2]), namespace
+}
+
+func (n *namespaces) observeClient(m message) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch prefix, namespace := parsePacket(m); {
+	case prefix == packetDisconnect:
+		delete(n.connectPackets, string(namespace))
+	case prefix != packetConnect:
+	case len(m.data) > maxConnectPacket || len(n.connectPackets) == maxNamespaces:
+		n.exceededLimits = true
+	case n.connectPackets == nil:
+		n.connectPackets = map[string][]byte{string(namespace): m.data}
+	default:
+		n.connectPackets[string(namespace)] = m.data
+	}
+}
+
+func (n *namespaces) observeServer(m message) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	prefix, namespace := parsePacket(m)
+	if prefix == packetDisconnect || prefix == packetConnectError {
+		delete(n.connectPackets, string(namespace))
+	}
+	if n.pendingReplies > 0 && (prefix == packetConnect || prefix == packetConnectError) {
+		if n.pendingReplies--; n.pendingReplies == 0 {
+			close(n.rejoined)
+		}
+	}
+}
+
+// beginRejoin returns the packets to send first on a new connection. The caller must then wait until rejoined is closed,
+// because Socket.IO disconnects a client that sends an event before the server has replied.
+func (n *namespaces) beginRejoin() (packets [][]byte, rejoined <-chan struct{}, err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.exceededLimits {
+		return nil, nil, errReconnectSocketIO
+	}
+	n.pendingReplies, n.rejoined = len(n.connectPackets), make(chan struct{})
+	if n.pendingReplies == 0 {
+		close(n.rejoined)
+	}
+	return slices.Collect(maps.Values(n.connectPackets)), n.rejoined, nil
+}

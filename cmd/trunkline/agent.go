@@ -1,0 +1,87 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/agent"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type agentCommand struct {
+	URL            string          `arg:"" name:"url" help:"URL of the WebSocket server, such as ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
+	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
+	Node           []string        `help:"Tunnel addresses of one or more nodes." placeholder:"HOST:PORT" default:"localhost:7147"`
+	TLS            string          `name:"tls" help:"TLS mode of the tunnel. 'auto' uses TLS unless every --node is a loopback address." enum:"auto,on,off" default:"auto"`
+	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
+	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
+	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
+	ServerWait     server.Duration `help:"Time that clients stay connected while the WebSocket server is unreachable." placeholder:"TIME" default:"30s"`
+	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
+}
+
+// sdkFieldsToFlags rewrites the hints in the SDK's errors, which name Go fields, for the command line.
+var sdkFieldsToFlags = strings.NewReplacer(
+	"BackendConfig.Secret", "--app-secret-file", "Plain: true", "--tls off", "unset Plain", "set --tls on", "RootCAs", "--ca",
+)
+
+func (c *agentCommand) Run(ctx context.Context, w *cli) error {
+	backend, err := c.backendConfig()
+	if err != nil {
+		return err
+	}
+	backend.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if err, ok := a.Value.Any().(error); ok {
+			return slog.String(a.Key, sdkFieldsToFlags.Replace(err.Error()))
+		}
+		return a
+	}}))
+	a, err := agent.New(agent.Config{ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), Binary: c.Binary, Backend: backend})
+	if err != nil {
+		return usageError{err}
+	}
+	ctx, cancel := w.signalContext(ctx)
+	defer cancel()
+	backend.Log.Info("starting the agent; clients connect to /agent/ROOM?token=TOKEN on a node's client port")
+	if err := a.Run(ctx); err != nil {
+		return errors.New(sdkFieldsToFlags.Replace(err.Error()))
+	}
+	return nil
+}
+
+func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
+	cfg := sdk.BackendConfig{Addrs: c.Node, BackendName: c.Name, Version: c.BackendVersion}
+	if len(c.Name) > wire.MaxBackendName {
+		return cfg, usageErrorf("invalid --name %.64q: must be at most %d bytes", c.Name, wire.MaxBackendName)
+	}
+	if len(c.BackendVersion) > wire.MaxVersionText {
+		return cfg, usageErrorf("invalid --backend-version %.64q: must be at most %d bytes", c.BackendVersion, wire.MaxVersionText)
+	}
+	allLoopback := true
+	for _, addr := range c.Node {
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil || strings.Contains(addr, "/") {
+			return cfg, usageErrorf("invalid --node %.64q: must have the form HOST:PORT, such as edge.example.com:7147", addr)
+		}
+		allLoopback = allLoopback && (host == "localhost" || net.ParseIP(host).IsLoopback())
+	}
+	cfg.Plain = c.TLS == "off" || c.TLS == "auto" && allLoopback
+	if c.AppSecretFile == "" && !allLoopback {
+		return cfg, usageErrorf("--app-secret-file is required for a remote --node; get a secret with 'trunkline apps create'")
+	}
+	secret, err := readOptionalSecret("--app-secret-file", c.AppSecretFile)
+	if err != nil {
+		return cfg, err
+	}
+	cfg.Secret = sdk.Secret(cmp.Or(secret, server.DevSecret))
+	if c.CA != "" {
+		cfg.RootCAs, err = loadCertPool("--ca", c.CA)
+	}
+	return cfg, err
+}
