@@ -42,7 +42,7 @@ func (a fakeAuth) Verify(token []byte) (Claims, error) {
 	parts := strings.Split(string(token), ".")
 	switch {
 	case len(parts) == 3 && parts[0] == "good":
-		return Claims{App: testApp, User: parts[1], Expires: a.expires}, nil
+		return Claims{App: testApp, User: strings.Clone(parts[1]), Expires: a.expires}, nil // the session must not retain the token
 	case len(parts) == 3 && parts[0] == "bound":
 		return Claims{App: testApp, User: parts[1], Name: "Alice", Room: "abc", Data: []byte("data")}, nil
 	case len(parts) == 3 && parts[0] == "other":

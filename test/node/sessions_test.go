@@ -54,13 +54,12 @@ func (f *sessionsFixture) join(t *testing.T, n *harness.Node, user, room string)
 func (f *sessionsFixture) expectOutput(t *testing.T, pattern string, args ...string) (out []byte) {
 	t.Helper()
 	harness.Retry(t, harness.Timeout, func() (err error) {
-		out, err = f.nodes[0].CLI(args...)
+		out, err = f.nodes[0].CLI(append(args, "--admin", f.nodes[0].Admin)...)
 		if text := fmt.Sprint(string(out), err); !regexp.MustCompile(pattern).MatchString(text) {
 			return fmt.Errorf("%v printed %q, want a match for %q", args, text, pattern)
 		}
 		return nil
 	})
-	t.Logf("%v:\n%s", args, out)
 	return out
 }
 
