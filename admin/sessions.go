@@ -23,7 +23,7 @@ type Session struct {
 	User      string  `json:"user"`
 	Name      string  `json:"name,omitempty"` // the user's display name
 	NodeID    string  `json:"nodeId"`
-	Transport string  `json:"transport"` // "websocket", "webtransport", "quic", "tcp" or "udp"
+	Transport string  `json:"transport"` // such as "websocket", "webtransport", "quic", "tcp" or "udp"
 	RTTMillis float64 `json:"rttMillis"` // round-trip time between the client and the node; 0 if not measured
 
 	SessionID string    `json:"sessionId,omitempty"` // empty if the join was rejected

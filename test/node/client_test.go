@@ -134,6 +134,9 @@ func closeCode(err error) wire.Code {
 	if closed, ok := errors.AsType[*legacyclient.CloseError](err); ok {
 		return wire.Code(closed.Code)
 	}
+	if closed, ok := errors.AsType[*sdk.CloseError](err); ok {
+		return closed.Code
+	}
 	return 0
 }
 
