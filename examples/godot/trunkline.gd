@@ -1,0 +1,1 @@
+../../sdk/godot/trunkline.gd

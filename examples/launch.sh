@@ -1,0 +1,34 @@
+# Functions for the run.sh scripts, which source this file from the top of the clone.
+
+children=
+
+# require PROGRAM PRODUCT exits unless PROGRAM is installed.
+require() {
+	command -v "$1" >/dev/null && return
+	echo "start example: '$1' is missing; install $2" >&2
+	exit 1
+}
+
+# background COMMAND... runs a command until the script exits.
+background() {
+	"$@" &
+	children="$! $children"
+}
+
+# start_node builds and starts 'trunkline dev'. It sets $trunkline to the process ID and $ports to the path of the ports file.
+start_node() {
+	require go "Go 1.26"
+	require node "Node 20"
+	echo "Building. The first build takes a few minutes."
+	go build -o bin/ ./cmd/trunkline
+
+	ports=$(mktemp)
+	trap 'rm -f "$ports"; kill $children 2>/dev/null || true' EXIT
+	trap exit INT TERM
+	background bin/trunkline dev --log-level warn --drain 0s --ports-file "$ports" >/dev/null
+	trunkline=$!
+	until [ -s "$ports" ]; do
+		kill -0 $trunkline 2>/dev/null || exit 1
+		sleep 0.1
+	done
+}
