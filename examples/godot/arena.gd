@@ -14,12 +14,17 @@ func _ready():
 	if $Room.certificate.load(ca_file) != OK:
 		show_status("load CA: cannot read '%s'; set ARENA_CA_FILE to the CA file of 'trunkline dev'" % ca_file)
 		return
+	log_in()
+
+func log_in():
 	var url = "http://%s:%d/%s/login/nickname" % [HOST, port_from_environment("ARENA_CLIENT_PORT", 8080), APP]
 	$Login.request(url, ["Content-Type: application/json"], true, HTTPClient.METHOD_POST, to_json({"nickname": "Godot"}))
 
 func on_login(result, status, _headers, body):
 	if result != HTTPRequest.RESULT_SUCCESS:
 		show_status("log in: no response from %s; start 'trunkline dev'" % HOST)
+		yield(get_tree().create_timer(1), "timeout")
+		log_in()
 	elif status != 200:
 		show_status("log in: " + body.get_string_from_utf8())
 	else:
