@@ -7,5 +7,5 @@ import "embed"
 // Files has index.html and the files that it loads, all in the root directory. The server must also serve the JavaScript
 // client there as trunkline.js, for the playground.
 //
-//go:embed *.html *.svg
+//go:embed *.html *.css *.js *.svg
 var Files embed.FS

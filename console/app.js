@@ -1,0 +1,111 @@
+// The console's entry point: routing, the header and redrawing.
+//
+// The URL's hash selects the page, as in #room?room=lobby. A page is a module with these exports, all given the hash's parameters:
+//
+//   view(parameters, data)  describes the page's content
+//   load(parameters)        optional; fetches the data for `view`, and is repeated while the tab is visible
+//   enter(parameters)       optional; runs before the first `view`
+
+import * as disconnects from "./disconnects.js";
+import { h, render } from "./dom.js";
+import { logIn, loginForm, logOut } from "./login.js";
+import * as overview from "./overview.js";
+import * as play from "./playground.js";
+import * as room from "./room.js";
+import * as rooms from "./rooms.js";
+import { changes, redraw, state, update } from "./state.js";
+import { restartStream } from "./stream.js";
+import { appName, count, hasFailed } from "./widgets.js";
+
+const PAGES = new Map(Object.entries({ overview, rooms, room, disconnects, play }));
+const MENU = { overview: "Overview", rooms: "Rooms", disconnects: "Disconnects", play: "Playground" };
+const RELOAD_INTERVAL = 1000;
+
+let route;
+let drawScheduled = false;
+
+function navigate() {
+  const [hashName, query] = location.hash.slice(1).split("?");
+  const name = PAGES.has(hashName) ? hashName : "overview";
+  route = { name, page: PAGES.get(name), parameters: Object.fromEntries(new URLSearchParams(query)) };
+  update({ alert: "" });
+  scrollTo(0, 0);
+}
+
+async function handleHash() {
+  const code = /^#once=(.+)/.exec(location.hash)?.[1];
+  if (code) history.replaceState(null, "", location.pathname);
+  navigate();
+  if (code) await logIn({ code });
+  if (!state.viewer) restartStream();
+}
+
+async function enter(entered) {
+  const { page, parameters } = entered;
+  entered.started = true;
+  page.enter?.(parameters);
+  while (page.load && route === entered) {
+    if (state.connected && state.viewer && !document.hidden) {
+      entered.data = await page.load(parameters).catch((error) => error);
+      redraw();
+    }
+    await new Promise((resolve) => setTimeout(resolve, RELOAD_INTERVAL));
+  }
+}
+
+function content() {
+  if (state.needsLogin) return loginForm();
+  if (!state.live?.samples.length) return h("section.muted", `Connecting to ${location.host}…`);
+  if (!route.started) enter(route);
+  if (route.data instanceof Error) return h("section.bad", route.data.message);
+  if (route.page.load && !route.data) return h("section.muted", "Loading…");
+  return route.page.view(route.parameters, route.data);
+}
+
+function clusterHealth() {
+  if (!state.connected) return h("span.dot.bad", "No connection to the node. Retrying…");
+  const { nodes } = state.live;
+  const failed = nodes.filter(hasFailed);
+  if (failed.length) return h("span.dot.bad", `${failed.length} of ${count(nodes.length, "node")} not responding`);
+  const leader = nodes.length > 1 && nodes.find((node) => node.leader);
+  return h("span.dot.good", count(nodes.length, "node"), leader && `, ${leader.nodeId} leads`);
+}
+
+function appSelector({ role, apps }) {
+  if (role === "app") return apps.map(({ appId }) => h("span.muted", `App ${appName(appId)}`));
+  function onchange({ target }) {
+    update({ app: target.value, live: undefined });
+    location.hash = route.name === "room" ? "rooms" : route.name;
+    navigate();
+    restartStream();
+  }
+  return apps.length > 1 && h("select", { "aria-label": "App", onchange, key: apps.length },
+    h("option", { value: "" }, "All apps"),
+    apps.map(({ appId }) => h("option", { value: appId, selected: appId === state.app }, appName(appId))));
+}
+
+function draw() {
+  drawScheduled = false;
+  const { viewer, live, alert } = state;
+  const current = route.name === "room" ? "rooms" : route.name;
+  const menuLink = ([name, title]) => h("a", { href: `#${name}`, "aria-current": name === current && "page" }, title);
+  document.title = `${MENU[current]} · Trunkline`;
+  render(document.body,
+    h("header.row",
+      h("b", "Trunkline"),
+      viewer && [h("nav", Object.entries(MENU).map(menuLink)), appSelector(viewer)],
+      live && clusterHealth(),
+      viewer?.loggedIn && h("button.compact", { onclick: logOut }, "Log out")),
+    alert && h("div.alert.row.bad", { role: "alert" },
+      h("span.grow", alert),
+      h("button.compact", { onclick: () => update({ alert: "" }) }, "Dismiss")),
+    h("main", { key: state.needsLogin || route }, content()));
+}
+
+changes.addEventListener("change", () => {
+  if (!drawScheduled) requestAnimationFrame(draw);
+  drawScheduled = true;
+});
+addEventListener("hashchange", handleHash);
+document.addEventListener("visibilitychange", restartStream);
+handleHash();

@@ -1,0 +1,117 @@
+// One player of the playground: an ordinary client on the node's client port, and a log of its traffic.
+
+import { redraw, request, state } from "./state.js";
+import { connect } from "./trunkline.js";
+import { count } from "./widgets.js";
+
+const SLOW_ACKNOWLEDGEMENT = 500; // in milliseconds
+const MAX_ENTRIES = 200;
+const MAX_TEXT = 8000; // characters shown of a text message
+const MAX_BINARY = 64; // bytes shown of a binary message
+
+export class Player {
+  /** Entries with `text` and a `kind`: "sent", "received", "note" or "bad". */
+  log = [];
+  room;
+
+  #socket;
+  #user;
+  #bufferedSince = 0;
+  #previousText = "";
+
+  constructor(name) {
+    this.name = name;
+  }
+
+  get status() {
+    return this.room?.status ?? "closed";
+  }
+
+  get waitingForBackend() {
+    return this.status !== "closed" && this.room.buffered > 0 && Date.now() - this.#bufferedSince > SLOW_ACKNOWLEDGEMENT;
+  }
+
+  join(app, roomName) {
+    this.leave();
+    this.log = [];
+    this.#previousText = "";
+    const player = this;
+    class DroppableSocket extends WebSocket {
+      constructor(...parameters) {
+        super(...parameters);
+        player.#socket = this;
+      }
+    }
+    try {
+      const token = () => this.#issueToken(app);
+      this.room = connect({ nodes: state.viewer.clientUrl, app, room: roomName, token, WebSocket: DroppableSocket });
+      this.#logEvents(this.room, roomName);
+    } catch (error) {
+      this.#append("bad", `Cannot join: ${error.message}`);
+    }
+  }
+
+  leave() {
+    this.room?.close();
+    this.room = undefined;
+    redraw();
+  }
+
+  send(text) {
+    try {
+      if (!this.room.buffered) this.#bufferedSince = Date.now();
+      this.room.send(text);
+      this.#append("sent", text);
+    } catch (error) {
+      this.#append("bad", `Cannot send: ${error.message}`);
+    }
+  }
+
+  /** Closes the socket without leaving the room, so the client reconnects. */
+  dropConnection() {
+    const RETRYABLE_CODE = 3000;
+    this.#socket.close(RETRYABLE_CODE);
+  }
+
+  // A session can resume only as the same user.
+  async #issueToken(app) {
+    this.#user ??= `playground-${crypto.getRandomValues(new Uint32Array(1))[0].toString(36)}`;
+    const { token } = await request("POST", `apps/${app}/tokens`, { user: this.#user, name: this.name });
+    return token;
+  }
+
+  #logEvents(room, roomName) {
+    // A room that the player has left emits events until its last message is acknowledged.
+    const on = (event, listener) => room.on(event, (...values) => room === this.room && listener(...values));
+    let connectedText = `Joined ${roomName}.`;
+    on("message", (message) => this.#logMessage(message));
+    on("gap", ({ certain }) => this.#append("note", `Messages from the backend ${certain ? "are" : "may be"} missing.`));
+    on("lost", ({ from, to }) => this.#append("bad", `The backend will not handle ${count(to - from + 1, "message")}.`));
+    on("status", (status, why) => {
+      if (status !== "connected") return this.#append("bad", `${why.reason} (code ${why.code})`);
+      this.#append("note", connectedText);
+      connectedText = "Reconnected.";
+    });
+  }
+
+  // Some backends resend all lines of a room with each new line. The log shows only the new lines.
+  #logMessage(message) {
+    const text = String(message);
+    const repeated = this.#previousText.endsWith("\n") && text.startsWith(this.#previousText) ? this.#previousText.length : 0;
+    this.#previousText = text;
+    if (/[\0-\x08\x0e-\x1f\ufffd]/.test(text.slice(repeated))) this.#append("received", describeBinary(message));
+    else if (text.length > repeated) this.#append("received", text.slice(repeated));
+    else this.#append("note", text ? "Received the same lines again." : "Received an empty message.");
+  }
+
+  #append(kind, text) {
+    this.log.push({ kind, text: text.length > MAX_TEXT ? `… ${text.slice(-MAX_TEXT)}` : text });
+    if (this.log.length > MAX_ENTRIES) this.log.shift();
+    redraw();
+  }
+}
+
+function describeBinary(bytes) {
+  const hex = Array.from(bytes.subarray(0, MAX_BINARY), (byte) => byte.toString(16).padStart(2, "0"));
+  return `${count(bytes.length, "byte")}: ${hex.join(" ")}${bytes.length > MAX_BINARY ? " …" : ""}`;
+}

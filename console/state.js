@@ -1,0 +1,54 @@
+// The state that all pages share, and the calls to the admin API. The JSON types are in the Go package admin.
+
+export const state = {
+  viewer: undefined, // admin.Viewer
+  needsLogin: false,
+  app: "", // the ID of the app selected in the header, or "" for all apps
+  live: undefined, // admin.Live, with the accumulated samples and events
+  connected: false, // whether the live stream is open
+  alert: "", // the error of the last action
+};
+
+/** Emits "change" when the page must be redrawn. */
+export const changes = new EventTarget();
+
+export const redraw = () => changes.dispatchEvent(new Event("change"));
+
+export function update(fields) {
+  Object.assign(state, fields);
+  redraw();
+}
+
+/** Appends the non-empty parameters to a path or to a page's hash. */
+export function withQuery(path, parameters) {
+  const query = String(new URLSearchParams(Object.entries(parameters).filter(([, value]) => value)));
+  return query ? `${path}?${query}` : path;
+}
+
+const REQUEST_TIMEOUT = 30_000;
+
+/** Calls the admin API. The URL is relative, so the console also works under a reverse proxy's path prefix. */
+export async function request(method, path, body) {
+  const response = await fetch(`v1/${path}`, {
+    method,
+    headers: { "Content-Type": "application/json" },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT),
+  }).catch(() => {
+    throw new Error(`no response from ${location.host}; check that the node is running`);
+  });
+  const result = await response.json().catch(() => undefined);
+  if (response.ok) return result;
+  const message = result?.error?.message ?? `status ${response.status} from ${location.host}; check the node and its proxy`;
+  throw Object.assign(new Error(message), { status: response.status });
+}
+
+/** Runs a user's action, and shows a failure at the top of the page. */
+export async function runAction(action) {
+  update({ alert: "" });
+  try {
+    await action();
+  } catch (error) {
+    update({ alert: error.message });
+  }
+}
