@@ -50,34 +50,6 @@ func (w *fixture) startExample(name, dir, program string, args ...string) *harne
 	return backend
 }
 
-// This test follows the first steps of the README.
-func TestWordsTypedDuringACrashArriveOnceAndInOrder(t *testing.T) {
-	testenv.NeedTools(t, "node")
-	w, dir := newFixture(t, 1), t.TempDir()
-	backend := w.startExample("first", dir, "node", "chat/backend.mjs")
-	w.openExample("chat")
-	w.Run(`
-		globalThis.say = (page, text) => {
-			page.line.value = text;
-			page.form.requestSubmit();
-		};
-		await untilBoth((page) => page.state.textContent === "connected");
-		say(ann, "a0");
-		await untilBoth((page) => page.log.textContent.includes(": a0"));`, nil)
-	backend.Kill()
-	w.Run(`for (const i of [1, 2, 3]) say(ann, "a" + i), say(bob, "b" + i);`, nil)
-	w.startExample("second", dir, "node", "chat/backend.mjs")
-	var shown string
-	w.Run(`
-		await untilBoth(({ log }) => /: a3/.test(log.textContent) && /: b3/.test(log.textContent));
-		await untilBoth(({ log }) => log.textContent === ann.log.textContent);
-		return [/a\d$/gm, /b\d$/gm].flatMap((words) => ann.log.textContent.match(words)).join(" ");`, &shown)
-	if want := "a0 a1 a2 a3 b1 b2 b3"; shown != want {
-		t.Errorf("the pages show %q, want %q", shown, want)
-	}
-	w.checkBothStayedConnected()
-}
-
 func TestDrawingContinuesOnTheOtherBackend(t *testing.T) {
 	testenv.NeedTools(t, "node")
 	goProgram := harness.BuildGo(t, "examples/whiteboard")

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"strconv"
 	"sync/atomic"
 	"testing"
@@ -71,6 +72,11 @@ func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...strin
 	server.Start()
 	t.Cleanup(server.Close)
 
+	Start(t, "chromium", chromiumCommand(t, host, program, append(args, server.URL)...), nil)
+	return p
+}
+
+func chromiumCommand(t *testing.T, host *faultnet.Host, program string, args ...string) *exec.Cmd {
 	profile, err := os.MkdirTemp(WorkDir, "") // avoid t.TempDir, because Chromium's helper processes may still be writing during cleanup
 	Check(t, err)
 	args = append(args, "--headless", "--no-first-run", "--disable-background-networking", "--disable-component-update",
@@ -78,10 +84,9 @@ func OpenPageOn(t *testing.T, host *faultnet.Host, program string, args ...strin
 	if os.Getuid() == 0 {
 		args = append(args, "--no-sandbox")
 	}
-	cmd := host.Command(program, append(args, server.URL)...)
+	cmd := host.Command(program, args...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+WorkDir) // a killed Chromium leaves temporary files behind
-	Start(t, "chromium", cmd, nil)
-	return p
+	return cmd
 }
 
 // ServeHTML serves html at the given path on the page's origin.

@@ -1,0 +1,162 @@
+package browser
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+// markup must appear as text wherever the console shows it.
+const markup = "<img src=x>"
+
+func consoleURL(node *harness.Node, hash string) string { return "http://" + node.Admin + "/#" + hash }
+
+func checkFitsPhone(tab *harness.Tab) {
+	tab.Call("Emulation.setDeviceMetricsOverride", harness.Params{"width": 360, "height": 740, "deviceScaleFactor": 1, "mobile": true}, nil)
+	tab.WaitUntil(`innerWidth === 360 && document.documentElement.scrollWidth <= 360`)
+}
+
+// Every subtest also fails if a page logs an error, such as a violation of the content security policy.
+func TestConsole(t *testing.T) {
+	browser, node := harness.StartBrowser(t), harness.NewLocalDev(t).Start()
+	t.Run("no backend", func(t *testing.T) {
+		browser.OpenWindow(t, consoleURL(node, "play")).WaitText("main", "node examples/chat/backend.mjs")
+	})
+	(&fixture{t: t, nodes: harness.Cluster{node}}).startEchoBackend()
+	t.Run("playground", func(t *testing.T) { testPlayground(t, browser, node) })
+	t.Run("room and disconnects", func(t *testing.T) { testRoomAndDisconnects(t, browser, node) })
+	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
+	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
+	t.Run("login and restart", func(t *testing.T) { testLoginAndRestart(t, browser) })
+}
+
+func testRoomAndDisconnects(t *testing.T, browser *harness.Browser, node *harness.Node) {
+	const room = "a/b " + markup
+	for _, name := range []string{markup, "Cleo"} {
+		token, err := sdk.IssueToken(sdk.Secret(harness.DevApp.Secret), sdk.UserToken{User: "id of " + name, Name: name})
+		harness.Check(t, err)
+		client := harness.DevApp.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: room, Token: token})
+		harness.WaitNext(t, "the client to join", &client.Connects)
+	}
+	tab := browser.OpenWindow(t, consoleURL(node, ""))
+	tab.WaitText(".room-tiles a", room+" 2")
+	tab.WaitUntil(`!$(".backend button")`) // dev actions need --bots
+	tab.Click("nav a", "Rooms")
+	tab.WaitText("td a", room)
+	checkFitsPhone(tab)
+	tab.Click("td a", room)
+	tab.WaitText("h1", room)
+	for heading, want := range map[string]string{"Name": markup, "Node": node.Status().NodeID, "Transport": "websocket", "Round trip": " ms"} {
+		tab.WaitText("tr:first-child [data-heading='"+heading+"']", want)
+	}
+	checkFitsPhone(tab)
+
+	tab.Click("td button", "Disconnect")
+	tab.WaitUntil(`$$("tbody tr").length === 1`)
+	tab.Click("button", "Close this room")
+	tab.WaitText("[data-heading=Code]", "4405")
+	tab.Submit("[name=user]", markup)
+	tab.WaitUntil(`$$("tbody tr").length === 1`)
+	for heading, want := range map[string]string{"User": markup, "Room": room, "Code": "4404", "Reason": "operator", "Whose fault": "operator"} {
+		tab.WaitText("[data-heading='"+heading+"']", want)
+	}
+	checkFitsPhone(tab)
+}
+
+// Chromium allows six connections per host, so the seventh tab loads only if hidden tabs close their streams.
+func testEightTabs(t *testing.T, browser *harness.Browser, node *harness.Node) {
+	var tabs []*harness.Tab
+	for range 8 {
+		tab := browser.OpenTab(t, consoleURL(node, "rooms"))
+		tab.WaitText("header", "1 node")
+		tabs = append(tabs, tab)
+	}
+	tabs[0].WaitUntil(`document.hidden`)
+	token := harness.DevApp.IssueToken(t, node, "latecomer")
+	harness.DevApp.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "opened meanwhile", Token: token})
+	tabs[0].Call("Page.bringToFront", harness.Params{}, nil)
+	tabs[0].WaitText("td a", "opened meanwhile")
+}
+
+// fixedPortFlags returns the listen flags that --nodes requires. The ports are below the range that the kernel assigns to other tests.
+func fixedPortFlags(t *testing.T) []string {
+	flags, port := []string{}, 10000+rand.IntN(20000)
+	for _, name := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
+		harness.WaitFor(t, "a free port", func() bool {
+			port++
+			listener, err := net.Listen("tcp", fmt.Sprintf(":%d", port))
+			return err == nil && listener.Close() == nil
+		})
+		flags = append(flags, fmt.Sprintf("--%s-addr=:%d", name, port))
+	}
+	return flags
+}
+
+func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
+	node := harness.NewLocalDev(t, append(fixedPortFlags(t), "--nodes=2", "--bots=8")...)
+	node.Args = slices.DeleteFunc(node.Args, func(arg string) bool { return arg == "--bind-addr" || arg == node.IP })
+	node.Start()
+	tab := browser.OpenWindow(t, consoleURL(node, ""))
+	tab.WaitText("header", "2 nodes")
+	tab.WaitText(".map text", "dev-2")
+	tab.WaitUntil(`$$(".figure strong").slice(0, 4).every((figure) => parseInt(figure.textContent) > 0)`)
+	tab.WaitUntil(`$(".chart .color-0").points.length > 1`)
+	tab.WaitText(".room-tiles a", "arena-1")
+
+	tab.Click("button", "Cut this link")
+	tab.WaitText(".map .link.bad", "dev-1 – dev-2")
+	tab.Click("button", "Stop this backend")
+	tab.WaitText(".events .bad", "The link between dev-1 and dev-2")
+	tab.WaitText(".events .bad", "Backend bot-backend")
+
+	checkFitsPhone(tab)
+	for scheme, color := range map[string]string{"light": "rgb(246, 245, 242)", "dark": "rgb(13, 16, 20)"} {
+		features := []harness.Params{{"name": "prefers-color-scheme", "value": scheme}}
+		tab.Call("Emulation.setEmulatedMedia", harness.Params{"features": features}, nil)
+		tab.WaitUntil(`getComputedStyle(document.body).backgroundColor === "` + color + `"`)
+	}
+}
+
+func testLoginAndRestart(t *testing.T, browser *harness.Browser) {
+	tokenFile := filepath.Join(t.TempDir(), "admin-token")
+	harness.Check(t, os.WriteFile(tokenFile, []byte(strings.Repeat("0123456789abcdef", 2)), 0o600))
+	node := harness.NewServe(t, "--admin-token-file", tokenFile).Start()
+	shop, arcade := harness.NewApp("shop"), harness.NewApp("arcade")
+	shop.StartBackend(t, sdk.Handlers{}, node.Tunnel)
+	arcade.StartBackend(t, sdk.Handlers{}, node.Tunnel)
+	link, err := node.CLI("console", "--admin", "http://"+node.Admin, "--admin-token-file", tokenFile)
+	harness.Check(t, err)
+
+	tab := browser.OpenWindow(t, strings.TrimSpace(string(link)))
+	tab.WaitUntil(`$$(".backend").length === 2 && !location.hash`)
+	tab.WaitUntil(`$("select").value = "` + arcade.ID + `", $("select").dispatchEvent(new Event("change"))`)
+	tab.WaitUntil(`$$(".backend").length === 1`)
+	tab.AllowFailedRequests = true
+	tab.Click("button", "Log out")
+	tab.WaitText("h1", "Log in")
+	tab.Call("Page.navigate", harness.Params{"url": strings.TrimSpace(string(link))}, nil)
+	tab.WaitText(".alert", "already used")
+	tab.Submit("[name=appSecret]", "wrong")
+	tab.WaitText(".alert", "no app has this secret")
+	checkFitsPhone(tab)
+
+	tab.Submit("[name=appSecret]", shop.Secret)
+	tab.WaitText("header", "App "+shop.ID[:12])
+	tab.WaitUntil(`$$(".backend").length === 1 && !$("select") && !$(".alert")`)
+	tab.Click("nav a", "Playground")
+	tab.Click("#player-1 button", "Join")
+	tab.WaitText(".log", "Joined lobby.")
+
+	node.Kill()
+	tab.WaitText("header", "No connection to the node")
+	node.Start()
+	tab.WaitText("header .good", "1 node")
+}

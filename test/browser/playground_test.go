@@ -1,0 +1,88 @@
+package browser
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This test follows the first steps of the README.
+func TestWordsTypedDuringACrashArriveOnceAndInOrder(t *testing.T) {
+	testenv.NeedTools(t, "node")
+	browser, node, dir := harness.StartBrowser(t), harness.NewLocalDev(t).Start(), t.TempDir()
+	w := &fixture{t: t, nodes: harness.Cluster{node}}
+	backend := w.startExample("first", dir, "node", "chat/backend.mjs")
+	windows := map[string]*harness.Tab{}
+	for _, name := range []string{"a", "b"} {
+		windows[name] = browser.OpenWindow(t, consoleURL(node, "play"))
+		windows[name].WaitText("#player-1 .log", "Joined lobby.")
+		windows[name].WaitUntil(`window.neverReloaded = true`)
+	}
+	typeInBoth := func(number string) {
+		for name, window := range windows {
+			window.Submit("#player-1 input", name+number)
+		}
+	}
+	waitInBoth := func(number string) {
+		for _, window := range windows {
+			window.WaitText(".received", ": a"+number)
+			window.WaitText(".received", ": b"+number)
+		}
+	}
+	typeInBoth("0")
+	waitInBoth("0")
+
+	backend.Kill()
+	for _, number := range []string{"1", "2", "3"} {
+		typeInBoth(number)
+	}
+	windows["a"].WaitText(".log", "Waiting for the backend")
+	w.startExample("second", dir, "node", "chat/backend.mjs")
+	typeInBoth("4")
+	waitInBoth("4")
+
+	for name, window := range windows {
+		received := window.WaitUntil(`window.neverReloaded && $$(".received").map((entry) => entry.textContent).join("")`)
+		words := append(regexp.MustCompile(`a\d`).FindAllString(received, -1), regexp.MustCompile(`b\d`).FindAllString(received, -1)...)
+		if got, want := strings.Join(words, " "), "a0 a1 a2 a3 a4 b0 b1 b2 b3 b4"; got != want {
+			t.Errorf("window %s shows %q, want %q", name, got, want)
+		}
+		if log := window.WaitUntil(`$(".log").innerText`); strings.Contains(log, "Reconnected") {
+			t.Errorf("window %s lost its connection:\n%s", name, log)
+		}
+	}
+}
+
+func testPlayground(t *testing.T, browser *harness.Browser, node *harness.Node) {
+	const room = "Café #1?"
+	tab := browser.OpenWindow(t, consoleURL(node, "play"))
+	tab.WaitText("#player-1 .log", "Joined lobby.")
+	tab.Submit("[name=room]", strings.Repeat("x", 65))
+	tab.WaitText("#player-1 .bad", "1 to 64 bytes")
+	tab.Submit("[name=room]", room)
+	tab.WaitText("#player-1 .log", "Joined "+room)
+	tab.Click("#player-2 button", "Join")
+	tab.WaitText("#player-2 .log", "Joined")
+
+	tab.Click("#player-1 button", "Drop connection")
+	tab.Submit("#player-1 input", markup)
+	tab.WaitText("#player-1 .log", "Reconnected.")
+	tab.WaitText("#player-2 .received", markup)
+	tab.Click("#player-2 button", "Leave")
+	tab.WaitText("#player-2 .status", "not joined")
+
+	id, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), room)
+	harness.Check(t, err)
+	for language, roomInCode := range map[string]string{"JavaScript": room, "Go": room, "GDScript": room, "C#": id.String()} {
+		tab.Click("nav button", language)
+		tab.WaitText("button[aria-current]", language)
+		for _, want := range []string{roomInCode, harness.DevApp.ID, node.Client} {
+			tab.WaitText("pre", want)
+		}
+	}
+	checkFitsPhone(tab)
+}
