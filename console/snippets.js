@@ -34,7 +34,7 @@ return client.Run(ctx)`;
 
 const GODOT_DEV_CERTIFICATE = `
 	room.certificate = X509Certificate.new()
-	room.certificate.load("res://ca.crt") # a copy of the CA file of 'trunkline dev'
+	room.certificate.load("res://ca.pem") # a copy of the CA file of 'trunkline dev'
 	room.certificate_name = "localhost"`;
 
 const gdScript = ({ url, app, room, dev }) => `
