@@ -127,3 +127,18 @@ func TestRequiredVersionNeedsItsFeatureLevel(t *testing.T) {
 		}
 	})
 }
+
+// The client's node sees the release before the owner node does, so the route outlives the room's row.
+func TestJoinDuringAReleaseKeepsItsVersion(t *testing.T) {
+	withRollout(t, func(w []*testNode, _ *fakeTunnel) {
+		defer w[1].joinVersion("ann", "1").leave()
+		app := wire.AppIDOf(secret)
+		row, _ := w[1].r.env.Table.Lookup(app, versionedRoom)
+		w[0].placer.pauseReplication(true)
+		w[1].placer.apply(&placement.Release{App: app, Room: versionedRoom, Epoch: row.Epoch})
+		defer w[1].joinVersion("bob", "1").leave()
+		w[0].placer.pauseReplication(false)
+		awaitTimers()
+		w[1].checkRoomVersion("1")
+	})
+}

@@ -143,6 +143,9 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 
 // admitNext completes the oldest waiting join, or rejects the join if the backend has the wrong version.
 func (r *Room) admitNext(row Row) {
+	if row.Backend != r.row.Backend { // a route to a peer can outlive its row
+		row = r.row
+	}
 	s := r.joining[0]
 	r.joining[0], r.joining = nil, r.joining[1:]
 	if s.closeReason = s.checkVersion(row); s.closeReason != nil {
