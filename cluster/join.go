@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"io"
 	"log/slog"
@@ -357,8 +358,8 @@ func (r joinResult) describeError() string {
 	if !strings.Contains(text, r.addr) {
 		text = r.addr + ": " + text
 	}
-	if errors.Is(r.err, io.EOF) {
-		text += " (check that this is a node port, " + defaultNodePort + " by default, and not the gossip port)"
+	if _, notTLS := errors.AsType[tls.RecordHeaderError](r.err); notTLS || errors.Is(r.err, io.EOF) {
+		text += " (check that this is a node port, " + defaultNodePort + " by default, and not the gossip or client port)"
 	}
 	return text
 }

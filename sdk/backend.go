@@ -95,6 +95,8 @@ type Login struct {
 	Nickname *NicknameLogin `json:"nickname,omitempty"`
 	// Google enables logins with a Google ID token.
 	Google *GoogleLogin `json:"google,omitempty"`
+	// OIDC enables logins with ID tokens of OpenID Connect issuers. Each key is the name of a login method, as in /login/NAME.
+	OIDC map[string]OIDCLogin `json:"oidc,omitempty"`
 }
 
 // AnonymousLogin configures anonymous logins.
@@ -110,6 +112,16 @@ type NicknameLogin struct{}
 type GoogleLogin struct {
 	// ClientID is the OAuth client ID that tokens must have as their audience.
 	ClientID string `json:"clientId"`
+}
+
+// OIDCLogin configures logins through an OpenID Connect issuer.
+type OIDCLogin struct {
+	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
+	Issuer string `json:"issuer"`
+	// ClientIDs lists the OAuth client IDs that tokens may have as their audience.
+	ClientIDs []string `json:"clientId"`
+	// JWKS is the URL of the issuer's key set. By default, the node finds the URL through OIDC discovery.
+	JWKS string `json:"jwks,omitempty"`
 }
 
 // CloseError is a close code with a reason. Handlers.Join can return a CloseError to choose how the session is closed. Codes

@@ -91,6 +91,13 @@ type ConnLimit int
 
 const halfOfDescriptors ConnLimit = -1
 
+func (s ConnLimit) String() string {
+	if s == halfOfDescriptors {
+		return "half"
+	}
+	return strconv.Itoa(int(s))
+}
+
 // UnmarshalText implements [encoding.TextUnmarshaler].
 func (s *ConnLimit) UnmarshalText(text []byte) error {
 	if string(text) == "half" {

@@ -74,6 +74,12 @@ func TestDevWarnsOfAWrongPort(t *testing.T) {
 	}
 }
 
+func TestJoinAtAClientPortNamesTheNodePort(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--tls", "off")
+	launchNode(t, "dev", "--key-file", writeKeyFile(t), "--join", a.ports.Client[0]).err.await(t, "check that this is a node port")
+}
+
 func TestDevRedirectsBrowsersFromTheClientPortToTheConsole(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, "dev")
@@ -96,8 +102,9 @@ func TestInvalidLoginSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	const want = "google: clientId contains an empty string"
 	a := startNode(t, "dev")
-	launchBackend(t, a.ports.Tunnel[0], &sdk.Login{Google: &sdk.GoogleLogin{}})
-	a.err.await(t, want)
+	issuers := map[string]sdk.OIDCLogin{"acme": {Issuer: "https://id.example", ClientIDs: []string{"game"}, JWKS: "keys.json"}}
+	launchBackend(t, a.ports.Tunnel[0], &sdk.Login{Google: &sdk.GoogleLogin{}, OIDC: issuers})
+	a.err.await(t, want+"; oidc acme: invalid jwks")
 
 	term, file := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()), writeFile(t, "login.json", `{"google":{"clientId":""}}`, 0o600)
 	if status := runCLI(t, term, "apps", "set", "dev", "--login", file); status != exitFailed || !strings.Contains(term.err.String(), want) {

@@ -364,7 +364,7 @@ func TestListedAppLifecycle(t *testing.T) {
 
 func TestSecondSignalStopsAtOnce(t *testing.T) {
 	t.Parallel()
-	a := startNode(t, "dev", "--drain", "10m")
+	a := startNode(t, "dev", "--drain", "10m", "--log-level", "info")
 	startEcho(t, a)
 	// The node disconnects clients gradually over five minutes, so some are still connected when the second signal arrives.
 	var clients sync.WaitGroup

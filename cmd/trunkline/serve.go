@@ -23,6 +23,17 @@ func (c *serveCommand) Run(ctx context.Context, w *cli) error {
 
 type devCommand struct{ server.DevConfig }
 
+// Help returns the examples that kong prints above the flags.
+func (*devCommand) Help() string {
+	return `Examples:
+
+  trunkline dev                            one node, with the console at http://localhost:7180
+  trunkline dev --bots 20                  with simulated players
+  trunkline dev --nodes 5 --rtt us,eu,ap   five nodes in three simulated regions
+  trunkline dev --allow-remote             reachable from phones in your network
+  trunkline dev --client-addr :9000        with another port for clients`
+}
+
 func (c *devCommand) Run(ctx context.Context, w *cli) error {
 	if err := c.Check(); err != nil {
 		return usageError{err}
@@ -60,7 +71,7 @@ func shortenAppID(_ []string, a slog.Attr) slog.Attr {
 }
 
 type configCommand struct {
-	Check configCheckCommand `cmd:"" help:"Validate the configuration and show where each setting comes from."`
+	Check configCheckCommand `cmd:"" help:"Validate the configuration and show the source and value of each setting."`
 }
 
 type configCheckCommand struct {
@@ -86,15 +97,25 @@ func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) err
 	}
 	var lines []string
 	for _, flag := range k.Flags() {
-		switch origin := src.origin[flag.Name]; {
-		case flag.Name == "help" || flag.Name == "for":
-		case origin == "":
-			lines = append(lines, "--"+flag.Name+": default")
-		default:
-			lines = append(lines, "--"+flag.Name+": from "+origin)
+		if flag.Name != "help" && flag.Name != "for" {
+			lines = append(lines, describeSetting(flag.Name, src.origin[flag.Name], k.FlagValue(flag)))
 		}
 	}
 	slices.Sort(lines)
 	_, err := fmt.Fprintf(w.stdout, "%s\nThe configuration is valid.\n", strings.Join(lines, "\n"))
 	return err
+}
+
+func describeSetting(name, origin string, value any) string {
+	line := "--" + name + ": default"
+	if origin != "" {
+		line = "--" + name + ": from " + origin
+	}
+	if list, ok := value.([]string); ok {
+		value = strings.Join(list, ",")
+	}
+	if value == "" || name == "join" { // --join may hold an invite, which is a secret
+		return line
+	}
+	return fmt.Sprintf("%s (%v)", line, value)
 }

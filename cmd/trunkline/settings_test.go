@@ -78,6 +78,7 @@ func TestInvalidSettingsAreUsageErrors(t *testing.T) {
 		{"serve --advertise-addr a:65535", "--advertise-addr"},
 		{"serve --advertise-addr a:b:c", "--advertise-addr"},
 		{"dev --node-addr 10.0.0.1:7947", "--allow-remote"},
+		{"dev --port 9000", "--client-addr"},
 		{"dev --bots 1001", "--bots 1001"},
 		{"dev --nodes 10", "--nodes"},
 		{"dev --rtt us,eu", "--nodes"},
@@ -130,7 +131,8 @@ func TestConfigCheckShowsSources(t *testing.T) {
 	}
 	for _, want := range []string{
 		"--config: from environment variable TRUNKLINE_CONFIG", "--data-dir: from " + file, "--region: from environment variable TRUNKLINE_REGION",
-		"--tls: from " + file, "--grace: from the command line", "--hold: default", "The configuration is valid.",
+		"--tls: from " + file, "--grace: from the command line", "--hold: default (30s)", "--limit-conns-per-app: default (half)",
+		"The configuration is valid.",
 	} {
 		if !strings.Contains("\n"+term.out.String(), "\n"+want+"\n") {
 			t.Errorf("%q is missing:\n%s", want, term.out.String())

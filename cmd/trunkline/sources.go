@@ -56,6 +56,9 @@ func (s *flagResolver) formatParseError(err error) error {
 	if flag, _, ok := strings.Cut(err.Error(), `: expected value`); ok && strings.HasSuffix(err.Error(), `(<EOL>)`) {
 		return fmt.Errorf("%s requires a value", flag)
 	}
+	if strings.HasPrefix(err.Error(), "unknown flag --port,") && strings.Contains(err.Error(), "--ports-file") {
+		return errors.New("unknown flag --port; use --client-addr :PORT for clients, or --tunnel-addr :PORT for backends")
+	}
 	if s.fileErr != nil && strings.HasSuffix(err.Error(), s.fileErr.Error()) { // kong attributes file errors to an unrelated flag
 		return fmt.Errorf("load --config: %w", s.fileErr)
 	}

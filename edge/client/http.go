@@ -88,6 +88,9 @@ func (hs *handshake) readHead() (n, status int) {
 			hs.reportWrongPort()
 			hs.countFailure("bad_request")
 			return 0, http.StatusBadRequest
+		case len(b) > 0 && pipe.IsTLS(b[0]): // with TLS disabled, the peer would otherwise wait for the handshake timeout
+			hs.countFailure("tls")
+			return 0, http.StatusBadRequest
 		case seen >= maxHead:
 			hs.countFailure("head_too_big")
 			return 0, http.StatusRequestHeaderFieldsTooLarge

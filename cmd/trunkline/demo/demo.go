@@ -178,6 +178,8 @@ messages handled   %5d
     handled twice  %5d  (the next backend gets all messages that were not acknowledged)
 replies received   %5d
     lost           %5d  (replies in flight can be lost in a failure; the SDK then calls OnGap)
+
+Next, run 'trunkline dev --bots 20' and stop a backend in the console.
 `
 
 // waitForReplies waits until b has replied to a new message from every client, and returns the elapsed time.
