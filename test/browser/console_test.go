@@ -113,7 +113,7 @@ func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
 
 	tab.Click("button", "Cut this link")
 	tab.WaitText(".map .link.bad", "dev-1 – dev-2")
-	tab.Click("button", "Stop this backend")
+	tab.Click(".backend:has(a) button", "Stop this backend")
 	tab.WaitText(".events .bad", "The link between dev-1 and dev-2")
 	tab.WaitText(".events .bad", "Backend bot-backend")
 
