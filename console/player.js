@@ -4,6 +4,7 @@ import { redraw, request, state } from "./state.js";
 import { connect } from "./trunkline.js";
 import { count } from "./widgets.js";
 
+const DROP_CODE = 3499; // a close code that browsers may send, and after which the client reconnects
 const SLOW_ACKNOWLEDGEMENT = 500; // in milliseconds
 const MAX_ENTRIES = 200;
 const MAX_TEXT = 8000; // characters shown of a text message
@@ -69,8 +70,7 @@ export class Player {
 
   /** Closes the socket without leaving the room, so the client reconnects. */
   dropConnection() {
-    const RETRYABLE_CODE = 3000;
-    this.#socket.close(RETRYABLE_CODE);
+    this.#socket.close(DROP_CODE);
   }
 
   // A session can resume only as the same user.
@@ -88,6 +88,7 @@ export class Player {
     on("gap", ({ certain }) => this.#append("note", `Messages from the backend ${certain ? "are" : "may be"} missing.`));
     on("lost", ({ from, to }) => this.#append("bad", `The backend will not handle ${count(to - from + 1, "message")}.`));
     on("status", (status, why) => {
+      if (why?.code === DROP_CODE) return this.#append("bad", "Dropped the connection.");
       if (status !== "connected") return this.#append("bad", `${why.reason} (code ${why.code})`);
       this.#append("note", connectedText);
       connectedText = "Reconnected.";
