@@ -138,7 +138,7 @@ func TestTwoLiveNodesWithOneAddress(t *testing.T) {
 		c.Configure = func(_ string, cfg *cluster.Config) { cfg.AdvertiseNode = c.Node("n2").Host.Addr(clustertest.NodePort) }
 		n.Start()
 		c.WaitUntil("it logs which node has its address", func() bool {
-			return strings.Contains(c.Log(), "10.0.0.2:7947 is already the address of node n2: give each node its own address")
+			return strings.Contains(c.Log(), "10.0.0.2:7947 is already the address of node n2; give each node its own address")
 		})
 		n.Crash()
 		c.Configure = nil

@@ -512,7 +512,7 @@ func TestGoldenLog(t *testing.T) {
 	}
 }
 
-// readBatch must never report a size larger than its input.
+// The reported size of a batch must never exceed the size of the input.
 func FuzzReadBatch(f *testing.F) {
 	b := appendEntry(beginBatch(nil), &raft.Log{Index: 7, Term: 2, Data: []byte("data")})
 	f.Add(endBatch(b, 7, 1))
