@@ -105,7 +105,7 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 // checkRoute denies by default, so a new route is closed to apps until Config.AppRoutes lists it.
 //
 // Browsers send a cookie to every port of a host, so a cookie leaks more easily than the admin token. An operator's cookie
-// therefore cannot create credentials or change the cluster.
+// therefore cannot create secrets or invites, or change the cluster.
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
 	switch {
@@ -130,5 +130,8 @@ func limitToApp(r *http.Request, route, app string) error {
 	query.Del("node") // a forwarded request would lose its Caller
 	query.Set("app", app)
 	r.URL.RawQuery = query.Encode()
+	if r.URL.Query().Get("app") != app { // net/url drops all parameters of an overlong query, which would select every app
+		return forbidden.Errorf("authorize request: the query has too many parameters; remove the unused ones")
+	}
 	return nil
 }

@@ -90,6 +90,10 @@ func TestAppSecretOpensOnlyItsOwnApp(t *testing.T) {
 		checkAppScope(t, n, route, bearer(own.Secret), own, victim, session)
 		checkAppScope(t, n, route, http.Header{"Cookie": {cookie}}, own, victim, session)
 	}
+	padded := "GET /v1/rooms?" + strings.Repeat("a&", 9_999) + "a" // one more parameter exceeds the limit of net/url
+	if status, _, body := callAdmin(t, n, padded, bearer(own.Secret), ""); strings.Contains(body, victim.ID) {
+		t.Errorf("a query with 10,000 parameters reveals the other app, with status %d", status)
+	}
 	if after := victimSession(); session == "" || after != session {
 		t.Errorf("the other app's session was %q, and is now %q", session, after)
 	}
