@@ -34,10 +34,7 @@ var importRules = []importRule{
 		".", nil,
 		"the root provides only the version",
 	},
-	{
-		"wire", nil,
-		"almost every package imports wire, and would inherit its dependencies",
-	},
+	{"wire", nil, "almost every package imports wire, and would inherit its dependencies"},
 	{
 		"wire/hathora",
 		[]string{"wire"},
@@ -48,26 +45,11 @@ var importRules = []importRule{
 		[]string{"wire"},
 		"the table and the choice must give the same result on every node, so they see ids and inputs only",
 	},
-	{
-		"histogram", nil,
-		"it is independent of the measured code",
-	},
-	{
-		"ratelimit", nil,
-		"it counts by key, and the caller decides what a key means",
-	},
-	{
-		"panics", nil,
-		"every package that recovers from panics logs them by the same rule",
-	},
-	{
-		"console", nil,
-		"the pages reach the node only through the admin API",
-	},
-	{
-		"osfile", nil,
-		"it is independent of file contents",
-	},
+	{"histogram", nil, "it is independent of the measured code"},
+	{"ratelimit", nil, "it counts by key, and the caller decides what a key means"},
+	{"panics", nil, "every package that recovers from panics logs them by the same rule"},
+	{"console", nil, "the pages reach the node only through the admin API"},
+	{"osfile", nil, "it is independent of file contents"},
 	{
 		"cluster",
 		[]string{"cluster/loglimit", "cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
@@ -83,10 +65,7 @@ var importRules = []importRule{
 		[]string{"cluster/loglimit", "cluster/trust", "panics", "pipe", "ratelimit"},
 		"the port between nodes carries bytes for others and understands none of them",
 	},
-	{
-		"cluster/loglimit", nil,
-		"the parts of a cluster limit repeated log lines by one rule",
-	},
+	{"cluster/loglimit", nil, "the parts of a cluster limit repeated log lines by one rule"},
 	{
 		"cluster/rpc",
 		[]string{"cluster/loglimit", "cluster/nodeport", "panics"},
@@ -107,10 +86,7 @@ var importRules = []importRule{
 		[]string{"cluster", "cluster/nodeport", "cluster/trust", "netsim", "placement", "test/testenv", "wire"},
 		"many nodes in one process, for tests",
 	},
-	{
-		"pipe", nil,
-		"batching socket I/O serves tunnels, clients and links alike, so it knows none of them",
-	},
+	{"pipe", nil, "batching socket I/O serves tunnels, clients and links alike, so it knows none of them"},
 	{
 		"tunnel",
 		[]string{"panics", "pipe", "wire", "wire/hathora"},
@@ -176,19 +152,13 @@ var importRules = []importRule{
 		[]string{"panics", "ratelimit"},
 		"the caller supplies the list of nodes",
 	},
-	{
-		"auth", nil,
-		"authentication depends only on tokens and keys",
-	},
+	{"auth", nil, "authentication depends only on tokens and keys"},
 	{
 		"auth/logins",
 		[]string{"auth", "osfile", "panics"},
 		"it stores only identities",
 	},
-	{
-		"dns/nearest", nil,
-		"the caller supplies all measurements",
-	},
+	{"dns/nearest", nil, "the caller supplies all measurements"},
 	{
 		"admin",
 		[]string{"panics", "wire"},
@@ -204,10 +174,7 @@ var importRules = []importRule{
 		[]string{"sdk", "wire"},
 		"the agent is an ordinary backend",
 	},
-	{
-		"sdk/js", nil,
-		"it only embeds the JavaScript files",
-	},
+	{"sdk/js", nil, "it only embeds the JavaScript files"},
 	{
 		"examples",
 		[]string{"sdk", "wire"},
