@@ -168,7 +168,7 @@ func (f agentFixture) startAgent(serverURL string) *harness.Process {
 	secretFile := filepath.Join(f.TempDir(), "app.secret")
 	harness.Check(f.T, os.WriteFile(secretFile, []byte(f.app.Secret), 0o600))
 	before := len(f.clientNode.Backends(f.app))
-	cmd := exec.Command(harness.Binary(f.T), "agent", "--app-secret-file", secretFile, "--node", f.agentNode.Tunnel, serverURL)
+	cmd := exec.Command(harness.Binary(f.T), "agent", "--server-wait", "5m", "--app-secret-file", secretFile, "--node", f.agentNode.Tunnel, serverURL)
 	agent := harness.Start(f.T, "agent", cmd, nil)
 	harness.WaitFor(f.T, "the agent to attach", func() bool { return len(f.clientNode.Backends(f.app)) > before })
 	return agent
