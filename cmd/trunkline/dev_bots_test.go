@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/server/bots"
 )
 
 // startDevCluster starts `trunkline dev` on fixed ports, which --nodes requires. The ports are below the range that the kernel
@@ -87,7 +86,7 @@ func TestBotsSurviveAStoppedBackendAndACutLink(t *testing.T) {
 	startEcho(t, a)
 	a.expectEcho(t, "hello\n", "arena-1") // the bots have a room of the same name
 	for _, b := range pollAdmin(t, "the echo backend", backends, func(list []admin.Backend) bool { return len(list) == 3 }) {
-		if b.App != bots.App.String() {
+		if b.App == devAppID {
 			a.expectPostStatus(t, fmt.Sprintf("/v1/dev/backends/%d/stop", b.ID), http.StatusBadRequest)
 		}
 	}
