@@ -19,12 +19,18 @@ type SDKBackend struct {
 // handlers sets neither Load nor NewRoom, the backend accepts every room.
 func (a App) StartBackend(t *testing.T, handlers sdk.Handlers, addrs ...string) *SDKBackend {
 	t.Helper()
+	return a.StartVersionedBackend(t, "", handlers, addrs...)
+}
+
+// StartVersionedBackend is like StartBackend, but the backend states a version.
+func (a App) StartVersionedBackend(t *testing.T, version string, handlers sdk.Handlers, addrs ...string) *SDKBackend {
+	t.Helper()
 	if handlers.Load == nil && handlers.NewRoom == nil {
 		handlers.Load = func(*sdk.Room) error { return nil }
 	}
 	b := new(SDKBackend)
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: addrs, InOrder: true, Plain: true, Secret: sdk.Secret(a.Secret), OnAttached: b.Attached.Add,
+		Addrs: addrs, InOrder: true, Plain: true, Secret: sdk.Secret(a.Secret), Version: version, OnAttached: b.Attached.Add,
 	}, handlers)
 	Check(t, err)
 	b.Stop = Go(t, func(ctx context.Context) {

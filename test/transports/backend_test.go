@@ -35,19 +35,23 @@ type backend struct {
 
 	admin         *admin.Client // of the owner node
 	tokenLifetime time.Duration // 0 for the default
+
+	layout          layout
+	createdRoom     string // if set, the players join this room
+	requiredVersion string // the backend version that the players require
 }
 
 // startBackend starts a backend for a new app, and prepares a player for each client.
 func startBackend(t *testing.T, l layout, clients []clientKind, addrs ...string) *backend {
 	t.Helper()
-	b := &backend{app: harness.NewApp("transports"), players: map[string]*player{}, admin: l.backend[0].AdminAPI()}
+	b := &backend{layout: l, app: harness.NewApp("transports"), players: map[string]*player{}, admin: l.backend[0].AdminAPI()}
 	for _, k := range clients {
 		b.players[k.name] = &player{clientKind: k, backend: b, user: k.name}
 	}
 	if l.javaScript {
 		b.startJavaScript(t, addrs)
 	} else {
-		b.app.StartBackend(t, sdk.Handlers{Join: b.onJoin, Message: b.onMessage}, addrs...)
+		b.app.StartVersionedBackend(t, newVersion, sdk.Handlers{Join: b.onJoin, Message: b.onMessage}, addrs...)
 	}
 	return b
 }
@@ -56,7 +60,7 @@ func startBackend(t *testing.T, l layout, clients []clientKind, addrs ...string)
 // confirmation on standard input. This ensures that the test records the event before the client sees a reply.
 func (b *backend) startJavaScript(t *testing.T, addrs []string) {
 	cmd := exec.Command("node", append([]string{"testdata/backend.mjs"}, addrs...)...)
-	cmd.Env = append(os.Environ(), "APP_SECRET="+b.app.Secret)
+	cmd.Env = append(os.Environ(), "APP_SECRET="+b.app.Secret, "BACKEND_VERSION="+newVersion)
 	confirmations, err := cmd.StdinPipe()
 	harness.Check(t, err)
 	program := harness.Start(t, "backend-"+b.app.ID[:8], cmd, func(line string) {

@@ -48,6 +48,8 @@ var cases = []testCase{
 	{name: "expired token", oneLayout: true, prepare: useExpiredTokens, run: expectClose(wire.CodeBadToken, "has expired")},
 	{name: "secret of another app", oneLayout: true, prepare: useAnotherSecret, run: expectClose(wire.CodeBadToken, "this app's secret")},
 	{name: "message above the limit", oneLayout: true, prepare: limitMessageSize, run: checkMessageLimit},
+	{name: "required version", prepare: requireNewVersion, run: checkRequiredVersion},
+	{name: "wrong version", prepare: requireOldVersion, run: expectClose(wire.CodeBackendVersion, newVersion)},
 	{name: "node dies", stopsNode: true, run: checkFailover, inject: func(w *fixture, _ []*backend) { w.nodes[0].Kill() }},
 	{name: "node stops as planned", stopsNode: true, run: checkFailover, inject: func(w *fixture, _ []*backend) { w.nodes[0].Terminate() }},
 }

@@ -30,9 +30,10 @@ type clientKind struct {
 
 // destination identifies the room and the nodes that a client connects to.
 type destination struct {
-	nodes       harness.Cluster
-	app         harness.App
-	room, token string
+	nodes          harness.Cluster
+	app            harness.App
+	room, token    string
+	backendVersion string
 }
 
 // event is a notification from a client to its application.

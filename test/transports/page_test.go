@@ -26,6 +26,7 @@ func browserClientKind(name, transport string) clientKind {
 	return clientKind{name: name, transport: transport, tools: []string{"chromium"}, open: func(w *fixture, at destination) driver {
 		options, _ := json.Marshal(map[string]any{
 			"nodes": at.nodes.URLs(), "app": at.app.ID, "room": at.room, "token": at.token, "unreliable": transport == "webtransport",
+			"backendVersion": at.backendVersion,
 		})
 		id := lastPageClient.Add(1)
 		c := &pageClient{page: w.page, id: fmt.Sprintf("players[%d]", id)}

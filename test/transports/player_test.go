@@ -42,7 +42,7 @@ func (p *player) connect(w *fixture, nodes harness.Cluster, room string) {
 	claims := sdk.UserToken{App: p.backend.app.ID, User: p.user, Lifetime: p.backend.tokenLifetime}
 	token, err := sdk.IssueToken(sdk.Secret(p.backend.app.Secret), claims)
 	harness.Check(w.t, err)
-	p.driver = p.open(w, destination{nodes, p.backend.app, room, token})
+	p.driver = p.open(w, destination{nodes, p.backend.app, room, token, p.backend.requiredVersion})
 }
 
 func (p *player) sendText(messages ...string) error {

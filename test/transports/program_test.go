@@ -55,7 +55,7 @@ func openProgram(t *testing.T, at destination, path string, args ...string) *pro
 		_, port, _ := net.SplitHostPort(n.UDP)
 		cmd.Args = append(cmd.Args, port)
 	}
-	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+at.nodes[0].CAFile, "HOME="+t.TempDir())
+	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+at.nodes[0].CAFile, "HOME="+t.TempDir(), "BACKEND_VERSION="+at.backendVersion)
 	p := new(program)
 	p.process = harness.Start(t, filepath.Base(path), cmd, p.onLine)
 	p.in = p.process.Stdin

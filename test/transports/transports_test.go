@@ -82,7 +82,7 @@ func (c *testCase) runAll(w *fixture, clients []clientKind, layouts map[string]l
 			c.prepare(w.t, b)
 		}
 		for _, p := range b.players {
-			p.connect(w, l.clients, cmp.Or(c.room, "Café №7"))
+			p.connect(w, l.clients, cmp.Or(b.createdRoom, c.room, "Café №7"))
 			players[p.user+", "+name] = p
 		}
 	}

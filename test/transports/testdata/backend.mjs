@@ -11,7 +11,8 @@ function report(event) {
   return new Promise((resolve) => unconfirmed.push(resolve));
 }
 
-serve({ nodes: process.argv.slice(2), secret: process.env.APP_SECRET, plain: true, log: new console.Console(process.stderr) }, {
+const { APP_SECRET: secret, BACKEND_VERSION: version } = process.env;
+serve({ nodes: process.argv.slice(2), secret, version, plain: true, log: new console.Console(process.stderr) }, {
   async join(room, { user, info }) {
     await report({ user, join: { transport: info.transport, addr: info.address } });
     if (room.name === "banned") throw new CloseError(4600, "You are banned");

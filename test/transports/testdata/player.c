@@ -51,6 +51,7 @@ int main(int argc, char **argv) {
 	if (argc < 4 || getentropy(config.client_id, sizeof config.client_id)) return 2;
 	config.room = argv[1], token = argv[2], ports = argv + 3, count = argc - 3, host = "127.0.0.1";
 	config.token = get_token, config.message = print_event, config.gap = say_gap;
+	config.backend_version = getenv("BACKEND_VERSION");
 	config.connect = connect_next, config.send = dtls_send, config.receive = dtls_receive;
 	context = SSL_CTX_new(DTLS_client_method());
 	SSL_CTX_set_options(context, SSL_OP_NO_QUERY_MTU);
