@@ -24,7 +24,7 @@ const (
 // the test can detect delays.
 func TestLostUnreliableMessageDelaysNoLaterOne(t *testing.T) {
 	direct := harness.NewLocalDev(t).Start()
-	b := startBackend(t, layout{}, clients, direct.Tunnel)
+	b := startBackend(t, layout{backend: harness.Cluster{direct}}, clients, direct.Tunnel)
 	for _, k := range clients {
 		node, p := *direct, b.players[k.name]
 		addr := map[string]*string{"quic": &node.Client, "udp": &node.UDP}[k.transport]
