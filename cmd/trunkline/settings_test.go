@@ -130,8 +130,9 @@ func TestConfigCheckShowsSources(t *testing.T) {
 		t.Fatalf("status %d: %s", status, term.err.String())
 	}
 	for _, want := range []string{
-		"--config: from environment variable TRUNKLINE_CONFIG", "--data-dir: from " + file, "--region: from environment variable TRUNKLINE_REGION",
-		"--tls: from " + file, "--grace: from the command line", "--hold: default (30s)", "--limit-conns-per-app: default (half)",
+		"--config: from environment variable TRUNKLINE_CONFIG (" + file + ")", "--data-dir: from " + file + " (/var/lib/trunkline)",
+		"--region: from environment variable TRUNKLINE_REGION (eu)",
+		"--tls: from " + file + " (off)", "--grace: from the command line (2s)", "--hold: default (30s)", "--limit-conns-per-app: default (half)",
 		"The configuration is valid.",
 	} {
 		if !strings.Contains("\n"+term.out.String(), "\n"+want+"\n") {
