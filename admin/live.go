@@ -71,7 +71,7 @@ type Sample struct {
 
 // Rates holds the traffic of all apps, per second.
 type Rates struct {
-	Messages float64 `json:"messages"` // from and to clients
+	Messages float64 `json:"messages"` // counted for each recipient, at each node that forwards the message
 	Joins    float64 `json:"joins"`
 	Leaves   float64 `json:"leaves"`
 }

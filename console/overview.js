@@ -34,7 +34,7 @@ function figures(samples) {
     figure("Rooms", samples, "rooms"),
     figure("Backends", samples, "backends"),
     hasRates && [
-      figure("Messages a second", rates, "messages"),
+      figure("Frames a second", rates, "messages"),
       figure("Joins a second", rates, "joins"),
       figure("Leaves a second", rates, "leaves"),
     ],

@@ -68,7 +68,7 @@ func (r *Router) OccupiedRooms(app *wire.AppID) (rooms []OccupiedRoom) {
 	return rooms
 }
 
-// Traffic returns the number of messages from and to this node's clients, and the number of their joins.
+// Traffic returns the number of messages that this node has forwarded, and the number of joins by its clients.
 func (r *Router) Traffic() (messages, joins int64) {
 	s := &r.env.Stats
 	return int64(s.FramesDown.Load() + s.FramesUp.Load()), int64(s.Joins.Load())
