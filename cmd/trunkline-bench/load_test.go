@@ -53,9 +53,9 @@ func TestClosedLoopMeasuresRateAndLatency(t *testing.T) {
 
 func TestFaultyServerFailsTheMeasurement(t *testing.T) {
 	for want, alter := range map[string]func([]byte) []byte{
-		"corrupted":    bytes.ToUpper,
-		"out of order": func(message []byte) []byte { return setHeader(message, 99, 0) },
-		"lost":         func([]byte) []byte { return nil },
+		"corrupted":      bytes.ToUpper,
+		"out of order":   func(message []byte) []byte { return setHeader(message, 99, 0) },
+		"did not arrive": func([]byte) []byte { return nil },
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := newTestWorkload(t, 64, alter)

@@ -58,10 +58,12 @@ func pollAdmin[T any](t *testing.T, what string, get func(context.Context) (T, e
 	}
 }
 
-func hasResumedLink(s admin.ClusterStatus) bool {
-	return slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool {
-		return slices.ContainsFunc(n.Links, func(l admin.Link) bool { return l.Breaks > 0 && l.Connected })
-	})
+func hasConnectedLink(minBreaks int) func(admin.ClusterStatus) bool {
+	return func(s admin.ClusterStatus) bool {
+		return slices.ContainsFunc(s.Nodes, func(n admin.NodeStatus) bool {
+			return slices.ContainsFunc(n.Links, func(l admin.Link) bool { return int(l.Breaks) >= minBreaks && l.Connected })
+		})
+	}
 }
 
 func TestBotsSurviveAStoppedBackendAndACutLink(t *testing.T) {
@@ -75,10 +77,11 @@ func TestBotsSurviveAStoppedBackendAndACutLink(t *testing.T) {
 	allPlaying := func(list []admin.Backend) bool { return len(list) == 2 && list[0].Sessions+list[1].Sessions == 12 }
 	list := pollAdmin(t, "all bots to join", backends, allPlaying)
 
+	pollAdmin(t, "the link to connect", client.ClusterStatus, hasConnectedLink(0))
 	busiest := slices.MaxFunc(list, func(a, b admin.Backend) int { return a.Rooms - b.Rooms }).ID
 	a.expectPostStatus(t, fmt.Sprintf("/v1/dev/backends/%d/stop", busiest), http.StatusNoContent)
 	a.expectPostStatus(t, "/v1/dev/links/dev-2/dev-1/cut", http.StatusNoContent)
-	pollAdmin(t, "the link to break and resume", client.ClusterStatus, hasResumedLink)
+	pollAdmin(t, "the link to break and resume", client.ClusterStatus, hasConnectedLink(1))
 	pollAdmin(t, "the backend to restart", backends, func(list []admin.Backend) bool {
 		return allPlaying(list) && list[0].ID != busiest && list[1].ID != busiest
 	})
