@@ -77,6 +77,8 @@ UNIT     = $$(go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/fa
 GO_TEST := go test -count=1 -timeout 20m -v
 # The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
 RACE    := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
+# Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.
+RACE_ENV := GOGC=400 GORACE=clear_shadow_mmap_threshold=33554432
 
 build-race:
 	CGO_ENABLED=1 go build $(RACE) -o $(BUILD)/race/ ./cmd/trunkline
@@ -86,7 +88,7 @@ compile-unit:
 
 # Tests that measure memory skip under the race detector, so the second command runs the skipped tests without it.
 unit: ## run the tests of each package with the race detector
-	@$(call logged,unit,env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env CGO_ENABLED=0' $(UNIT))
+	@$(call logged,unit,env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)' $(UNIT))
 	@skipped=$$(sed -nE 's/^--- SKIP: ([^ ]+).*/\1/p' $(BUILD)/logs/unit.log | paste -sd '|' -); [ -z "$$skipped" ] || \
 	go test -count=1 -run "^($$skipped)$$" $$(grep -rlE "^func ($$skipped)\(" --include='*_test.go' ./* | sed 's,/[^/]*$$,,' | sort -u)
 

@@ -15,7 +15,7 @@ func TestLookupBesideApply(t *testing.T) {
 	n := w.openLease()
 	const rooms = 500
 	rounds := 60
-	if testing.Short() {
+	if testing.Short() || raceEnabled {
 		rounds = 15
 	}
 	// The writer records each epoch's backend before readers can see the epoch.

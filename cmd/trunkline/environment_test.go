@@ -14,12 +14,14 @@ func TestEnvironmentDoesNotChangeCommands(t *testing.T) {
 	if status := runCLI(t, term, "apps", "delete", "dev"); status != exitFailed || !strings.Contains(term.err.String(), "canceled") {
 		t.Errorf("TRUNKLINE_YES: status %d: %s", status, term.err.String())
 	}
+	var env []string
 	for _, variable := range []string{"NAME", "SECRET", "SECRET_FILE", "MAX_STATES", "TOKEN_FILE", "APP", "NODE", "JSON", "FOR"} {
-		for _, args := range []string{"key add", "apps set dev --max-message 1KiB", "apps create", "connect abc", "rooms", "config check"} {
-			_, src, err := parseArgs(t, newTestCLI("", "TRUNKLINE_"+variable, "true"), strings.Fields(args)...)
-			if err != nil || len(src.origin) != 0 {
-				t.Errorf("TRUNKLINE_%s changes `trunkline %s`: %v, %v", variable, args, src.origin, err)
-			}
+		env = append(env, "TRUNKLINE_"+variable, "true")
+	}
+	for _, args := range []string{"key add", "apps set dev --max-message 1KiB", "apps create", "connect abc", "rooms", "config check"} {
+		_, src, err := parseArgs(t, newTestCLI("", env...), strings.Fields(args)...)
+		if err != nil || len(src.origin) != 0 {
+			t.Errorf("the environment changes `trunkline %s`: %v, %v", args, src.origin, err)
 		}
 	}
 }
