@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -46,6 +47,9 @@ type Agent struct {
 	queueBudget *semaphore.Weighted // bytes in the queues of all sessions
 	warnings    rate.Sometimes
 	relays      sync.WaitGroup
+
+	activeRelays  sync.Map                  // set of *relay
+	flushDeadline atomic.Pointer[time.Time] // nil until shutdown begins
 }
 
 // New validates cfg and returns an agent.
@@ -78,10 +82,17 @@ func New(cfg Config) (*Agent, error) {
 	return a, nil
 }
 
-// Run relays sessions until ctx is canceled. It returns an error if a node permanently rejects the tunnel.
+// Run relays sessions until ctx is canceled, and then flushes their queues.
+// It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.relays.Wait()
-	return a.backend.Run(ctx)
+	tunnelCtx, closeTunnel := context.WithCancel(context.WithoutCancel(ctx))
+	defer closeTunnel()
+	defer context.AfterFunc(ctx, func() {
+		a.flushAll()
+		closeTunnel()
+	})()
+	return a.backend.Run(tunnelCtx)
 }
 
 // startReleaseTimer stores a timer in room.Data that releases the room if it is empty.
@@ -119,6 +130,7 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	}
 	r.ctx, r.stop = context.WithCancelCause(room.Context())
 	s.Data = r
+	a.activeRelays.Store(r, nil)
 	a.relays.Go(r.run)
 	return nil
 }

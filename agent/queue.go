@@ -77,6 +77,16 @@ func (q *queue) pop() {
 	q.messages = q.messages[1:]
 }
 
+// waitEmpty waits until the queued messages are gone. It returns false if messages remain when ctx ends.
+func (q *queue) waitEmpty(ctx context.Context) bool {
+	if q.sessionBudget.Acquire(ctx, maxQueuedPerSession) != nil {
+		_, pending := q.peek()
+		return !pending
+	}
+	q.sessionBudget.Release(maxQueuedPerSession)
+	return true
+}
+
 // discard drops all messages. The caller must first cancel the producer's context.
 func (q *queue) discard() {
 	for _, ok := q.peek(); ok; _, ok = q.peek() {

@@ -64,6 +64,7 @@ func (r *relay) enqueue(data []byte) {
 	if r.queue.push(ctx, m) != nil {
 		r.stop(errServerSlow)
 	}
+	r.flushIfStopping() // returning acknowledges the message
 }
 
 func (r *relay) leave() { close(r.left) }
@@ -80,6 +81,7 @@ func (r *relay) finished() bool {
 }
 
 func (r *relay) run() {
+	defer r.agent.activeRelays.Delete(r)
 	r.stop(r.connectLoop())
 	r.queue.discard()
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
@@ -118,7 +120,7 @@ func (r *relay) connectLoop() error {
 // serve relays messages in both directions until conn ends, and returns the reason.
 func (r *relay) serve(conn *serverConn, writeDelay time.Duration) error {
 	defer conn.Close()
-	defer context.AfterFunc(r.ctx, func() { _ = conn.Close() })()
+	defer context.AfterFunc(r.ctx, func() { r.disconnect(conn) })()
 	connectPackets, rejoined, err := r.namespaces.beginRejoin()
 	if err != nil {
 		return err

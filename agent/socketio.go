@@ -3,6 +3,7 @@ package agent
 import (
 	"bytes"
 	"maps"
+	"regexp"
 	"slices"
 	"sync"
 
@@ -22,6 +23,14 @@ const (
 const (
 	maxNamespaces    = 16
 	maxConnectPacket = 8 << 10
+	maxPendingAcks   = 256
+	maxAckKey        = 256 // bytes of a namespace and an ID
+)
+
+// These patterns capture the namespace and the acknowledgement ID of a packet, such as `/chat,7` in `451-/chat,7[]`.
+var (
+	eventWithAckID = regexp.MustCompile(`^4(?:2|5\d+-)((?:/[^,]*,)?\d+)`)
+	ackWithID      = regexp.MustCompile(`^4(?:3|6\d+-)((?:/[^,]*,)?\d+)`)
 )
 
 var errReconnectSocketIO = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The agent cannot restore the Socket.IO session; reconnect"}
@@ -31,6 +40,7 @@ var errReconnectSocketIO = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The 
 type namespaces struct {
 	mu             sync.Mutex
 	connectPackets map[string][]byte // by namespace
+	pendingAcks    map[string]bool   // server events that the client has not answered, by namespace and ID
 	exceededLimits bool
 	pendingReplies int
 	rejoined       chan struct{} // closed when pendingReplies reaches zero
@@ -50,6 +60,9 @@ func parsePacket(m message) (prefix string, namespace []byte) {
 func (n *namespaces) observeClient(m message) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if match := ackWithID.FindSubmatch(m.data); match != nil && m.op == ws.OpText {
+		delete(n.pendingAcks, string(match[1]))
+	}
 	switch prefix, namespace := parsePacket(m); {
 	case prefix == packetDisconnect:
 		delete(n.connectPackets, string(namespace))
@@ -66,6 +79,15 @@ func (n *namespaces) observeClient(m message) {
 func (n *namespaces) observeServer(m message) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	switch match := eventWithAckID.FindSubmatch(m.data); {
+	case match == nil || m.op != ws.OpText:
+	case len(match[1]) > maxAckKey || len(n.pendingAcks) == maxPendingAcks:
+		n.exceededLimits = true
+	case n.pendingAcks == nil:
+		n.pendingAcks = map[string]bool{string(match[1]): true}
+	default:
+		n.pendingAcks[string(match[1])] = true
+	}
 	prefix, namespace := parsePacket(m)
 	if prefix == packetDisconnect || prefix == packetConnectError {
 		delete(n.connectPackets, string(namespace))
@@ -82,7 +104,7 @@ func (n *namespaces) observeServer(m message) {
 func (n *namespaces) beginRejoin() (packets [][]byte, rejoined <-chan struct{}, err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.exceededLimits {
+	if n.exceededLimits || len(n.pendingAcks) > 0 { // a restarted server reuses acknowledgement IDs
 		return nil, nil, errReconnectSocketIO
 	}
 	n.pendingReplies, n.rejoined = len(n.connectPackets), make(chan struct{})

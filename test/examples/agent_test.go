@@ -39,6 +39,8 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 		"headers":           agentFixture.testHeaders,
 		"message types":     agentFixture.testMessageTypes,
 		"close codes":       agentFixture.testCloseCodes,
+		"shutdown":          agentFixture.testShutdown,
+		"stale ack":         agentFixture.testStaleSocketIOAck,
 		"ws example":        agentFixture.testWSExample,
 		"Socket.IO example": agentFixture.testSocketIOExample,
 	} {
@@ -194,17 +196,24 @@ func (f agentFixture) killServer(server, agent *harness.Process) {
 
 // startServerAndAgent runs a WebSocket server in the test's process. accept waits for the agent's next connection.
 func (f agentFixture) startServerAndAgent() (accept func() webSocketEnd) {
+	_, accept = f.startServerAndAgentAt("/rooms/{room}")
+	return accept
+}
+
+func (f agentFixture) startServerAndAgentAt(path string) (agent *harness.Process, accept func() webSocketEnd) {
 	var accepted eventlog.Log[webSocketEnd]
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/rooms/forbidden" {
 			w.WriteHeader(http.StatusForbidden)
+		} else if r.URL.Path == "/rooms/unavailable" {
+			w.WriteHeader(http.StatusServiceUnavailable)
 		} else if conn, buffered, _, err := ws.UpgradeHTTP(r, w); err == nil {
 			accepted.Add(webSocketEnd{f.T, conn, buffered, ws.StateServerSide, r})
 		}
 	}))
 	f.Cleanup(server.Close)
-	f.startAgent("ws://" + server.Listener.Addr().String() + "/rooms/{room}")
-	return func() webSocketEnd {
+	agent = f.startAgent("ws://" + server.Listener.Addr().String() + path)
+	return agent, func() webSocketEnd {
 		end := harness.WaitNext(f.T, "a connection from the agent", &accepted)
 		f.Cleanup(func() { end.conn.Close() })
 		return end

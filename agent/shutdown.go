@@ -1,0 +1,63 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// flushTimeout is how long a stopping agent tries to deliver queued messages.
+	flushTimeout = 5 * time.Second
+	// closeReplyTimeout is how long a stopping agent waits for the server's close frame.
+	closeReplyTimeout = 2 * time.Second
+)
+
+var errUndelivered = &sdk.CloseError{Code: wire.CodeUndelivered, Reason: "The agent stopped before delivering all messages; reconnect"}
+
+// flushAll flushes every session. It must run before the tunnel closes, because close codes travel through the tunnel.
+func (a *Agent) flushAll() {
+	deadline := time.Now().Add(flushTimeout)
+	a.flushDeadline.Store(&deadline)
+	var flushes sync.WaitGroup
+	for key := range a.activeRelays.Range {
+		r := key.(*relay)
+		flushes.Go(func() {
+			r.flushIfStopping()
+			_ = r.session.Room().Do(r.session.Room().Flush) // runs after the messages that arrived meanwhile
+		})
+	}
+	flushes.Wait()
+}
+
+// flushIfStopping waits until the queue is empty, and closes the session if the flush deadline passes first.
+func (r *relay) flushIfStopping() {
+	deadline := r.agent.flushDeadline.Load()
+	if deadline == nil {
+		return
+	}
+	ctx, cancel := context.WithDeadline(r.ctx, *deadline)
+	defer cancel()
+	if !r.queue.waitEmpty(ctx) {
+		r.stop(errUndelivered)
+	}
+	if cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx)); ok {
+		_ = r.session.Close(cause.Code, cause.Reason) // fails only if the session is closed or the tunnel is down
+	}
+}
+
+// disconnect ends conn. A stopping agent uses the closing handshake, because a TCP reset could discard flushed messages.
+func (r *relay) disconnect(conn *serverConn) {
+	if r.agent.flushDeadline.Load() == nil {
+		_ = conn.Close()
+		return
+	}
+	time.AfterFunc(closeReplyTimeout, func() { _ = conn.Close() })
+	_ = conn.writeFrame(ws.OpClose, ws.NewCloseFrameBody(ws.StatusGoingAway, ""))
+}

@@ -1,0 +1,55 @@
+package examples
+
+import (
+	"fmt"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+func (f agentFixture) testShutdown() {
+	agent, accept := f.startServerAndAgentAt("/rooms/{room}")
+	stranded := f.dial("unavailable")
+	stranded.send(ws.OpText, "undeliverable")
+	// The acknowledgement of a later message to the same room shows that the agent has queued the first message.
+	witness := f.app.Connect(f.T, sdk.ClientConfig{Addrs: []string{"ws://" + f.clientNode.Client}, Room: "unavailable", Token: f.token()})
+	witness.SendText(f.T, "undeliverable")
+	harness.Check(f.T, witness.Flush(harness.Context(f.T)))
+
+	client := f.app.Connect(f.T, sdk.ClientConfig{Addrs: []string{"ws://" + f.clientNode.Client}, Room: "lobby", Token: f.token()})
+	accept().conn.Close()
+	server := accept() // after a reconnect, the agent briefly keeps messages in the queue
+	for i := range 20 {
+		client.SendText(f.T, fmt.Sprint(i))
+	}
+	harness.Check(f.T, client.Flush(harness.Context(f.T)))
+	agent.Terminate()
+	for i := range 20 {
+		server.expect(ws.OpText, fmt.Sprint(i))
+	}
+	server.expectClose(1001, "")
+	server.conn.Close()
+	stranded.expectClose(4409, "The agent stopped")
+	harness.Check(f.T, agent.Wait())
+}
+
+func (f agentFixture) testStaleSocketIOAck() {
+	_, accept := f.startServerAndAgentAt("/socket.io/?EIO=4")
+	for question, answer := range map[string]string{`420["ask"]`: `430[]`, `451-/chat,7["ask"]`: `461-/chat,7[]`} {
+		client, server := f.dial("lobby"), accept()
+		server.send(ws.OpText, question)
+		client.expect(ws.OpText, question)
+		client.send(ws.OpText, answer)
+		server.expect(ws.OpText, answer)
+		server.conn.Close()
+
+		server = accept()
+		server.send(ws.OpText, question)
+		client.expect(ws.OpText, question)
+		server.conn.Close()
+		_ = ws.WriteFrame(accept().conn, ws.NewTextFrame([]byte(question))) // the agent may have disconnected already
+		client.expectClose(1012, "The agent cannot restore")
+	}
+}
