@@ -68,6 +68,7 @@ function roomTile(room) {
 
 function backendCard(backend) {
   const rooms = sortRooms(state.live.rooms.filter((room) => room.backend === backend.backend).slice(0, MAX_TILES));
+  const isBot = backend.backendName.startsWith("bot-backend-");
   const facts = [
     backend.nodeId ? `at ${backend.nodeId} (${backend.region})` : "no owner node",
     count(backend.sessions, "player"),
@@ -78,7 +79,7 @@ function backendCard(backend) {
   return h("div.backend",
     h("div.row",
       h("b.grow", backend.backendName),
-      state.viewer.devActions && devButton("Stop this backend", `backends/${backend.backend}/stop`)),
+      state.viewer.devActions && isBot && devButton("Stop this backend", `backends/${backend.backend}/stop`)),
     h("small", facts.filter(Boolean).join(", ")),
     h("div.room-tiles",
       rooms.map(roomTile),

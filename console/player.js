@@ -9,6 +9,7 @@ const SLOW_ACKNOWLEDGEMENT = 500; // in milliseconds
 const MAX_ENTRIES = 200;
 const MAX_TEXT = 8000; // characters shown of a text message
 const MAX_BINARY = 64; // bytes shown of a binary message
+const RESUMED_TEXT = "The room continues after an interruption. Your game gets a gap event here, to reload its state.";
 
 export class Player {
   /** Entries with `text` and a `kind`: "sent", "received", "note" or "bad". */
@@ -85,7 +86,7 @@ export class Player {
     const on = (event, listener) => room.on(event, (...values) => room === this.room && listener(...values));
     let connectedText = `Joined ${roomName}.`;
     on("message", (message) => this.#logMessage(message));
-    on("gap", ({ certain }) => this.#append("note", `Messages from the backend ${certain ? "are" : "may be"} missing.`));
+    on("gap", ({ certain }) => this.#append("note", certain ? "Messages from the backend are missing." : RESUMED_TEXT));
     on("lost", ({ from, to }) => this.#append("bad", `The backend will not handle ${count(to - from + 1, "message")}.`));
     on("status", (status, why) => {
       if (why?.code === DROP_CODE) return this.#append("bad", "Dropped the connection.");
@@ -102,7 +103,6 @@ export class Player {
     this.#previousText = text;
     if (/[\0-\x08\x0e-\x1f\ufffd]/.test(text.slice(repeated))) this.#append("received", describeBinary(message));
     else if (text.length > repeated) this.#append("received", text.slice(repeated));
-    else this.#append("note", text ? "Received the same lines again." : "Received an empty message.");
   }
 
   #append(kind, text) {

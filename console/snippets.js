@@ -3,7 +3,7 @@
 const quote = JSON.stringify;
 
 const javaScript = ({ url, app, room }) => `
-import { connect } from "${url}/trunkline.js";
+import { connect } from "${url}/trunkline.js"; // in Node: "@trunkline/client"
 
 const room = connect({
   nodes: "${url}",
@@ -61,7 +61,7 @@ const cSharp = ({ url, app, roomId }) => `
 // TrunklineClient.cs is in examples/unity.
 const string Node = "${url}";
 const string App = "${app}";
-var token = await TrunklineClient.Login(Node, App, "Ann");
+var token = await TrunklineClient.Login(Node, App, "Ann"); // needs nickname logins
 using (var client = new TrunklineClient()) {
     await client.Join(Node, App, "${roomId ?? "JOIN ABOVE TO GET THE ID"}", token); // the room's ID
     await client.Send("hello");

@@ -111,6 +111,7 @@ func testOverviewWithBots(t *testing.T, browser *harness.Browser) {
 	tab.WaitUntil(`$(".chart .color-0").points.length > 1`)
 	tab.WaitText(".room-tiles a", "arena-1")
 
+	tab.WaitText(".map .link:not(.bad)", "dev-1 – dev-2")
 	tab.Click("button", "Cut this link")
 	tab.WaitText(".map .link.bad", "dev-1 – dev-2")
 	tab.Click(".backend:has(a) button", "Stop this backend")
