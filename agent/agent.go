@@ -48,8 +48,9 @@ type Agent struct {
 	warnings    rate.Sometimes
 	relays      sync.WaitGroup
 
-	activeRelays  sync.Map                  // set of *relay
-	flushDeadline atomic.Pointer[time.Time] // nil until shutdown begins
+	activeRelays     sync.Map                  // set of *relay
+	flushDeadline    atomic.Pointer[time.Time] // nil until shutdown begins
+	closedAtShutdown atomic.Bool               // the flush has closed at least one session
 }
 
 // New validates cfg and returns an agent.

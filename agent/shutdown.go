@@ -17,6 +17,8 @@ const (
 	flushTimeout = 5 * time.Second
 	// closeReplyTimeout is how long a stopping agent waits for the server's close frame.
 	closeReplyTimeout = 2 * time.Second
+	// closeForwardDelay lets close codes reach the clients' nodes, which discard a backend's frames once the backend is gone.
+	closeForwardDelay = 2 * time.Second
 )
 
 var errUndelivered = &sdk.CloseError{Code: wire.CodeUndelivered, Reason: "The agent stopped before delivering all messages; reconnect"}
@@ -34,6 +36,9 @@ func (a *Agent) flushAll() {
 		})
 	}
 	flushes.Wait()
+	if a.closedAtShutdown.Load() {
+		time.Sleep(closeForwardDelay)
+	}
 }
 
 // flushIfStopping waits until the queue is empty, and closes the session if the flush deadline passes first.
@@ -48,6 +53,7 @@ func (r *relay) flushIfStopping() {
 		r.stop(errUndelivered)
 	}
 	if cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx)); ok {
+		r.agent.closedAtShutdown.Store(true)
 		_ = r.session.Close(cause.Code, cause.Reason) // fails only if the session is closed or the tunnel is down
 	}
 }

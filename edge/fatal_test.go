@@ -167,6 +167,29 @@ func TestGracefulShutdownsDropNoMessage(t *testing.T) {
 	})
 }
 
+func TestAgentClientIsClosedIfAMoveLosesItsMessage(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "first")
+		join := func(user string) *player {
+			p := &player{fakeOut: &fakeOut{}, w: edge}
+			q := plainJoin(secret, 7, user, p.fakeOut)
+			q.Transport = wire.AgentTransport
+			p.session, _ = edge.r.Join(edge.ctx, q)
+			return p
+		}
+		sender, idle := join("ann"), join("bob")
+		defer sender.leave()
+		defer idle.leave()
+		sender.send("unhandled")
+		owner.attachBackend(tunnel.Native, secret, "second")
+		owner.fromBackend(b, tunnel.Sink.Leaving)
+		owner.breakTunnel(b)
+		awaitTimers()
+		checkReceived(t, "sender", sender.takeFrames(), "registered; closed 4409 "+wire.CodeUndelivered.Reason())
+		checkReceived(t, "idle client", idle.takeFrames(), "registered")
+	})
+}
+
 // After a panic while forwarding one client's message or leave, the room's other clients can still reach the backend.
 func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {

@@ -66,6 +66,8 @@ func (s *Session) reopen(previous Row) {
 		if moved || !previous.Native || s.gapOnReopen {
 			s.Gap()
 		}
+	} else if _, count := s.progress.Unacked(); count > 0 && s.usesAgent {
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 	} else {
 		s.progress.Acked.Store(s.progress.Sent) // the client starts over with the new backend
 	}

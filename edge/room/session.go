@@ -26,6 +26,7 @@ type Session struct {
 	output  Output
 	usesSDK bool // the client can resend messages and handle gaps
 
+	usesAgent      bool   // the client connected to /agent/, and expects a disconnect if one of its messages is lost
 	backendVersion string // version that the client requires, or empty
 
 	channel     Channel         // nil until the join completes
@@ -93,6 +94,7 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 		body.Addr = []byte(q.Addr.WithZone("").String())
 	}
 	s := &Session{out: q.Out, usesSDK: q.Native, backendVersion: q.BackendVersion, output: Output{To: q.Out}}
+	s.usesAgent = q.Transport == wire.AgentTransport
 	s.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
