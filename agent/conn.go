@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -31,6 +33,10 @@ const (
 type serverConn struct {
 	net.Conn
 	reader wsutil.Reader
+
+	unconfirmed atomic.Bool   // a message was written after the last ping
+	pingMu      sync.Mutex    // allows one ping at a time
+	pongs       chan struct{} // closed when the reader has ended
 }
 
 func dialServer(ctx context.Context, url string, header http.Header) (*serverConn, error) {
@@ -45,7 +51,7 @@ func dialServer(ctx context.Context, url string, header http.Header) (*serverCon
 	if buffered == nil {
 		buffered = bufio.NewReader(conn)
 	}
-	c := &serverConn{Conn: conn}
+	c := &serverConn{Conn: conn, pongs: make(chan struct{}, 1)}
 	c.reader = wsutil.Reader{
 		Source: buffered, State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage, OnIntermediate: c.handleControl,
 	}
@@ -57,6 +63,24 @@ func (c *serverConn) writeFrame(op ws.OpCode, data []byte) error {
 	_ = c.SetWriteDeadline(time.Now().Add(serverTimeout))
 	_, err := c.Write(ws.MustCompileFrame(ws.MaskFrame(ws.NewFrame(op, true, data))))
 	return err
+}
+
+const flushPing = "flush"
+
+// confirmWrites pings the server, and reports whether the server has read all written messages before ctx ends.
+func (c *serverConn) confirmWrites(ctx context.Context) bool {
+	c.pingMu.Lock()
+	defer c.pingMu.Unlock()
+	if !c.unconfirmed.Swap(false) {
+		return true
+	}
+	_ = c.writeFrame(ws.OpPing, []byte(flushPing)) // the reader detects a broken connection
+	select {
+	case _, ok := <-c.pongs:
+		return ok
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // readMessage returns the next text or binary message, and replies to any control frames before that message.
@@ -90,6 +114,10 @@ func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 	switch header.OpCode {
 	case ws.OpPing:
 		_ = c.writeFrame(ws.OpPong, data)
+	case ws.OpPong:
+		if string(data) == flushPing && len(c.pongs) == 0 {
+			c.pongs <- struct{}{}
+		}
 	case ws.OpClose:
 		_ = c.writeFrame(ws.OpClose, data)
 		status, reason := ws.ParseCloseFrameData(data)

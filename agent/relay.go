@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -42,7 +43,8 @@ type relay struct {
 	usesMarker bool // binary messages end with wire.BinaryMarker
 	queue      *queue
 	namespaces namespaces
-	left       chan struct{} // closed when the client has left
+	conn       atomic.Pointer[serverConn] // nil while the server is disconnected
+	left       chan struct{}              // closed when the client has left
 
 	ctx  context.Context
 	stop context.CancelCauseFunc // a *sdk.CloseError as the cause is sent to the client
@@ -125,10 +127,13 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration) error {
 	if err != nil {
 		return err
 	}
+	r.conn.Store(conn)
+	defer r.conn.Store(nil)
 	var readErr error
 	readDone := make(chan struct{})
 	go func() {
 		defer close(readDone)
+		defer close(conn.pongs)
 		readErr = r.copyToClient(conn)
 		_ = conn.Close() // interrupts a blocked write
 	}()
@@ -159,6 +164,7 @@ func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 			if r.agent.isSocketIO {
 				r.namespaces.observeClient(m)
 			}
+			conn.unconfirmed.Store(true)
 			r.queue.pop()
 			continue
 		}

@@ -15,6 +15,8 @@ import (
 const (
 	// flushTimeout is how long a stopping agent tries to deliver queued messages.
 	flushTimeout = 5 * time.Second
+	// minFlushWait is the time allowed for a message that arrives near or after the flush deadline.
+	minFlushWait = time.Second
 	// closeReplyTimeout is how long a stopping agent waits for the server's close frame.
 	closeReplyTimeout = 2 * time.Second
 	// closeForwardDelay lets close codes reach the clients' nodes, which discard a backend's frames once the backend is gone.
@@ -41,15 +43,16 @@ func (a *Agent) flushAll() {
 	}
 }
 
-// flushIfStopping waits until the queue is empty, and closes the session if the flush deadline passes first.
+// flushIfStopping waits until the server has read all messages, and closes the session if the flush deadline passes first.
 func (r *relay) flushIfStopping() {
 	deadline := r.agent.flushDeadline.Load()
 	if deadline == nil {
 		return
 	}
-	ctx, cancel := context.WithDeadline(r.ctx, *deadline)
+	ctx, cancel := context.WithTimeout(r.ctx, max(time.Until(*deadline), minFlushWait))
 	defer cancel()
-	if !r.queue.waitEmpty(ctx) {
+	empty := r.queue.waitEmpty(ctx)
+	if conn := r.conn.Load(); !empty || conn != nil && !conn.confirmWrites(ctx) {
 		r.stop(errUndelivered)
 	}
 	if cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx)); ok {

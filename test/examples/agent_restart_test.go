@@ -18,6 +18,10 @@ func (f agentFixture) testShutdown() {
 	witness.SendText(f.T, "undeliverable")
 	harness.Check(f.T, witness.Flush(harness.Context(f.T)))
 
+	unconfirmed, busyServer := f.dial("busy"), accept()
+	unconfirmed.send(ws.OpText, "last")
+	busyServer.expect(ws.OpText, "last") // this server then stops reading, and never replies to the agent's ping
+
 	client := f.app.Connect(f.T, sdk.ClientConfig{Addrs: []string{"ws://" + f.clientNode.Client}, Room: "lobby", Token: f.token()})
 	accept().conn.Close()
 	server := accept() // after a reconnect, the agent briefly keeps messages in the queue
@@ -31,6 +35,7 @@ func (f agentFixture) testShutdown() {
 	}
 	server.expectClose(1001, "")
 	server.conn.Close()
+	unconfirmed.expectClose(4409, "The agent stopped")
 	stranded.expectClose(4409, "The agent stopped")
 	harness.Check(f.T, agent.Wait())
 }

@@ -263,6 +263,7 @@ func (e webSocketEnd) receive() (ws.OpCode, string) {
 		if m := messages[0]; m.OpCode != ws.OpPing {
 			return m.OpCode, string(m.Payload)
 		}
+		_ = wsutil.WriteMessage(e.conn, e.side, ws.OpPong, messages[0].Payload) // the next read detects a broken connection
 	}
 }
 
