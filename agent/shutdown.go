@@ -37,7 +37,15 @@ func (a *Agent) flushAll() {
 			_ = r.session.Room().Do(r.session.Room().Flush) // runs after the messages that arrived meanwhile
 		})
 	}
-	flushes.Wait()
+	flushed := make(chan struct{})
+	go func() {
+		defer close(flushed)
+		flushes.Wait()
+	}()
+	select {
+	case <-flushed:
+	case <-time.After(flushTimeout + minFlushWait): // a room's backlog is unacknowledged, so the node resends it or closes the senders
+	}
 	if a.closedAtShutdown.Load() {
 		time.Sleep(closeForwardDelay)
 	}
@@ -53,6 +61,7 @@ func (r *relay) flushIfStopping() {
 	defer cancel()
 	empty := r.queue.waitEmpty(ctx)
 	if conn := r.conn.Load(); !empty || conn != nil && !conn.confirmWrites(ctx) {
+		r.agent.warn("stopping before the server has confirmed all messages; check the server", errUndelivered)
 		r.stop(errUndelivered)
 	}
 	if cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx)); ok {
