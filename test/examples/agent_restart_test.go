@@ -40,6 +40,26 @@ func (f agentFixture) testShutdown() {
 	harness.Check(f.T, agent.Wait())
 }
 
+// Waiting one second for each client's message would take longer than harness.Timeout.
+func (f agentFixture) testShutdownWithBacklog() {
+	agent, accept := f.startServerAndAgentAt("/rooms/{room}")
+	first, server := f.dial("lobby"), accept()
+	var clients []webSocketEnd
+	for range 80 {
+		clients = append(clients, f.dial("lobby"))
+		accept()
+	}
+	first.send(ws.OpText, "last")
+	server.expect(ws.OpText, "last")
+	agent.Terminate()
+	_, err := ws.ReadFrame(server.reader) // the agent's ping shows that the shutdown has begun
+	harness.Check(f.T, err)
+	for _, client := range clients {
+		client.send(ws.OpText, "late")
+	}
+	harness.Check(f.T, agent.Wait())
+}
+
 func (f agentFixture) testStaleSocketIOAck() {
 	_, accept := f.startServerAndAgentAt("/socket.io/?EIO=4")
 	for question, answer := range map[string]string{`420["ask"]`: `430[]`, `451-/chat,7["ask"]`: `461-/chat,7[]`} {

@@ -40,6 +40,7 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 		"message types":     agentFixture.testMessageTypes,
 		"close codes":       agentFixture.testCloseCodes,
 		"shutdown":          agentFixture.testShutdown,
+		"shutdown backlog":  agentFixture.testShutdownWithBacklog,
 		"stale ack":         agentFixture.testStaleSocketIOAck,
 		"ws example":        agentFixture.testWSExample,
 		"Socket.IO example": agentFixture.testSocketIOExample,
