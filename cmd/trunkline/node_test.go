@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -182,6 +183,9 @@ func startEcho(t *testing.T, a *testNode) {
 // The test checks only the fastest of several starts. A busy machine delays some starts, but a regression delays every
 // start.
 func TestDevStartsWithinASecond(t *testing.T) {
+	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector slows the start; 'make unit' reruns this test without it")
+	}
 	var took []time.Duration
 	for range 20 {
 		begun := time.Now()
