@@ -22,7 +22,7 @@ type agentCommand struct {
 	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
-	ServerWait     server.Duration `help:"Time that clients stay connected while the WebSocket server is unreachable." placeholder:"TIME" default:"30s"`
+	ServerWait     server.Duration `help:"Maximum time to keep clients connected while the WebSocket server is unreachable." placeholder:"TIME" default:"30s"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
 }
 

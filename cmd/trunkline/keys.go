@@ -87,7 +87,7 @@ func (c *keyStatusCommand) Run(ctx context.Context, w *cli, client *admin.Client
 type keyAddCommand struct {
 	adminFlags
 	outputFlags
-	SecretFile string `help:"Key file (mode 0600) with the secret to add. If omitted, a new secret is generated." placeholder:"FILE"`
+	SecretFile string `help:"Key file (mode 0600) containing the new secret. Default: a generated secret." placeholder:"FILE"`
 }
 
 func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {

@@ -19,7 +19,7 @@ type banCommand struct {
 	adminFlags
 	outputFlags
 	devAppFlag
-	User   string          `arg:"" help:"ID of the user, as shown in the USER column of 'trunkline sessions'. A display name has no effect."`
+	User   string          `arg:"" help:"User ID (not the display name), as shown in the USER column of 'trunkline sessions'."`
 	For    server.Duration `help:"Duration of the ban, such as 10m or 30d." default:"24h" placeholder:"TIME"`
 	Reason string          `help:"Explanation that the user's clients receive, at most 64 bytes." placeholder:"TEXT"`
 }
