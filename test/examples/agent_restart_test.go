@@ -52,7 +52,7 @@ func (f agentFixture) testShutdownWithBacklog() {
 	first.send(ws.OpText, "last")
 	server.expect(ws.OpText, "last")
 	agent.Terminate()
-	_, err := ws.ReadFrame(server.reader) // the agent's ping shows that the shutdown has begun
+	_, err := ws.ReadHeader(server.reader) // the agent's ping shows that the shutdown has begun
 	harness.Check(f.T, err)
 	for _, client := range clients {
 		client.send(ws.OpText, "late")
