@@ -129,7 +129,7 @@ var importRules = []importRule{
 	},
 	{
 		"edge/quicport",
-		[]string{"pipe", "ratelimit"},
+		[]string{"panics", "pipe", "ratelimit"},
 		"a transport is independent of the frames that it carries",
 	},
 	{
@@ -139,7 +139,7 @@ var importRules = []importRule{
 	},
 	{
 		"edge/udpport",
-		[]string{"pipe", "ratelimit"},
+		[]string{"panics", "pipe", "ratelimit"},
 		"a transport is independent of the frames that it carries",
 	},
 	{

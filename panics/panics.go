@@ -4,6 +4,7 @@ package panics
 
 import (
 	"fmt"
+	"io"
 	"log/slog"
 	"runtime"
 	"runtime/debug"
@@ -22,4 +23,16 @@ func Text(p any) string {
 // that the stack shows where the panic occurred.
 func Attr(p any) slog.Attr {
 	return slog.Group("", "panic", Text(p), "stack", string(debug.Stack()))
+}
+
+// Close recovers from a panic, passes it to report and closes conn. It must be deferred directly. If report is nil, the panic
+// continues.
+func Close(conn io.Closer, report func(p any)) {
+	if report == nil {
+		return
+	}
+	if p := recover(); p != nil {
+		report(p)
+		_ = conn.Close()
+	}
 }

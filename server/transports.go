@@ -27,7 +27,7 @@ func (n *node) initQUIC() (err error) {
 		n.serveStream(ctx, s, client.StreamInfo{Transport: "webtransport", App: app, Send: s.SendDatagram})
 	})
 	n.quic, err = quicport.New(cfg, quicport.Deps{
-		TLS: n.quicTLS,
+		TLS: n.quicTLS, OnPanic: n.client.LogPanic,
 		ServeNative: func(ctx context.Context, s *quicport.Stream) {
 			n.serveStream(ctx, s, client.StreamInfo{Transport: "quic", Send: s.SendDatagram})
 		},
@@ -55,7 +55,7 @@ func (n *node) initUDP() (err error) {
 	if len(n.sockets.udp["udp"]) == 0 {
 		return nil
 	}
-	cfg, deps := udpport.Default(), udpport.Deps{ServeNative: n.serveUDP}
+	cfg, deps := udpport.Default(), udpport.Deps{ServeNative: n.serveUDP, OnPanic: n.client.LogPanic}
 	if cfg.Plain = n.cfg.InsecureUDP; cfg.Plain {
 		n.log.Warn("UDP traffic is not encrypted because --insecure-udp is set", "addresses", n.sockets.addresses()["udp"])
 	} else {

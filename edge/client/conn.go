@@ -135,7 +135,7 @@ func (c *client) prepareRestart(err error) {
 // connection. It recovers panics, so it must be deferred directly.
 func (c *client) exitReader() {
 	if r := recover(); r != nil {
-		c.srv.logPanic(r)
+		c.srv.LogPanic(r)
 		c.closeWithLabel(wire.CodeInternal, "", labelPanic)
 	}
 	if c.restarting {
@@ -152,7 +152,7 @@ func (c *client) exitReader() {
 func (c *client) leaveSession() {
 	defer func() {
 		if r := recover(); r != nil {
-			c.srv.logPanic(r)
+			c.srv.LogPanic(r)
 		}
 	}()
 	c.session.Leave()

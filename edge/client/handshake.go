@@ -48,7 +48,7 @@ func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Con
 
 func (hs *handshake) finish() {
 	if r := recover(); r != nil {
-		hs.srv.logPanic(r)
+		hs.srv.LogPanic(r)
 		hs.countFailure(labelPanic)
 	}
 	hs.releaseHalfOpenSlot()

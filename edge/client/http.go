@@ -267,7 +267,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	defer func() {
 		if p := recover(); p != nil {
 			if p != http.ErrAbortHandler { //nolint:errorlint // net/http also compares this sentinel directly
-				s.logPanic(p)
+				s.LogPanic(p)
 			}
 			panic(http.ErrAbortHandler)
 		}

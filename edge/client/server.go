@@ -267,7 +267,8 @@ func (s *Server) connClosed(addr netip.Addr) {
 	}
 }
 
-func (s *Server) logPanic(r any) {
+// LogPanic counts and logs a panic that has ended a client's connection. Call it from the deferred function that recovered r.
+func (s *Server) LogPanic(r any) {
 	s.counters.panics.Add(1)
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
@@ -276,7 +277,7 @@ func (s *Server) logPanic(r any) {
 // goroutine.
 func (c *client) closeOnPanic() {
 	if p := recover(); p != nil {
-		c.srv.logPanic(p)
+		c.srv.LogPanic(p)
 		_ = c.pc.Close()
 	}
 }

@@ -15,6 +15,8 @@ import (
 
 	"github.com/quic-go/quic-go"
 	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/panics"
 )
 
 // Native is the ALPN name of the native protocol.
@@ -67,6 +69,8 @@ type Deps struct {
 	ServeNative func(ctx context.Context, s *Stream)
 	// Handlers maps additional ALPN protocols to their handlers.
 	Handlers map[string]Handler
+	// OnPanic is called with the recovered value after a panic has ended a connection. If it is nil, the panic continues.
+	OnPanic func(p any)
 }
 
 // Handler serves a connection of a non-native protocol until the connection ends. It must call [CompleteHandshake] once the
@@ -167,6 +171,7 @@ func (p *Port) resetKey(socket net.Addr) quic.StatelessResetKey {
 }
 
 func (p *Port) serveConn(ctx context.Context, conn *quic.Conn) {
+	defer panics.Close(&Stream{conn: conn}, p.deps.OnPanic)
 	p.startStreamTimeout(conn)
 	defer CompleteHandshake(conn)
 	if other := p.deps.Handlers[conn.ConnectionState().TLS.NegotiatedProtocol]; other != nil {

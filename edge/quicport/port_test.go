@@ -277,3 +277,19 @@ func TestSettingsWithoutALimitAreRefused(t *testing.T) {
 }
 
 var _ net.Conn = (*Stream)(nil)
+
+func TestPanicOfAQUICHandlerEndsOnlyItsConnection(t *testing.T) {
+	panicked := make(chan any, 1)
+	n := startNode(t, func(_ *Config, d *Deps) {
+		d.OnPanic = func(p any) { panicked <- p }
+		d.Handlers = map[string]Handler{"h3": func(context.Context, *quic.Conn) { panic("bug") }}
+	})
+	c := newClient(t)
+	_, other := c.connect(n)
+	c.tls.NextProtos = []string{"h3"}
+	if conn, err := c.dial(n); err == nil { // the close may arrive before the dial returns
+		<-conn.Context().Done()
+	}
+	<-panicked
+	c.echo(other, "still here")
+}

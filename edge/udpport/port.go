@@ -16,6 +16,7 @@ import (
 	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/logging"
 
+	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 )
 
@@ -46,6 +47,8 @@ type Deps struct {
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// ServeNative is called in a new goroutine for each client. It may return before the connection ends.
 	ServeNative func(ctx context.Context, s *Stream)
+	// OnPanic is called with the recovered value after a panic has ended a connection. If it is nil, the panic continues.
+	OnPanic func(p any)
 }
 
 // Port accepts clients from UDP sockets.
@@ -155,6 +158,7 @@ func (a addrOnlyConn) RemoteAddr() net.Addr { return a.addr }
 
 func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	defer panics.Close(conn, p.deps.OnPanic)
 	var rtt time.Duration
 	if secure, ok := conn.(*dtls.Conn); ok {
 		began := time.Now()
@@ -168,9 +172,12 @@ func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 		}
 	}
 	s := newStream(conn, p.cfg.Stall, &p.count.retransmits)
-	s.rtt = rtt
+	s.rtt, s.onPanic = rtt, p.deps.OnPanic
 	var handler sync.WaitGroup
-	handler.Go(func() { p.deps.ServeNative(ctx, s) })
+	handler.Go(func() {
+		defer panics.Close(s, s.onPanic)
+		p.deps.ServeNative(ctx, s)
+	})
 	s.readLoop()
 	handler.Wait()
 }

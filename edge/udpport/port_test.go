@@ -2,11 +2,15 @@ package udpport
 
 import (
 	"bytes"
+	"context"
+	"io"
 	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/pion/dtls/v4"
@@ -329,5 +333,72 @@ func TestRoundTripIsKnownAfterTheHandshake(t *testing.T) {
 	defer c.Close()
 	if rtt, took := c.RTT(), time.Since(began); rtt > took || rtt == 0 && took < time.Second {
 		t.Errorf("the round trip is %v after a handshake of %v", rtt, took)
+	}
+}
+
+// panickingConn panics in Write, as a bug in the stream or in the DTLS library would.
+type panickingConn struct {
+	net.Conn
+	armed atomic.Bool
+}
+
+func (c *panickingConn) Write(b []byte) (int, error) {
+	if c.armed.Load() {
+		panic("bug")
+	}
+	return c.Conn.Write(b)
+}
+
+func TestPanicOfAUDPStreamEndsOnlyItsConnection(t *testing.T) {
+	segmentAt := func(offset byte) []byte {
+		b := make([]byte, segmentHeaderSize+1)
+		b[0], b[segmentHeaderSize-1] = kindStream, offset
+		return b
+	}
+	for name, trigger := range map[string]func(client net.Conn){
+		"reader":                func(client net.Conn) { _, _ = client.Write(segmentAt(9)) },
+		"acknowledgement timer": func(client net.Conn) { _, _ = client.Write(segmentAt(0)) },
+		"retransmission timer":  func(net.Conn) {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				client, node := net.Pipe()
+				go io.Copy(io.Discard, client)
+				conn, panicked := &panickingConn{Conn: node}, make(chan any, 2)
+				cfg := Default()
+				cfg.Plain = true
+				p, err := New(cfg, Deps{
+					OnPanic: func(p any) { panicked <- p },
+					ServeNative: func(_ context.Context, s *Stream) {
+						if name == "retransmission timer" {
+							_, _ = s.Write([]byte("never acknowledged"))
+						}
+						conn.armed.Store(true)
+						trigger(client)
+					},
+				})
+				if err != nil {
+					t.Fatal(err)
+				}
+				p.serveConn(t.Context(), conn) // returns once the connection is closed
+				synctest.Wait()
+				if len(panicked) != 1 {
+					t.Errorf("the port reported %d panics, want 1", len(panicked))
+				}
+			})
+		})
+	}
+}
+
+func TestPanicOfAUDPHandlerEndsOnlyItsConnection(t *testing.T) {
+	_, node := net.Pipe()
+	cfg, panics := Default(), 0
+	cfg.Plain = true
+	p, err := New(cfg, Deps{OnPanic: func(any) { panics++ }, ServeNative: func(context.Context, *Stream) { panic("bug") }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if p.serveConn(t.Context(), node); panics != 1 {
+		t.Errorf("the port reported %d panics, want 1", panics)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
@@ -37,6 +38,7 @@ type Stream struct {
 	stall       time.Duration
 	rtt         time.Duration
 	retransmits *atomic.Uint64
+	onPanic     func(p any)
 	receive     atomic.Pointer[func(datagram []byte)]
 
 	mu              sync.Mutex
@@ -61,6 +63,7 @@ func newStream(conn net.Conn, stall time.Duration, retransmits *atomic.Uint64) *
 
 // readLoop handles the client's datagrams until the connection ends.
 func (s *Stream) readLoop() {
+	defer panics.Close(s, s.onPanic)
 	b := make([]byte, readBufferSize)
 	for {
 		n, err := s.conn.Read(b)
@@ -80,16 +83,19 @@ func (s *Stream) handleDatagram(b []byte) {
 			(*receive)(b[1:])
 		}
 	case len(b) >= segmentHeaderSize && len(b) <= segmentHeaderSize+maxSegmentSize && b[0] == kindStream:
-		s.handleSegment(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[segmentHeaderSize:])
+		if s.handleSegment(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[segmentHeaderSize:]) {
+			s.closeWithError(net.ErrClosed)
+		}
 	}
 }
 
-func (s *Stream) handleSegment(ack, offset uint64, b []byte) {
+// handleSegment applies one segment. It reports whether a closing stream has delivered its last byte.
+func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 	now := time.Now()
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.err != nil {
-		s.mu.Unlock()
-		return
+		return false
 	}
 	changed := s.out.handleAck(ack, len(b) == 0, now)
 	if len(b) > 0 {
@@ -106,14 +112,11 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) {
 	if changed {
 		s.changed.Broadcast()
 	}
-	drained := s.closing && len(s.out.buf) == 0
-	s.mu.Unlock()
-	if drained {
-		s.closeWithError(net.ErrClosed)
-	}
+	return s.closing && len(s.out.buf) == 0
 }
 
 func (s *Stream) sendDelayedAck() {
+	defer panics.Close(s, s.onPanic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ackTimerArmed = false; s.unackedSegments > 0 && s.err == nil {
@@ -151,24 +154,27 @@ func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
 }
 
 func (s *Stream) onResendTimer() {
-	now := time.Now()
-	s.mu.Lock()
-	s.resendAt = time.Time{}
-	if s.err != nil || len(s.out.buf) == 0 {
-		s.mu.Unlock()
-		return
+	defer panics.Close(s, s.onPanic)
+	if err := s.retransmit(time.Now()); err != nil {
+		s.closeWithError(err)
 	}
-	stalled := now.Sub(s.out.waitingSince) >= s.stall
-	if !stalled && !now.Before(s.out.retransmitAt) {
+}
+
+// retransmit resends the overdue bytes. It returns errStalled if the client has stopped acknowledging.
+func (s *Stream) retransmit(now time.Time) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.resendAt = time.Time{}
+	switch {
+	case s.err != nil || len(s.out.buf) == 0:
+		return nil
+	case now.Sub(s.out.waitingSince) >= s.stall:
+		return errStalled
+	case !now.Before(s.out.retransmitAt):
 		s.out.onTimeout(now)
 	}
-	if !stalled {
-		s.flushLocked(now)
-	}
-	s.mu.Unlock()
-	if stalled {
-		s.closeWithError(errStalled)
-	}
+	s.flushLocked(now)
+	return nil
 }
 
 // closeWithError closes the connection. Later writes return err, and so do reads once the buffered bytes are consumed.
