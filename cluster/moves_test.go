@@ -49,7 +49,9 @@ func nodesComeBackWithEachOthersAddresses(t *testing.T, moved int) {
 			t.Errorf("node %s has replica %s, before %s", n.Name, now, servers[i])
 		}
 	}
-	t.Logf("they were members again after %v", time.Since(began))
+	if took := time.Since(began); took > 15*time.Second {
+		t.Errorf("the nodes were members again after %v, want 15s at most", took)
+	}
 	c.WaitVoters(3)
 }
 

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"fmt"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -83,9 +84,16 @@ func TestFarNodeKeepsUp(t *testing.T) {
 		far.Start().WaitJoined()
 		register(t, near, "a")
 		first, began := near.Get().Table().Index(), time.Now()
-		for range 3000 {
-			create(t, near)
+		var creates sync.WaitGroup
+		for i, tick := 0, time.Tick(time.Second/3000); i < 6000; i++ { // evenly spaced, so that each create needs its own entry
+			creates.Go(func() {
+				if _, err := near.Get().Create(t.Context(), placement.CreateRequest{App: app}); err != nil {
+					t.Error(err)
+				}
+			})
+			<-tick
 		}
+		creates.Wait()
 		last, took := near.Get().Table().Index(), time.Since(began)
 		behind := last - far.Get().Table().Index()
 		began = time.Now()
@@ -94,8 +102,8 @@ func TestFarNodeKeepsUp(t *testing.T) {
 		}
 		late := time.Since(began)
 		t.Logf("%.0f entries a second; the far node was %d entries behind, and had them %v later", float64(last-first)/took.Seconds(), behind, late)
-		if late > 2*time.Second {
-			t.Errorf("the far node was %v behind", late)
+		if took > 2100*time.Millisecond || late > time.Second {
+			t.Errorf("the creates took %v, and the far node was %v behind", took, late)
 		}
 	})
 }

@@ -286,6 +286,10 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 	a := startNode(t, "dev")
 	startEcho(t, a)
 	a.expectEcho(t, "hello\n", "s0mestate", "--user", "s0meuser")
+	api := sdk.API{URL: "http://" + a.ports.Client[0], App: wire.AppIDOf(server.DevSecret).String()}
+	if _, err := api.Create(t.Context(), strings.TrimSpace(a.mustRun(t, "", "token")), nil); err != nil {
+		t.Fatal(err)
+	}
 	code, text := fetch(t, httpClient, a.adminURL()+"/metrics")
 	if code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
@@ -304,9 +308,14 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 			t.Errorf("the metrics name %s", never)
 		}
 	}
-	for _, want := range []string{`trunkline_metrics_refused{reason="labels"} 0`, `trunkline_metrics_refused{reason="repeated"} 0`, "trunkline_table_rooms 1"} {
+	for _, want := range []string{`trunkline_metrics_refused{reason="labels"} 0`, `trunkline_metrics_refused{reason="repeated"} 0`, "trunkline_table_rooms 2"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the metrics lack %s", want)
+		}
+	}
+	for _, histogram := range []string{"edge_join", "edge_create", "table_commit"} {
+		if !regexp.MustCompile(`(?m)^trunkline_` + histogram + `_seconds_count [1-9]`).MatchString(text) {
+			t.Errorf("the histogram %s is empty", histogram)
 		}
 	}
 }
