@@ -25,14 +25,15 @@ func Attr(p any) slog.Attr {
 	return slog.Group("", "panic", Text(p), "stack", string(debug.Stack()))
 }
 
-// Close recovers from a panic, passes it to report and closes conn. It must be deferred directly. If report is nil, the panic
-// continues.
-func Close(conn io.Closer, report func(p any)) {
+// RecoverAndClose recovers from a panic, passes it to report and closes conn. It must be deferred directly. If report is nil,
+// the panic continues.
+func RecoverAndClose(conn io.Closer, report func(p any)) {
 	if report == nil {
 		return
 	}
 	if p := recover(); p != nil {
 		report(p)
+		defer func() { _ = recover() }() // Close may run into the same bug
 		_ = conn.Close()
 	}
 }

@@ -93,6 +93,7 @@ type pendingConn struct {
 	release func()      // frees the connection's MaxHalfOpen slot
 	timeout *time.Timer // closes the connection if the client opens no stream in time
 	count   *counters
+	onPanic func(p any)
 }
 
 type pendingConnKey struct{}
@@ -114,7 +115,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 	}
 	done := func() { p.handshakes.release(from) }
 	failed := context.AfterFunc(ctx, done)
-	return context.WithValue(ctx, pendingConnKey{}, &pendingConn{count: &p.count, release: func() {
+	return context.WithValue(ctx, pendingConnKey{}, &pendingConn{count: &p.count, onPanic: p.deps.OnPanic, release: func() {
 		if failed() {
 			done()
 		}

@@ -69,7 +69,7 @@ type Deps struct {
 	ServeNative func(ctx context.Context, s *Stream)
 	// Handlers maps additional ALPN protocols to their handlers.
 	Handlers map[string]Handler
-	// OnPanic is called with the recovered value after a panic has ended a connection. If it is nil, the panic continues.
+	// OnPanic receives the value of a recovered panic, before the port closes that connection. If it is nil, the panic continues.
 	OnPanic func(p any)
 }
 
@@ -171,7 +171,7 @@ func (p *Port) resetKey(socket net.Addr) quic.StatelessResetKey {
 }
 
 func (p *Port) serveConn(ctx context.Context, conn *quic.Conn) {
-	defer panics.Close(&Stream{conn: conn}, p.deps.OnPanic)
+	defer panics.RecoverAndClose(&Stream{conn: conn}, p.deps.OnPanic)
 	p.startStreamTimeout(conn)
 	defer CompleteHandshake(conn)
 	if other := p.deps.Handlers[conn.ConnectionState().TLS.NegotiatedProtocol]; other != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
@@ -43,6 +44,12 @@ type datagramConn interface {
 // NewStream combines a byte stream and datagrams into a Stream. conn must have been accepted by a Port.
 func NewStream(conn *quic.Conn, s byteStream, d datagramConn) *Stream {
 	return &Stream{byteStream: s, conn: conn, datagrams: d, droppedDatagrams: &pendingConnOf(conn).count.dropped}
+}
+
+// Serve calls handler. If handler panics, Serve reports the panic to Deps.OnPanic and closes the connection.
+func (s *Stream) Serve(handler func()) {
+	defer panics.RecoverAndClose(s, pendingConnOf(s.conn).onPanic)
+	handler()
 }
 
 // sendQueueSize is the maximum number of datagrams queued for one client.
@@ -91,7 +98,7 @@ func (s *Stream) SendDatagram(b []byte) {
 	s.sendQueue = append(s.sendQueue, append(pipe.TakeBuffer(len(b)), b...))
 	if !s.sending {
 		s.sending = true
-		go s.drainSendQueue()
+		go s.Serve(s.drainSendQueue)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
@@ -19,17 +20,20 @@ const idSize = 8
 // plainListener accepts unencrypted clients. It runs one goroutine, which reads datagrams until the socket is closed.
 type plainListener struct {
 	net.PacketConn
-	key    [32]byte // authenticates connection IDs
-	accept chan *plainConn
-	done   chan struct{} // closed by Close
-	once   sync.Once
+	key     [32]byte // authenticates connection IDs
+	accept  chan *plainConn
+	done    chan struct{} // closed by Close
+	once    sync.Once
+	onPanic func(p any)
 
 	mu    sync.Mutex
 	conns map[uint64]*plainConn
 }
 
-func listenPlain(socket net.PacketConn) *plainListener {
-	l := &plainListener{PacketConn: socket, accept: make(chan *plainConn), done: make(chan struct{}), conns: make(map[uint64]*plainConn)}
+func listenPlain(socket net.PacketConn, onPanic func(p any)) *plainListener {
+	l := &plainListener{
+		PacketConn: socket, onPanic: onPanic, accept: make(chan *plainConn), done: make(chan struct{}), conns: make(map[uint64]*plainConn),
+	}
 	_, _ = rand.Read(l.key[:])
 	go l.readLoop()
 	return l
@@ -60,21 +64,23 @@ func (l *plainListener) readLoop() {
 		if err != nil {
 			return
 		}
-		if n < idSize {
-			continue
+		if n >= idSize {
+			l.handleDatagram(binary.BigEndian.Uint64(b), from, b[idSize:n])
 		}
-		id := binary.BigEndian.Uint64(b)
-		if id == 0 {
-			var nonce [4]byte
-			_, _ = rand.Read(nonce[:])
-			_, _ = l.WriteTo(binary.BigEndian.AppendUint64(nil, l.connectionID(from, binary.BigEndian.Uint32(nonce[:]))), from)
-			continue
-		}
-		if c := l.findOrCreateConn(id, from, b[idSize:n]); c != nil {
-			select {
-			case c.in <- append(pipe.TakeBuffer(n), b[idSize:n]...):
-			default: // drop the datagram if the queue is full
-			}
+	}
+}
+
+// handleDatagram passes a datagram to its connection, or replies with a new connection ID if id is 0.
+func (l *plainListener) handleDatagram(id uint64, from net.Addr, datagram []byte) {
+	defer panics.RecoverAndClose(io.NopCloser(nil), l.onPanic) // a panic drops the datagram, and the listener stays open
+	if id == 0 {
+		var nonce [4]byte
+		_, _ = rand.Read(nonce[:])
+		_, _ = l.WriteTo(binary.BigEndian.AppendUint64(nil, l.connectionID(from, binary.BigEndian.Uint32(nonce[:]))), from)
+	} else if c := l.findOrCreateConn(id, from, datagram); c != nil {
+		select {
+		case c.in <- append(pipe.TakeBuffer(len(datagram)), datagram...):
+		default: // drop the datagram if the queue is full
 		}
 	}
 }

@@ -47,7 +47,7 @@ type Deps struct {
 	Certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
 	// ServeNative is called in a new goroutine for each client. It may return before the connection ends.
 	ServeNative func(ctx context.Context, s *Stream)
-	// OnPanic is called with the recovered value after a panic has ended a connection. If it is nil, the panic continues.
+	// OnPanic receives the value of a recovered panic, before the port closes that connection. If it is nil, the panic continues.
 	OnPanic func(p any)
 }
 
@@ -114,7 +114,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 
 func (p *Port) listen(socket net.PacketConn) (net.Listener, error) {
 	if p.cfg.Plain {
-		return listenPlain(socket), nil
+		return listenPlain(socket, p.deps.OnPanic), nil
 	}
 	return dtls.Listen(
 		filteredSocket{socket},
@@ -158,7 +158,7 @@ func (a addrOnlyConn) RemoteAddr() net.Addr { return a.addr }
 
 func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	defer panics.Close(conn, p.deps.OnPanic)
+	defer panics.RecoverAndClose(conn, p.deps.OnPanic)
 	var rtt time.Duration
 	if secure, ok := conn.(*dtls.Conn); ok {
 		began := time.Now()
@@ -175,7 +175,7 @@ func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 	s.rtt, s.onPanic = rtt, p.deps.OnPanic
 	var handler sync.WaitGroup
 	handler.Go(func() {
-		defer panics.Close(s, s.onPanic)
+		defer panics.RecoverAndClose(s, s.onPanic)
 		p.deps.ServeNative(ctx, s)
 	})
 	s.readLoop()

@@ -349,6 +349,13 @@ func (c *panickingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// Close writes too, as DTLS does to send its closing alert.
+func (c *panickingConn) Close() error {
+	_ = c.Conn.Close()
+	_, err := c.Write(nil)
+	return err
+}
+
 func TestPanicOfAUDPStreamEndsOnlyItsConnection(t *testing.T) {
 	segmentAt := func(offset byte) []byte {
 		b := make([]byte, segmentHeaderSize+1)
@@ -382,8 +389,8 @@ func TestPanicOfAUDPStreamEndsOnlyItsConnection(t *testing.T) {
 				}
 				p.serveConn(t.Context(), conn) // returns once the connection is closed
 				synctest.Wait()
-				if len(panicked) != 1 {
-					t.Errorf("the port reported %d panics, want 1", len(panicked))
+				if len(panicked) == 0 {
+					t.Error("the port reported no panic")
 				}
 			})
 		})

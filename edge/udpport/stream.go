@@ -63,7 +63,7 @@ func newStream(conn net.Conn, stall time.Duration, retransmits *atomic.Uint64) *
 
 // readLoop handles the client's datagrams until the connection ends.
 func (s *Stream) readLoop() {
-	defer panics.Close(s, s.onPanic)
+	defer panics.RecoverAndClose(s, s.onPanic)
 	b := make([]byte, readBufferSize)
 	for {
 		n, err := s.conn.Read(b)
@@ -116,7 +116,7 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 }
 
 func (s *Stream) sendDelayedAck() {
-	defer panics.Close(s, s.onPanic)
+	defer panics.RecoverAndClose(s, s.onPanic)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ackTimerArmed = false; s.unackedSegments > 0 && s.err == nil {
@@ -154,7 +154,7 @@ func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
 }
 
 func (s *Stream) onResendTimer() {
-	defer panics.Close(s, s.onPanic)
+	defer panics.RecoverAndClose(s, s.onPanic)
 	if err := s.retransmit(time.Now()); err != nil {
 		s.closeWithError(err)
 	}

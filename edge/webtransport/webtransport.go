@@ -93,7 +93,8 @@ func (s *Server) handleConnect(w http.ResponseWriter, r *http.Request) {
 	var others sync.WaitGroup
 	defer others.Wait()
 	others.Go(func() { rejectExtraStreams(session) })
-	s.serve(r.Context(), quicport.NewStream(conn.Conn, stream, session), app)
+	client := quicport.NewStream(conn.Conn, stream, session)
+	client.Serve(func() { s.serve(r.Context(), client, app) })
 }
 
 // rejectExtraStreams resets every additional bidirectional stream that the client opens, until the session ends.

@@ -26,14 +26,15 @@ var testApp = wire.AppIDOf("secret")
 // testPort is a WebTransport echo server on loopback, with one client connection.
 type testPort struct {
 	*webtransport.ClientConn
-	t    *testing.T
-	conn *quic.Conn
-	apps chan wire.AppID
+	t      *testing.T
+	conn   *quic.Conn
+	apps   chan wire.AppID
+	panics chan any
 }
 
 func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	t.Helper()
-	w := &testPort{t: t, apps: make(chan wire.AppID, 1)}
+	w := &testPort{t: t, apps: make(chan wire.AppID, 1), panics: make(chan any, 1)}
 	cfg := quicport.Default()
 	cfg.Handshake = handshake
 	https := httptest.NewTLSServer(nil) // started only for its test certificate
@@ -41,6 +42,7 @@ func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	port, err := quicport.New(cfg, quicport.Deps{
 		TLS: &tls.Config{Certificates: https.TLS.Certificates}, ServeNative: func(context.Context, *quicport.Stream) {},
 		Handlers: map[string]quicport.Handler{ALPN: New(cfg.Window, w.echo).Serve},
+		OnPanic:  func(p any) { w.panics <- p },
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -81,6 +83,9 @@ func (w *testPort) echo(ctx context.Context, s *quicport.Stream, app wire.AppID)
 		b, err := s.ReceiveDatagram(ctx)
 		if err != nil {
 			return
+		}
+		if string(b) == "panic" {
+			panic("bug")
 		}
 		s.SendDatagram(b)
 	}
@@ -190,4 +195,18 @@ func TestSessionWithoutAStreamIsClosed(t *testing.T) {
 	if err := context.Cause(w.conn.Context()); !strings.Contains(err.Error(), "waiting for the client to open a stream") {
 		t.Errorf("the connection ended with %v", err)
 	}
+}
+
+func TestPanicOfAWebTransportHandlerEndsItsConnection(t *testing.T) {
+	w := newTestPort(t, 10*time.Second)
+	session, stream := w.openSession()
+	if _, err := stream.Write([]byte("hello")); err != nil {
+		t.Fatal(err)
+	}
+	<-w.apps
+	if err := session.SendDatagram([]byte("panic")); err != nil {
+		t.Fatal(err)
+	}
+	<-w.panics
+	<-w.conn.Context().Done()
 }
