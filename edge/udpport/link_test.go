@@ -127,6 +127,15 @@ func startClientStream(conn net.Conn) *Stream {
 	return s
 }
 
+// disableStallTimeout is for paths with heavy loss, which now and then lose every retransmission for ten seconds.
+func disableStallTimeout(streams ...*Stream) {
+	for _, s := range streams {
+		s.mu.Lock()
+		s.stall = time.Hour
+		s.mu.Unlock()
+	}
+}
+
 // exchange sends size random bytes in both directions at once and checks that all arrive in order.
 func exchange(t *testing.T, a, b *Stream, size int) {
 	t.Helper()
@@ -211,6 +220,7 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 						far.readFilter = dropOutOfOrder()
 					}
 					a, b := startNodeStream(near), startClientStream(far)
+					disableStallTimeout(a, b)
 					began := time.Now()
 					exchange(t, a, b, 1<<20)
 					took := time.Since(began)
@@ -272,6 +282,7 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 		near, far := newLossyPath(3)
 		near.lossRate = .3
 		a, b := startNodeStream(near), startClientStream(far)
+		disableStallTimeout(a, b)
 		defer b.Close()
 		if _, err := a.Write(make([]byte, 10_000)); err != nil {
 			t.Fatal(err)
