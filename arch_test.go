@@ -45,6 +45,7 @@ var importRules = []importRule{
 		[]string{"wire"},
 		"the table and the choice must give the same result on every node, so they see ids and inputs only",
 	},
+	{"lease", nil, "nodes and backends share it, so it must stay small"},
 	{"histogram", nil, "it is independent of the measured code"},
 	{"ratelimit", nil, "it counts by key, and the caller decides what a key means"},
 	{"panics", nil, "every package that recovers from panics logs them by the same rule"},
@@ -52,7 +53,7 @@ var importRules = []importRule{
 	{"osfile", nil, "it is independent of file contents"},
 	{
 		"cluster",
-		[]string{"cluster/loglimit", "cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "osfile", "placement", "wire"},
+		[]string{"cluster/loglimit", "cluster/consensus", "cluster/rpc", "cluster/gossip", "cluster/nodeport", "cluster/trust", "histogram", "lease", "osfile", "placement", "wire"},
 		"the control plane shares only the table with the data plane",
 	},
 	{
@@ -89,12 +90,12 @@ var importRules = []importRule{
 	{"pipe", nil, "batching socket I/O serves tunnels, clients and links alike, so it knows none of them"},
 	{
 		"tunnel",
-		[]string{"panics", "pipe", "wire", "wire/hathora"},
+		[]string{"lease", "panics", "pipe", "wire", "wire/hathora"},
 		"backends import it through sdk, so it must not depend on the node",
 	},
 	{
 		"edge",
-		[]string{"edge/api", "edge/bridge", "edge/client", "edge/internal/env", "edge/link", "edge/owner", "edge/room", "pipe", "placement", "tunnel", "wire"},
+		[]string{"edge/api", "edge/bridge", "edge/client", "edge/internal/env", "edge/link", "edge/owner", "edge/room", "lease", "pipe", "placement", "tunnel", "wire"},
 		"the router reads the table, and reaches the cluster only through an interface",
 	},
 	{
@@ -114,7 +115,7 @@ var importRules = []importRule{
 	},
 	{
 		"edge/internal/env",
-		[]string{"histogram", "panics", "pipe", "placement", "ratelimit", "tunnel", "wire"},
+		[]string{"histogram", "lease", "panics", "pipe", "placement", "ratelimit", "tunnel", "wire"},
 		"all parts of the router import it, so it must not import any of them",
 	},
 	{
@@ -166,7 +167,7 @@ var importRules = []importRule{
 	},
 	{
 		"sdk",
-		[]string{"tunnel", "wire"},
+		[]string{"lease", "tunnel", "wire"},
 		"every Go backend inherits its dependencies",
 	},
 	{
@@ -245,7 +246,7 @@ type dependency struct {
 }
 
 var dependencies = []dependency{
-	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "osfile", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "socket options, file locks and process statistics"},
+	{"golang.org/x/sys", []string{"pipe", "edge", "cluster", "lease", "osfile", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "socket options, clocks, file locks and process statistics"},
 	{"golang.org/x/sync", []string{"agent", "edge", "auth", "admin", "cluster", "server", "cmd/trunkline", "cmd/trunkline-bench", "test"}, "errgroup; tunnel and sdk avoid it to stay small"},
 	{"golang.org/x/time", []string{"agent", "auth", "cluster", "edge", "ratelimit", "cmd/trunkline"}, "rate limits"},
 	{"github.com/gobwas/ws", []string{"agent", "edge/client", "tunnel", "sdk", "cmd/trunkline-bench", "test"}, "WebSocket connections"},
