@@ -75,6 +75,9 @@ type Config struct {
 	Handlers []rpc.Handler
 	// Link serves an inbound link connection until it closes. If nil, the node rejects links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
+	// DetachBackends is called when the node gives up its lease to leave the cluster. It must block until the leases of the
+	// node's backends have ended. left is the time that the node's lease had left. DetachBackends may be nil.
+	DetachBackends func(ctx context.Context, left time.Duration)
 	// ExtraStatus returns additional data for the node's status. It may be nil.
 	ExtraStatus func() json.RawMessage
 

@@ -173,14 +173,18 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
 	}
+	if !l.granter.inTerm() {
+		return 0, ErrNoLeader
+	}
+	// A term starts after catchUp, so the table is current here. A removed node keeps its lease until it expires, and must not
+	// postpone that by asking again.
+	lease, open := l.table.Lease(req.Lease)
+	if info, _ := l.table.NodeInfo(lease.Node); !open || info.Revoked || !l.replica().HasServer(req.Server) {
+		return 0, ErrLeaseOver
+	}
 	pending := l.granter.recordRenewal(req, l.cfg.Now())
 	if pending == nil {
 		return 0, ErrNoLeader
-	}
-	// The granter accepts renewals only after catchUp, so the table is current here. Check the replica too, because an
-	// interrupted removal can delete the replica and leave the lease open.
-	if _, ok := l.table.Lease(req.Lease); !ok || !l.replica().HasServer(req.Server) {
-		return 0, ErrLeaseOver
 	}
 	return l.waitForGrant(ctx, pending, req.Lease)
 }
@@ -230,6 +234,12 @@ func (g *leaseGranter) startTerm(open []placement.Lease, now time.Time) {
 	for _, lease := range open {
 		g.leases[lease.ID] = leaseState{renewedAt: now}
 	}
+}
+
+func (g *leaseGranter) inTerm() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.leases != nil
 }
 
 func (g *leaseGranter) endTerm() {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -99,7 +100,7 @@ func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
-	sent := n.cfg.Now()
+	sent := n.holder.Now()
 	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server}
 	var index uint64
 	if n.leader.isLeader() {
@@ -112,6 +113,7 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 		n.counts.renewals.Add(1)
 		n.holder.extend(sent, n.times().Lease, index)
 	case errors.Is(err, ErrLeaseOver):
+		n.holder.resign()
 		return ErrLeaseOver
 	default:
 		n.counts.renewalsFailed.Add(1)
@@ -141,7 +143,7 @@ func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.M
 // CatchUp waits until the local table has every change committed before the call.
 // Unlike Barrier, it adds no traffic: it waits for the next lease renewal, whose response includes the leader's index.
 func (n *Node) CatchUp(ctx context.Context) error {
-	index, err := n.holder.waitForRenewal(ctx, n.cfg.Now())
+	index, err := n.holder.waitForRenewal(ctx, n.holder.Now())
 	if err != nil {
 		return err
 	}
@@ -150,8 +152,10 @@ func (n *Node) CatchUp(ctx context.Context) error {
 
 // leaseHolder tracks the deadline of this node's lease, measured from when the last granted renewal was sent.
 type leaseHolder struct {
+	lease.Deadline
+
 	mu       sync.Mutex
-	until    time.Time
+	resigned bool      // the holder ignores granted renewals
 	sentAt   time.Time // send time of the newest granted renewal
 	index    uint64    // the leader's table index at the newest granted renewal
 	extended condition
@@ -162,8 +166,9 @@ type leaseHolder struct {
 func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if until := sent.Add(duration); until.After(h.until) {
-		h.until, h.sentAt, h.index = until, sent, index
+	if sent.After(h.sentAt) && !h.resigned {
+		h.Extend(sent, duration)
+		h.sentAt, h.index = sent, index
 		h.extended.broadcast()
 	}
 }
@@ -178,8 +183,18 @@ func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (inde
 	return h.index, err
 }
 
-func (h *leaseHolder) deadline(now time.Time) (until time.Time, held bool) {
+// resign ends the lease early, and returns the time that it had left.
+func (h *leaseHolder) resign() (left time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.until, now.Before(h.until)
+	left, h.resigned = h.Left(), true
+	h.End()
+	return left
+}
+
+// resume undoes resign. The lease is valid again after the next renewal.
+func (h *leaseHolder) resume() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.resigned = false
 }

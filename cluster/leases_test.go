@@ -62,7 +62,8 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 			t.Fatal("the renewal was not granted")
 		}
 		h.extend(sent, times.Lease, 0)
-		until, held := h.deadline(received)
+		h.Clock = func() time.Time { return received }
+		until, held := received.Add(h.Left()), h.Held()
 		if held != (late < times.Lease) {
 			t.Fatalf("%v late: held %v", late, held)
 		}
@@ -83,8 +84,8 @@ func TestLateResponseDoesNotShortenALease(t *testing.T) {
 	start := time.Unix(0, 0)
 	h.extend(start.Add(time.Second), time.Minute, 0)
 	h.extend(start, time.Minute, 0)
-	if until, _ := h.deadline(start); !until.Equal(start.Add(61 * time.Second)) {
-		t.Errorf("until %v", until)
+	if h.Clock = func() time.Time { return start }; h.Left() != 61*time.Second {
+		t.Errorf("%v are left", h.Left())
 	}
 }
 

@@ -69,6 +69,8 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		Version: meta.Version, Draining: meta.Draining, DNS: meta.DNS, IPv4: meta.IPv4, IPv6: meta.IPv6, RTT: peer.RTT,
 		Status: "suspect", LeaseLeft: -1, Lag: -1,
 	}
+	info, _ := n.table.NodeInfo(lease.Node)
+	m.Revoked = info.Revoked
 	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
 	if tracked {
 		m.LeaseLeft, m.Lag = max(0, n.times().ExpireAfter-ago), n.leader.granter.lag(lease.ID, n.table.Index())

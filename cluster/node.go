@@ -16,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -74,6 +75,7 @@ func newNode(cfg Config) *Node {
 		dir: dataDir{root: cfg.DataDir}, runID: rand.Text(), limitedLog: loglimit.New(cfg.Log, loglimit.Interval),
 		admissions: map[string]admission{}, joined: make(chan struct{}), stopped: make(chan struct{}),
 	}
+	n.holder.Clock = func() time.Time { return cfg.Now().Add(lease.Suspended()) }
 	p := &Proposer{node: n, table: n.table, log: n.log, stopped: n.stopped}
 	l := &Leader{
 		cfg: &n.cfg, log: n.log, node: n, table: n.table, replica: n.replica.Load, proposer: p,
@@ -163,7 +165,13 @@ func (n *Node) NodeAddr() string { return n.nodeAddr }
 func (n *Node) GossipAddr() string { return n.gossip.Load().AdvertiseAddr().String() }
 
 // LeaseUntil returns the deadline of this node's lease, and whether the lease is still valid.
-func (n *Node) LeaseUntil() (until time.Time, held bool) { return n.holder.deadline(n.cfg.Now()) }
+func (n *Node) LeaseUntil() (until time.Time, held bool) {
+	left := n.holder.Left()
+	return n.cfg.Now().Add(left), left > 0
+}
+
+// Deadline returns the end of this node's lease. Callers must not extend or end it.
+func (n *Node) Deadline() *lease.Deadline { return &n.holder.Deadline }
 
 // Leader returns the name of the current leader, if this node knows one.
 func (n *Node) Leader() (node string, ok bool) {

@@ -57,16 +57,23 @@ func (n *Node) removeSelf(ctx context.Context) error {
 		return ErrOnlyVoter
 	}
 	n.leaving.Store(true)
+	// The removal frees the rooms of this node's backends, so the node and its backends must stop serving them first.
+	if left := n.holder.resign(); n.cfg.DetachBackends != nil {
+		n.cfg.DetachBackends(ctx, left)
+	}
 	err := n.requestRemoval(ctx, removeRequest{Mode: removeLeave, Node: n.cfg.NodeID, Lease: n.LeaseID()})
-	n.leaving.Store(err == nil)
+	if err != nil {
+		n.leaving.Store(false)
+		n.holder.resume()
+	}
 	return err
 }
 
 // Left reports whether this node has left the cluster.
 func (n *Node) Left() bool { return n.left.Load() }
 
-// ForceRemove removes an unreachable node. It ends the node's leases, removes its replica and frees its ID for another key.
-// If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
+// ForceRemove removes an unreachable node. It removes the node's replica, waits for its leases to expire, and frees its ID
+// for another key. If the node is still running, it rejoins as a new member. Use Revoke to ban a node.
 func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
 		return fmt.Errorf("%w; send the request to another node, or use 'trunkline leave'", ErrSelfRemoval)
@@ -74,8 +81,8 @@ func (n *Node) ForceRemove(ctx context.Context, node string) error {
 	return wrapf(n.requestRemoval(ctx, removeRequest{Mode: removeForce, Node: node}), "remove node %q by force", node)
 }
 
-// Revoke bans a node from the cluster. The node's leases end, and its peers disconnect from it. The node can rejoin only
-// after ForceRemove.
+// Revoke bans a node from the cluster. Its peers disconnect from it at once, and its leases expire as usual. The node can
+// rejoin only after ForceRemove.
 func (n *Node) Revoke(ctx context.Context, node string) error {
 	if node == n.cfg.NodeID {
 		return fmt.Errorf("%w; send the request to another node", ErrSelfRemoval)

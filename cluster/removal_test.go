@@ -229,3 +229,45 @@ func TestInterruptedRemovalLeavesNoOldTable(t *testing.T) {
 		n.WaitJoined()
 	})
 }
+
+// A node that is cut off does not learn of its removal. Its rooms must stay assigned for as long as it may serve them.
+func TestRemovalFreesRoomsOnlyAfterTheLeaseHasEnded(t *testing.T) {
+	for name, remove := range map[string]func(ctx context.Context, node, leader *clustertest.Node) error{
+		"by force": func(ctx context.Context, node, leader *clustertest.Node) error {
+			return leader.Get().ForceRemove(ctx, node.Name)
+		},
+		"revoked": func(ctx context.Context, node, leader *clustertest.Node) error {
+			return leader.Get().Revoke(ctx, node.Name)
+		},
+		"by itself": func(ctx context.Context, node, _ *clustertest.Node) error { return node.Get().Leave(ctx) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Bubble(t, func(t *testing.T) {
+				c := clustertest.Form(t, 3)
+				c.WaitVoters(3)
+				leader, node := c.Leader(), c.Follower()
+				register(t, node, "a")
+				room, deadline, table := create(t, leader).Room, node.Get().Deadline(), leader.Get().Table()
+				if name != "by itself" {
+					for _, other := range c.All() {
+						c.Net.Cut(node.Name, other.Name)
+						c.Net.Cut(other.Name, node.Name)
+					}
+				}
+				removed := make(chan error)
+				go func() { removed <- remove(t.Context(), node, leader) }()
+				c.WaitUntil("the room is free", func() bool {
+					row, _ := table.Lookup(app, room)
+					return row.Free
+				})
+				if left := deadline.Left(); left > 0 {
+					t.Errorf("the room is free while the node's lease has %v left", left)
+				}
+				if err := <-removed; err != nil {
+					t.Error(err)
+				}
+				node.Crash()
+			})
+		})
+	}
+}

@@ -95,10 +95,13 @@ func (j *joiner) rejectionPersists(code rpc.Code, limit time.Duration) bool {
 // checkLease returns an error if the table shows that this node's lease has ended.
 func (n *Node) checkLease() error {
 	id := n.LeaseID()
-	if _, open := n.table.Lease(id); open || id == 0 || n.leaving.Load() {
+	_, open := n.table.Lease(id)
+	info, _ := n.table.NodeInfo(n.cfg.NodeID)
+	if open && !info.Revoked || id == 0 || n.leaving.Load() {
 		return nil
 	}
-	if info, _ := n.table.NodeInfo(n.cfg.NodeID); info.Revoked {
+	n.holder.resign()
+	if info.Revoked {
 		return nodeError(n.cfg.NodeID, ErrRevoked)
 	}
 	return ErrLeaseOver

@@ -175,23 +175,60 @@ func (l *Leader) removeNode(ctx context.Context, req removeRequest) error {
 	if err := l.removeReplicas(ctx, req.Node); err != nil {
 		return err
 	}
-	now := l.cfg.Now().Unix()
-	var cmd placement.Command = &placement.EndLease{Lease: req.Lease, At: now}
 	switch req.Mode {
 	case removeForce:
-		cmd = &placement.Unbind{NodeID: req.Node, At: now}
+		return l.unbindAfterLeases(ctx, req.Node)
 	case removeRevoke:
-		cmd = &placement.Revoke{NodeID: req.Node, At: now}
+		return l.revoke(ctx, req.Node)
+	}
+	_, err := l.proposer.commit(ctx, &placement.EndLease{Lease: req.Lease, At: l.cfg.Now().Unix()})
+	return err
+}
+
+// unbindAfterLeases frees a node's name once its leases have expired. Until then, the node may be cut off and still serve its
+// rooms. The caller has removed the node's replicas, so the node cannot renew.
+func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
+	for _, lease := range l.table.Leases() {
+		if lease.Node != node {
+			continue
+		}
+		for _, open := l.table.Lease(lease.ID); open; _, open = l.table.Lease(lease.ID) {
+			if !l.isLeader() {
+				return ErrNoLeader
+			}
+			if err := sleep(ctx, retryInterval); err != nil {
+				return err
+			}
+		}
+	}
+	unlock, err := l.serversLock.lock(ctx) // keeps the node from joining between the check and the commit
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if slices.ContainsFunc(l.table.Leases(), func(lease placement.Lease) bool { return lease.Node == node }) {
+		return nil // the node was running, and has joined again with a new replica
+	}
+	results, err := l.commitInTerm(ctx, l.replica().Term(), &placement.Unbind{NodeID: node, At: l.cfg.Now().Unix()})
+	if err == nil && results[0].Outcome != placement.Done {
+		return ErrNoNode
+	}
+	return err
+}
+
+// revoke bans a node. Its leases then expire as usual, except at a feature level that lacks placement.Exclude.
+func (l *Leader) revoke(ctx context.Context, node string) error {
+	var cmd placement.Command = &placement.Exclude{NodeID: node}
+	if l.table.Level() < placement.ExcludeLevel {
+		cmd = &placement.Revoke{NodeID: node, At: l.cfg.Now().Unix()}
 	}
 	switch r, err := l.proposer.commit(ctx, cmd); {
-	case err != nil || req.Mode == removeLeave:
+	case err != nil:
 		return err
 	case r.Outcome != placement.Done:
 		return ErrNoNode
-	case req.Mode == removeRevoke:
-		return l.node.cancelInvites(ctx) // the revoked node may know the invites' secrets
 	}
-	return nil
+	return l.node.cancelInvites(ctx) // the revoked node may know the invites' secrets
 }
 
 // removeReplicas removes a node's replicas. It adjusts the voters first, so that the cluster keeps an odd number of voters

@@ -28,6 +28,7 @@ const (
 	KindRecover    Kind = 9
 	KindRequest    Kind = 10
 	KindRaiseLevel Kind = 11
+	KindExclude    Kind = 12
 	KindRegister   Kind = 16
 	KindMarkGone   Kind = 17
 	KindDrain      Kind = 18

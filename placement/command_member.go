@@ -74,6 +74,35 @@ func (v *Revoke) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
+// ExcludeLevel is the feature level that adds Exclude.
+const ExcludeLevel = 2
+
+// Exclude is like Revoke, but leaves the node's leases open. The node cannot renew them, and its backends keep their rooms until
+// the leases expire.
+type Exclude struct{ NodeID string }
+
+func (*Exclude) Kind() Kind { return KindExclude }
+
+func (*Exclude) NeedsLevel() uint16 { return ExcludeLevel }
+
+func (x *Exclude) append(dst []byte) []byte { return appendText(dst, x.NodeID) }
+
+func (x *Exclude) decode(r *reader) { x.NodeID = r.text(MaxNodeID) }
+
+func (x *Exclude) apply(c *tableState, _ uint64) Result {
+	rec, known := c.nodes[x.NodeID]
+	switch {
+	case c.level < ExcludeLevel:
+		return Result{Outcome: Refused}
+	case !known:
+		return Result{Outcome: Stale}
+	}
+	rec.revoked = true
+	c.nodes[x.NodeID] = rec
+	c.recordChange(Change{Kind: NodesChanged})
+	return Result{Outcome: Done}
+}
+
 // Unbind ends a node's leases and clears its key and revocation. The node keeps its number and boot count, so that the key
 // IDs and session IDs built from them stay unique. The outcome is Stale for an unknown node.
 type Unbind struct {

@@ -29,6 +29,7 @@ func sampleCommands() []Command {
 		&RemoveKey{ID: "n1.1"},
 		&BindNode{NodeID: "n1", Key: [32]byte{18}},
 		&Revoke{NodeID: "n1", At: 1_700_000_000},
+		&Exclude{NodeID: "n1"},
 		&Unbind{NodeID: "n1", At: 1_700_000_000},
 		&Recover{Generation: 0x010204, Incarnation: [16]byte{20}, At: 1_700_000_000},
 		&Request{Lease: 3, Counter: 21},

@@ -281,6 +281,8 @@ func newCommand(k Kind) Command {
 		return new(BindNode)
 	case KindRevoke:
 		return new(Revoke)
+	case KindExclude:
+		return new(Exclude)
 	case KindUnbind:
 		return new(Unbind)
 	case KindRecover:
