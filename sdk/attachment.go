@@ -80,6 +80,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			return
 		case <-done:
 			done = nil
+			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
 			att.tun.Close("going_away")
 		case <-att.goAway:

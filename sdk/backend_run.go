@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -40,6 +41,7 @@ type Backend struct {
 	reg          tunnel.Registration
 	tlsConfig    *tls.Config // nil without TLS
 
+	lease       lease.Deadline // handlers start only while it is valid
 	sessions    atomic.Int64
 	busyRooms   atomic.Int64 // number of rooms with running handlers
 	wg          sync.WaitGroup
@@ -178,6 +180,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	retry.adaptTimeout(took)
 	att := newAttachment(b, a)
 	b.resumeRooms(att)
+	a.Renew(&b.lease)
 	b.cfg.Log.Info("attached to "+addr, "backend", uint64(a.Backend()))
 	if b.cfg.OnAttached != nil {
 		b.cfg.OnAttached(addr)

@@ -13,6 +13,9 @@
 // backend keep their [Room] and [Session] values. If a room has moved to another backend, its context is canceled and
 // Handlers.Gone is called. The package never interrupts a running handler.
 //
+// A backend holds a short lease from its node, which ends before the cluster gives its rooms to another backend. Without the
+// lease, the rooms pause: no handler starts, and [Room.Do] blocks.
+//
 // # Clients
 //
 // A client reconnects automatically. If the node closes the connection with a code that forbids a retry, [Client.Run]

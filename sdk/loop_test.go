@@ -49,9 +49,9 @@ func TestGameLoopSurvivesAReconnectAndEndsWithItsRoom(t *testing.T) {
 	a.resetConn()
 	<-detached
 	turn()
-	j.expect(t, "tick: "+ErrDetached.Error())
 	mayAttach <- struct{}{}
 	a = c.nextTunnel(t)
+	j.expect(t, "tick: <nil>") // Do has waited for the new tunnel
 	a.Downlink(2, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 1, Resumed: true})
 	a.Flush()
 	c.awaitLine(t, "joined 2")

@@ -96,6 +96,8 @@ func (r *Room) Context() context.Context { return r.ctx }
 // Do runs f and waits for it to return. f never runs concurrently with the room's handlers, so it needs no lock. Use Do from
 // timers and other goroutines. Calling Do from one of the room's handlers deadlocks.
 //
+// Do blocks while the backend has no lease, for example while its tunnel is down.
+//
 // If the room has left this backend, Do returns [ErrGone] without running f. If f panics, Do releases the room and returns
 // [ErrGone].
 func (r *Room) Do(f func()) error {

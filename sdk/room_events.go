@@ -1,9 +1,11 @@
 package sdk
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -52,7 +54,7 @@ func (r *Room) drainInbox() {
 		<-r.previousFinished
 		r.previousFinished = nil
 	}
-	last := time.Now()
+	var last time.Time
 	var att *attachment // outlives r.att, so that output is still flushed after the room detaches
 	for {
 		r.mu.Lock()
@@ -71,10 +73,15 @@ func (r *Room) drainInbox() {
 		events, arena := r.inbox, r.arena
 		r.inbox, r.arena = r.spareInbox[:0], r.spareArena[:0]
 		r.mu.Unlock()
+		now := lease.Now()
+		last = cmp.Or(last, now)
 		for i := range events {
 			e := &events[i]
+			if !r.b.lease.HeldAt(now) {
+				r.awaitLease()
+			}
 			r.handleEvent(e, arena[e.from:e.to:e.to])
-			if now := time.Now(); now.Sub(last) > flushAfter {
+			if now = lease.Now(); now.Sub(last) > flushAfter {
 				last = now
 				r.sendAcks()
 			}
@@ -89,6 +96,12 @@ func (r *Room) drainInbox() {
 			r.spareInbox = nil
 		}
 	}
+}
+
+// awaitLease pauses the room until the backend has a lease again, or the room has left the backend.
+func (r *Room) awaitLease() {
+	r.sendAcks()
+	r.b.lease.Wait(r.ctx.Done())
 }
 
 func (r *Room) handleEvent(e *event, payload []byte) {

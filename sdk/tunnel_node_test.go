@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -107,12 +108,13 @@ type tunnelNode struct {
 	t                 testing.TB
 	ln                net.Listener
 	tunnels           chan *nodeTunnel
-	rejectReasons     chan string   // reasons for rejecting the next registrations
-	quiet             bool          // omit acknowledgements and joins from the log
-	tlsConfig         *tls.Config   // nil without TLS
-	heartbeatInterval atomic.Int64  // zero selects the default
-	stall             chan struct{} // if set, sink.ToSession blocks until this channel is closed
-	heartbeats        chan struct{} // receives a value for each backend heartbeat
+	rejectReasons     chan string                    // reasons for rejecting the next registrations
+	quiet             bool                           // omit acknowledgements and joins from the log
+	tlsConfig         *tls.Config                    // nil without TLS
+	heartbeatInterval atomic.Int64                   // zero selects the default
+	stall             chan struct{}                  // if set, sink.ToSession blocks until this channel is closed
+	lease             atomic.Pointer[lease.Deadline] // if set, the node grants leases
+	heartbeats        chan struct{}                  // receives a value for each backend heartbeat
 }
 
 // nodeTunnel is the node's side of a tunnel.
@@ -159,6 +161,9 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		}
 		cfg := tunnel.Default()
 		cfg.Linger = 200 * time.Millisecond
+		if cfg.NodeLease = c.lease.Load(); cfg.NodeLease != nil {
+			cfg.BackendLease = 400 * time.Millisecond
+		}
 		if beat := time.Duration(c.heartbeatInterval.Load()); beat > 0 {
 			cfg.Heartbeat = beat
 		}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -39,6 +40,9 @@ type Attachment struct {
 	*connMux
 	backend wire.BackendID
 	gen     wire.Gen
+
+	longestLease time.Duration   // 0 if the node grants no leases
+	deadline     *lease.Deadline // nil until Renew is called
 }
 
 // Dial connects to a node's tunnel port at addr. It uses plain TCP if tlsConfig is nil. The TLS server name defaults to the
@@ -150,6 +154,7 @@ func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 	}
 	return &Attachment{
 		connMux: newConnMux(c, int(min(body.Credit, 64<<20))), backend: body.Backend, gen: body.Gen,
+		longestLease: time.Duration(body.LeaseMs) * time.Millisecond,
 	}, nil
 }
 
@@ -162,6 +167,9 @@ func (a *Attachment) Gen() wire.Gen { return a.gen }
 // Run passes incoming frames to h until the tunnel ends. It always returns an *[Error].
 func (a *Attachment) Run(ctx context.Context, h Handler) error {
 	return a.c.run(ctx, func() error {
+		if a.deadline != nil {
+			defer a.deadline.End()
+		}
 		return a.readLoop(func(f *wire.Frame) error { return a.handleFrame(f, h) }, h.Flush)
 	}, a.runTimers)
 }
@@ -179,7 +187,8 @@ func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 }
 
 // AllDelivered reports whether the frames sent on u are known to have reached the node. A frame counts as delivered once the
-// node has acknowledged two later heartbeats. Call AllDelivered only after the tunnel has ended.
+// node has acknowledged a heartbeat from 1.5 heartbeat intervals later.
+// Call AllDelivered only after the tunnel has ended.
 func (a *Attachment) AllDelivered(u Uplink) bool {
 	b := a.w.Acquire()
 	lastSent := u.room.lastSent
@@ -191,7 +200,10 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	switch f.Type {
 	case wire.GoAway:
 		h.GoAway()
-	case wire.Heartbeat, wire.HeartbeatAck:
+	case wire.HeartbeatAck:
+		a.extendLease(f)
+		fallthrough
+	case wire.Heartbeat:
 		a.handleHeartbeat(f)
 	default:
 		return a.handleNodeFrame(f, h)

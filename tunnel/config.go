@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/lease"
 )
 
 // Config holds the limits and timeouts for either end of a tunnel.
@@ -14,8 +16,13 @@ type Config struct {
 	Log *slog.Logger
 	// Counters counts frames and errors. It may be nil.
 	Counters *Counters
-	// Now returns the current time, with a monotonic reading.
+	// Now returns the current time, with a monotonic reading. A backend's lease uses it too.
 	Now func() time.Time
+	// NodeLease is the lease of the node that accepts the tunnel. While it has expired, the tunnel passes no frames from the
+	// backend. It may be nil.
+	NodeLease *lease.Deadline
+	// BackendLease is the longest lease that the node grants to a backend with wire.FeatureLease. Zero disables these leases.
+	BackendLease time.Duration
 	// RegisterTimeout limits the duration of Accept and Attach.
 	RegisterTimeout time.Duration
 	// MaxSkip is the maximum number of bytes that Accept discards if a legacy backend sends frames before its registration.
@@ -40,7 +47,7 @@ type Config struct {
 	LegacyIdle time.Duration
 	// Heartbeat is the heartbeat interval of a native tunnel.
 	Heartbeat time.Duration
-	// NativeIdle is the read timeout of a native tunnel.
+	// NativeIdle is the read timeout of a native tunnel without a backend lease.
 	NativeIdle time.Duration
 	// Linger limits how long a closed tunnel keeps writing queued frames.
 	Linger time.Duration
@@ -57,7 +64,7 @@ const (
 func Default() Config {
 	return Config{
 		Log:             slog.New(slog.DiscardHandler),
-		Now:             time.Now,
+		Now:             lease.Now,
 		RegisterTimeout: 10 * time.Second,
 		MaxSkip:         16 << 20,
 		MaxMessage:      maxLegacyFrame - maxLegacyHeader,

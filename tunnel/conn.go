@@ -72,6 +72,7 @@ type conn struct {
 
 	start     time.Time
 	lastRead  atomic.Int64  // time of the last read, in nanoseconds since start
+	handling  atomic.Bool   // the reader is busy with its last input, so it cannot hear the peer
 	pollDrain chan struct{} // asks the timer goroutine to poll the congested connection
 
 	// onClose, if set, is called when the tunnel ends, and may send a final frame to the peer.

@@ -17,11 +17,15 @@ type connMux struct {
 	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat
 	rtt            atomic.Int64
 	load           func() Load // supplies the load report for heartbeats; nil at the node's end
+
+	tick         time.Duration // interval between the checks for silence, which also send the heartbeats
+	idleTimeout  time.Duration
+	grantsLeases bool
 }
 
 func newConnMux(c *conn, peerWindow int) *connMux {
 	c.setDefaultKeepAlive()
-	return &connMux{mux: newMux(&c.core, c, peerWindow), c: c}
+	return &connMux{mux: newMux(&c.core, c, peerWindow), c: c, tick: c.cfg.Heartbeat, idleTimeout: c.cfg.NativeIdle}
 }
 
 // RTT returns the round-trip time of the last acknowledged heartbeat, or 0 if there is none yet.
@@ -32,7 +36,7 @@ func (m *connMux) Close(reason string) { m.c.closeWithError(newError(reason, nil
 
 // runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested.
 func (m *connMux) runTimers() {
-	beat := time.NewTicker(m.cfg.Heartbeat)
+	beat := time.NewTicker(m.tick)
 	defer beat.Stop()
 	drain := time.NewTimer(time.Hour)
 	defer drain.Stop()
@@ -48,16 +52,19 @@ func (m *connMux) runTimers() {
 			m.Flush()
 		case <-beat.C:
 			// Count ticks instead of elapsed time, so that a pause of this process does not look like a silent peer.
-			silent += m.cfg.Heartbeat
-			if now := m.c.lastRead.Load(); now != lastRead {
-				silent, lastRead = 0, now
+			now := m.c.lastRead.Load()
+			heard := now != lastRead
+			if silent, lastRead = silent+m.tick, now; heard || m.grantsLeases && m.c.handling.Load() {
+				silent = 0
 			}
-			if silent >= m.cfg.NativeIdle {
+			if silent >= m.idleTimeout {
 				m.c.closeWithError(newError(ReasonIdle, fmt.Errorf("no data from peer for %v", silent)))
 				continue
 			}
-			m.queueHeartbeat()
-			m.Flush()
+			if m.heartbeatDue(heard) {
+				m.queueHeartbeat()
+				m.Flush()
+			}
 		}
 	}
 }
@@ -106,6 +113,6 @@ func (m *connMux) handleHeartbeat(f *wire.Frame) {
 	if f.Type == wire.HeartbeatAck {
 		m.recordRTT(f.Seq)
 	} else {
-		m.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+		m.sendControl(&wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq, Size: m.grant()})
 	}
 }

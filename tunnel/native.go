@@ -12,6 +12,9 @@ type native struct {
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 	t := &native{connMux: newConnMux(c, peerWindow), hello: hello}
 	t.sendsRegion = hello.Features&wire.FeatureRegion != 0
+	if hello.Features&wire.FeatureLease != 0 && c.cfg.BackendLease > 0 {
+		t.grantLeases()
+	}
 	c.onClose = func(err *Error) {
 		if err.Reason != ReasonPeer {
 			t.sendClose(err.Reason)
@@ -23,6 +26,9 @@ func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
 func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 	body := wire.RegisteredBody{
 		Backend: backend, Gen: gen, HeartbeatMs: uint32(t.cfg.Heartbeat.Milliseconds()), Credit: window,
+	}
+	if t.grantsLeases {
+		body.LeaseMs = uint32(t.cfg.BackendLease.Milliseconds())
 	}
 	b := t.w.Acquire()
 	if !t.helloSent && !t.closed.Load() {

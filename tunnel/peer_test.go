@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -53,6 +54,7 @@ func newPipeConn(nc net.Conn, cfg Config) *pipe.Conn {
 
 // recorder is a Sink and Handler that records its calls as lines of text.
 type recorder struct {
+	onFlush atomic.Pointer[func()]
 	mu      sync.Mutex
 	lines   []string
 	changed chan struct{} // closed and replaced whenever a line is recorded
@@ -135,10 +137,15 @@ func (n *recorder) SessionAccepted(ch uint32)                { n.record("joined 
 func (n *recorder) Acked(ch uint32, seq uint64)              { n.record("acked %d %d", ch, seq) }
 func (n *recorder) Load(l Load)                              { n.record("load %d %d", l.Permille, l.Sessions) }
 func (n *recorder) Leaving()                                 { n.record("leaving") }
-func (n *recorder) Flush()                                   {}
 func (n *recorder) Gap(ch uint32)                            { n.record("gap %d", ch) }
 func (n *recorder) Repeat(ch uint32, seq uint64)             { n.record("repeat %d %d", ch, seq) }
 func (n *recorder) Pause(ch uint32)                          { n.record("pause %d", ch) }
+
+func (n *recorder) Flush() {
+	if f := n.onFlush.Load(); f != nil {
+		(*f)()
+	}
+}
 
 func (n *recorder) NewRoom(s wire.RoomID, e wire.Epoch, user, data []byte) {
 	n.record("new %v %d %s %s", s, e, user, abbreviate(data))

@@ -39,14 +39,16 @@ func (m *connMux) readLoop(handle func(*wire.Frame) error, flush func()) error {
 	}
 }
 
-// fill waits for at least n unread bytes and records the time of the read.
+// fill waits for at least n unread bytes and records the time of the read. It then waits for the node's lease.
 func (c *conn) fill(n int) ([]byte, error) {
+	c.handling.Store(false)
 	b, err := c.r.Fill(n)
 	if err != nil {
 		return nil, err
 	}
 	c.lastRead.Store(int64(c.age()))
-	if c.closed.Load() {
+	c.handling.Store(true)
+	if !c.cfg.NodeLease.Wait(c.done) || c.closed.Load() {
 		return nil, newError(ReasonPeer, net.ErrClosed)
 	}
 	return b, nil

@@ -80,7 +80,7 @@ type RegisteredBody struct {
 	Gen         Gen
 	HeartbeatMs uint32 // how often the backend sends a Heartbeat, in milliseconds
 	Credit      uint32 // the node's initial receive window per room, in bytes
-	LeaseMs     uint32 // reserved, always 0
+	LeaseMs     uint32 // longest lease that the node grants, or 0 if the backend needs none
 }
 
 // Append appends the encoded body to dst.

@@ -73,7 +73,8 @@
 //	                  Any direction. A tunnel sends it every RegisteredBody.HeartbeatMs. From B, index is the session count
 //	                  and size is the load in permille. E sends it to C every second while E is not reading from C.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
-//	                  Echoes the seq of a Heartbeat, to measure the round trip. size is reserved for the lease and is 0.
+//	                  Echoes the seq of a Heartbeat, to measure the round trip. With FeatureLease, size extends B's lease to
+//	                  that many milliseconds after B sent the Heartbeat.
 //	19 GoAway         │ code u16 │ reason
 //	                  Any direction. The sender is about to stop, so the peer should connect elsewhere. Frames may follow.
 //	20 Register       │ RegisterBody │       B to O, first
@@ -107,8 +108,8 @@
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
 //	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │ [region] │
 //
-// The "lease ms" field is reserved and always 0. ConnectBody and JoinBody contain the room's name, which RoomOf converts to
-// the ID used in frames.
+// "lease ms" is the longest lease that the node grants, or 0 if the backend needs none. ConnectBody and JoinBody contain the
+// room's name, which RoomOf converts to the ID used in frames.
 //
 // # Unreliable messages
 //

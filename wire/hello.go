@@ -26,6 +26,9 @@ const FeatureBackendVersion Features = 1
 // FeatureRegion allows the field JoinBody.Region on a tunnel.
 const FeatureRegion Features = 2
 
+// FeatureLease makes a backend act only while it has a lease, which HeartbeatAck frames extend.
+const FeatureLease Features = 4
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {
@@ -42,7 +45,7 @@ var (
 
 // OurHello returns the versions and features that this package supports.
 func OurHello() Hello {
-	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion}
+	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion | FeatureLease}
 }
 
 // AppendHello appends the encoded hello to dst.

@@ -23,6 +23,11 @@ export class Room {
     this.signal = state.lifetime.signal;
   }
 
+  /** Whether the room waits for the backend's lease. Handlers and `do` continue after a renewal. */
+  get paused() {
+    return this.#state.paused;
+  }
+
   /** The room's sessions. During `join`, the list includes the joining session. @returns {Session[]} */
   get sessions() {
     return [...this.#state.present.keys()];

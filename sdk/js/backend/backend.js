@@ -108,9 +108,10 @@ export class Backend {
   /** Handles the waiting messages for up to five seconds, and then lets the rooms move to other backends. */
   async close() {
     this.#stop.abort();
-    await waitAtMost(DRAIN_MS, this.#router.flush());
+    const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
+    await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
-    await waitAtMost(FINISH_MS, this.#router.flush());
+    await waitAtMost(FINISH_MS, flush());
     this.#tunnel?.send({ type: GO_AWAY, code: 1001 });
     this.#tunnel?.close();
     await this.closed;
@@ -148,6 +149,7 @@ export class Backend {
     let attached = false, rejoinTimer;
     /** @type {Tunnel} */
     const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout }, encodeRegistration(this.#registration, [...router.rooms.values()]), {
+      lease: router.lease,
       attached: () => {
         attached = true;
         router.resume(tunnel);

@@ -5,6 +5,9 @@ import { FRAGMENT, HELLO, HOLD, REGISTER, encode } from "../codec.js";
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
+/** The protocol features that the backend offers: leases. */
+const FEATURES = 4;
+
 /**
  * @typedef {object} Registration
  * @property {Buffer} incarnation 16 random bytes that identify this backend process
@@ -22,7 +25,7 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, texts },
   const numbers = Buffer.alloc(16);
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
-  const parts = [HELLO, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
+  const parts = [HELLO.with(-1, FEATURES), encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
   const holds = Buffer.alloc(16 * rooms.length);
   rooms.forEach(({ id, epoch }, i) => {
@@ -36,7 +39,7 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, texts },
 /** @param {Uint8Array} payload */
 export function decodeRegistered(payload) {
   const body = Buffer.from(payload);
-  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16) };
+  return { heartbeatMs: body.readUInt32BE(12), window: body.readUInt32BE(16), leaseMs: body.readUInt32BE(20) };
 }
 
 /**

@@ -70,6 +70,10 @@ export class RoomState {
     return this.phase === "loading" || this.phase === "active";
   }
 
+  get paused() {
+    return this.canSend && !this.#router.lease.held;
+  }
+
   /** @param {Task} task */
   enqueue(task) {
     this.#inbox.push(task);
@@ -87,6 +91,7 @@ export class RoomState {
     let sliceEnd = performance.now() + TIME_SLICE_MS;
     for (let task; (task = this.#inbox.shift());) {
       if (this.uplink.congested) await this.uplink.drained();
+      while (this.paused) await this.#router.lease.renewed(this.lifetime.signal);
       await task();
       this.#heartbeatsInTask = 0;
       if (performance.now() < sliceEnd) continue;
@@ -98,7 +103,7 @@ export class RoomState {
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
+    if (!this.#running || this.paused || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
   }
 

@@ -1,4 +1,5 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, ROOM_RELEASED } from "../codec.js";
+import { Lease } from "./lease.js";
 import { RoomState } from "./room.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "../codec.js" */
@@ -11,6 +12,8 @@ export class Router {
   rooms = new Map();
   /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
   stopping = false;
+  /** Handlers start only while the lease is held. */
+  lease = new Lease();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
 

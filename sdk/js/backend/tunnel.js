@@ -3,6 +3,8 @@ import tls from "node:tls";
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "../codec.js";
 import { decodeRegistered } from "./bodies.js";
 import { CloseError } from "./checks.js";
+import { now } from "./lease.js";
+/** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "../codec.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Uplink } from "./uplink.js" */
@@ -12,10 +14,14 @@ export const HIGH_WATER = 128 << 10;
 
 const MAX_FRAME = FRAGMENT + 2048;
 const MAX_SILENT_HEARTBEATS = 3;
+// With a lease, the backend renews at least this often, and leaves a silent node sooner.
+const MAX_RENEW_MS = 500, SILENT_NODE_MS = 2500;
+const MAX_UNANSWERED_HEARTBEATS = 256;
 const LINGER_MS = 2000;
 
 /**
  * @typedef {object} TunnelEvents
+ * @property {Lease} lease the backend's lease, which the tunnel renews and ends
  * @property {() => void} attached
  * @property {(frame: Required<Frame>) => void} frame
  * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
@@ -35,6 +41,8 @@ export class Tunnel {
   unfinishedBytes = 0;
   sentHeartbeat = 0;
   ackedHeartbeat = 0;
+  /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
+  heartbeatsPerInterval = 1;
 
   #socket;
   #events;
@@ -42,7 +50,11 @@ export class Tunnel {
   /** @type {Buffer} */
   #input = Buffer.alloc(0);
   #helloRead = false;
+  #load = { sessions: 0, permille: 0 };
   #silentHeartbeats = 0;
+  #maxSilentHeartbeats = MAX_SILENT_HEARTBEATS;
+  /** When each unanswered renewal was sent. It is undefined if the node grants no leases. @type {Map<number, Moment> | undefined} */
+  #renewals;
   /** @type {Uint8Array[]} */
   #batch = [];
   #batchBytes = 0;
@@ -72,6 +84,7 @@ export class Tunnel {
     /** Resolves with the cause when the connection has ended. @type {Promise<Error>} */
     this.closed = new Promise((resolve) => socket.on("close", () => {
       clearTimeout(this.#timer);
+      events.lease.end();
       resolve(this.#error);
     }));
   }
@@ -101,6 +114,7 @@ export class Tunnel {
 
   /** Writes the pending output and ends the connection. */
   close() {
+    this.#events.lease.end(); // the rooms may move as soon as the tunnel has closed
     if (!this.window) return void this.#socket.destroy();
     this.#flush();
     this.#socket.end();
@@ -150,7 +164,7 @@ export class Tunnel {
         return this.send({ type: HEARTBEAT_ACK, seq: frame.seq });
       case HEARTBEAT_ACK:
         this.ackedHeartbeat = frame.seq;
-        return;
+        return this.#extendLease(frame);
       case GO_AWAY:
         this.#error = new Error("the node is shutting down");
         return this.close();
@@ -162,17 +176,32 @@ export class Tunnel {
   /** @param {Required<Frame>} frame */
   #completeHandshake(frame) {
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
-    const { heartbeatMs, window } = decodeRegistered(frame.payload);
+    const { heartbeatMs, window, leaseMs } = decodeRegistered(frame.payload);
+    const intervalMs = leaseMs ? Math.min(leaseMs / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
+    this.heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
-    this.#timer = setInterval(() => this.#sendHeartbeat(), heartbeatMs);
+    this.#timer = setInterval(() => this.#sendHeartbeat(), intervalMs);
     this.#events.attached();
+    if (!leaseMs) return this.#events.lease.extend(now(), Infinity);
+    this.#renewals = new Map();
+    this.#maxSilentHeartbeats = SILENT_NODE_MS / intervalMs;
+    this.#sendHeartbeat();
+  }
+
+  /** @param {Required<Frame>} ack */
+  #extendLease({ seq, size }) {
+    const sent = this.#renewals?.get(seq);
+    this.#renewals?.delete(seq);
+    if (sent && this.#socket.writable) this.#events.lease.extend(sent, size);
   }
 
   #sendHeartbeat() {
     // Count ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
-    if (++this.#silentHeartbeats > MAX_SILENT_HEARTBEATS) return void this.#socket.destroy(new Error("the node stopped responding"));
-    const { sessions, permille } = this.#events.heartbeat();
-    this.send({ type: HEARTBEAT, seq: ++this.sentHeartbeat, index: sessions, size: permille });
+    if (++this.#silentHeartbeats > this.#maxSilentHeartbeats) return void this.#socket.destroy(new Error("the node stopped responding"));
+    const seq = ++this.sentHeartbeat;
+    if (seq % this.heartbeatsPerInterval === 0) this.#load = this.#events.heartbeat();
+    this.#renewals?.set(seq, now()).delete(seq - MAX_UNANSWERED_HEARTBEATS);
+    this.send({ type: HEARTBEAT, seq, index: this.#load.sessions, size: this.#load.permille });
   }
 }

@@ -54,9 +54,9 @@ export class Uplink {
     this.#credit = tunnel.window;
   }
 
-  /** Whether the node has acknowledged the second heartbeat after the room's last frame. The node has then forwarded all frames. */
+  /** Whether the node has acknowledged a heartbeat from well after the room's last frame. The node has then forwarded all frames. */
   get allDelivered() {
-    return this.#queue.length === 0 && this.tunnel.ackedHeartbeat >= this.#heartbeatAtLastSend + 2;
+    return this.#queue.length === 0 && this.tunnel.ackedHeartbeat >= this.#heartbeatAtLastSend + 2 * this.tunnel.heartbeatsPerInterval;
   }
 
   get congested() {

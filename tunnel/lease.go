@@ -1,0 +1,63 @@
+package tunnel
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/lease"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file implements backend leases. A backend asks for a renewal with each heartbeat, and the node grants it in the
+// acknowledgement. docs/adr/0013-leases-that-fence.md explains the times.
+
+const (
+	// leaseTick is the longest time between two renewals, and the interval at which the node checks for silence.
+	leaseTick = 500 * time.Millisecond
+	// silentNodeTimeout is how long a backend with a lease waits for a silent node before it tries another one.
+	silentNodeTimeout = 2500 * time.Millisecond
+	// silentBackendTimeout is how long the node keeps the tunnel of a silent backend that should renew its lease.
+	silentBackendTimeout = 3500 * time.Millisecond
+)
+
+// grantLeases makes the node's end grant leases.
+func (m *connMux) grantLeases() {
+	m.grantsLeases, m.tick, m.idleTimeout = true, leaseTick, silentBackendTimeout
+}
+
+// grant returns the lease for a heartbeat that has just arrived, in milliseconds. It ends no later than the node's own lease.
+func (m *connMux) grant() uint32 {
+	if !m.grantsLeases {
+		return 0
+	}
+	return uint32(min(m.cfg.BackendLease, m.cfg.NodeLease.Left()).Milliseconds())
+}
+
+// Renew makes Run keep the backend's lease valid, and end it when the tunnel ends. Call it before Run. If the node grants no
+// leases, the lease lasts as long as the tunnel.
+func (a *Attachment) Renew(deadline *lease.Deadline) {
+	a.deadline = deadline
+	if a.longestLease == 0 {
+		deadline.Extend(a.cfg.Now(), lease.Forever)
+		return
+	}
+	a.tick, a.idleTimeout = min(a.longestLease/4, leaseTick), silentNodeTimeout
+	a.queueHeartbeat()
+	a.Flush()
+}
+
+// extendLease applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
+func (a *Attachment) extendLease(f *wire.Frame) {
+	if sent := time.Duration(f.Seq); a.deadline != nil && sent >= 0 && sent <= a.c.age() {
+		a.deadline.Extend(a.c.start.Add(sent), time.Duration(f.Size)*time.Millisecond)
+	}
+}
+
+// heartbeatDue reports whether a tick sends a heartbeat. heard reports whether the peer has sent anything since the last tick.
+func (m *connMux) heartbeatDue(heard bool) bool {
+	if !m.grantsLeases {
+		return true
+	}
+	// The grants show the backend that the node is alive, so the node adds heartbeats only while its reader is busy, and to
+	// measure the round trip. A node without a lease stays silent, so that the backend tries another node.
+	return m.cfg.NodeLease.Held() && (!heard || m.c.age()-time.Duration(m.lastHeartbeat.Load()) >= m.cfg.Heartbeat)
+}

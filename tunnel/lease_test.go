@@ -1,0 +1,131 @@
+package tunnel
+
+import (
+	"context"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/lease"
+)
+
+const testLease = 900 * time.Millisecond
+
+// mutableConn discards all writes while muted is set, like a path that has lost one direction.
+type mutableConn struct {
+	net.Conn
+	muted atomic.Bool
+}
+
+func (c *mutableConn) Write(b []byte) (int, error) {
+	if c.muted.Load() {
+		return len(b), nil
+	}
+	return c.Conn.Write(b)
+}
+
+// leasedPair is a tunnel with leases, in fake time.
+type leasedPair struct {
+	nodeLease, backendLease lease.Deadline
+	nodeConn, backendConn   mutableConn
+	attachment              *Attachment
+	sink                    *recorder
+	nodeEnd, backendEnd     chan error
+}
+
+func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.T, p *leasedPair)) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer time.Sleep(time.Minute) // lets the connections linger
+		defer cancel()
+		p := &leasedPair{sink: newRecorder(), nodeEnd: make(chan error, 1), backendEnd: make(chan error, 1)}
+		p.nodeConn.Conn, p.backendConn.Conn = net.Pipe()
+		p.nodeLease.Extend(lease.Now(), nodeLease)
+		cfg := Default()
+		cfg.NodeLease, cfg.BackendLease = &p.nodeLease, testLease
+		go func() {
+			_, tun, err := Accept(ctx, newPipeConn(&p.nodeConn, cfg), cfg)
+			if err == nil {
+				tun.Confirm(1, 1)
+				err = tun.Run(ctx, p.sink)
+			}
+			p.nodeEnd <- err
+		}()
+		var err error
+		reg := &Registration{Kind: Native, Secret: "secret", BackendName: "a", Incarnation: [16]byte{1}}
+		if p.attachment, err = Attach(ctx, newPipeConn(&p.backendConn, cfg), reg, nil, Default()); err != nil {
+			t.Fatal(err)
+		}
+		p.attachment.Renew(&p.backendLease)
+		go func() { p.backendEnd <- p.attachment.Run(ctx, newRecorder()) }()
+		synctest.Wait()
+		test(t, p)
+	})
+}
+
+func TestBackendKeepsItsLeaseWhileTheTunnelWorks(t *testing.T) {
+	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
+		for range 600 {
+			if left := p.backendLease.Left(); left < testLease/2 || left > testLease {
+				t.Fatalf("%v of the lease are left", left)
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		p.attachment.Close("going_away")
+		if <-p.backendEnd; p.backendLease.Held() {
+			t.Error("the lease outlives the tunnel")
+		}
+	})
+}
+
+func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
+	withLeasedPair(t, 2*time.Second, func(t *testing.T, p *leasedPair) {
+		time.Sleep(2 * time.Second)
+		if p.backendLease.Held() {
+			t.Error("the backend's lease outlives the node's")
+		}
+		p.attachment.Uplink(7, 1).ToAll(0, []byte("late"), false)
+		p.attachment.Flush()
+		began := time.Now()
+		if err := <-p.backendEnd; ReasonOf(err) != ReasonIdle || time.Since(began) > silentNodeTimeout+leaseTick {
+			t.Errorf("the backend left the node after %v: %v", time.Since(began), err)
+		}
+		if slices.ContainsFunc(p.sink.all(), func(line string) bool { return line != "load 0 0" }) {
+			t.Errorf("the node passed on %q", p.sink.all())
+		}
+	})
+}
+
+// The grace period starts when the node closes the tunnel. The backend's lease is long over by then.
+func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
+	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
+		p.backendConn.muted.Store(true)
+		began := time.Now()
+		if time.Sleep(testLease); p.backendLease.Held() {
+			t.Error("the backend has a lease without a renewal")
+		}
+		err := <-p.nodeEnd
+		if took := time.Since(began); ReasonOf(err) != ReasonIdle || took < silentBackendTimeout || took > silentBackendTimeout+leaseTick {
+			t.Errorf("the node closed the tunnel after %v: %v", took, err)
+		}
+	})
+}
+
+// The node's reader blocks while a peer is slow. The backend then pauses, but both ends keep the tunnel.
+func TestBusyReaderKeepsTheTunnel(t *testing.T) {
+	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
+		p.sink.onFlush.Store(new(func() { time.Sleep(silentBackendTimeout + time.Second) }))
+		time.Sleep(4 * time.Second)
+		p.sink.onFlush.Store(nil)
+		time.Sleep(2 * time.Second)
+		if len(p.backendEnd) > 0 {
+			t.Fatalf("the tunnel has ended: %v", <-p.backendEnd)
+		}
+		if !p.backendLease.Held() {
+			t.Error("the lease was not renewed")
+		}
+	})
+}
