@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -286,6 +287,8 @@ func newTestNodeWith(t *testing.T, change func(*Config), p *fakePlacer, deps Dep
 		change(&cfg)
 	}
 	deps.Placer, deps.Log, deps.Tunnel = p, testLogger(), tunnel.Default()
+	deps.Lease = &p.lease
+	p.lease.Extend(lease.Now(), lease.Forever)
 	r, err := New(cfg, deps)
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -26,6 +27,7 @@ type fakeLog struct {
 type fakePlacer struct {
 	t                 *testing.T
 	table             *placement.Table
+	lease             lease.Deadline
 	log               *fakeLog
 	replicationPaused bool // the table advances only on this node's own commands; guarded by log.mu
 

@@ -28,6 +28,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -45,6 +46,8 @@ type Deps struct {
 	Log    *slog.Logger
 	Tunnel tunnel.Config
 
+	// Lease is the end of this node's lease. The router passes frames only before it. A nil Lease never expires.
+	Lease *lease.Deadline
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
@@ -79,6 +82,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r := &Router{env: e, startIndex: e.Table.Index(), startBackends: e.Table.AllBackends()}
 	r.changed.wake = make(chan struct{}, 1)
 	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
+	e.Lease, e.Tunnel.NodeLease, e.Tunnel.BackendLease = deps.Lease, deps.Lease, cfg.BackendLease()
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)
 		return ok
@@ -164,6 +168,18 @@ func (r *Router) Drain() {
 	}
 	for _, rm := range r.rooms.All() {
 		rm.Update(func() { rm.CloseAll(refusalDraining) })
+	}
+}
+
+// DetachBackends asks native backends to reconnect to another node, and waits until the leases from this node have ended. The
+// node must have given up its own lease, which had the given time left.
+func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
+	conns := r.owner.Conns()
+	for _, conn := range conns {
+		conn.GoAway()
+	}
+	if len(conns) > 0 {
+		env.Sleep(ctx, min(r.env.Config.Grace, left*11/10))
 	}
 }
 

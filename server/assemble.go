@@ -116,6 +116,11 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
 	}
 	cfg.Handlers, cfg.Link, cfg.ExtraStatus = n.rpcHandlers(), n.serveLink, n.extraStatus
+	cfg.DetachBackends = func(ctx context.Context, left time.Duration) {
+		if n.joined.Load() {
+			n.router.DetachBackends(ctx, left)
+		}
+	}
 	if n.cluster, err = cluster.Open(cfg); err != nil {
 		return fmt.Errorf("open cluster state: %w", err)
 	}
@@ -173,7 +178,7 @@ func (n *node) initEdge() (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
-	deps.OnAttached = n.warnOfBackendMistakes
+	deps.Lease, deps.OnAttached = n.cluster.Deadline(), n.warnOfBackendMistakes
 	n.router, err = edge.New(cfg, deps)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package bridge
 import (
 	"cmp"
 	"context"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,6 +53,9 @@ type Inbound struct {
 
 // Receive handles a batch of frames from the peer.
 func (in *Inbound) Receive(batch []byte) error {
+	if !in.env.AwaitLease() {
+		return net.ErrClosed
+	}
 	in.env.Stats.BatchesToOwner.Add(1)
 	return in.far.Receive(batch, in)
 }

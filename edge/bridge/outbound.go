@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"cmp"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,6 +91,9 @@ func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 
 // Receive handles a batch of frames from the owner node.
 func (out *Outbound) Receive(batch []byte) error {
+	if !out.env.AwaitLease() {
+		return net.ErrClosed
+	}
 	out.env.Stats.BatchesFromOwner.Add(1)
 	return out.near.Receive(batch, out)
 }

@@ -114,10 +114,22 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 			e.Stats.ProposalsFailed.Add(1)
 			return
 		}
-		if env.Sleep(ctx, grace+extra) && b.isCurrent(gen) && b.isDisconnected() {
+		if env.Sleep(ctx, grace+extra+b.owner.graceAfterOutage()) && b.isCurrent(gen) && b.isDisconnected() {
 			b.markGone(ctx, gen)
 		}
 	})
+}
+
+// outageGrace extends the grace period after this node had no lease. Backends leave such a node, and back off while no node
+// accepts them.
+const outageGrace = 10 * time.Second
+
+// graceAfterOutage returns the part of outageGrace that has yet to pass.
+func (o *Owner) graceAfterOutage() time.Duration {
+	if at := o.withoutLeaseAt.Load(); at != nil {
+		return max(outageGrace-time.Since(*at), 0)
+	}
+	return 0
 }
 
 func (b *backend) isDisconnected() bool {

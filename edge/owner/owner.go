@@ -78,11 +78,12 @@ type Owner struct {
 	OnAttached func(wire.BackendID)
 	Accounts   Accounts
 
-	env        *env.Env
-	rooms      *room.Registry
-	lastMember atomic.Uint64
-	crashes    env.Expiring[room.Key, int]          // how many backends died while loading each room
-	duplicates env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
+	env            *env.Env
+	rooms          *room.Registry
+	lastMember     atomic.Uint64
+	withoutLeaseAt atomic.Pointer[time.Time]            // the last Sweep at which this node had no lease
+	crashes        env.Expiring[room.Key, int]          // how many backends died while loading each room
+	duplicates     env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
 	unregistered  ratelimit.HalfOpen[net.Conn]
 	appTunnels    ratelimit.Quota[wire.AppID]
@@ -115,6 +116,9 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 // Sweep expires unused tentative rows, retries pending leave notifications and starts missing grace periods. The router
 // calls it once per second.
 func (o *Owner) Sweep() {
+	if !o.env.Lease.Held() {
+		o.withoutLeaseAt.Store(new(time.Now()))
+	}
 	o.expireTentativeRows()
 	o.startMissingGraces()
 	o.Accounts.sweep()

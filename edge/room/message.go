@@ -68,7 +68,7 @@ func (l *Downlink) tooBig(payload []byte) bool {
 type Attempt struct {
 	Since   time.Time       // when the message started waiting for space
 	Refusal *client.Refusal // if not nil, the caller must close the session
-	Space   <-chan struct{} // closed when the downlink has space; nil if the channel is not ready
+	Space   <-chan struct{} // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
 
 	timeout          time.Duration // how long to wait before the next attempt, or 0 for no limit
 	isolation        chan struct{} // the semaphore to acquire before the next attempt
@@ -101,6 +101,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	switch {
 	case s.closeReason != nil:
 		a.Refusal = s.closeReason
+	case s.mustWaitForLease(a):
 	case downlink != nil && s.usesSDK && s.out.RepeatPending():
 		return true // drop the message, because the client is about to resend it
 	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation():
@@ -206,7 +207,7 @@ func (s *Session) Datagram(payload []byte) {
 // SendUnreliable queues an unreliable message and returns the connection to flush. It returns nil if it dropped the message.
 func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
 	switch downlink := ch.Downlink(); {
-	case downlink == nil:
+	case downlink == nil || !r.env.Lease.Held():
 		r.env.Stats.DroppedNotReady.Add(1)
 	case downlink.tooBig(payload):
 		r.env.Stats.DroppedTooBig.Add(1)
@@ -306,8 +307,11 @@ func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 }
 
 // Flush flushes all outputs. After a large broadcast, it flushes the first InlineFlushes outputs itself and the rest in the
-// background. The caller must hold no lock.
+// background. It blocks while the node has no lease. The caller must hold no lock.
 func (b *Batch) Flush() {
+	if len(b.outputs) > 0 && !b.Env.AwaitLease() {
+		return
+	}
 	if b.background != nil {
 		b.limitReadAhead()
 	}

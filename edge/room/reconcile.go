@@ -24,7 +24,7 @@ func (r *Room) reconcile() bool {
 	row := r.registry.Row(r.Key)
 	staleHost := r.Host != nil && r.Host.Stale(row)
 	staleRoute := r.route != nil && r.route.Stale(row)
-	ready := r.route != nil && r.route.Ready()
+	ready := r.route != nil && r.route.Ready() && r.registry.hasLease()
 	unbound := r.route == nil && r.HasClients() && !r.frozen
 	held := len(r.sessions) > 0 && !ready
 
@@ -166,6 +166,10 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 
 func (r *Room) expireHold() {
 	r.env.Stats.HoldsExpired.Add(1)
+	if !r.env.Lease.Held() {
+		r.closeSessions(refusalNoLease)
+		return
+	}
 	if r.env.MayLog("hold", r.App.String()) {
 		r.AfterUnlock(func() {
 			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold", "app", r.App.String(), "hold", r.env.Config.Hold)

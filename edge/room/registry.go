@@ -44,6 +44,8 @@ type Registry struct {
 	lastConn atomic.Uint64
 	denied   env.Expiring[Key, struct{}]
 
+	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
+
 	// These buckets limit the rate of joins to rooms that are not in the table, because each such join costs a commit.
 	perAddr *ratelimit.Buckets[netip.Prefix]
 	perUser *ratelimit.Buckets[appUser]
@@ -153,8 +155,9 @@ func (g *Registry) remove(r *Room, row Row) {
 // Deny makes Join reject the room's clients with wire.CodeRoomNotFound until Config.DeniedTTL has passed.
 func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.DeniedTTL) }
 
-// Sweep deletes the expired entries that Deny and NoteBackendGone added.
+// Sweep deletes the expired entries that Deny and NoteBackendGone added. It also applies changes of the node's lease.
 func (g *Registry) Sweep() {
+	g.sweepLease()
 	g.denied.Sweep()
 	g.forgetRemovedBackends()
 }

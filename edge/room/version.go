@@ -30,6 +30,9 @@ func (s *Session) checkVersion(row Row) *client.Refusal {
 
 // noBackendRefusal explains why the session has waited in vain for a backend. It does not require the room's lock.
 func (s *Session) noBackendRefusal() *client.Refusal {
+	if !s.room.env.Lease.Held() {
+		return refusalNoLease
+	}
 	refusal, registry := Refusal(wire.CodeNoBackend), s.room.registry
 	switch reserved := registry.reservedVersion(registry.Row(s.room.Key)); {
 	case reserved != "" && reserved != s.backendVersion:

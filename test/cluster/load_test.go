@@ -27,6 +27,8 @@ type workloadConfig struct {
 	tunnels      []string        // tunnel addresses that the backends dial; defaults to all running nodes
 	clientNodes  harness.Cluster // nodes that the players connect to; defaults to all running nodes
 	sendInterval time.Duration   // interval between a player's messages; defaults to 100 ms
+	localTunnels bool            // each backend dials only the node on its own host
+	gameLoops    bool
 	roomsMayMove bool
 	killsNodes   bool
 }
@@ -60,6 +62,9 @@ func (w *scenario) startWorkload(p workloadConfig) *workload {
 	for i := range p.backends {
 		host := running[i%len(running)].Host
 		b := harness.Backend{App: l.app, Name: fmt.Sprint("backend-", i+1), Kind: p.kind, Region: host.Region, Addrs: p.tunnels, OnEvent: l.history.Add}
+		if b.GameLoop = p.gameLoops; p.localTunnels {
+			b.Addrs = []string{running[i%len(running)].Tunnel}
+		}
 		l.backends = append(l.backends, b.StartOn(w.t, host))
 	}
 	running.WaitAll("all backends to register", func(n *harness.Node) bool { return len(n.Backends(l.app)) == p.backends })

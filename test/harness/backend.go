@@ -38,6 +38,7 @@ type Backend struct {
 	Kind         string      // Legacy or Native; defaults to Native
 	Addrs        []string    // tunnel addresses; a legacy backend uses only the first
 	RejectAll    bool        // whether the backend rejects every room
+	GameLoop     bool        // whether each native room with players emits "ran" every 20 ms
 	OnEvent      func(Event) `json:"-"` // if not nil, called in the test process for each event that the backend emits
 }
 
@@ -132,6 +133,15 @@ func (b Backend) runNative() error {
 				return errors.New("no such room")
 			}
 			b.emit(Event{Op: "loaded", Room: r.ID().String()})
+			return nil
+		},
+		Join: func(r *sdk.Room, _ *sdk.Session) error {
+			if b.GameLoop && r.Data == nil {
+				r.Data = true
+				go Repeat(r.Context(), 20*time.Millisecond, func(int) {
+					r.Do(func() { b.emit(Event{Op: "ran", Room: r.ID().String()}) })
+				})
+			}
 			return nil
 		},
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {

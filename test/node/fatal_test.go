@@ -13,7 +13,7 @@ import (
 // delivered.
 func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
-	c := harness.NewDev(t, "--grace", "100ms").Start()
+	c := harness.NewDev(t, "--grace", "500ms").Start()
 	a := harness.NewApp("fatal")
 	backends := attachBackends(t, c, 4, harness.Backend{App: a})
 	client := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + c.Client}, Room: "room", Token: a.IssueToken(t, c, "ann")})

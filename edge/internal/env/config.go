@@ -57,6 +57,12 @@ type UnknownRate struct {
 // stops reading from a client while the client's message waits for a backend.
 const clientIdleTimeout = 45 * time.Second
 
+// minGrace keeps a backend's lease long enough for a renewal over a distant link.
+const minGrace = 500 * time.Millisecond
+
+// BackendLease returns the longest lease of a backend. The lease ends before the grace period does, with a margin for clock drift.
+func (c *Config) BackendLease() time.Duration { return min(c.Grace*9/10, time.Minute) }
+
 // Validate returns an error for the first invalid field.
 func (c *Config) Validate() error {
 	for _, d := range []struct {
@@ -75,6 +81,9 @@ func (c *Config) Validate() error {
 		if d.v <= 0 {
 			return fmt.Errorf("invalid %s %v: must be positive", d.name, d.v)
 		}
+	}
+	if c.Grace < minGrace {
+		return fmt.Errorf("invalid --grace %v: must be at least %v, because a backend's lease is shorter than the grace period", c.Grace, minGrace)
 	}
 	if c.Hold >= clientIdleTimeout {
 		return fmt.Errorf("invalid --hold %v: must be shorter than the client idle timeout of %v", c.Hold, clientIdleTimeout)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -30,7 +31,8 @@ type Env struct {
 	Memory *pipe.Budget // nil means unlimited
 	Placer Placer
 	Table  *placement.Table
-	Node   wire.LeaseID // this node's lease
+	Node   wire.LeaseID    // this node's lease
+	Lease  *lease.Deadline // the end of this node's lease; nil means never
 	Stats  Stats
 
 	// Draining is set when the node starts to drain. A draining node rejects new clients and tunnels.
@@ -80,6 +82,9 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
+
+// AwaitLease blocks while this node's lease has expired. It returns false if the router stops first.
+func (e *Env) AwaitLease() bool { return e.Lease.Wait(e.Done()) }
 
 // Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
 func (e *Env) Recover(cleanup func()) {

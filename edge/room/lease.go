@@ -1,0 +1,38 @@
+package room
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Without its lease, a node cannot know whether its table is current. Its rooms then behave as if their backends were unreachable.
+
+var refusalNoLease = &client.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
+
+// hasLease reports whether this node's lease is valid. If not, a later Sweep reconciles all rooms.
+func (g *Registry) hasLease() bool {
+	held := g.env.Lease.Held()
+	if !held {
+		g.leaseWasMissing.Store(true)
+	}
+	return held
+}
+
+// sweepLease starts the rooms' holds after the lease has expired, and ends them after a renewal.
+func (g *Registry) sweepLease() {
+	if g.leaseWasMissing.Swap(false) || !g.hasLease() {
+		for _, r := range g.All() {
+			r.Update(nil)
+		}
+	}
+}
+
+// mustWaitForLease reports whether the session's next message must wait for this node's lease. It reads the clock once for all
+// messages between two flushes.
+func (s *Session) mustWaitForLease(a *Attempt) bool {
+	if s.unflushed != nil {
+		return false
+	}
+	a.Space = s.room.env.Lease.Expired()
+	return a.Space != nil
+}
