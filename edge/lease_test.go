@@ -35,7 +35,8 @@ func TestNodeWithoutALeasePassesNoFrames(t *testing.T) {
 				ann.send("hello")
 				w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("reply"), false) })
 				checkReceived(t, "backend", b.takeFrames(), "")
-				if flushes > 0 {
+				// A heartbeat would flush a queued reply. A real tunnel checks the lease before it passes the reply to its sink.
+				if flushes > 0 || c.expired == 1 && len(ann.frames) > 1 {
 					t.Error("the node wrote to the client")
 				}
 

@@ -81,6 +81,20 @@ func TestBackendKeepsItsLeaseWhileTheTunnelWorks(t *testing.T) {
 	})
 }
 
+func TestLateGrantDoesNotLengthenTheLease(t *testing.T) {
+	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
+		const delay = 200 * time.Millisecond
+		p.sink.onFlush.Store(new(func() { time.Sleep(delay) })) // the node writes its grant after this call
+		time.Sleep(time.Second)
+		for range 100 {
+			if left := p.backendLease.Left(); left > testLease-delay {
+				t.Fatalf("%v of the lease are left", left)
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+}
+
 func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
 	withLeasedPair(t, 2*time.Second, func(t *testing.T, p *leasedPair) {
 		time.Sleep(2 * time.Second)
