@@ -43,7 +43,7 @@ func (n *Node) authorize(p nodeport.Peer) error {
 	return nil
 }
 
-// authorizeMember returns an error unless p is a cluster member. Only members may use Raft, RPC and link connections.
+// authorizeMember returns an error unless p is a cluster member. Only members may use Raft, RPC, link and relay connections.
 func (n *Node) authorizeMember(p nodeport.Peer) error {
 	index := n.table.Index() // read the index first, so that info is at least as recent
 	info, known := n.table.NodeInfo(p.NodeID)

@@ -112,7 +112,7 @@ func TestSecretDoesNotReplaceAPinnedKey(t *testing.T) {
 		if err := leader.Get().Revoke(t.Context(), "n2"); err != nil {
 			t.Fatal(err)
 		}
-		for _, kind := range []nodeport.Kind{nodeport.Raft, nodeport.Control, nodeport.Link} {
+		for _, kind := range []nodeport.Kind{nodeport.Raft, nodeport.Control, nodeport.Link, nodeport.Relay} {
 			expectDial(t, own, leader, kind, "is revoked")
 			expectDial(t, forged, leader, kind, "pinned to another key")
 		}

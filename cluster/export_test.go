@@ -58,3 +58,7 @@ func RefreshedPeerAddr(n *Node, peer string) (string, error) {
 func ForgetPeers(n *Node) error {
 	return n.updateState(func(s *nodeState) { clear(s.Peers) })
 }
+
+var ChooseRelays = chooseRelays
+
+const MaxRelayedPerPeer = maxRelayedPerPeer

@@ -28,12 +28,13 @@ func (n *Node) Call(ctx context.Context, to wire.LeaseID, method rpc.Raw, body [
 }
 
 // DialLink opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.
+// If the direct path fails, a third node relays the connection. A relayed connection closes when the direct path works again.
 func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
 	s, err := n.leaseOf(to)
 	if err != nil {
 		return nil, err
 	}
-	c, err := n.port.Dial(ctx, s.NodeAddr, s.Node, nodeport.Link)
+	c, err := n.dialAnyPath(ctx, s)
 	if err != nil {
 		return nil, err
 	}

@@ -46,6 +46,9 @@ type Node struct {
 	loads  loadCache
 	counts nodeCounters
 
+	paths     linkPaths
+	relayLoad relayLoad
+
 	replica atomic.Pointer[consensus.Replica] // nil until the node has a server ID
 	lease   atomic.Pointer[placement.Lease]   // nil until the lease is open
 
@@ -265,6 +268,7 @@ func (n *Node) Collect(emit func(name string, value float64, labels ...string)) 
 	emit("node_joins_rejected_total", float64(n.counts.joinsRejected.Load()))
 	n.collectMembers(emit)
 	n.collectPort(emit)
+	n.relayLoad.collect(emit)
 	if r := n.replica.Load(); r != nil {
 		r.Collect(emit)
 	}

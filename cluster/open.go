@@ -131,7 +131,9 @@ func (n *Node) openPort() (err error) {
 	n.port = nodeport.New(nodeport.Config{
 		Listener: n.cfg.Listener, Network: n.cfg.Network, Log: n.log,
 		Identity: n.identity, Keys: n.keys, Invite: n.inviteSecret, Claims: n.claims, Authorize: n.authorize,
-		Serve: map[nodeport.Kind]nodeport.Handler{nodeport.Control: server.Serve, nodeport.Join: server.Serve, nodeport.Link: n.serveLink},
+		Serve: map[nodeport.Kind]nodeport.Handler{
+			nodeport.Control: server.Serve, nodeport.Join: server.Serve, nodeport.Link: n.serveLink, nodeport.Relay: n.serveRelay,
+		},
 	})
 	n.raftListener = n.port.Listener(nodeport.Raft)
 	n.client = rpc.NewClient(n.port)

@@ -28,6 +28,7 @@ const (
 	Raft    Kind = "raft"    // replication of the table
 	Control Kind = "control" // calls between members
 	Link    Kind = "link"    // messages of clients and backends
+	Relay   Kind = "relay"   // a Link connection to a third node
 	Join    Kind = "join"    // join requests, which non-members may also send
 )
 

@@ -64,9 +64,15 @@ func (p *Port) dial(ctx context.Context, addr, nodeID string, kind Kind) (*Conn,
 	if err != nil {
 		return nil, err
 	}
+	return p.open(ctx, raw, nodeID, kind)
+}
+
+// open performs the dialer's handshake on raw. It closes raw on error.
+func (p *Port) open(ctx context.Context, raw net.Conn, nodeID string, kind Kind) (*Conn, error) {
 	c := &Conn{raw: raw, port: p}
 	stop := context.AfterFunc(ctx, c.abort)
-	if err = p.track(c); err == nil {
+	err := p.track(c)
+	if err == nil {
 		err = p.handshakeOutbound(c, nodeID, kind)
 	}
 	if !stop() {

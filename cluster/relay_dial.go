@@ -1,0 +1,206 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file chooses the path of a link connection: direct if possible, and otherwise through one relay.
+
+const (
+	headStart     = 500 * time.Millisecond // time that each path gets before the next one is dialed too
+	nearestRelays = 4                      // relays per dial that are chosen by round trip
+	randomRelays  = 2                      // further relays per dial, so that repeated dials try every node
+	relayPause    = 2 * time.Second        // time without relay attempts after all paths to a node have failed
+	directRetry   = 5 * time.Second        // interval at which a relayed connection tests the direct path
+)
+
+// linkPaths tracks the relayed connections that this node has dialed, and its failed dials.
+type linkPaths struct {
+	mu       sync.Mutex
+	relayed  []*relayedConn // oldest first
+	failedAt map[wire.LeaseID]time.Time
+}
+
+func (p *linkPaths) recordFailure(to wire.LeaseID) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.failedAt == nil {
+		p.failedAt = map[wire.LeaseID]time.Time{}
+	}
+	maps.DeleteFunc(p.failedAt, func(_ wire.LeaseID, at time.Time) bool { return time.Since(at) >= relayPause })
+	p.failedAt[to] = time.Now()
+}
+
+// pauseLeft returns how long dials to a node must stay direct. The pause keeps relays from dialing a dead node at every retry.
+func (p *linkPaths) pauseLeft(to wire.LeaseID) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(0, time.Until(p.failedAt[to].Add(relayPause)))
+}
+
+// Relay returns the node that relays this node's links to a peer, and the time at which it began. via is "" if the links
+// are direct.
+func (n *Node) Relay(to wire.LeaseID) (via string, since time.Time) {
+	n.paths.mu.Lock()
+	defer n.paths.mu.Unlock()
+	for _, c := range n.paths.relayed {
+		if c.to == to {
+			return c.via, c.since
+		}
+	}
+	return "", time.Time{}
+}
+
+type dialResult struct {
+	conn net.Conn
+	via  string // empty for the direct path
+	err  error
+}
+
+// dialAnyPath dials the direct path and then one relay after another, and returns the first connection. The next attempt
+// starts when an earlier one fails or after headStart, because a path that drops packets reports no error.
+func (n *Node) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan dialResult)
+	go n.dialPath(ctx, to, Member{}, results)
+	peer, _ := n.gossip.Load().Member(to.Node)
+	next := time.NewTimer(max(headStart+3*peer.RTT, n.paths.pauseLeft(to.ID))) // a direct dial takes three round trips
+	defer next.Stop()
+	relays := chooseRelays(n.Members(), n.cfg.NodeID, to.Node)
+	var errs []error
+	for started := 1; len(errs) < started; {
+		select {
+		case r := <-results:
+			if r.err == nil {
+				return n.trackPath(r, to), nil
+			}
+			if errs = append(errs, r.err); started == 1 && n.paths.pauseLeft(to.ID) > 0 {
+				return nil, r.err
+			}
+		case <-next.C:
+		case <-ctx.Done():
+			return nil, errors.Join(append(errs, ctx.Err())...)
+		}
+		if started <= len(relays) {
+			go n.dialPath(ctx, to, relays[started-1], results)
+			started++
+			next.Reset(headStart)
+		}
+	}
+	n.paths.recordFailure(to.ID)
+	return nil, errors.Join(errs...)
+}
+
+// dialPath dials through a relay, or directly if relay is the zero Member. It discards its result if ctx ends first.
+func (n *Node) dialPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
+	r := dialResult{via: relay.Node}
+	if relay.Node == "" {
+		r.conn, r.err = n.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link)
+	} else {
+		r.conn, r.err = n.port.DialRelayed(ctx, nodeport.Route{
+			RelayAddr: relay.NodeAddr, RelayID: relay.Node, Request: binary.BigEndian.AppendUint64(nil, uint64(to.ID)),
+			NodeID: to.Node, KeyHash: to.Key,
+		})
+	}
+	select {
+	case results <- r:
+	case <-ctx.Done():
+		if r.err == nil {
+			_ = r.conn.Close()
+		}
+	}
+}
+
+// chooseRelays returns the relays for one dial, best first. It takes the nearest node of every region before a second node of
+// any region, because the nodes of one region often lose the same paths.
+func chooseRelays(members []Member, from, to string) []Member {
+	members = slices.DeleteFunc(members, func(m Member) bool { return m.Lease == 0 || m.Node == from || m.Node == to })
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(cmp.Or(a.RTT, time.Hour), cmp.Or(b.RTT, time.Hour)) })
+	rank, inRegion := map[wire.LeaseID]int{}, map[string]int{}
+	for _, m := range members {
+		if m.Status != "live" || m.Draining {
+			rank[m.Lease] = len(members)
+			continue
+		}
+		rank[m.Lease] = inRegion[m.Region]
+		inRegion[m.Region]++
+	}
+	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(rank[a.Lease], rank[b.Lease]) })
+	if len(members) <= nearestRelays+randomRelays {
+		return members
+	}
+	rest := members[nearestRelays:]
+	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	return members[:nearestRelays+randomRelays]
+}
+
+// relayedConn is a link connection through a relay. It owns the goroutine that tests the direct path.
+type relayedConn struct {
+	net.Conn
+	paths       *linkPaths
+	to          wire.LeaseID
+	via         string
+	since       time.Time
+	stopTesting context.CancelFunc
+}
+
+// NetConn returns the underlying connection.
+func (c *relayedConn) NetConn() net.Conn { return c.Conn }
+
+func (c *relayedConn) Close() error {
+	c.stopTesting()
+	c.paths.mu.Lock()
+	c.paths.relayed = slices.DeleteFunc(c.paths.relayed, func(other *relayedConn) bool { return other == c })
+	c.paths.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// trackPath returns the connection of a successful dial. It registers a relayed connection and starts testing the direct path.
+func (n *Node) trackPath(r dialResult, to placement.Lease) net.Conn {
+	if r.via == "" {
+		return r.conn
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &relayedConn{Conn: r.conn, paths: &n.paths, to: to.ID, via: r.via, since: time.Now(), stopTesting: cancel}
+	n.paths.mu.Lock()
+	n.paths.relayed = append(n.paths.relayed, c)
+	n.paths.mu.Unlock()
+	n.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
+	go n.closeWhenDirectWorks(ctx, c, to)
+	return c
+}
+
+// closeWhenDirectWorks closes c once a direct handshake succeeds. The link then dials again and resumes without loss.
+func (n *Node) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease) {
+	retry := time.NewTicker(directRetry)
+	defer retry.Stop()
+	for {
+		select {
+		case <-retry.C:
+		case <-ctx.Done():
+			return
+		case <-n.stopped:
+			return
+		}
+		if direct, err := n.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link); err == nil {
+			n.log.Info("link returns to the direct path", "peer", to.Node)
+			_ = direct.Close()
+			_ = c.Close()
+			return
+		}
+	}
+}
