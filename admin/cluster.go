@@ -75,14 +75,16 @@ type Link struct {
 	Connected bool      `json:"connected"`
 	Unacked   int       `json:"unackedBytes"`
 	Breaks    uint64    `json:"breaks"`
-	Since     time.Time `json:"since"` // time at which Connected last changed
+	Since     time.Time `json:"since"`         // time at which Connected or Via last changed
+	Via       string    `json:"via,omitempty"` // the node that relays the link; empty if the link is direct or down
 }
 
-// NodePair identifies two responsive nodes that cannot reach each other.
+// NodePair identifies two running nodes that cannot reach each other directly.
 type NodePair struct {
 	From  string    `json:"from"` // the reporting node
 	To    string    `json:"to"`
 	Since time.Time `json:"since"`
+	Via   string    `json:"via,omitempty"` // the node that relays their links; empty if a link is down
 }
 
 // Peers is the response to GET /v1/raft/peers.
@@ -167,19 +169,23 @@ func (c *ClusterStatus) Summarize() {
 		}
 		n.Lag = committed - min(committed, n.AppliedIndex)
 		for _, l := range n.Links {
-			if !l.Connected && responded[l.Peer] {
-				c.addUnreachablePair(NodePair{From: n.NodeID, To: l.Peer, Since: l.Since})
+			if !l.Connected && responded[l.Peer] || l.Via != "" {
+				c.addUnreachablePair(NodePair{From: n.NodeID, To: l.Peer, Since: l.Since, Via: l.Via})
 			}
 		}
 	}
 }
 
-// addUnreachablePair adds p to c.Unreachable, unless the list already has the same two nodes in either order.
+// addUnreachablePair adds p to c.Unreachable, unless the list already has the same two nodes in either order. A link that is down
+// replaces a relayed one.
 func (c *ClusterStatus) addUnreachablePair(p NodePair) {
-	known := slices.ContainsFunc(c.Unreachable, func(o NodePair) bool {
+	i := slices.IndexFunc(c.Unreachable, func(o NodePair) bool {
 		return o.From == p.To && o.To == p.From || o.From == p.From && o.To == p.To
 	})
-	if !known {
+	switch {
+	case i < 0:
 		c.Unreachable = append(c.Unreachable, p)
+	case p.Via == "" && c.Unreachable[i].Via != "":
+		c.Unreachable[i] = p
 	}
 }

@@ -80,6 +80,18 @@ func TestSnapshotIsCompleteOrFails(t *testing.T) {
 	}
 }
 
+func TestStatusNamesTheRelayOfAPair(t *testing.T) {
+	st := ClusterStatus{Nodes: []NodeStatus{
+		{NodeID: "n1", Links: []Link{{Peer: "n2", Connected: true, Via: "n3"}, {Peer: "n4", Connected: true, Via: "n3"}}},
+		{NodeID: "n2", Links: []Link{{Peer: "n1"}}},
+		{NodeID: "n4", Error: "no answer within 2s"},
+	}}
+	st.Summarize()
+	if len(st.Unreachable) != 2 || st.Unreachable[0] != (NodePair{From: "n2", To: "n1"}) || st.Unreachable[1] != (NodePair{From: "n1", To: "n4", Via: "n3"}) {
+		t.Errorf("pairs %+v, want n2 and n1 without a relay, and n1 and n4 through n3", st.Unreachable)
+	}
+}
+
 func TestStatusNamesPairsThatCannotReachEachOther(t *testing.T) {
 	since := time.Unix(1_800_000_000, 0).UTC()
 	st := ClusterStatus{Nodes: []NodeStatus{

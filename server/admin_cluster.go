@@ -110,7 +110,11 @@ func (n *node) links() []admin.Link {
 		if !ok {
 			continue // the peer's lease has expired
 		}
-		out = append(out, admin.Link{Peer: s.Node, Connected: p.Connected == p.Links, Unacked: p.Unacked, Breaks: p.Breaks, Since: p.Since})
+		l := admin.Link{Peer: s.Node, Connected: p.Connected == p.Links, Unacked: p.Unacked, Breaks: p.Breaks, Since: p.Since}
+		if l.Connected {
+			l.Via, l.Since = n.cluster.Relay(p.Lease)
+		}
+		out = append(out, l)
 	}
 	return out
 }

@@ -88,6 +88,7 @@ func (n *node) linkCutSignal(peer wire.LeaseID) <-chan struct{} {
 }
 
 // linkCuts tracks which links between dev nodes are cut. A cut affects only the traffic of rooms. Raft, gossip and calls continue.
+// The accepting node closes the link after the handshake, so a relay does not bypass the cut.
 type linkCuts struct {
 	mu    sync.Mutex
 	pairs map[[2]string]*linkCut // keyed by the node names in alphabetical order

@@ -65,5 +65,10 @@ func (n *node) collectLinks(emit admin.Emit) {
 			up = 1
 		}
 		emit("link_connected", up, "peer", l.Peer)
+		relayed := 0.0
+		if l.Via != "" {
+			relayed = 1
+		}
+		emit("link_relayed", relayed, "peer", l.Peer)
 	}
 }

@@ -190,6 +190,15 @@ func TestClusterCommandErrorsSuggestFix(t *testing.T) {
 	}
 }
 
+func TestStatusShowsTheRelay(t *testing.T) {
+	t.Parallel()
+	var out bytes.Buffer
+	writeClusterRows(&out, &admin.ClusterStatus{Unreachable: []admin.NodePair{{From: "n2", To: "n3", Since: fakeNow, Via: "n1"}}})
+	if want := "n2 and n3 cannot reach each other (since 2027-01-15T08:00:00Z); n1 relays their links"; !strings.Contains(out.String(), want) {
+		t.Errorf("%q is missing: %s", want, out.String())
+	}
+}
+
 func TestStatusShowsFailureTolerance(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer

@@ -139,7 +139,11 @@ func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
 		}
 	}
 	for _, p := range c.Unreachable {
-		writeRow(t, fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339)))
+		line := fmt.Sprintf("%s and %s cannot reach each other (since %s)", p.From, p.To, p.Since.UTC().Format(time.RFC3339))
+		if p.Via != "" {
+			line += "; " + p.Via + " relays their links"
+		}
+		writeRow(t, line)
 	}
 }
 

@@ -47,8 +47,8 @@ func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
 	l.verify()
 }
 
-// The link between two followers is cut. The cluster status must report the pair as unreachable. Sessions that use the link
-// must resume after the cut is healed.
+// The link between two followers is cut. The leader must relay it, and the cluster status must report that. Sessions that use
+// the link must get replies during the cut, and the link must return to the direct path afterwards.
 func TestSessionsSurviveACutLink(t *testing.T) {
 	w := startScenario(t)
 	leader := w.nodes.WaitLeader()
@@ -57,14 +57,16 @@ func TestSessionsSurviveACutLink(t *testing.T) {
 	l := w.startWorkload(workloadConfig{backends: 2, players: 9, tunnels: []string{owner.Tunnel}, clientNodes: harness.Cluster{edge, leader}})
 	unaffected, began := l.playersAvoiding(edge), time.Now()
 	w.net.Cut(owner.Host, edge.Host)
-	harness.WaitWithin(t, 30*time.Second, "status to report the pair", func() bool {
-		return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.NodePair) bool { return p.From != leader.Name && p.To != leader.Name })
+	harness.WaitWithin(t, 30*time.Second, "status to report the pair and its relay", func() bool {
+		return slices.ContainsFunc(leader.ClusterStatus().Unreachable, func(p admin.NodePair) bool { return p.Via == leader.Name })
 	})
+	l.waitForReplies()
+	t.Logf("every player had a reply %v after the cut", time.Since(began).Round(time.Millisecond))
 	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
 	l.checkNoPause(began, unaffected)
 	w.heal()
+	harness.WaitWithin(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })
 	l.waitForReplies()
 	l.checkNoDisconnect(began)
-	harness.WaitWithin(t, 30*time.Second, "status to clear the pair", func() bool { return len(leader.ClusterStatus().Unreachable) == 0 })
 	l.verify()
 }
