@@ -125,6 +125,9 @@ transports: build ## test every client on every transport
 examples: build npm ## test the programs in examples
 	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/examples)
 
+mutants: ## switch off each fencing rule in turn, and check that a test fails
+	go test -count=1 -v ./test/mutants
+
 cover: ## measure the coverage of the packages in COVERED
 	@mkdir -p $(BUILD)
 	@for group in $(COVERED); do \

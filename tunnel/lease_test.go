@@ -103,9 +103,8 @@ func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
 		}
 		p.attachment.Uplink(7, 1).ToAll(0, []byte("late"), false)
 		p.attachment.Flush()
-		began := time.Now()
-		if err := <-p.backendEnd; ReasonOf(err) != ReasonIdle || time.Since(began) > silentNodeTimeout+leaseTick {
-			t.Errorf("the backend left the node after %v: %v", time.Since(began), err)
+		if time.Sleep(silentNodeTimeout + leaseTick); len(p.backendEnd) == 0 || ReasonOf(<-p.backendEnd) != ReasonIdle {
+			t.Error("the backend has not left the silent node")
 		}
 		if slices.ContainsFunc(p.sink.all(), func(line string) bool { return line != "load 0 0" }) {
 			t.Errorf("the node passed on %q", p.sink.all())

@@ -1,0 +1,76 @@
+package mutants
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// A mutant replaces the first occurrence of code in a file. The tests of pkg that match run must then fail.
+type mutant struct{ rule, file, code, replacement, pkg, run string }
+
+var mutants = []mutant{
+	{"a client's message waits for the node's lease", "edge/room/message.go", "s.mustWaitForLease(a)", "false", "edge", "Lease"},
+	{"an unreliable message needs the node's lease", "edge/room/message.go", "!r.env.Lease.Held()", "false", "edge", "Lease"},
+	{"a flush to clients waits for the node's lease", "edge/room/message.go", "!b.Env.AwaitLease()", "false", "edge", "Lease"},
+	{"a flow to a backend waits for the node's lease", "edge/bridge/inbound.go", "!in.env.AwaitLease()", "false", "edge", "Lease"},
+	{"a flow from a backend waits for the node's lease", "edge/bridge/outbound.go", "!out.env.AwaitLease()", "false", "edge", "Lease"},
+	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
+	{"a broadcast needs the room's epoch", "edge/owner/message.go", "epoch != h.epoch", "false", "edge", "OnAnotherNodeIsServed|Stray|Stale"},
+
+	{"a backend's lease ends with its node's", "tunnel/lease.go", "m.cfg.NodeLease.Left()", "lease.Forever", "tunnel", "Lease"},
+	{"a backend's lease counts from the request", "tunnel/lease.go", "a.c.start.Add(sent)", "a.cfg.Now()", "tunnel", "Lease"},
+	{"a backend's lease ends with its tunnel", "tunnel/attach.go", "defer a.deadline.End()", "", "tunnel", "Lease"},
+	{"a backend's lease is shorter than the grace", "edge/internal/env/config.go", "c.Grace*9/10", "c.Grace", "edge", "Lease"},
+	{"the grace is long enough for a lease", "edge/internal/env/config.go", "c.Grace < minGrace", "false", "edge", "Lease"},
+	{"a handler waits for the backend's lease", "sdk/room_events.go", "!r.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
+	{"the clock counts a suspension", "lease/clock.go", "next.suspended = suspended", "", "lease", "Clock"},
+
+	{"a node's lease ends before the leader ends it", "cluster/leases.go", "t.ExpireAfter < minExpireAfter", "false", "cluster", "UnsafeTimes"},
+	{"a node's lease outlasts an election", "cluster/leases.go", "t.Lease < minLease", "false", "cluster", "UnsafeTimes"},
+	{"a node's lease outlasts three lost renewals", "cluster/leases.go", "t.Renew > t.Lease/4", "false", "cluster", "UnsafeTimes"},
+	{"a new leader expires no lease at once", "cluster/leader.go", "leaseState{renewedAt: now}", "leaseState{}", "cluster", "NewLeaderExpires"},
+	{"revoke waits for the lease", "cluster/voters.go", "l.table.Level() < placement.ExcludeLevel", "true", "cluster", "RemovalFrees"},
+	{
+		"force-remove waits for the lease", "cluster/voters.go", "l.unbindAfterLeases(ctx, req.Node)",
+		"outcomeError(l.proposer.commit(ctx, &placement.Unbind{NodeID: req.Node}))", "cluster", "RemovalFrees",
+	},
+	{"a leaving node gives up its lease", "cluster/operate.go", "n.holder.resign()", "n.holder.Left()", "cluster", "RemovalFrees"},
+}
+
+func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, m := range mutants {
+		t.Run(m.rule, func(t *testing.T) {
+			t.Parallel()
+			test := exec.Command("go", "test", "-overlay", m.writeOverlay(t, root), "-timeout", "1m", "-run", m.run, "./"+m.pkg)
+			test.Dir = root
+			if out, _ := test.CombinedOutput(); !strings.Contains(string(out), "--- FAIL") {
+				t.Errorf("no test failed:\n%.2000s", out)
+			}
+		})
+	}
+}
+
+// writeOverlay writes the mutated file, and returns the path of an overlay that makes the go command use it.
+func (m mutant) writeOverlay(t *testing.T, root string) string {
+	original, dir := filepath.Join(root, m.file), t.TempDir()
+	source, err := os.ReadFile(original)
+	if err != nil || !strings.Contains(string(source), m.code) {
+		t.Fatalf("find %q in %s: %v; update this mutant", m.code, m.file, err)
+	}
+	mutated, overlay := filepath.Join(dir, "mutated.go"), filepath.Join(dir, "overlay.json")
+	replacements, _ := json.Marshal(map[string]any{"Replace": map[string]string{original: mutated}})
+	for path, content := range map[string]string{mutated: strings.Replace(string(source), m.code, m.replacement, 1), overlay: string(replacements)} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return overlay
+}
