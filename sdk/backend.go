@@ -68,7 +68,7 @@ type BackendConfig struct {
 	RootCAs *x509.CertPool
 	// Plain disables TLS.
 	Plain bool
-	// Load returns the backend's utilization, from 0 to 1. It is called for every heartbeat. The default is the number of
+	// Load returns the backend's utilization, from 0 to 1. It is called every 5 seconds. The default is the number of
 	// sessions divided by Capacity.
 	Load func() float64
 	// OnAttached, if set, is called when a node has accepted the tunnel. It must not block.

@@ -42,6 +42,7 @@ type Backend struct {
 	tlsConfig    *tls.Config // nil without TLS
 
 	lease       lease.Deadline // handlers start only while it is valid
+	sampledLoad atomic.Uint32  // the last result of BackendConfig.Load, in permille
 	sessions    atomic.Int64
 	busyRooms   atomic.Int64 // number of rooms with running handlers
 	wg          sync.WaitGroup
@@ -115,6 +116,9 @@ func (b *Backend) Run(ctx context.Context) error {
 	defer b.wg.Wait()
 	defer b.evictAll()
 	defer close(b.stopped)
+	if b.cfg.Load != nil {
+		b.wg.Go(b.sampleLoad)
+	}
 	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loggedFailures{}
 	for {
 		addr, wait := retry.next()
@@ -196,12 +200,24 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	return true, err
 }
 
+// sampleLoad calls BackendConfig.Load until Run returns. Heartbeats renew the lease, so they must not wait for that function.
+func (b *Backend) sampleLoad() {
+	for tick := time.Tick(b.tunnelConfig.Heartbeat); ; {
+		b.sampledLoad.Store(uint32(min(max(b.cfg.Load(), 0), 1000) * 1000))
+		select {
+		case <-tick:
+		case <-b.stopped:
+			return
+		}
+	}
+}
+
 func (b *Backend) loadReport() tunnel.Load {
 	n := uint64(max(b.sessions.Load(), 0))
 	load := tunnel.Load{Sessions: n}
 	switch {
 	case b.cfg.Load != nil:
-		load.Permille = uint32(min(max(b.cfg.Load(), 0), 1000) * 1000)
+		load.Permille = b.sampledLoad.Load()
 	case b.cfg.Capacity > 0:
 		load.Permille = uint32(min(n*1000/uint64(b.cfg.Capacity), 1<<20))
 	}

@@ -45,3 +45,15 @@ func TestRoomsPauseWithoutALease(t *testing.T) {
 		t.Errorf("Do after the backend has stopped: %v", err)
 	}
 }
+
+func TestBlockedLoadFunctionPausesNoRoom(t *testing.T) {
+	c, j, nodeLease, unblock := newTunnelNode(t), newEventLog(), new(lease.Deadline), make(chan struct{})
+	nodeLease.Extend(lease.Now(), lease.Forever)
+	c.lease.Store(nodeLease)
+	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true, Load: func() float64 { <-unblock; return 0 }}, recordingHandlers(j))
+	defer close(unblock)
+	a := c.nextTunnel(t)
+	a.Downlink(2, 1).New("ann", []byte("data"))
+	a.Flush()
+	j.expect(t, "new 2 ann data")
+}
