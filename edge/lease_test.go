@@ -106,3 +106,18 @@ func TestBackendLeaseEndsBeforeTheGracePeriod(t *testing.T) {
 		t.Error("a grace period that is too short for a lease is accepted")
 	}
 }
+
+func TestLeavingNodeSendsClientsAwayAndWaitsForBackendLeases(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		ann := w.join(secret, 7, "ann")
+		w.breakTunnel(b) // the backend may not have noticed, and then still has its lease
+		w.expireLease()
+		began := time.Now()
+		w.r.DetachBackends(w.ctx, 6*time.Second)
+		if took := time.Since(began); took < Default().Grace {
+			t.Errorf("the node waited %v", took)
+		}
+		checkReceived(t, "client", ann.takeFrames(), "registered; closed 1012 node is going away, reconnect")
+	})
+}

@@ -163,6 +163,10 @@ func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen w
 // Drain rejects new clients and tunnels, and asks clients and native backends to reconnect elsewhere.
 func (r *Router) Drain() {
 	r.env.Draining.Store(true)
+	r.sendAllElsewhere()
+}
+
+func (r *Router) sendAllElsewhere() {
 	for _, conn := range r.owner.Conns() {
 		conn.GoAway()
 	}
@@ -171,14 +175,11 @@ func (r *Router) Drain() {
 	}
 }
 
-// DetachBackends asks native backends to reconnect to another node, and waits until the leases from this node have ended. The
+// DetachBackends sends native backends and clients to other nodes, and waits until the leases from this node have ended. The
 // node must have given up its own lease, which had the given time left.
 func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
-	conns := r.owner.Conns()
-	for _, conn := range conns {
-		conn.GoAway()
-	}
-	if len(conns) > 0 {
+	r.sendAllElsewhere()
+	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
 		env.Sleep(ctx, min(r.env.Config.Grace, left*11/10))
 	}
 }

@@ -37,6 +37,7 @@ const (
 	refusedQuota     = "share"
 	refusedRate      = "registration_rate"
 	refusedDraining  = "draining"
+	refusedNoLease   = "no_lease"
 )
 
 // Serve accepts tunnels on ln until ctx is canceled. If tlsConfig is nil, it accepts only plain connections.
@@ -63,6 +64,10 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
 	if o.env.Draining.Load() {
 		o.refuse(nc, refusedDraining)
+		return
+	}
+	if !o.env.Lease.Held() { // the backend would get no lease here
+		o.refuse(nc, refusedNoLease)
 		return
 	}
 	open := &o.env.Stats.TunnelConns

@@ -49,6 +49,8 @@ export class Tunnel {
   #timer;
   /** @type {Buffer} */
   #input = Buffer.alloc(0);
+  /** It is undefined once the tunnel has ended. @type {((cause: Error) => void) | undefined} */
+  #resolveClosed;
   #helloRead = false;
   #load = { sessions: 0, permille: 0 };
   #silentHeartbeats = 0;
@@ -82,11 +84,17 @@ export class Tunnel {
       }
     });
     /** Resolves with the cause when the connection has ended. @type {Promise<Error>} */
-    this.closed = new Promise((resolve) => socket.on("close", () => {
-      clearTimeout(this.#timer);
-      events.lease.end();
-      resolve(this.#error);
-    }));
+    this.closed = new Promise((resolve) => this.#resolveClosed = resolve);
+    socket.on("close", () => this.#finish());
+  }
+
+  /** Ends the lease and reports the end of the tunnel. The socket may still be writing its last bytes. */
+  #finish() {
+    if (!this.#resolveClosed) return;
+    clearTimeout(this.#timer);
+    this.#events.lease.end();
+    this.#resolveClosed(this.#error);
+    this.#resolveClosed = undefined;
   }
 
   get unsentBytes() {
@@ -114,6 +122,7 @@ export class Tunnel {
 
   /** Writes the pending output and ends the connection. */
   close() {
+    if (!this.#resolveClosed) return;
     this.#events.lease.end(); // the rooms may move as soon as the tunnel has closed
     if (!this.window) return void this.#socket.destroy();
     this.#flush();
@@ -157,6 +166,7 @@ export class Tunnel {
 
   /** @param {Required<Frame>} frame */
   #handle(frame) {
+    if (!this.#resolveClosed) return;
     if (frame.type === CLOSE && frame.channel === 0) throw new CloseError(frame.code, String(frame.payload));
     if (!this.window) return this.#completeHandshake(frame);
     switch (frame.type) {
@@ -167,7 +177,8 @@ export class Tunnel {
         return this.#extendLease(frame);
       case GO_AWAY:
         this.#error = new Error("the node is shutting down");
-        return this.close();
+        this.close();
+        return this.#finish(); // reconnect now, because the node may never close its end
       default:
         this.#events.frame(frame);
     }
