@@ -43,6 +43,16 @@ func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
 }
 
+// Transfer assigns a room to another backend, after its live backend has released the room. It returns placement.ErrStale if
+// the row has another epoch, or if the target cannot take the room.
+func (p *Proposer) Transfer(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, to wire.BackendID) error {
+	err := outcomeError(p.commit(ctx, &placement.Transfer{App: app, Room: room, Expect: epoch, To: to}))
+	if row, _ := p.table.Lookup(app, room); row.Backend == to && row.Epoch > epoch { // an earlier attempt may have lost its response
+		return nil
+	}
+	return wrapf(err, "assign room %s to backend %d", room, to)
+}
+
 // RequireVersion records that a client requires the version of the room's backend. It returns placement.ErrStale if the row
 // has another epoch.
 func (p *Proposer) RequireVersion(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {

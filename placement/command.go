@@ -44,6 +44,7 @@ const (
 
 	KindRegisterVersioned Kind = 19
 	KindRequireVersion    Kind = 39
+	KindTransfer          Kind = 40
 
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65
@@ -74,7 +75,7 @@ const (
 // Result holds a command's outcome and any values that the command returns.
 type Result struct {
 	Outcome Outcome
-	Epoch   wire.Epoch     // new epoch after Create, Move or Claim
+	Epoch   wire.Epoch     // new epoch after Create, Move, Transfer or Claim
 	Backend wire.BackendID // backend that Register attached, or the conflicting backend
 	Gen     wire.Gen       // generation of Backend
 	Node    wire.LeaseID   // the new lease after OpenLease, or the holder's lease after Register or TakeLock

@@ -93,19 +93,26 @@ func (m *Move) apply(c *tableState, index uint64) Result {
 // moveRow assigns row to the backend in slot and returns the new epoch. If the backend's name changes, the old name becomes
 // the row's taint.
 func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
-	from, was := row.backend, row.taint
-	if left := c.backends.get(from).BackendName; left != c.backends.get(slot).BackendName {
+	was := row.taint
+	if left := c.backends.get(row.backend).BackendName; left != c.backends.get(slot).BackendName {
 		row.taint = c.retainTaint(left)
 	}
+	epoch := c.assignRow(app, row, slot, index)
+	if row.taint != was {
+		c.releaseTaint(was)
+	}
+	return epoch
+}
+
+// assignRow is like moveRow, but leaves the row's taint unchanged.
+func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
+	from := row.backend
 	if c.backends.get(from).Version != c.backends.get(slot).Version {
 		row.flags &^= flagVersionRequired
 	}
 	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
 	c.rowCounts[slot]++
 	c.putRow(row)
-	if row.taint != was {
-		c.releaseTaint(was)
-	}
 	c.recordChange(Change{Kind: RowChanged, App: app, Room: row.room, Backend: c.backends.get(slot).ID})
 	c.rowCounts[from]--
 	c.dropIfUnused(from)

@@ -40,6 +40,7 @@ func sampleCommands() []Command {
 		},
 		&RegisterVersioned{Register: Register{App: app, BackendName: "store", Node: 3}, Version: "1.4"},
 		&RequireVersion{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
+		&Transfer{App: app, Room: 8, Expect: wire.MakeEpoch(9, 10), To: 11},
 		&MarkGone{Backend: 6, Gen: 7},
 		&Drain{Backend: 6, Draining: true},
 		&Create{App: app, Room: 8, Backend: 6, Mode: TentativeRow},

@@ -245,6 +245,8 @@ func newCommand(k Kind) Command {
 		return new(RegisterVersioned)
 	case KindRequireVersion:
 		return new(RequireVersion)
+	case KindTransfer:
+		return new(Transfer)
 	case KindMarkGone:
 		return new(MarkGone)
 	case KindDrain:

@@ -1,0 +1,33 @@
+package placement
+
+import (
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func TestTransferNeedsAFirmRowAndAFittingTarget(t *testing.T) {
+	w := newFixture(t)
+	node := w.openLease()
+	w.wantOutcome(Refused, &Transfer{App: appA, Room: 1})
+	w.mustApply(&RaiseLevel{Level: TransferLevel})
+	register := func(app wire.AppID, name, version string) wire.BackendID {
+		return w.mustApply(&RegisterVersioned{Register{App: app, BackendName: name, Node: node}, version}).Backend
+	}
+	from, to := register(appA, "a", "1"), register(appA, "b", "1")
+	epoch := w.mustApply(&Create{App: appA, Room: 1, Backend: from, Mode: TentativeRow}).Epoch
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: epoch, To: to})
+	w.mustApply(&Confirm{App: appA, Room: 1, Epoch: epoch})
+	w.mustApply(&RequireVersion{App: appA, Room: 1, Epoch: epoch})
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: epoch + 1, To: to})
+	w.wantOutcome(NoBackend, &Transfer{App: appA, Room: 1, Expect: epoch, To: register(appB, "c", "1")})
+	w.wantOutcome(NoBackend, &Transfer{App: appA, Room: 1, Expect: epoch, To: register(appA, "d", "2")})
+
+	w.mustApply(&Transfer{App: appA, Room: 1, Expect: epoch, To: to})
+	row := w.row(appA, 1)
+	if row.Backend != to || row.Epoch <= epoch || row.Taint != "" || !row.VersionRequired {
+		t.Errorf("row after the transfer: %+v", row)
+	}
+	w.mustApply(&MarkGone{Backend: to, Gen: 1})
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: row.Epoch, To: from})
+}
