@@ -56,6 +56,7 @@ type fakeTunnel struct {
 	onFlush          func()
 	onData           func(s *tunnel.Session, seq uint64, p []byte)
 
+	features     wire.Features
 	version      string
 	maxMessage   int    // the message size limit that the backend states when it registers
 	lastJoinBody []byte // join body of the last Open

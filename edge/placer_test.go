@@ -210,6 +210,10 @@ func (p *fakePlacer) RequireVersion(_ context.Context, app wire.AppID, id wire.R
 	return p.resultError(p.apply(&placement.RequireVersion{App: app, Room: id, Epoch: epoch}))
 }
 
+func (p *fakePlacer) Transfer(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, to wire.BackendID) error {
+	return p.resultError(p.apply(&placement.Transfer{App: app, Room: id, Expect: epoch, To: to}))
+}
+
 func (p *fakePlacer) Untaint(_ context.Context, app wire.AppID, id wire.RoomID, name string) error {
 	return p.resultError(p.apply(&placement.Untaint{App: app, Room: id, BackendName: name}))
 }

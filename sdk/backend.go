@@ -35,6 +35,9 @@ type Handlers struct {
 	Leave func(r *Room, session *Session)
 	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
+	// Save is called before the room moves on command, after the room's last message. A backend with its own storage writes
+	// the room there and returns nil. If Save returns an error, the room stays on this backend.
+	Save func(r *Room) ([]byte, error)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)

@@ -21,6 +21,7 @@ const (
 	evClose                           // a session ends
 	evExpireSessions                  // RejoinWait has expired
 	evDo                              // Do was called
+	evMove                            // the node asks the backend to save and release the room
 	evGone                            // the room was evicted
 )
 
@@ -133,6 +134,8 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		r.expireSessions(e.att)
 	case evDo:
 		e.done <- r.handleDo(e.do)
+	case evMove:
+		r.handleMove(e.att)
 	case evGone:
 		r.handleGone(e.initialized)
 	}

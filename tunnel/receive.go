@@ -116,6 +116,8 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
 		sink.RoomRefused(f.Room, f.Epoch, f.Code, f.Payload)
 	case wire.RoomRelease:
 		sink.RoomReleased(f.Room, f.Epoch)
+	case wire.RoomStore, wire.Handled:
+		return handleMoveFrame(f, sink)
 	default:
 		return m.handleCredit(f)
 	}
@@ -223,6 +225,8 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 		h.Released(f.Room, f.Epoch)
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
+	case wire.RoomStore, wire.Handled:
+		return handleMoveFrame(f, h)
 	case wire.Ack:
 		// The backend keeps no sent messages, so it ignores acknowledgements.
 	default:

@@ -60,7 +60,7 @@
 //	11 NewRoom        │ seq u64 │ room u64 │ epoch u64 │ [size u32] │ user │ payload
 //	                  O to B. A client created the room with this payload. B replies with RoomAccept or RoomRefuse.
 //	12 RoomAccept     │ room u64 │ epoch u64 │
-//	                  B to O. The backend has the room.
+//	                  B to O. The backend has the room. O to E, it also ends the hold of a RoomStore.
 //	13 RoomRefuse     │ room u64 │ epoch u64 │ code u16 │ reason
 //	                  B to O. The backend rejects the room, and O tries another backend.
 //	14 RoomRelease    │ room u64 │ epoch u64 │
@@ -94,10 +94,11 @@
 //	                  O to E. Asks E to hold the session's messages until the next Ack, as B's tunnel is broken or congested.
 //	                  On channel 0, it announces that B is shutting down.
 //	29 RoomStore      │ room u64 │ epoch u64 │
-//	                  O to B, reserved. Asks B to save and release the room.
+//	                  O to B, with FeatureMoves. Asks B to save and release the room. B sends the frame back if it cannot save.
+//	                  O to E asks E to hold the room's messages. E sends the frame back behind its last message.
 //	30 Handled        │ room u64 │ epoch u64 │ client 16 │ index u64 │ user │
-//	                  Reserved. The room has handled this client's messages up to index. B sends it to O before RoomRelease. O
-//	                  sends it to the next B before the first Open.
+//	                  With FeatureMoves. The room has handled this client's messages up to index. B sends it to O before
+//	                  RoomRelease. O sends it to the next B before the first Open.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

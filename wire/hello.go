@@ -29,6 +29,9 @@ const FeatureRegion Features = 2
 // FeatureLease makes a backend act only while it has a lease, which HeartbeatAck frames extend.
 const FeatureLease Features = 4
 
+// FeatureMoves allows the frames RoomStore and Handled on a tunnel.
+const FeatureMoves Features = 8
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {
@@ -45,7 +48,7 @@ var (
 
 // OurHello returns the versions and features that this package supports.
 func OurHello() Hello {
-	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion | FeatureLease}
+	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion | FeatureLease | FeatureMoves}
 }
 
 // AppendHello appends the encoded hello to dst.

@@ -31,6 +31,7 @@ const (
 	requestClose
 	requestCreate
 	requestRelease
+	requestHeld
 )
 
 // request is an operation that a peer asks this node to apply to a room or session.
@@ -53,7 +54,8 @@ type backlog struct {
 	wake chan struct{}
 
 	mu    sync.Mutex
-	queue []request // a goroutine runs drain while the queue is not empty
+	queue []request       // a goroutine runs drain while the queue is not empty
+	holds []chan struct{} // results of Hold that the peer has yet to confirm, oldest first
 }
 
 // handleOrEnqueue handles a request immediately if possible, and otherwise adds the request to the backlog. Only the link's
@@ -155,6 +157,8 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	switch s := q.session; {
 	case q.kind == requestRelease || rr.closed.Load():
 		rr.close()
+	case q.kind == requestHeld:
+		rr.confirmHolds()
 	case q.kind == requestData:
 		attempt := room.Attempt{Since: q.queuedAt}
 		done = s.forward(q.seq, q.payload, &attempt, f)

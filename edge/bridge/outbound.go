@@ -69,7 +69,7 @@ type channel struct {
 // peer that may be dead.
 func (c *channel) Downlink() *room.Downlink {
 	out := c.route.out
-	if !c.ready.Load() {
+	if !c.ready.Load() || c.route.held {
 		return nil
 	}
 	if !out.flow.Connected() {

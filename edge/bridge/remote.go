@@ -204,6 +204,7 @@ func (rr *remoteRoom) Evict() {
 func (rr *remoteRoom) close() {
 	in := rr.in
 	rr.closed.Store(true)
+	rr.confirmHolds()
 	env.Wake(rr.wake)
 	in.mu.Lock()
 	if in.rooms[rr.id] == rr {

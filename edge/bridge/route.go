@@ -208,6 +208,7 @@ type route struct {
 	downlink room.Downlink
 	channels map[*channel]struct{}
 	rejected bool // the peer has replied NOT_OWNER
+	held     bool // the clients' messages wait, because the room is moving
 	closed   atomic.Bool
 }
 

@@ -26,6 +26,9 @@ type Host struct {
 	members   map[memberKey]*Member
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
+
+	move       *move // not nil while the room moves on command
+	handedOver bool  // sendHandover has run
 }
 
 func hostOf(r *room.Room) *Host {
@@ -66,7 +69,7 @@ func (h *Host) Stale(row room.Row) bool {
 }
 
 // Idle implements room.Host.
-func (h *Host) Idle() bool { return len(h.members) == 0 && !h.local && h.load == nil }
+func (h *Host) Idle() bool { return len(h.members) == 0 && !h.local && h.load == nil && h.move == nil }
 
 // TunnelChanged implements room.Host.
 func (h *Host) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }
@@ -109,6 +112,7 @@ func (h *Host) leaveTunnel() {
 		h.downlink.End()
 	}
 	h.tunnel, h.downlink = nil, nil
+	h.cancelMove(errDetached)
 }
 
 func (h *Host) membersInJoinOrder() []*Member {

@@ -78,7 +78,7 @@ func (h *Host) Add(m *Member) {
 	}
 	h.members[m.key()] = m
 	switch {
-	case h.tunnel == nil || h.load != nil:
+	case h.tunnel == nil || h.load != nil || h.move != nil:
 	case first && !h.backend.Native:
 		h.startLoad(m)
 	default:
@@ -121,6 +121,7 @@ func (m *Member) open(sendFrame bool) {
 		if lease, ok := h.tunnel.env.Table.Lease(m.info.Conn.Node); ok {
 			m.info.Region = lease.Region
 		}
+		h.sendHandover()
 		h.downlink.Open(m.info)
 		h.room.FlushLater(h.downlink.Conn)
 	}

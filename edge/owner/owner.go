@@ -85,6 +85,8 @@ type Owner struct {
 	crashes        env.Expiring[room.Key, int]          // how many backends died while loading each room
 	duplicates     env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
+	handovers handovers
+
 	unregistered  ratelimit.HalfOpen[net.Conn]
 	appTunnels    ratelimit.Quota[wire.AppID]
 	addrTunnels   ratelimit.Quota[netip.Prefix]
@@ -122,6 +124,7 @@ func (o *Owner) Sweep() {
 	o.expireTentativeRows()
 	o.startMissingGraces()
 	o.Accounts.sweep()
+	o.handovers.sweep()
 	o.crashes.Sweep()
 	o.duplicates.Sweep()
 }

@@ -121,6 +121,7 @@ func (o *Owner) expireTentativeRows() {
 }
 
 // RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
+// During a move, Owner.Move reassigns the row instead.
 func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	switch row := t.row(id); {
 	case row.Backend != t.Backend || epoch < row.Epoch:
@@ -128,6 +129,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 		t.Disown(id, epoch)
 	case epoch > row.Epoch:
 		t.env.Stats.DroppedStaleEpoch.Add(1)
+	case t.updateMove(id, epoch, (*Host).releaseForMove):
 	case !row.Pending:
 		t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 			if !r.Frozen() {

@@ -57,7 +57,9 @@ func (s *Session) reopen(previous Row) {
 		s.progress.Acked.Store(s.progress.Sent)
 	}
 	if s.usesSDK && moved && !s.room.gracefulShutdown {
-		s.markSuspects()
+		if _, live := s.room.env.LiveBackend(previous.Backend); !live { // a live backend has released the room, and has not crashed
+			s.markSuspects()
+		}
 	}
 	if s.usesSDK || !moved {
 		if first, count := s.progress.Unacked(); count > 0 {

@@ -1,0 +1,132 @@
+package owner
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxHandledBytes limits one room's list, so that its JSON fits in one call between nodes.
+	maxHandledBytes = 128 << 10
+	// handledOverhead is the size that an entry counts for, in addition to its user ID.
+	handledOverhead = 32
+	// maxHandoverBytes limits the lists that a node keeps for one app.
+	maxHandoverBytes = 16 << 20
+	// handoverTTL is how long a node keeps a list for a room without sessions. The Go SDK remembers ended sessions as long.
+	handoverTTL = 10 * time.Minute
+)
+
+var errTargetDetached = errors.New("the target backend has no tunnel; check 'trunkline backends' and retry")
+
+// Handover carries the last handled message of each client to a room's next backend.
+type Handover struct {
+	room.Key
+	To      wire.BackendID
+	Handled []tunnel.Handled
+}
+
+// handledList keeps the newest entries that fit in maxHandledBytes.
+type handledList struct {
+	entries []tunnel.Handled
+	bytes   int
+}
+
+func (l *handledList) add(h tunnel.Handled) {
+	l.entries, l.bytes = append(l.entries, h), l.bytes+len(h.User)+handledOverhead
+	for l.bytes > maxHandledBytes {
+		l.entries, l.bytes = l.entries[1:], l.bytes-len(l.entries[0].User)-handledOverhead
+	}
+}
+
+// AcceptHandover keeps a list until the room's first session opens on the backend q.To. It fails unless that backend has a
+// tunnel to this node.
+func (o *Owner) AcceptHandover(q Handover) error {
+	if t := o.Tunnel(q.To); t == nil || t.backend.App != q.App {
+		return errTargetDetached
+	}
+	if len(q.Handled) > 0 {
+		o.handovers.put(q)
+	}
+	return nil
+}
+
+// sendHandover sends the backend what the room's previous backend has handled. It must precede the room's first Open.
+func (h *Host) sendHandover() {
+	if h.handedOver {
+		return
+	}
+	h.handedOver = true
+	if list := h.owner.handovers.take(h.room.Key, h.backend.id); tunnel.SupportsMoves(h.tunnel.Conn) {
+		for _, handled := range list {
+			h.downlink.Downlink.(tunnel.MoveDownlink).Handled(handled)
+		}
+	}
+}
+
+// handovers holds the lists of rooms that have moved to this node's backends. It is safe for concurrent use.
+type handovers struct {
+	mu       sync.Mutex
+	rooms    map[room.Key]keptHandover
+	appBytes map[wire.AppID]int
+}
+
+type keptHandover struct {
+	handledList
+	to      wire.BackendID
+	expires time.Time
+}
+
+// put replaces the room's list. It drops q if the app has reached maxHandoverBytes.
+func (s *handovers) put(q Handover) {
+	kept := keptHandover{to: q.To, expires: time.Now().Add(handoverTTL)}
+	for _, h := range q.Handled {
+		kept.add(h)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.rooms == nil {
+		s.rooms, s.appBytes = make(map[room.Key]keptHandover), make(map[wire.AppID]int)
+	}
+	s.removeLocked(q.Key)
+	if s.appBytes[q.App]+kept.bytes <= maxHandoverBytes {
+		s.rooms[q.Key] = kept
+		s.appBytes[q.App] += kept.bytes
+	}
+}
+
+// take removes and returns a room's list, if the list is meant for the given backend.
+func (s *handovers) take(key room.Key, to wire.BackendID) []tunnel.Handled {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	kept := s.rooms[key]
+	if kept.to != to {
+		return nil
+	}
+	s.removeLocked(key)
+	return kept.entries
+}
+
+func (s *handovers) removeLocked(key room.Key) {
+	if kept, ok := s.rooms[key]; ok {
+		delete(s.rooms, key)
+		if s.appBytes[key.App] -= kept.bytes; s.appBytes[key.App] == 0 {
+			delete(s.appBytes, key.App)
+		}
+	}
+}
+
+func (s *handovers) sweep() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := time.Now()
+	for key, kept := range s.rooms {
+		if now.After(kept.expires) {
+			s.removeLocked(key)
+		}
+	}
+}

@@ -1,0 +1,203 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file moves a room from a backend of this node to another backend. docs/life-of-a-room.md lists the steps.
+
+const (
+	// holdTimeout is how long a move waits for the last messages from other nodes.
+	holdTimeout = 3 * time.Second
+	// storeTimeout is how long a move waits for the backend to save and release the room.
+	storeTimeout = 10 * time.Second
+)
+
+var (
+	errRowChanged   = errors.New("the room's assignment has changed; check 'trunkline where' and retry")
+	errMoving       = errors.New("the room is already moving; retry when that move has ended")
+	errDetached     = errors.New("the room's backend has lost its tunnel or the room; check 'trunkline backends' and retry")
+	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
+	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
+	errHoldTimeout  = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline members' and retry", holdTimeout)
+	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
+)
+
+// MoveRequest names a room, its current epoch and its next backend.
+type MoveRequest struct {
+	room.Key
+	Epoch wire.Epoch
+	To    wire.BackendID
+}
+
+// move is the state of a Host while its room moves. New members wait during the whole move. The room's lock guards the fields.
+type move struct {
+	tunnel    *Tunnel
+	audiences []Audience // the peers that hold their clients' messages
+	storing   bool       // RoomStore was sent, so all messages wait
+	released  bool       // the backend has saved and released the room, so the move can no longer be canceled
+	handled   handledList
+
+	err     error         // why the move was canceled
+	decided chan struct{} // closed when released or err is set
+}
+
+// Move makes a room's backend save and release the room, and then assigns the room to q.To. handOver must call
+// AcceptHandover on the target's owner node. The caller must not hold the room's lock.
+func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) error {
+	handover := Handover{Key: q.Key, To: q.To}
+	if err := handOver(ctx, handover); err != nil { // an empty handover checks the target before any client waits
+		return err
+	}
+	h, m, held, err := o.startMove(q)
+	if err != nil {
+		return err
+	}
+	for _, peerIsDone := range held {
+		h.awaitOrCancel(ctx, m, peerIsDone, holdTimeout, errHoldTimeout)
+	}
+	h.room.Update(func() {
+		if m.storing = h.move == m; m.storing {
+			h.downlink.Downlink.(tunnel.MoveDownlink).Store()
+			h.room.FlushLater(h.downlink.Conn)
+		}
+	})
+	h.awaitOrCancel(ctx, m, nil, storeTimeout, errStoreTimeout)
+	if <-m.decided; m.err != nil {
+		return m.err
+	}
+	defer h.room.Update(func() {
+		h.endMove()
+		h.room.Unfreeze(nil)
+	})
+	handover.Handled = m.handled.entries
+	if len(handover.Handled) == 0 { // the backend may never have loaded the room
+		handover.Handled = o.handovers.take(q.Key, h.backend.id)
+	}
+	ctx = context.WithoutCancel(ctx) // the backend has given up the room, so the table must follow
+	if err = handOver(ctx, handover); err == nil {
+		err = o.env.Placer.Transfer(ctx, q.App, q.ID, q.Epoch, q.To)
+	}
+	if err != nil {
+		m.tunnel.release(ctx, q.ID, q.Epoch)
+		return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
+	}
+	m.tunnel.Conn.Downlink(q.ID, q.Epoch).Released()
+	m.tunnel.Conn.Flush()
+	return nil
+}
+
+// startMove stops admitting members, and asks the room's peers to hold their messages. Each channel in held is closed when one
+// peer's last message has been forwarded.
+func (o *Owner) startMove(q MoveRequest) (h *Host, m *move, held []<-chan struct{}, err error) {
+	err = errRowChanged
+	o.rooms.Update(q.Key, func(r *room.Room) {
+		if h = o.Host(r, o.rooms.Row(q.Key).Backend, q.Epoch); h == nil {
+			return
+		}
+		if h.TunnelChanged() {
+			h.SwitchTunnel()
+		}
+		switch {
+		case h.move != nil || r.Frozen():
+			err = errMoving
+		case h.tunnel == nil:
+			err = errDetached
+		case !tunnel.SupportsMoves(h.tunnel.Conn):
+			err = errCannotStore
+		default:
+			m, err = &move{tunnel: h.tunnel, decided: make(chan struct{})}, nil
+			h.move, m.audiences = m, append(m.audiences, h.audiences...)
+			for _, a := range m.audiences {
+				held = append(held, a.Hold())
+			}
+		}
+	})
+	return h, m, held, err
+}
+
+// awaitOrCancel waits until done is closed or m is decided. After the timeout, it cancels m with timeoutErr.
+func (h *Host) awaitOrCancel(ctx context.Context, m *move, done <-chan struct{}, timeout time.Duration, timeoutErr error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, timeoutErr)
+	defer cancel()
+	select {
+	case <-done:
+	case <-m.decided:
+	case <-ctx.Done():
+		h.room.Update(func() {
+			if h.move == m {
+				h.cancelMove(context.Cause(ctx))
+			}
+		})
+	}
+}
+
+// cancelMove lets the room continue on its backend. It does nothing without a move, or after the backend's release.
+func (h *Host) cancelMove(err error) {
+	m := h.move
+	if m == nil || m.released {
+		return
+	}
+	m.err = err
+	close(m.decided)
+	h.endMove()
+}
+
+// endMove resumes the clients that the move has held.
+func (h *Host) endMove() {
+	audiences := h.move.audiences
+	h.move = nil
+	if h.ended.Load() || h.Stale(h.owner.rooms.Row(h.room.Key)) { // the peers get NOT_OWNER, and must hold their messages until then
+		return
+	}
+	for _, a := range audiences {
+		a.Resume()
+	}
+	if h.tunnel == nil {
+		return
+	}
+	for _, m := range h.membersInJoinOrder() {
+		switch m.state {
+		case memberWaiting:
+			m.open(true)
+		case memberOpen:
+			m.client.Resume()
+		}
+	}
+}
+
+// updateMove calls change inside Room.Update, if t's backend was asked to save the room. It reports whether it called change.
+func (t *Tunnel) updateMove(id wire.RoomID, epoch wire.Epoch, change func(h *Host)) (found bool) {
+	if h := t.backend.host(id); h != nil && h.epoch == epoch {
+		h.room.Update(func() {
+			if found = h.tunnel == t && h.move != nil && h.move.storing; found {
+				change(h)
+			}
+		})
+	}
+	return found
+}
+
+// RoomStore cancels a move, because the backend could not save the room.
+func (t *Tunnel) RoomStore(id wire.RoomID, epoch wire.Epoch) {
+	t.updateMove(id, epoch, func(h *Host) { h.cancelMove(errSaveFailed) })
+}
+
+// RoomHandled records a client's last handled message for the room's next backend.
+func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Handled) {
+	t.updateMove(id, epoch, func(h *Host) { h.move.handled.add(handled) })
+}
+
+// releaseForMove lets Move commit the room's next assignment. Move unfreezes the room.
+func (h *Host) releaseForMove() {
+	h.move.released = true
+	close(h.move.decided)
+	h.room.Freeze()
+}

@@ -1,0 +1,62 @@
+package sdk
+
+import (
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// RoomStore saves and releases a room after its queued messages. A room that is not in memory is released at once.
+func (att *attachment) RoomStore(id wire.RoomID, epoch wire.Epoch) {
+	if r := att.b.findRoom(id, epoch); r == nil || !att.enqueue(r, event{kind: evMove}, nil) {
+		att.tun.Uplink(id, epoch).Release()
+	}
+}
+
+// RoomHandled records a client's last message that the room's previous backend handled. It loads the room if necessary.
+func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Handled) {
+	r, created := att.b.findOrCreateRoom(att, id, epoch)
+	if created {
+		att.enqueue(r, event{kind: evLoad}, nil)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.recordEnded(&Session{client: clientKey{h.User, h.Client}, lastHandled: h.Seq})
+}
+
+// handleMove saves the room, reports each client's last handled message, and releases the room.
+func (r *Room) handleMove(att *attachment) {
+	if !r.isActiveOn(att) {
+		return
+	}
+	r.sendAcks()
+	if err := r.save(); err != nil {
+		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
+		r.withUplink(att, tunnel.Uplink.RefuseStore)
+		return
+	}
+	if !r.isActiveOn(att) {
+		return
+	}
+	r.withUplink(att, func(up tunnel.Uplink) {
+		report := func(client clientKey, seq uint64) {
+			if seq > 0 {
+				up.Handled(tunnel.Handled{User: client.user, Client: client.id, Seq: seq})
+			}
+		}
+		for _, e := range r.ended { // oldest first, because the node keeps the end of a long list
+			if s := r.sessions[e.client]; s == nil || s.lastHandled < e.lastHandled {
+				report(e.client, e.lastHandled)
+			}
+		}
+		for _, s := range r.sessions {
+			report(s.client, s.lastHandled)
+		}
+	})
+	_ = r.Release() // fails only if the tunnel or the room has just ended, which also ends the move
+}
+
+func (r *Room) isActiveOn(att *attachment) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.phase == phaseActive && r.att == att
+}
