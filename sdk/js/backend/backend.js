@@ -44,11 +44,12 @@ export { issueToken } from "./token.js";
  * @property {(room: Room, session: Session) => unknown} [join] admits a session, or throws a CloseError
  * @property {(room: Room, session: Session) => unknown} [leave] runs when an admitted session ends
  * @property {(room: Room, session: Session, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
+ * @property {(room: Room) => unknown} [save] saves the room before it moves on command. If it throws, the room stays
  * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 
 const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "rejoinWait", "log"];
-const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "release"];
+const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;

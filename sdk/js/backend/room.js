@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "../codec.js";
 import { Room } from "./api.js";
-import { decodeJoin } from "./bodies.js";
+import { HANDLED, ROOM_STORE, decodeJoin } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
 import { Queue } from "./queue.js";
 import { Channel, SessionState } from "./session.js";
@@ -28,6 +28,14 @@ function remember(map, key, value) {
   map.set(key, value);
   if (map.size > MAX_ENDED_SESSIONS) map.delete(map.keys().next().value ?? "");
 }
+
+/**
+ * Client IDs are not secret, so the key includes the user. Otherwise one user could take over another user's session.
+ * @param {Required<Frame>} frame
+ */
+const sessionKey = ({ client, user }) => Buffer.from(client).toString("hex") + user;
+/** Reverses `sessionKey`. @param {string} key */
+const splitSessionKey = (key) => ({ client: Buffer.from(key.slice(0, 32), "hex"), user: Buffer.from(key.slice(32)) });
 
 /** One room in one epoch. It turns frames into tasks, and runs the tasks one at a time. */
 export class RoomState {
@@ -152,8 +160,7 @@ export class RoomState {
   /** Starts or resumes a session. @param {Required<Frame>} frame */
   open(frame) {
     const { roomName, userName, info } = decodeJoin(frame.payload), user = String(frame.user);
-    // Client IDs are not secret, so the key includes the user. Otherwise one user could take over another user's session.
-    const key = Buffer.from(frame.client).toString("hex") + user;
+    const key = sessionKey(frame);
     let session = this.sessions.get(key);
     if (!session || session.closed) this.sessions.set(key, session = new SessionState(this, key, user, info));
     Object.assign(session.api, { name: userName, info });
@@ -321,6 +328,32 @@ export class RoomState {
     });
   }
 
+  /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
+  recordHandled(frame) {
+    remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
+  }
+
+  /** Saves the room after its queued messages, reports each client's last handled message, and releases the room. */
+  move() {
+    const { uplink, id: room, epoch } = this, isActive = () => this.phase === "active" && !uplink.ended;
+    this.enqueue(async () => {
+      if (!isActive()) return;
+      try {
+        await this.save();
+      } catch (error) {
+        this.#router.log.error(`trunkline: cannot save room ${this.api.id}, so the room does not move:`, error);
+        return uplink.send({ type: ROOM_STORE, room, epoch });
+      }
+      if (!isActive()) return;
+      const joined = [...this.sessions].filter(([, session]) => session.joined);
+      /** @type {Map<string, { lastHandled: number }>} */
+      const clients = new Map(this.#ended); // oldest first, because the node keeps the end of a long list
+      for (const [key, session] of joined) remember(clients, key, session);
+      for (const [key, { lastHandled: index }] of clients) if (index) uplink.send({ type: HANDLED, room, epoch, index, ...splitSessionKey(key) });
+      this.release();
+    });
+  }
+
   /** Detaches the room from a closed tunnel. Only an active room survives. */
   suspend() {
     if (this.phase !== "active") return this.evict();
@@ -348,5 +381,10 @@ export class RoomState {
     this.enqueue(() => this.#initialized && this.#call("release", () => this.#router.handlers.release?.(this.api)));
     this.#router.remove(this);
     this.lifetime.abort();
+  }
+
+  /** Calls the `save` handler, if any. */
+  async save() {
+    await this.#router.handlers.save?.(this.api);
   }
 }

@@ -1,4 +1,5 @@
-import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, ROOM_RELEASED } from "../codec.js";
+import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, ROOM_RELEASE, ROOM_RELEASED } from "../codec.js";
+import { HANDLED, ROOM_STORE } from "./bodies.js";
 import { Lease } from "./lease.js";
 import { RoomState } from "./room.js";
 import { Uplink } from "./uplink.js";
@@ -37,7 +38,11 @@ export class Router {
       case DATA:
         return channel?.session.room.receive(channel, frame);
       case OPEN:
-        return this.#open(tunnel, frame);
+        return this.#findOrLoad(tunnel, frame).open(frame);
+      case HANDLED:
+        return this.#findOrLoad(tunnel, frame).recordHandled(frame);
+      case ROOM_STORE:
+        return this.#move(tunnel, frame);
       case NEW_ROOM:
         return this.#create(tunnel, frame);
       case CLOSE:
@@ -84,10 +89,17 @@ export class Router {
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
-  #open(tunnel, frame) {
+  #findOrLoad(tunnel, frame) {
     const { handlers } = this, existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
     if (!existing) room.initialize("load", () => handlers.load ? handlers.load(room.api) : handlers.create?.(room.api, "", Buffer.alloc(0)));
-    room.open(frame);
+    return room;
+  }
+
+  /** Starts a move. A room that is not in memory is released at once. @param {Tunnel} tunnel @param {Required<Frame>} frame */
+  #move(tunnel, frame) {
+    const room = this.#find(frame);
+    if (room) room.move();
+    else tunnel.send({ type: ROOM_RELEASE, room: frame.room, epoch: frame.epoch });
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
