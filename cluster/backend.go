@@ -106,7 +106,7 @@ func (p *Proposer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen
 	return wrapf(outcomeError(r, err), "remove backend %d", id)
 }
 
-// Drain stops placing new rooms on a backend. It returns placement.ErrStale if the backend is gone.
-func (p *Proposer) Drain(ctx context.Context, id wire.BackendID) error {
-	return wrapf(outcomeError(p.commit(ctx, &placement.Drain{Backend: id, Draining: true})), "drain backend %d", id)
+// SetDraining stops or resumes placing new rooms on a backend. It returns placement.ErrStale if the backend is gone.
+func (p *Proposer) SetDraining(ctx context.Context, id wire.BackendID, draining bool) error {
+	return wrapf(outcomeError(p.commit(ctx, &placement.Drain{Backend: id, Draining: draining})), "drain backend %d", id)
 }

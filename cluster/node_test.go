@@ -398,16 +398,16 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	if l.localLoads(); len(l.loads.local) != 0 { // localLoads deletes expired reports
 		t.Fatal("an old report is kept")
 	}
-	l.must(l.Drain(t.Context(), a.Backend))
+	l.must(l.SetDraining(t.Context(), a.Backend, true))
 	for range 20 {
 		if p := l.create(); p.Backend != b.Backend {
 			t.Fatal("a room went to a backend that drains")
 		}
 	}
-	l.must(l.Drain(t.Context(), b.Backend))
+	l.must(l.SetDraining(t.Context(), b.Backend, true))
 	_, err := l.Create(t.Context(), placement.CreateRequest{App: app})
 	l.wantErr(placement.ErrNoBackend, err)
-	l.wantErr(placement.ErrStale, l.Drain(t.Context(), 4711))
+	l.wantErr(placement.ErrStale, l.SetDraining(t.Context(), 4711, true))
 }
 
 type fakeClock struct {

@@ -40,6 +40,10 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/rooms/{room}":               n.withRoom(n.closeRoom),
 		"GET /v1/disconnects":                   n.requireJoined(n.listDisconnects),
 
+		// These handlers are in admin_moves.go.
+		"POST /v1/rooms/{room}/move": n.withRoom(n.moveRoom),
+		"POST /v1/drain":             n.requireJoined(n.drainBackend),
+
 		// These handlers are in admin_apps.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),

@@ -48,6 +48,8 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodListSessions.Handler(jsonHandler(n, n.listLocalSessions)),
 		methodCloseSessions.Handler(jsonHandler(n, n.closeLocalSessions)),
 		methodDisconnects.Handler(jsonHandler(n, n.listLocalDisconnects)),
+		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
+		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
 		methodRTTs.Handler(n.handleRTTs),
 	}
 }

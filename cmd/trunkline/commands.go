@@ -21,7 +21,7 @@ type commands struct {
 	Apps     appsCommand     `cmd:"" help:"Create, list and change apps." group:"A running node:"`
 	Users    usersCommand    `cmd:"" help:"Ban and unban users." group:"A running node:"`
 	Backends backendsCommand `cmd:"" help:"List backends." group:"A running node:"`
-	Rooms    roomsCommand    `cmd:"" help:"List rooms." group:"A running node:"`
+	Rooms    roomsCommand    `cmd:"" help:"List and move rooms." group:"A running node:"`
 	Where    whereCommand    `cmd:"" help:"Show which backend has a room." group:"A running node:"`
 	DNS      dnsCommand      `cmd:"" name:"dns" help:"Inspect DNS routing." group:"A running node:"`
 	Connect  connectCommand  `cmd:"" help:"Join a room, send each input line and print incoming messages." group:"A running node:"`
@@ -31,6 +31,9 @@ type commands struct {
 	Disconnects disconnectsCommand `cmd:"" help:"List recent disconnects and rejected joins, with their reasons." group:"Sessions:"`
 	Disconnect  disconnectCommand  `cmd:"" help:"Disconnect one session of a room." group:"Sessions:"`
 	CloseRoom   closeRoomCommand   `cmd:"" help:"Disconnect all sessions of a room." group:"Sessions:"`
+
+	Drain     drainCommand     `cmd:"" help:"Move all rooms off a backend, and place no new rooms on it." group:"Moves:"`
+	Rebalance rebalanceCommand `cmd:"" help:"Even out the rooms among the backends of each region and version." group:"Moves:"`
 
 	Raft        raftCommand        `cmd:"" help:"Inspect the Raft configuration." group:"A cluster:"`
 	Invite      inviteCommand      `cmd:"" help:"Create an invite that lets one new node join." group:"A cluster:"`

@@ -64,7 +64,7 @@ func escapeForTerminal(data []byte) string {
 func shortID(id string) string { return id[:min(len(id), 12)] }
 
 // formatOr formats v, or returns fallback if v is zero.
-func formatOr[T int | uint32 | float64](format string, v T, fallback string) string {
+func formatOr[T int | uint32 | uint64 | float64](format string, v T, fallback string) string {
 	if v == 0 {
 		return fallback
 	}

@@ -46,7 +46,7 @@ func tunnelState(b admin.Backend) string {
 	return "down"
 }
 
-type roomsCommand struct {
+type roomListCommand struct {
 	queryFlags
 	appFilter
 	Limit int    `help:"Maximum number of rooms to list, from 1 to 10000." placeholder:"N" default:"1000"`
@@ -60,7 +60,7 @@ func checkLimit(limit int) error {
 	return nil
 }
 
-func (c *roomsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ export async function startNode(...flags) {
   });
   await until(() => existsSync(file));
   const ports = JSON.parse(readFileSync(file, "utf8"));
-  return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], ca: readFileSync(ports.caFile) };
+  return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], admin: ports.admin[0], ca: readFileSync(ports.caFile) };
 }
 
 /** A new app on a node. Its backends and clients stop when the test ends. */

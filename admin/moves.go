@@ -1,0 +1,41 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+)
+
+// MoveRequest is the body of POST /v1/rooms/{room}/move.
+type MoveRequest struct {
+	To   string `json:"to,omitempty"`   // ID or name of the target backend; by default the node chooses
+	From uint64 `json:"from,omitempty"` // if set, the room moves only if this backend has it
+}
+
+// Move describes a completed move of a room.
+type Move struct {
+	App      string  `json:"appId"`
+	Room     string  `json:"room"`
+	From     uint64  `json:"from"`
+	FromName string  `json:"fromName"`
+	To       uint64  `json:"to"`
+	ToName   string  `json:"toName"`
+	Millis   float64 `json:"durationMillis"` // excludes the time that the target needs to load the room
+}
+
+// DrainRequest is the body of POST /v1/drain.
+type DrainRequest struct {
+	Backend string `json:"backend"`          // ID or name
+	Cancel  bool   `json:"cancel,omitempty"` // lets the backend get new rooms again
+	DryRun  bool   `json:"dryRun,omitempty"` // checks the request and changes nothing
+}
+
+// MoveRoom moves a room to another backend, and waits for the result. The app is required only if several apps have the room.
+func (c *Client) MoveRoom(ctx context.Context, app, room string, req MoveRequest) (m Move, err error) {
+	return m, c.do(ctx, http.MethodPost, roomPath(room)+"/move", appFilter(app), req, &m)
+}
+
+// Drain stops or resumes the placement of new rooms on a backend. It moves no room. The app is required only if several apps
+// have a backend of that name.
+func (c *Client) Drain(ctx context.Context, app string, req DrainRequest) (b Backend, err error) {
+	return b, c.do(ctx, http.MethodPost, "/v1/drain", appFilter(app), req, &b)
+}

@@ -1,0 +1,268 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+const (
+	maxConcurrentMoves = 16
+	maxMoveRate        = 1000
+	// defaultCapacity is the number of rooms that placement assumes for a backend without a capacity.
+	defaultCapacity = 1000
+)
+
+type roomsCommand struct {
+	List roomListCommand `cmd:"" default:"withargs" help:"List rooms. Plain 'trunkline rooms' does the same."`
+	Move roomMoveCommand `cmd:"" help:"Move a room to another backend while its clients stay connected."`
+}
+
+type roomMoveCommand struct {
+	roomFlags
+	To string `help:"ID or name of the target backend. Default: the node's choice, preferably in the same region." placeholder:"BACKEND"`
+}
+
+func (c *roomMoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := checkRoom(c.Room); err != nil {
+		return err
+	}
+	move, err := client.MoveRoom(ctx, app, c.Room, admin.MoveRequest{To: c.To})
+	if err != nil {
+		return err
+	}
+	return c.print(w, move, func(t io.Writer) { writeRow(t, describeMove(move)) })
+}
+
+func describeMove(m admin.Move) string {
+	return fmt.Sprintf("moved room %s from %s to %s in %.0f ms", m.Room, m.FromName, m.ToName, m.Millis)
+}
+
+// plannedMove is one step of a drain or rebalance. If To is 0, the node chooses the target.
+type plannedMove struct {
+	App      string `json:"appId"`
+	Room     string `json:"room"`
+	From     uint64 `json:"from"`
+	FromName string `json:"fromName"`
+	To       uint64 `json:"to,omitempty"`
+	ToName   string `json:"toName,omitempty"`
+	Error    string `json:"error,omitempty"` // why the room has not moved
+}
+
+func planMove(room admin.Room, to admin.Backend) plannedMove {
+	return plannedMove{App: room.App, Room: room.Room, From: room.Backend, FromName: room.BackendName, To: to.ID, ToName: to.BackendName}
+}
+
+// moveReport is the result of a drain or rebalance.
+type moveReport struct {
+	Moved []admin.Move  `json:"moved"`
+	Left  []plannedMove `json:"left"`
+}
+
+// planFlags holds the flags of the commands that move many rooms.
+type planFlags struct {
+	adminFlags
+	outputFlags
+	appFilter
+	Rate   int  `help:"Maximum number of moves per second, from 1 to 1000." placeholder:"N" default:"10"`
+	DryRun bool `help:"List the planned moves and change nothing."`
+}
+
+func (f *planFlags) checkRate() error {
+	if f.Rate < 1 || f.Rate > maxMoveRate {
+		return usageErrorf("invalid --rate %d: must be between 1 and %d", f.Rate, maxMoveRate)
+	}
+	return nil
+}
+
+func (f *planFlags) printPlan(w *cli, plan []plannedMove) error {
+	return f.print(w, map[string]any{"planned": append([]plannedMove{}, plan...)}, func(t io.Writer) {
+		writeRow(t, "ROOM", "APP", "FROM", "TO")
+		for _, p := range plan {
+			writeRow(t, p.Room, shortID(p.App), p.FromName, cmp.Or(p.ToName, "(any)"))
+		}
+	})
+}
+
+// runPlan starts at most f.Rate moves per second. It writes its progress to stderr, so that stdout holds only the report.
+func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, plan []plannedMove) moveReport {
+	report := moveReport{Moved: []admin.Move{}, Left: []plannedMove{}}
+	var mu sync.Mutex
+	var moves errgroup.Group
+	moves.SetLimit(maxConcurrentMoves)
+	for i, p := range plan {
+		if i > 0 {
+			time.Sleep(time.Second / time.Duration(f.Rate))
+		}
+		moves.Go(func() error {
+			move, err := client.MoveRoom(ctx, p.App, p.Room, admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, "")})
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				p.Error = err.Error()
+				report.Left = append(report.Left, p)
+			} else {
+				report.Moved = append(report.Moved, move)
+			}
+			writeRow(w.stderr, fmt.Sprintf("[%d/%d] %s", len(report.Moved)+len(report.Left), len(plan), cmp.Or(p.Error, describeMove(move))))
+			return nil
+		})
+	}
+	_ = moves.Wait() // the report holds the errors
+	return report
+}
+
+// printReport returns an error if any room is left.
+func (f *planFlags) printReport(w *cli, operation string, r moveReport) error {
+	err := f.print(w, r, func(t io.Writer) { writeRow(t, fmt.Sprintf("rooms moved: %d, left: %d", len(r.Moved), len(r.Left))) })
+	if len(r.Left) > 0 {
+		return fmt.Errorf("%s: some rooms are left; first error: %s", operation, r.Left[0].Error)
+	}
+	return err
+}
+
+// roomsByBackend lists all rooms of an app, or of all apps.
+func roomsByBackend(ctx context.Context, client *admin.Client, app appID) (map[uint64][]admin.Room, error) {
+	rooms := map[uint64][]admin.Room{}
+	for after := ""; ; {
+		page, err := client.Rooms(ctx, app, after, admin.MaxPage)
+		for _, room := range page.Rooms {
+			rooms[room.Backend] = append(rooms[room.Backend], room)
+		}
+		if after = page.Next; err != nil || after == "" {
+			return rooms, err
+		}
+	}
+}
+
+type drainCommand struct {
+	planFlags
+	Cancel  bool   `help:"Let the backend get new rooms again. Moved rooms do not return."`
+	Backend string `arg:"" help:"ID or name of the backend."`
+}
+
+func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := c.checkRate(); err != nil {
+		return err
+	}
+	if c.Cancel && c.DryRun {
+		return usageErrorf("--cancel and --dry-run exclude each other; use only one")
+	}
+	backend, err := client.Drain(ctx, app, admin.DrainRequest{Backend: c.Backend, Cancel: c.Cancel, DryRun: c.DryRun})
+	if err != nil {
+		return err
+	}
+	if c.Cancel {
+		return c.print(w, backend, func(t io.Writer) { writeRow(t, "backend "+backend.BackendName+" gets new rooms again") })
+	}
+	plan, err := planDrain(ctx, client, backend)
+	if err != nil {
+		return err
+	}
+	if c.DryRun {
+		return c.printPlan(w, plan)
+	}
+	report := c.runPlan(ctx, w, client, plan)
+	failures := map[string]string{}
+	for _, p := range report.Left {
+		failures[p.Room] = p.Error
+	}
+	// The table decides what is left, because a room can end or arrive during the drain.
+	if report.Left, err = planDrain(ctx, client, backend); err != nil {
+		return err
+	}
+	for i, p := range report.Left {
+		report.Left[i].Error = cmp.Or(failures[p.Room], "room "+p.Room+" arrived during the drain; repeat the command")
+	}
+	return c.printReport(w, "drain backend "+c.Backend, report)
+}
+
+func planDrain(ctx context.Context, client *admin.Client, backend admin.Backend) ([]plannedMove, error) {
+	rooms, err := roomsByBackend(ctx, client, backend.App)
+	plan := []plannedMove{}
+	for _, room := range rooms[backend.ID] {
+		plan = append(plan, planMove(room, admin.Backend{}))
+	}
+	return plan, err
+}
+
+type rebalanceCommand struct{ planFlags }
+
+func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := c.checkRate(); err != nil {
+		return err
+	}
+	backends, err := client.Backends(ctx, app)
+	if err != nil {
+		return err
+	}
+	rooms, err := roomsByBackend(ctx, client, app)
+	if err != nil {
+		return err
+	}
+	plan := planRebalance(backends, rooms)
+	if c.DryRun {
+		return c.printPlan(w, plan)
+	}
+	return c.printReport(w, "rebalance", c.runPlan(ctx, w, client, plan))
+}
+
+// planRebalance evens out the rooms among the native backends that share an app, a region and a version.
+func planRebalance(backends []admin.Backend, rooms map[uint64][]admin.Room) (plan []plannedMove) {
+	var order [][3]string
+	groups := map[[3]string][]*backendShare{}
+	for _, b := range backends {
+		if b.Kind != "native" || b.Draining || !b.Connected && !b.Elsewhere {
+			continue
+		}
+		key := [3]string{b.App, b.Region, b.Version}
+		if groups[key] == nil {
+			order = append(order, key)
+		}
+		movable := slices.DeleteFunc(slices.Clone(rooms[b.ID]), func(r admin.Room) bool { return r.Status != "firm" })
+		slices.SortStableFunc(movable, func(a, b admin.Room) int { return cmp.Compare(a.Sessions, b.Sessions) })
+		groups[key] = append(groups[key], &backendShare{backend: b, count: len(rooms[b.ID]), movable: movable})
+	}
+	for _, key := range order {
+		plan = append(plan, planGroup(groups[key])...)
+	}
+	return plan
+}
+
+// backendShare is a backend's state while planGroup runs.
+type backendShare struct {
+	backend admin.Backend
+	count   int
+	movable []admin.Room // rooms with the fewest sessions first
+}
+
+// utilization returns the backend's ratio of rooms to capacity, after it has gained the given number of rooms.
+func (s *backendShare) utilization(gained int) float64 {
+	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, defaultCapacity))
+}
+
+// planGroup moves rooms off the fullest backend, as long as the target stays less full than that backend was.
+func planGroup(group []*backendShare) (plan []plannedMove) {
+	for {
+		var from *backendShare
+		for _, s := range group {
+			if len(s.movable) > 0 && (from == nil || s.utilization(0) > from.utilization(0)) {
+				from = s
+			}
+		}
+		to := slices.MinFunc(group, func(a, b *backendShare) int { return cmp.Compare(a.utilization(1), b.utilization(1)) })
+		if from == nil || to.utilization(1) >= from.utilization(0) {
+			return plan
+		}
+		plan = append(plan, planMove(from.movable[0], to.backend))
+		from.movable, from.count, to.count = from.movable[1:], from.count-1, to.count+1
+	}
+}

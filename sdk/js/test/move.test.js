@@ -1,0 +1,77 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
+import { Router } from "../backend/router.js";
+import { DATA, OPEN, ROOM_RELEASE, decode, encode } from "../codec.js";
+import { App, startNode, until } from "./node.js";
+
+const node = await startNode();
+
+/** Moves a room to the other backend, and returns the error message, if any. It retries while the room's row is tentative. */
+async function move(app, room) {
+  const request = { method: "POST", headers: { "content-type": "application/json" } };
+  const { error } = await (await fetch(`http://${node.admin}/v1/rooms/${room}/move?app=${app.id}`, request)).json();
+  return error?.code === "not_yet" ? move(app, room) : error?.message;
+}
+
+/** Starts two backends that share a saved list of messages. */
+async function servePair(app, state) {
+  const handlers = {
+    load: (room) => room.data = [...state.saved],
+    message: (room, session, message) => session.send(String(room.data.push(String(message)))),
+    async save(room) {
+      if (state.failure) throw state.failure;
+      state.saved = [...room.data];
+    },
+  };
+  await Promise.all([app.serve(handlers).ready, app.serve(handlers).ready]);
+}
+
+test("a room moves under load, and each message is handled once", async (t) => {
+  const app = new App(t, node), state = { saved: [] }, sent = [];
+  await servePair(app, state);
+  const client = app.connect("lobby"), timer = setInterval(() => client.send(String(sent.push(String(sent.length + 1)))), 1);
+  t.after(() => clearInterval(timer));
+  for (let moves = 0; moves < 6; moves++) {
+    const replies = client.received.length;
+    await until(() => client.received.length > replies);
+    assert.equal(await move(app, "lobby"), undefined);
+  }
+  clearInterval(timer);
+  await until(() => client.received.length >= sent.length);
+  assert.deepEqual(client.received, sent);
+  await client.close();
+  for (let moves = 0; moves < 2; moves++) assert.equal(await move(app, "lobby"), undefined); // the second backend has not loaded the room
+  assert.deepEqual(state.saved, sent);
+});
+
+test("a room stays if save throws", async (t) => {
+  const app = new App(t, node);
+  await servePair(app, { saved: [], failure: new Error("disk full") });
+  const client = app.connect("lobby");
+  client.send("a");
+  await until(() => client.received.length);
+  assert.match(await move(app, "lobby"), /could not save/);
+  client.send("b");
+  await until(() => client.received.length === 2);
+  assert.deepEqual(client.received, ["1", "2"]);
+  assert.match(app.log, /disk full/);
+});
+
+test("a moved room skips handled messages, and passes the numbers on", async () => {
+  const calls = [], frames = [], write = (bytes) => frames.push(decode(Buffer.from(bytes).subarray(4)));
+  const tunnel = {
+    window: 1 << 20, unsentBytes: 0, channels: new Map(), unacknowledged: new Set(),
+    write, send: (frame) => write(encode(frame)), scheduleFlush() {},
+  };
+  const router = new Router({ message: (_, __, message) => calls.push(String(message)), save: () => calls.push("save") }, console, 100);
+  const common = { room: 2n, epoch: 1n, channel: 1, client: Buffer.alloc(16, 7), user: Buffer.from("Zoë") };
+  for (const frame of [
+    { type: HANDLED, index: 9, user: Buffer.from("absent") }, { type: HANDLED, index: 1 }, { type: OPEN, seq: 1, payload: Buffer.alloc(16) },
+    { type: DATA, seq: 1, payload: Buffer.from("resent") }, { type: DATA, seq: 2, payload: Buffer.from("new") }, { type: ROOM_STORE },
+  ]) router.handle(tunnel, decode(Buffer.from(encode({ ...common, ...frame })).subarray(4)));
+  await until(() => frames.at(-1)?.type === ROOM_RELEASE);
+  assert.deepEqual(calls, ["new", "save"]);
+  const handled = frames.filter(({ type }) => type === HANDLED);
+  assert.deepEqual(handled.map(({ user, client, index }) => `${user} ${client[15]} ${index}`), ["absent 7 9", "Zoë 7 2"]);
+});
