@@ -167,9 +167,10 @@ var importRules = []importRule{
 	},
 	{
 		"sdk",
-		[]string{"lease", "tunnel", "wire"},
+		[]string{"lease", "sdk/store", "tunnel", "wire"},
 		"every Go backend inherits its dependencies",
 	},
+	{"sdk/store", []string{"wire"}, "fencing depends only on room IDs and epochs"},
 	{
 		"agent",
 		[]string{"sdk", "wire"},

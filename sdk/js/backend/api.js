@@ -10,6 +10,8 @@ import { CloseError } from "./checks.js";
 export class Room {
   /** The application's state for the room. @type {any} */
   data;
+  /** The stored content during `load`, if the option `store` is set and the room has a commit. @type {Buffer | undefined} */
+  saved;
   #state;
 
   /** @param {RoomState} state */
@@ -19,6 +21,8 @@ export class Room {
     this.id = state.id.toString(36);
     /** The name that clients use for the room, or else the ID. */
     this.name = this.id;
+    /** The number of this assignment of the room. A later backend has a higher epoch, so a database can use it as a fencing token. */
+    this.epoch = state.epoch;
     /** Aborts when the room leaves this backend. */
     this.signal = state.lifetime.signal;
   }
@@ -52,7 +56,7 @@ export class Room {
     return this.#state.do(action);
   }
 
-  /** Removes the room from this backend once the current handler has finished. Save the room's data first. */
+  /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
   release() {
     this.#state.release();
   }

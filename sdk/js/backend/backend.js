@@ -16,6 +16,8 @@ import { Router } from "./router.js";
 import { Tunnel } from "./tunnel.js";
 
 export { CloseError, Room, Session };
+export { directoryBucket, s3Bucket } from "./buckets.js";
+export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
@@ -33,6 +35,7 @@ export { issueToken } from "./token.js";
  * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
  * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default
  * @property {number} [rejoinWait] the milliseconds that sessions have to resume after a reconnect, 10,000 by default
+ * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default
  */
 
@@ -44,11 +47,12 @@ export { issueToken } from "./token.js";
  * @property {(room: Room, session: Session) => unknown} [join] admits a session, or throws a CloseError
  * @property {(room: Room, session: Session) => unknown} [leave] runs when an admitted session ends
  * @property {(room: Room, session: Session, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
- * @property {(room: Room) => unknown} [save] saves the room before it moves on command. If it throws, the room stays
+ * @property {(room: Room) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
+ *   move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 
-const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "rejoinWait", "log"];
+const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "rejoinWait", "store", "log"];
 const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
@@ -72,6 +76,8 @@ export function serve(options, handlers) {
   if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
   checkKeys("option", options, OPTION_NAMES);
   checkKeys("handler", handlers, HANDLER_NAMES);
+  if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path) or s3Bucket(options)");
+  if (options.store && !handlers.save) throw new TypeError("the option store is set without the handler save: add the handler");
   return new Backend(options, handlers);
 }
 
@@ -94,7 +100,7 @@ export class Backend {
     this.#registration = makeRegistration(options);
     this.#tls = plain ? undefined : tls;
     this.#rejoinWait = checkInteger("rejoinWait", rejoinWait, 1, 3_600_000);
-    this.#router = new Router(handlers, log, this.#registration.maxMessage);
+    this.#router = new Router(handlers, log, this.#registration.maxMessage, options.store);
     /** Resolves when a node has first accepted the backend. @type {Promise<void>} */
     this.ready = new Promise((resolve) => this.#onAttached = resolve);
     /** Resolves after `close`, and rejects if a node rejects the backend permanently. */

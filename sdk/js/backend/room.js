@@ -5,6 +5,7 @@ import { HANDLED, ROOM_STORE, decodeJoin } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
 import { Queue } from "./queue.js";
 import { Channel, SessionState } from "./session.js";
+import { StoredRoom } from "./stored.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { Session } from "./api.js" */
@@ -72,6 +73,8 @@ export class RoomState {
     this.uplink = new Uplink(tunnel, id);
     /** @type {Room} */
     this.api = new Room(this);
+    /** @type {StoredRoom | undefined} */
+    this.stored = router.store && new StoredRoom(this, router, router.store);
   }
 
   get canSend() {
@@ -118,11 +121,18 @@ export class RoomState {
   /** Logs a handler's exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
   #fail(handler, error) {
     this.#router.log.error(`trunkline: exception in ${handler} of room ${this.api.id}:`, error);
+    if (this.stored) this.stored.abandoned = true;
     this.release();
+  }
+
+  /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
+  async save() {
+    await (this.stored ? this.stored.save() : this.#router.handlers.save?.(this.api));
   }
 
   /** Runs a handler and reports whether it succeeded. @param {string} handler @param {Task} call */
   async #call(handler, call) {
+    if (this.phase === "active") this.stored?.markDirty();
     try {
       await call();
       return true;
@@ -137,13 +147,16 @@ export class RoomState {
     this.enqueue(async () => {
       if (this.phase !== "loading") return;
       try {
+        if (this.stored) this.api.saved = await this.stored.open();
         await call();
+        this.#initialized = true;
+        if (this.stored && (handler === "create" || !this.api.saved)) await this.save();
+        this.api.saved = undefined;
       } catch (error) {
         if (error instanceof CloseError) return this.#refuse(error);
         this.#refuse(new CloseError(1011));
         return this.#fail(handler, error);
       }
-      this.#initialized = true;
       if (this.phase !== "loading") return;
       this.phase = "active";
       this.uplink.send({ type: ROOM_ACCEPT, room: this.id, epoch: this.epoch });
@@ -196,6 +209,7 @@ export class RoomState {
     const stayedConnected = previous?.connection === session.connection;
     const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
     if (stayedConnected || mayBeForgotten) channel.reportGap();
+    this.stored?.markDirty();
     this.#joining = session;
     this.present.set(session.api, session);
     try {
@@ -234,17 +248,20 @@ export class RoomState {
   async #handleMessage(channel, message, seq) {
     const { session } = channel;
     if (!this.#isCurrent(channel) || !session.joined) return;
+    const isNew = this.stored ? this.stored.admit(session, seq) : !seq || seq > session.lastHandled;
     let closeError;
     try {
-      if (!seq || seq > session.lastHandled) await this.#router.handlers.message?.(this.api, session.api, message);
+      if (isNew) await this.#router.handlers.message?.(this.api, session.api, message);
     } catch (error) {
       if (error instanceof CloseError) closeError = error;
       else this.#fail("message", error);
+      if (seq && !closeError) await this.stored?.recordFailure(session, seq);
     }
     if (seq) { // the message counts as handled even after an exception, because a resend would throw again
       session.lastHandled = Math.max(session.lastHandled, seq);
-      session.channel?.scheduleAck();
+      if (!this.stored) session.channel?.scheduleAck();
     }
+    if (closeError && this.stored) await this.stored.saveWithRetries();
     if (closeError) this.closeSession(session, closeError);
   }
 
@@ -321,7 +338,8 @@ export class RoomState {
     if (this.phase !== "active") return;
     this.phase = "releasing";
     this.lifetime.abort();
-    this.enqueue(() => {
+    this.enqueue(async () => {
+      if (this.stored) await this.stored.saveWithRetries();
       if (this.uplink.ended) return this.evict();
       for (const session of this.sessions.values()) session.channel?.acknowledge();
       this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
@@ -378,13 +396,9 @@ export class RoomState {
     if (this.phase === "gone") return;
     this.phase = "gone";
     this.uplink.end();
+    if (this.stored) this.enqueue(() => this.#initialized && this.stored?.saveLast());
     this.enqueue(() => this.#initialized && this.#call("release", () => this.#router.handlers.release?.(this.api)));
     this.#router.remove(this);
     this.lifetime.abort();
-  }
-
-  /** Calls the `save` handler, if any. */
-  async save() {
-    await this.#router.handlers.save?.(this.api);
   }
 }

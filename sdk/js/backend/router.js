@@ -5,6 +5,7 @@ import { RoomState } from "./room.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { Handlers, Log } from "./backend.js" */
+/** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
 /** Holds the backend's rooms, and passes each frame to its room. */
@@ -18,8 +19,9 @@ export class Router {
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
 
-  /** @param {Handlers} handlers @param {Log} log @param {number} maxMessage */
-  constructor(handlers, log, maxMessage) {
+  /** @param {Handlers} handlers @param {Log} log @param {number} maxMessage @param {Bucket} [store] */
+  constructor(handlers, log, maxMessage, store) {
+    this.store = store;
     this.handlers = handlers;
     this.log = log;
     this.maxMessage = maxMessage;

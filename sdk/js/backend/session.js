@@ -16,6 +16,7 @@ export class SessionState {
   connection = "";
   lastSent = 0;
   lastHandled = 0;
+  lastSaved = 0;
   hasMessages = false;
   joined = false;
   closed = false;
@@ -27,6 +28,11 @@ export class SessionState {
     this.key = key;
     /** @type {Session} */
     this.api = new Session(this, user, info);
+  }
+
+  /** The last message that the backend may acknowledge. */
+  get lastCompleted() {
+    return this.room.stored ? this.lastSaved : this.lastHandled;
   }
 
   /** @param {Channel} channel */
@@ -100,7 +106,7 @@ export class Channel {
       return true;
     }
     if (seq < this.#nextSeq) {
-      this.uplink.tunnel.send({ type: ACK, channel: this.id, seq: Math.min(seq, this.session.lastHandled) });
+      this.uplink.tunnel.send({ type: ACK, channel: this.id, seq: Math.min(seq, this.session.lastCompleted) });
     } else if (!this.#repeatSent) {
       this.#repeatSent = true;
       this.uplink.tunnel.send({ type: REPEAT, channel: this.id, seq: this.#nextSeq });
@@ -116,7 +122,7 @@ export class Channel {
   /** Sends the scheduled acknowledgement, if any. */
   acknowledge() {
     const { tunnel } = this.uplink;
-    if (tunnel.unacknowledged.delete(this) && !this.closeSent) tunnel.send({ type: ACK, channel: this.id, seq: this.session.lastHandled });
+    if (tunnel.unacknowledged.delete(this) && !this.closeSent) tunnel.send({ type: ACK, channel: this.id, seq: this.session.lastCompleted });
   }
 
   accept() {

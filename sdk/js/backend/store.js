@@ -1,0 +1,167 @@
+// Commits a room's content to a bucket that all backends share. The epoch fences earlier backends.
+// docs/adr/0014-fenced-store.md explains the rules and the format, which the Go package sdk/store shares.
+
+import { createHash } from "node:crypto";
+
+/**
+ * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
+ * @typedef {object} Bucket
+ * @property {(folder: string, name: string, data: Buffer) => Promise<boolean>} create writes a file atomically and durably, or returns false if it exists
+ * @property {(folder: string, name: string) => Promise<Buffer | undefined>} read returns a file if it exists
+ * @property {(folder: string) => Promise<string[]>} list returns the names of a folder's files
+ * @property {(folder: string, name: string) => Promise<void>} delete removes a file if it exists
+ */
+
+/** @typedef {{ client: string, seq: number }} Message one message. `client` is the client ID in hex, followed by the user ID */
+
+/**
+ * The data of one commit.
+ * @typedef {object} State
+ * @property {Uint8Array} [content] the application's data
+ * @property {Message[]} [handled] the last message of each client that `content` includes
+ * @property {Message[]} [failed] messages that made a handler throw
+ */
+
+export const MAX_RECORD = 64 << 20;
+const MAGIC = "TRS1", SEAL = 1, STATE = 2;
+const HEADER_SIZE = 21, MESSAGE_SIZE = 26, CHECKSUM_SIZE = 32;
+const MAX_OPEN_ATTEMPTS = 32;
+
+/** The room has a later writer. The caller must give up the room. */
+export class FencedError extends Error {
+  /** @param {string} folder */
+  constructor(folder) {
+    super(`write ${folder}: a later backend has opened the room`);
+    this.name = "FencedError";
+  }
+}
+
+/** @param {number} number */
+export const recordName = (number) => String(number).padStart(16, "0");
+/** @param {Uint8Array} bytes */
+const checksum = (bytes) => createHash("sha256").update(bytes).digest();
+
+/**
+ * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
+ * It throws a FencedError if the room was opened with a higher epoch.
+ * @param {Bucket} bucket @param {string} room the value of `room.id` @param {bigint} epoch
+ * @returns {Promise<{ writer: Writer, state: State }>}
+ */
+export async function openStore(bucket, room, epoch) {
+  if (!/^[0-9a-z]{1,13}$/.test(room)) throw new TypeError("open stored room: invalid room ID; pass room.id");
+  const folder = `room-${room}`;
+  const lastNumber = async () => (await bucket.list(folder)).reduce((last, name) => /^\d{16}$/.test(name) ? Math.max(last, Number(name)) : last, 0);
+  const read = async (/** @type {number} */ number) => {
+    const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data);
+    if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
+    return record;
+  };
+  for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
+    const last = await lastNumber(), newest = last ? await read(last) : { kind: SEAL, epoch, base: 0 };
+    if (!newest) continue;
+    if (newest.epoch > epoch) throw new FencedError(folder);
+    // The seal takes the number that the previous writer needs for its next commit. Such a seal is never deleted.
+    const current = newest.kind === SEAL ? newest.base : last, seal = encodeRecord(SEAL, epoch, current, {});
+    if (!await bucket.create(folder, recordName(last + 1), seal)) continue;
+    // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
+    if (await lastNumber() !== last + 1) continue;
+    if (await bucket.create(folder, recordName(last + 1), seal)) {
+      throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
+    }
+    const loaded = current ? await read(current) : { kind: STATE, base: 0, state: {} };
+    if (loaded?.kind === STATE) return { writer: new Writer(bucket, folder, epoch, { next: last + 2, current, previous: loaded.base }), state: loaded.state };
+  }
+  throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
+}
+
+/** Commits the states of one room in one epoch. */
+export class Writer {
+  #bucket;
+  #folder;
+  #epoch;
+  #numbers;
+  #busy = false;
+  /** The record that a failed `create` may have written. @type {Buffer | undefined} */
+  #pending;
+
+  /**
+   * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
+   * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
+   */
+  constructor(bucket, folder, epoch, numbers) {
+    this.#bucket = bucket;
+    this.#folder = folder;
+    this.#epoch = epoch;
+    this.#numbers = numbers;
+  }
+
+  /** Stores a state durably. After an error other than FencedError the state may be stored, and the caller can commit again. @param {State} state */
+  async commit(state) {
+    if (this.#busy) throw new Error(`commit ${this.#folder}: another commit is running; await it first`);
+    this.#busy = true;
+    try {
+      // A number gets only one content. Otherwise a retry could succeed after a successor has loaded and deleted the first try.
+      if (this.#pending) await this.#create(this.#pending);
+      await this.#create(this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state));
+    } finally {
+      this.#busy = false;
+    }
+  }
+
+  /** @param {Buffer} record */
+  async #create(record) {
+    const bucket = this.#bucket, folder = this.#folder, { next, current, previous } = this.#numbers;
+    // Deleting first keeps the deletions in order, and leaves no third state after a crash.
+    if (previous) await bucket.delete(folder, recordName(previous));
+    const stored = await bucket.create(folder, recordName(next), record) || (await bucket.read(folder, recordName(next)))?.equals(record);
+    if (!stored) throw new FencedError(folder);
+    this.#numbers = { next: next + 1, current: next, previous: current };
+    this.#pending = undefined;
+  }
+}
+
+/** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
+function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [] }) {
+  const header = Buffer.alloc(HEADER_SIZE, MAGIC), parts = [header];
+  header[4] = kind;
+  header.writeBigUInt64BE(epoch, 5);
+  header.writeBigUInt64BE(BigInt(base), 13);
+  for (const list of [handled, failed]) {
+    const count = Buffer.alloc(4);
+    count.writeUInt32BE(list.length);
+    parts.push(count);
+    for (const { client, seq } of list) {
+      const fixed = Buffer.alloc(MESSAGE_SIZE), user = Buffer.from(client.slice(32));
+      fixed.write(client.slice(0, 32), "hex");
+      fixed.writeBigUInt64BE(BigInt(seq), 16);
+      fixed.writeUInt16BE(user.length, 24);
+      parts.push(fixed, user);
+    }
+  }
+  const size = parts.reduce((sum, part) => sum + part.length, content.length + CHECKSUM_SIZE);
+  if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
+  const record = Buffer.concat([...parts, content], size);
+  record.set(checksum(record.subarray(0, -CHECKSUM_SIZE)), size - CHECKSUM_SIZE);
+  return record;
+}
+
+/** Returns undefined for a damaged record. @param {Buffer} data */
+function decodeRecord(data) {
+  const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4];
+  if (body.toString("latin1", 0, 4) !== MAGIC || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+  /** @type {Message[][]} */
+  const lists = [[], []];
+  let at = HEADER_SIZE;
+  for (const list of lists) {
+    if ((at += 4) > body.length) return;
+    for (let count = body.readUInt32BE(at - 4); count > 0; count--) {
+      if (at + MESSAGE_SIZE > body.length) return;
+      const end = at + MESSAGE_SIZE + body.readUInt16BE(at + 24);
+      list.push({ client: body.toString("hex", at, at + 16) + body.toString("utf8", at + MESSAGE_SIZE, end), seq: Number(body.readBigUInt64BE(at + 16)) });
+      at = end;
+    }
+  }
+  if (at > body.length || kind !== SEAL && kind !== STATE) return;
+  const state = { content: body.subarray(at), handled: lists[0], failed: lists[1] };
+  return { kind, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state };
+}

@@ -1,0 +1,141 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { checkMessage } from "./checks.js";
+import { FencedError, openStore } from "./store.js";
+/** @import { Data } from "./checks.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "./router.js" */
+/** @import { SessionState } from "./session.js" */
+/** @import { Bucket, State, Writer } from "./store.js" */
+
+/** The delay of a commit that no message waits for, and the pause after a failed commit. */
+const SAVE_INTERVAL_MS = 1000;
+const MAX_ENDED_CLIENTS = 4096, MAX_FAILED_MESSAGES = 64;
+
+/** The part of a room that exists only with the option `store`. Its async methods must run as tasks of the room. */
+export class StoredRoom {
+  /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
+  abandoned = false;
+
+  #room;
+  #router;
+  #bucket;
+  /** @type {Writer | undefined} */
+  #writer;
+  /** @type {State} */
+  #committed = {};
+  /** The last handled message of each client, oldest first. @type {Map<string, number>} */
+  #handled = new Map();
+  #restored = 0;
+  /** Whether a handler has run since the last commit. */
+  #dirty = false;
+  #timerSet = false;
+  /** @type {Set<SessionState>} */
+  #unacknowledged = new Set();
+
+  /** @param {RoomState} room @param {Router} router @param {Bucket} bucket */
+  constructor(room, router, bucket) {
+    this.#room = room;
+    this.#router = router;
+    this.#bucket = bucket;
+  }
+
+  /** Fences the room's earlier backends, and returns a copy of the stored content. */
+  async open() {
+    const { writer, state } = await openStore(this.#bucket, this.#room.api.id, this.#room.epoch);
+    this.#writer = writer;
+    this.#committed = state;
+    this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
+    this.#restored = this.#handled.size;
+    this.markDirty();
+    return state.content && Buffer.from(state.content);
+  }
+
+  /** Records that a handler runs, and schedules a commit. */
+  markDirty() {
+    this.#dirty = true;
+    if (this.#timerSet) return;
+    this.#timerSet = true;
+    setTimeout(() => this.#room.enqueue(() => {
+      this.#timerSet = false;
+      return this.saveWithRetries();
+    }), SAVE_INTERVAL_MS).unref();
+  }
+
+  /**
+   * Records a message for the next commit, and reports whether its handler should run.
+   * @param {SessionState} session @param {number} [seq] omitted if unreliable
+   */
+  admit(session, seq) {
+    const { key } = session;
+    if (seq && !this.#unacknowledged.size) this.#room.enqueue(() => this.saveWithRetries()); // the queued messages share this commit
+    if (seq) this.#unacknowledged.add(session);
+    if (seq && seq <= (this.#handled.get(key) ?? 0)) return false;
+    this.markDirty();
+    if (!seq) return true;
+    this.#handled.delete(key);
+    this.#handled.set(key, seq);
+    return !this.#committed.failed?.some((message) => message.seq === seq && message.client === key);
+  }
+
+  /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
+  async recordFailure(session, seq) {
+    const failed = [...this.#committed.failed ?? [], { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES);
+    await this.#commit({ ...this.#committed, failed }).catch((error) => this.#warn("cannot record a failed message of", error));
+  }
+
+  /** Calls the handler `save`, commits the content with the numbers of the handled messages, and acknowledges those messages. */
+  async save() {
+    if (this.abandoned) throw new Error("the room's content may be inconsistent");
+    if (this.#dirty) {
+      const content = Buffer.from(checkMessage(/** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api)), Infinity));
+      await this.#commit({ content, handled: this.#handledMessages(), failed: this.#committed.failed });
+      this.#dirty = false;
+    }
+    for (const session of this.#unacknowledged) {
+      session.lastSaved = session.lastHandled;
+      if (!this.#room.uplink.ended) session.channel?.scheduleAck();
+    }
+    this.#unacknowledged.clear();
+  }
+
+  /** Blocks the room until its changes are committed, or until the room must end. */
+  async saveWithRetries() {
+    while (!this.abandoned && this.#room.phase !== "gone") {
+      try {
+        return await this.save();
+      } catch (error) {
+        this.#warn(this.abandoned ? "releasing" : "retrying to save", error);
+        if (this.abandoned) return this.#room.release();
+        await sleep(SAVE_INTERVAL_MS);
+      }
+    }
+  }
+
+  /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+  async saveLast() {
+    if (!this.abandoned) await this.save().catch((error) => this.#warn("cannot save the last changes of", error));
+  }
+
+  /** @param {State} state */
+  async #commit(state) {
+    try {
+      await /** @type {Writer} */ (this.#writer).commit(state);
+      this.#committed = state;
+    } catch (error) {
+      this.abandoned ||= error instanceof FencedError;
+      throw error;
+    }
+  }
+
+  /** Drops the oldest clients without a session if there are too many. Restored clients may still be reconnecting, so they all fit. */
+  #handledMessages() {
+    const { sessions } = this.#room, limit = Math.max(this.#restored, MAX_ENDED_CLIENTS + sessions.size);
+    for (const client of this.#handled.keys()) if (this.#handled.size > limit && !sessions.has(client)) this.#handled.delete(client);
+    return [...this.#handled].map(([client, seq]) => ({ client, seq }));
+  }
+
+  /** @param {string} action @param {unknown} error */
+  #warn(action, error) {
+    this.#router.log.warn(`trunkline: ${action} room ${this.#room.api.id}: ${error}`);
+  }
+}

@@ -1,0 +1,85 @@
+package store
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"runtime"
+)
+
+// Dir is a [Bucket] in the existing directory with this path. The file system must support hard links. Its methods ignore
+// their contexts, because file operations cannot be canceled.
+type Dir string
+
+// Create implements [Bucket]. It links a complete temporary file to the name, which fails if the name exists.
+func (d Dir) Create(_ context.Context, folder, name string, data []byte) error {
+	// The root is never created, so that a missing mount causes an error.
+	dir := filepath.Join(string(d), folder)
+	if err := os.Mkdir(dir, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if name == recordName(1) {
+		if err := syncDir(string(d)); err != nil {
+			return err
+		}
+	}
+	temp := filepath.Join(dir, "tmp-"+rand.Text())
+	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o660)
+	if err != nil {
+		return err
+	}
+	defer os.Remove(temp)
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	linkErr := os.Link(temp, filepath.Join(dir, name))
+	if err := syncDir(dir); err != nil { // also for an existing file, because an earlier Create may have failed here
+		return err
+	}
+	return linkErr
+}
+
+// Read implements [Bucket].
+func (d Dir) Read(_ context.Context, folder, name string) ([]byte, error) {
+	f, err := os.Open(filepath.Join(string(d), folder, name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return readLimited(f)
+}
+
+// List implements [Bucket].
+func (d Dir) List(_ context.Context, folder string) ([]string, error) {
+	f, err := os.Open(filepath.Join(string(d), folder))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return f.Readdirnames(0)
+}
+
+// Delete implements [Bucket].
+func (d Dir) Delete(_ context.Context, folder, name string) error {
+	if err := os.Remove(filepath.Join(string(d), folder, name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func syncDir(path string) error {
+	if runtime.GOOS == "windows" { // Windows cannot sync a directory
+		return nil
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}

@@ -1,0 +1,182 @@
+package store
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+	"iter"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// memory is a bucket with one folder.
+type memory map[string][]byte
+
+func (m memory) Create(_ context.Context, _, name string, data []byte) error {
+	if m[name] != nil {
+		return fs.ErrExist
+	}
+	m[name] = data
+	return nil
+}
+
+func (m memory) Read(_ context.Context, _, name string) ([]byte, error) {
+	if m[name] == nil {
+		return nil, fs.ErrNotExist
+	}
+	return m[name], nil
+}
+
+func (m memory) List(context.Context, string) ([]string, error) {
+	return slices.Collect(maps.Keys(m)), nil
+}
+
+func (m memory) Delete(_ context.Context, _, name string) error {
+	delete(m, name)
+	return nil
+}
+
+var errTimeout = errors.New("timeout")
+
+// pausing pauses before each operation. One Create in ten times out, before or after it has written the file.
+type pausing struct {
+	Bucket
+	random *rand.Rand
+	pause  func()
+}
+
+func (p pausing) Create(ctx context.Context, folder, name string, data []byte) error {
+	p.pause()
+	switch p.random.IntN(20) {
+	case 0:
+		_ = p.Bucket.Create(ctx, folder, name, data)
+		return errTimeout
+	case 1:
+		return errTimeout
+	}
+	return p.Bucket.Create(ctx, folder, name, data)
+}
+
+func (p pausing) Read(ctx context.Context, folder, name string) ([]byte, error) {
+	p.pause()
+	return p.Bucket.Read(ctx, folder, name)
+}
+
+func (p pausing) List(ctx context.Context, folder string) ([]string, error) {
+	p.pause()
+	return p.Bucket.List(ctx, folder)
+}
+
+func (p pausing) Delete(ctx context.Context, folder, name string) error {
+	p.pause()
+	return p.Bucket.Delete(ctx, folder, name)
+}
+
+// race is the history of one room. Each backend appends bytes to the content that it has loaded.
+type race struct {
+	t         *testing.T
+	bucket    Bucket
+	random    *rand.Rand
+	room      wire.RoomID
+	opened    wire.Epoch // highest epoch of a successful Open
+	confirmed [][]byte   // the contents of successful commits
+	opens     int
+	fenced    int
+}
+
+func (r *race) backend(id byte, epoch wire.Epoch) iter.Seq[struct{}] {
+	return func(yield func(struct{}) bool) {
+		before := r.opened
+		w, state, err := Open(r.t.Context(), pausing{r.bucket, r.random, func() { yield(struct{}{}) }}, r.room, epoch)
+		if err != nil {
+			if !errors.Is(err, ErrFenced) && !errors.Is(err, errTimeout) {
+				r.t.Errorf("open: %v", err)
+			}
+			return
+		}
+		if epoch < before {
+			r.t.Errorf("room %v: epoch %d opened after epoch %d", r.room, epoch, before)
+		}
+		r.opened, r.opens = max(r.opened, epoch), r.opens+1
+		content := state.Content
+		for range r.random.IntN(8) {
+			content = append(slices.Clone(content), id)
+			stale := r.opened > epoch
+			switch err := w.Commit(r.t.Context(), State{Content: content}); {
+			case err == nil && stale:
+				r.t.Errorf("room %v: epoch %d committed after epoch %d had opened", r.room, epoch, r.opened)
+			case err == nil:
+				r.confirmed = append(r.confirmed, content)
+			case errors.Is(err, ErrFenced):
+				r.fenced++
+			}
+		}
+	}
+}
+
+// run interleaves eight backends, of which up to three run at once. Some of them share an epoch.
+func (r *race) run() {
+	var running []func() (struct{}, bool)
+	epoch := wire.Epoch(1)
+	for id := byte(0); id < 8 || len(running) > 0; {
+		if id < 8 && len(running) < 3 {
+			epoch += wire.Epoch(min(r.random.IntN(5), 1))
+			step, _ := iter.Pull(r.backend(id, epoch))
+			running, id = append(running, step), id+1
+		}
+		i := r.random.IntN(len(running))
+		for range 1 + r.random.IntN(1<<r.random.IntN(6)) {
+			if _, ok := running[i](); !ok {
+				running = slices.Delete(running, i, i+1)
+				break
+			}
+		}
+	}
+	_, final, err := Open(r.t.Context(), r.bucket, r.room, epoch)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	for _, content := range r.confirmed {
+		if !bytes.HasPrefix(final.Content, content) {
+			r.t.Fatalf("room %v: the commit %v is missing from %v", r.room, content, final.Content)
+		}
+	}
+}
+
+func handOver(t *testing.T, count int, newBucket func() Bucket) {
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
+	var opens, commits, fenced int
+	for room := wire.RoomID(0); opens < count && !t.Failed(); room++ {
+		r := race{t: t, bucket: newBucket(), random: random, room: room}
+		r.run()
+		opens, commits, fenced = opens+max(r.opens-1, 0), commits+len(r.confirmed), fenced+r.fenced
+	}
+	t.Logf("%d hand-overs, %d commits, %d fenced commits", opens, commits, fenced)
+	if commits < count || fenced < count/10 {
+		t.Error("the backends raced too little")
+	}
+}
+
+func TestNoStaleCommitIn100000HandOvers(t *testing.T) {
+	t.Parallel()
+	handOver(t, 100_000, func() Bucket { return memory{} })
+}
+
+func TestNoStaleCommitInADirectory(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "store")
+	handOver(t, testenv.Scale(200, 100_000), func() Bucket {
+		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		return Dir(dir)
+	})
+}

@@ -1,0 +1,108 @@
+package store
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// State is the data of one commit.
+type State struct {
+	// Content is the application's data.
+	Content []byte
+	// Handled has the last message of each client that Content includes.
+	Handled []Message
+	// Failed lists messages that made a handler panic.
+	Failed []Message
+}
+
+// Message identifies one message of a client.
+type Message struct {
+	User   string
+	Client wire.ClientID
+	Seq    uint64
+}
+
+const (
+	magic     = "TRS1"
+	kindSeal  = 1
+	kindState = 2
+	// headerSize covers the magic, the kind, the epoch and the base.
+	headerSize = 4 + 1 + 8 + 8
+	// messageSize covers the client ID, the number and the length of the user ID.
+	messageSize = 16 + 8 + 2
+	maxRecord   = 64 << 20
+)
+
+type record struct {
+	kind  byte
+	epoch wire.Epoch
+	base  uint64 // number of the newest state before this record, or 0
+	state State
+}
+
+func (s State) check() error {
+	size := headerSize + 2*4 + len(s.Content) + sha256.Size
+	for _, m := range slices.Concat(s.Handled, s.Failed) {
+		if size += messageSize + len(m.User); len(m.User) > math.MaxUint16 {
+			return errors.New("a user ID exceeds 65,535 bytes")
+		}
+	}
+	if size > maxRecord {
+		return fmt.Errorf("a record of %d bytes exceeds the limit of 64 MiB; save less content", size)
+	}
+	return nil
+}
+
+func (r record) encode() []byte {
+	b := append([]byte(magic), r.kind)
+	b = binary.BigEndian.AppendUint64(b, uint64(r.epoch))
+	b = binary.BigEndian.AppendUint64(b, r.base)
+	for _, list := range [][]Message{r.state.Handled, r.state.Failed} {
+		b = binary.BigEndian.AppendUint32(b, uint32(len(list)))
+		for _, m := range list {
+			b = binary.BigEndian.AppendUint64(append(b, m.Client[:]...), m.Seq)
+			b = append(binary.BigEndian.AppendUint16(b, uint16(len(m.User))), m.User...)
+		}
+	}
+	b = append(b, r.state.Content...)
+	sum := sha256.Sum256(b)
+	return append(b, sum[:]...)
+}
+
+func decodeRecord(data []byte) (r record, ok bool) {
+	end := len(data) - sha256.Size
+	if end < headerSize || string(data[:4]) != magic || sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
+		return record{}, false
+	}
+	r = record{kind: data[4], epoch: wire.Epoch(binary.BigEndian.Uint64(data[5:])), base: binary.BigEndian.Uint64(data[13:])}
+	b := data[headerSize:end:end]
+	for _, list := range []*[]Message{&r.state.Handled, &r.state.Failed} {
+		if len(b) < 4 {
+			return record{}, false
+		}
+		count := binary.BigEndian.Uint32(b)
+		for b = b[4:]; count > 0; count-- {
+			if len(b) < messageSize {
+				return record{}, false
+			}
+			size := messageSize + int(binary.BigEndian.Uint16(b[24:]))
+			if len(b) < size {
+				return record{}, false
+			}
+			*list = append(*list, Message{string(b[messageSize:size]), wire.ClientID(b), binary.BigEndian.Uint64(b[16:])})
+			b = b[size:]
+		}
+	}
+	r.state.Content = b
+	return r, r.kind == kindSeal || r.kind == kindState
+}
+
+// readLimited reads at most one byte more than the largest record. A larger file then fails its checksum.
+func readLimited(r io.Reader) ([]byte, error) { return io.ReadAll(io.LimitReader(r, maxRecord+1)) }

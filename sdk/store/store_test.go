@@ -1,0 +1,191 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var sample = State{
+	Content: []byte("content"),
+	Handled: []Message{{"Zoë", wire.ClientID{1}, 7}},
+	Failed:  []Message{{"b", wire.ClientID{2}, 9}},
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func open(t *testing.T, bucket Bucket, epoch wire.Epoch) (*Writer, State) {
+	t.Helper()
+	w, state, err := Open(t.Context(), bucket, math.MaxUint64, epoch)
+	check(t, err)
+	return w, state
+}
+
+func TestRecordHasGoldenBytes(t *testing.T) {
+	const want = "54525331" + "02" + "0000000000000005" + "0000000000000003" +
+		"00000001" + "01000000000000000000000000000000" + "0000000000000007" + "0004" + "5a6fc3ab" +
+		"00000001" + "02000000000000000000000000000000" + "0000000000000009" + "0001" + "62" + "636f6e74656e74"
+	body, _ := hex.DecodeString(want)
+	if got := (record{kindState, 5, 3, sample}).encode(); hex.EncodeToString(got) != fmt.Sprintf("%s%x", want, sha256.Sum256(body)) {
+		t.Errorf("got %x", got)
+	}
+}
+
+func FuzzRecord(f *testing.F) {
+	seed := record{kindState, 5, 3, sample}.encode()
+	f.Add(seed[:len(seed)-sha256.Size])
+	f.Fuzz(func(t *testing.T, body []byte) {
+		sum := sha256.Sum256(body)
+		data := string(body) + string(sum[:])
+		if r, ok := decodeRecord([]byte(data)); ok && string(r.encode()) != data {
+			t.Errorf("the record %x changed", data)
+		}
+	})
+}
+
+func TestDamagedRecordIsNeverLoaded(t *testing.T) {
+	bucket := memory{}
+	w, _ := open(t, bucket, 1)
+	check(t, w.Commit(t.Context(), sample))
+	data := bucket[recordName(2)]
+	for i := range data {
+		data[i] ^= 1
+		if _, _, err := Open(t.Context(), bucket, 1, 2); err == nil || !strings.Contains(err.Error(), "damaged") {
+			t.Fatalf("byte %d: got %v", i, err)
+		}
+		data[i] ^= 1
+	}
+}
+
+func TestOnlySealsAndTwoStatesRemain(t *testing.T) {
+	bucket := memory{}
+	for epoch := range wire.Epoch(3) {
+		w, _ := open(t, bucket, epoch)
+		for range 5 {
+			check(t, w.Commit(t.Context(), sample))
+		}
+	}
+	if len(bucket) != 3+2 {
+		t.Errorf("the bucket has %d files", len(bucket))
+	}
+}
+
+func TestOversizedStateLeavesTheWriterUsable(t *testing.T) {
+	w, _ := open(t, memory{}, 1)
+	if w.Commit(t.Context(), State{Content: make([]byte, maxRecord)}) == nil {
+		t.Error("the commit succeeded")
+	}
+	check(t, w.Commit(t.Context(), sample))
+}
+
+type overwriting struct{ memory }
+
+func (o overwriting) Create(_ context.Context, _, name string, data []byte) error {
+	o.memory[name] = data
+	return nil
+}
+
+func TestBucketThatOverwritesIsRejected(t *testing.T) {
+	if _, _, err := Open(t.Context(), overwriting{memory{}}, 1, 1); !errors.Is(err, errOverwrites) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestMissingDirectoryIsAnError(t *testing.T) {
+	if _, _, err := Open(t.Context(), Dir(filepath.Join(t.TempDir(), "unmounted")), 1, 1); err == nil {
+		t.Error("Open succeeded")
+	}
+}
+
+// moveThroughJavaScript moves a room from Go to JavaScript and back. jsBucket is an expression for the same bucket.
+func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
+	testenv.NeedTools(t, "node")
+	const epoch = 1<<63 + 1
+	first, _ := open(t, bucket, epoch)
+	for range 3 {
+		check(t, first.Commit(t.Context(), sample))
+	}
+	script := fmt.Sprintf(`
+		import assert from "node:assert/strict";
+		import { FencedError, directoryBucket, openStore, s3Bucket } from "../js/backend/backend.js";
+		const bucket = %s, room = (2n ** 64n - 1n).toString(36), epoch = 2n ** 63n + 1n;
+		await assert.rejects(openStore(bucket, room, epoch - 1n), FencedError);
+		const stale = await openStore(bucket, room, epoch), { writer, state } = await openStore(bucket, room, epoch + 1n);
+		assert.deepEqual(state.handled, [{ client: "01".padEnd(32, "0") + "Zoë", seq: 7 }]);
+		for (let i = 0; i < 3; i++) await writer.commit({ ...state, content: Buffer.from(state.content + " from JS") });
+		await assert.rejects(stale.writer.commit({}), FencedError);`, jsBucket)
+	node := exec.Command("node", "--input-type=module")
+	node.Stdin = strings.NewReader(script)
+	if out, err := node.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	if err := first.Commit(t.Context(), sample); !errors.Is(err, ErrFenced) {
+		t.Errorf("the stale commit returned %v", err)
+	}
+	want := sample
+	want.Content = []byte("content from JS")
+	if _, got := open(t, bucket, epoch+2); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v", got)
+	}
+}
+
+func TestRoomMovesBetweenGoAndJavaScript(t *testing.T) {
+	dir := t.TempDir()
+	moveThroughJavaScript(t, Dir(dir), fmt.Sprintf("directoryBucket(%q)", dir))
+}
+
+// The values are the example "GET Object" of the Amazon S3 API reference.
+func TestSignatureMatchesTheExampleOfAWS(t *testing.T) {
+	req, err := http.NewRequest(http.MethodGet, "https://examplebucket.s3.amazonaws.com/test.txt", nil)
+	check(t, err)
+	req.Header.Set("Range", "bytes=0-9")
+	S3{AccessKey: "example", SecretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}.sign(req, nil, time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC))
+	const want = "AWS4-HMAC-SHA256 Credential=example/20130524/us-east-1/s3/aws4_request,SignedHeaders=host;range;x-amz-content-sha256;x-amz-date," +
+		"Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"
+	if got := req.Header.Get("Authorization"); got != want {
+		t.Errorf("got %s", got)
+	}
+}
+
+// The test leaves its files in the bucket.
+func TestRealS3Server(t *testing.T) {
+	bucket := S3{
+		URL: os.Getenv("TRUNKLINE_S3_URL"), Prefix: "test é+(1)/" + rand.Text(), Region: cmp.Or(os.Getenv("AWS_REGION"), "us-east-1"),
+		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: wire.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY")),
+	}
+	if bucket.URL == "" {
+		t.Skip("TRUNKLINE_S3_URL is not set")
+	}
+	// These names sort before all records, so the records are on the second page of a listing.
+	for i := range 1000 {
+		check(t, bucket.Create(t.Context(), "room-"+wire.RoomID(math.MaxUint64).String(), fmt.Sprint("-", i), nil))
+	}
+	options, err := json.Marshal(map[string]string{
+		"url": bucket.URL, "prefix": bucket.Prefix, "region": bucket.Region, "accessKey": bucket.AccessKey, "secretKey": string(bucket.SecretKey),
+	})
+	check(t, err)
+	moveThroughJavaScript(t, bucket, fmt.Sprintf("s3Bucket(%s)", options))
+	handOver(t, 50, func() Bucket { return bucket })
+}
