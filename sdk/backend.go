@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -35,8 +36,11 @@ type Handlers struct {
 	Leave func(r *Room, session *Session)
 	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
-	// Save is called before the room moves on command, after the room's last message. A backend with its own storage writes
-	// the room there and returns nil. If Save returns an error, the room stays on this backend.
+	// Save returns the room's content for BackendConfig.Store. It must not change the room. If Save returns an error, the
+	// backend logs the error and calls Save again after a second. Load reads the content with Room.Saved.
+	//
+	// Without a Store, Save runs only before a move on command, after the room's last message. It then writes the room to the
+	// backend's own storage and returns nil. With or without a Store, an error cancels the move.
 	Save func(r *Room) ([]byte, error)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
@@ -83,6 +87,9 @@ type BackendConfig struct {
 	RejoinWait time.Duration
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
+	// Store, if set, holds the content of the app's rooms, and requires Handlers.Save. The backend then acknowledges a message
+	// only after it has committed the message's effect. All backends of the app must use the same store.
+	Store store.Bucket
 	// Log receives connection events and handler panics. The default is slog.Default().
 	Log *slog.Logger
 }

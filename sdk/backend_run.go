@@ -75,6 +75,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, fmt.Errorf("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
 	}
+	if cfg.Store != nil && h.Save == nil {
+		return nil, errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
+	}
 	if cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage
 	}

@@ -29,7 +29,7 @@ func (r *Room) handleMove(att *attachment) {
 		return
 	}
 	r.sendAcks()
-	if err := r.save(); err != nil {
+	if err := r.saveForMove(); err != nil {
 		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
 		r.withUplink(att, tunnel.Uplink.RefuseStore)
 		return
@@ -53,6 +53,17 @@ func (r *Room) handleMove(att *attachment) {
 		}
 	})
 	_ = r.Release() // fails only if the tunnel or the room has just ended, which also ends the move
+}
+
+// saveForMove commits a stored room. Without a store it only calls Handlers.Save, which then stores the content itself.
+func (r *Room) saveForMove() error {
+	if r.stored != nil || r.b.handlers.Save == nil {
+		return r.save()
+	}
+	return r.callHandler("Save", func() error {
+		_, err := r.b.handlers.Save(r)
+		return err
+	})
 }
 
 func (r *Room) isActiveOn(att *attachment) bool {

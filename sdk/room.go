@@ -63,12 +63,16 @@ type Room struct {
 	spareInbox  []event
 	spareArena  []byte
 	pendingAcks []*Session
+	stored      *storedRoom // nil without a store; the pointer never changes
 }
 
 func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
 	r := &Room{
 		b: b, id: id, epoch: epoch, finished: make(chan struct{}), sessions: make(map[clientKey]*Session),
 		att: att, up: att.tun.Uplink(id, epoch), uplinkAtt: att,
+	}
+	if b.cfg.Store != nil {
+		r.stored = &storedRoom{handled: make(map[clientKey]handledMessage)}
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
@@ -170,6 +174,8 @@ func (r *Room) Flush() {
 // Release removes the room from this backend. Save the room's data first. No further Join or Message handlers run, and Gone
 // is called once the node confirms the release. When a client connects again, any of the app's backends may load the room.
 //
+// With BackendConfig.Store, the backend saves the room before it notifies the node.
+//
 // Release returns [ErrDetached] while the tunnel is down. It returns [ErrGone] if the room is still loading or has already
 // left.
 func (r *Room) Release() error {
@@ -183,6 +189,14 @@ func (r *Room) Release() error {
 	}
 	r.phase = phaseReleasing
 	r.cancel()
+	if r.stored != nil {
+		r.inbox = append(r.inbox, event{kind: evRelease, att: r.att})
+		if !r.running {
+			r.running = true
+			r.startWorker()
+		}
+		return nil
+	}
 	r.up.Release()
 	if !r.running {
 		r.att.flushOutput(false)
@@ -355,6 +369,9 @@ func (r *Room) activate(att *attachment) bool {
 // callHandler runs one of the application's handlers and returns its error. If the handler panics, callHandler logs the
 // stack trace and returns errPanic.
 func (r *Room) callHandler(name string, handler func() error) (err error) {
+	if r.stored != nil {
+		r.stored.dirty = true
+	}
 	defer func() {
 		if p := recover(); p != nil {
 			log := r.b.cfg.Log
@@ -364,6 +381,9 @@ func (r *Room) callHandler(name string, handler func() error) (err error) {
 			// The default log handler preserves line breaks in the message, but escapes them in attributes.
 			log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", name, r.id, p, debug.Stack()))
 			err = errPanic
+			if r.stored != nil {
+				r.stored.abandoned = true
+			}
 		}
 	}()
 	return handler()

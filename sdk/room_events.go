@@ -22,6 +22,8 @@ const (
 	evExpireSessions                  // RejoinWait has expired
 	evDo                              // Do was called
 	evMove                            // the node asks the backend to save and release the room
+	evSave                            // a scheduled commit is due
+	evRelease                         // Release was called for a stored room
 	evGone                            // the room was evicted
 )
 
@@ -87,6 +89,7 @@ func (r *Room) drainInbox() {
 				r.sendAcks()
 			}
 		}
+		r.saveBatch()
 		r.sendAcks()
 		clear(events)
 		r.spareInbox, r.spareArena = events[:0], arena[:0]
@@ -136,6 +139,11 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		e.done <- r.handleDo(e.do)
 	case evMove:
 		r.handleMove(e.att)
+	case evSave:
+		r.stored.timerSet = false
+		r.saveWithRetries()
+	case evRelease:
+		r.saveAndRelease(e.att)
 	case evGone:
 		r.handleGone(e.initialized)
 	}
@@ -159,12 +167,12 @@ func (r *Room) initialize(name string, att *attachment, handler func() error) {
 	if !wanted {
 		return
 	}
-	err := r.callHandler(name, handler)
+	err := r.start(name, handler)
 	if err == nil {
 		if r.activate(att) {
 			r.withUplink(att, tunnel.Uplink.Accept)
-		} else if r.b.handlers.Gone != nil {
-			_ = r.callHandler("Gone", func() error { r.b.handlers.Gone(r); return nil })
+		} else {
+			r.callGone()
 		}
 		return
 	}
@@ -237,6 +245,12 @@ func (r *Room) callLeave(s *Session) {
 	}
 }
 
+func (r *Room) callGone() {
+	if r.b.handlers.Gone != nil {
+		_ = r.callHandler("Gone", func() error { r.b.handlers.Gone(r); return nil })
+	}
+}
+
 func (r *Room) setJoining(s *Session) {
 	r.mu.Lock()
 	r.joining = s
@@ -268,7 +282,7 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 	reliable := e.kind == evData
 	var err error
 	if current && joined && (e.seq > s.lastHandled || !reliable) {
-		err = r.callHandler("Message", func() error {
+		err = r.callMessage(s, e.seq, func() error {
 			if r.b.handlers.Message != nil {
 				r.b.handlers.Message(r, s, payload)
 			}
@@ -315,9 +329,9 @@ func (r *Room) returnCredit(att *attachment, n int) {
 	}
 }
 
-// sendAcks sends one cumulative acknowledgement to each session in r.pendingAcks.
+// sendAcks sends one cumulative acknowledgement to each session in r.pendingAcks. A stored room must commit first.
 func (r *Room) sendAcks() {
-	if len(r.pendingAcks) == 0 {
+	if len(r.pendingAcks) == 0 || r.stored != nil && r.stored.dirty {
 		return
 	}
 	r.mu.Lock()
@@ -389,7 +403,7 @@ func (r *Room) expireSessions(att *attachment) {
 
 // releaseAfterPanic releases the room, because its state may be inconsistent.
 func (r *Room) releaseAfterPanic() {
-	if r.Release() != nil {
+	if r.Release() != nil && (r.stored == nil || !r.inPhase(phaseReleasing)) { // a stored room has yet to notify the node
 		r.b.removeRoom(r)
 		r.evict()
 	}
@@ -397,8 +411,9 @@ func (r *Room) releaseAfterPanic() {
 
 // handleGone stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
 func (r *Room) handleGone(initialized bool) {
-	if initialized && r.b.handlers.Gone != nil {
-		_ = r.callHandler("Gone", func() error { r.b.handlers.Gone(r); return nil })
+	if initialized {
+		r.saveLast()
+		r.callGone()
 	}
 	r.mu.Lock()
 	r.stopped = true

@@ -22,7 +22,7 @@ func TestMain(m *testing.M) {
 	os.Setenv("PEBBLE_VA_NOSLEEP", "1")
 	os.Setenv("PEBBLE_WFE_NONCEREJECT", "0")
 	os.Setenv("PEBBLE_AUTHZREUSE", "0") // every renewal must solve a new challenge
-	harness.Main(m, new(connectionHolder))
+	harness.Main(m, new(connectionHolder), new(logBackend))
 }
 
 // forEachKind runs a parallel subtest for each backend protocol.

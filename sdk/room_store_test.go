@@ -1,0 +1,186 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// failingDir is a directory that rejects new files while failing is set.
+type failingDir struct {
+	store.Dir
+	failing  atomic.Bool
+	failures *eventLog
+}
+
+func (d *failingDir) Create(ctx context.Context, folder, name string, data []byte) error {
+	if d.failing.Load() {
+		d.failures.record("failed")
+		return errors.New("disk full")
+	}
+	return d.Dir.Create(ctx, folder, name, data)
+}
+
+// storedFixture is a backend that appends each message to the content of room 2.
+type storedFixture struct {
+	*tunnelNode
+	tun     *nodeTunnel
+	dir     *failingDir
+	calls   *eventLog
+	room    atomic.Pointer[Room]
+	saves   atomic.Int64
+	session *tunnel.Session
+	epoch   wire.Epoch
+	stop    func() error
+}
+
+func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
+	f := &storedFixture{tunnelNode: newTunnelNode(t), dir: &failingDir{Dir: store.Dir(dir), failures: newEventLog()}, calls: newEventLog(), epoch: epoch}
+	_, f.stop = runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}, Handlers{
+		Load: func(r *Room) error {
+			r.Data = string(r.Saved())
+			f.room.Store(r)
+			f.calls.record("load %d %s", r.Epoch(), r.Data)
+			return nil
+		},
+		Message: func(r *Room, _ *Session, data []byte) {
+			if r.Data = r.Data.(string) + string(data); string(data) == "!" {
+				panic("bad message")
+			}
+		},
+		Save: func(r *Room) ([]byte, error) {
+			f.saves.Add(1)
+			return []byte(r.Data.(string)), nil
+		},
+	})
+	f.tun, f.session = f.nextTunnel(t), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
+	f.tun.Downlink(2, epoch).Open(f.session)
+	f.tun.Flush()
+	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
+	return f
+}
+
+// send sends each character as one message.
+func (f *storedFixture) send(first uint64, text string) {
+	for i := range len(text) {
+		f.tun.Downlink(2, f.epoch).Data(f.session, first+uint64(i), []byte{text[i]}, false)
+	}
+	f.tun.Flush()
+}
+
+func expectStored(t *testing.T, dir string, epoch wire.Epoch, want string) {
+	t.Helper()
+	if _, state, err := store.Open(t.Context(), store.Dir(dir), 2, epoch); err != nil || string(state.Content) != want {
+		t.Fatalf("the store has %q, want %q (error %v)", state.Content, want, err)
+	}
+}
+
+func TestMessageIsAcknowledgedOnlyAfterItsCommit(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	f := startStored(t, dir, 1)
+	f.dir.failing.Store(true)
+	f.send(1, "a")
+	f.dir.failures.await(t, 2)
+	f.send(1, "a")
+	f.expect(t, "acked 1 0")
+	f.dir.failing.Store(false)
+	f.expect(t, "acked 1 1")
+	expectStored(t, dir, 2, "a")
+}
+
+func TestNextBackendSkipsCommittedMessagesAndFencesTheFirst(t *testing.T) {
+	dir := t.TempDir()
+	first := startStored(t, dir, 1)
+	first.send(1, "a")
+	first.expect(t, "acked 1 1")
+	second := startStored(t, dir, 2)
+	second.calls.expect(t, "load 2 a")
+	first.send(2, "x")
+	first.expect(t, "released 2 1")
+	second.send(1, "ab")
+	second.awaitLine(t, "acked 1 2")
+	expectStored(t, dir, 3, "ab")
+}
+
+func TestMoveWaitsForTheCommit(t *testing.T) {
+	dir := t.TempDir()
+	f := startStored(t, dir, 1)
+	move := func() {
+		f.tun.Downlink(2, 1).(tunnel.MoveDownlink).Store()
+		f.tun.Flush()
+	}
+	f.dir.failing.Store(true)
+	f.tun.Downlink(2, 1).Data(f.session, 1, []byte("a"), false)
+	move()
+	f.dir.failures.await(t, 2)
+	f.dir.failing.Store(false)
+	f.awaitLine(t, "acked 1 1")
+	f.send(2, "b") // the failed move has left the room on this backend
+	move()
+	f.awaitLine(t, "handled 2 u 2")
+	f.awaitLine(t, "released 2 1")
+	expectStored(t, dir, 2, "ab")
+}
+
+func TestMessageThatPanicsIsSkippedWithoutItsChanges(t *testing.T) {
+	dir := t.TempDir()
+	first := startStored(t, dir, 1)
+	first.send(1, "a!b")
+	first.awaitLine(t, "released 2 1")
+	second := startStored(t, dir, 2)
+	second.send(1, "a!b")
+	second.awaitLine(t, "acked 1 3")
+	expectStored(t, dir, 3, "ab")
+}
+
+func TestReleaseAndShutdownSaveTheRoom(t *testing.T) {
+	dir := t.TempDir()
+	f := startStored(t, dir, 1)
+	r := f.room.Load()
+	_ = r.Do(func() { r.Data = "released"; _ = r.Release() })
+	f.expect(t, "released 2 1")
+	f = startStored(t, dir, 2)
+	f.calls.expect(t, "load 2 released")
+	r = f.room.Load()
+	_ = r.Do(func() { r.Data = "stopped" })
+	_ = f.stop()
+	expectStored(t, dir, 3, "stopped")
+}
+
+func TestGameLoopCommitsOnceASecond(t *testing.T) {
+	t.Parallel()
+	start := time.Now()
+	f := startStored(t, t.TempDir(), 1)
+	for f.saves.Load() < 3 && time.Since(start) < testTimeout {
+		_ = f.room.Load().Do(func() {})
+		time.Sleep(time.Second / 60)
+	}
+	if saves := f.saves.Load(); saves < 3 || time.Since(start) < 2*saveInterval { // the first commit creates the room
+		t.Errorf("%d commits in %v", saves, time.Since(start))
+	}
+}
+
+func TestHandledListKeepsLiveClientsAndIsBounded(t *testing.T) {
+	live := clientKey{user: "live"}
+	r := &Room{stored: &storedRoom{handled: map[clientKey]handledMessage{}}, sessions: map[clientKey]*Session{live: {}}}
+	r.stored.markHandled(live, 1)
+	for i := range 2 * maxEndedSessions {
+		r.stored.markHandled(clientKey{user: fmt.Sprint(i)}, 1)
+	}
+	list := r.handledMessages()
+	users := []string{list[0].User, list[1].User}
+	if len(list) != maxEndedSessions+1 || !slices.Equal(users, []string{"live", "4096"}) {
+		t.Errorf("the list has %d clients, and begins with %s", len(list), strings.Join(users, ", "))
+	}
+}
