@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -166,6 +167,9 @@ func handOver(t *testing.T, count int, newBucket func() Bucket) {
 }
 
 func TestNoStaleCommitIn100000HandOvers(t *testing.T) {
+	if info, ok := debug.ReadBuildInfo(); ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		t.Skip("the race detector makes the coroutines too slow")
+	}
 	t.Parallel()
 	handOver(t, 100_000, func() Bucket { return memory{} })
 }

@@ -101,11 +101,11 @@ for (const written of [true, false]) test(`a message waits for its commit, and i
     if (failing) throw new Error(`timeout ${++failures}`);
     return created;
   };
-  app.serve({ ...appending, join: (room) => epochs.push(room.epoch) }, { store: { ...bucket, create } });
+  const save = (room) => (failing ||= failures === 0 && room.data === "asecret", room.data);
+  app.serve({ ...appending, save, join: (room) => epochs.push(room.epoch) }, { store: { ...bucket, create } });
   const client = app.connect("5");
   client.send("a");
   await until(() => client.buffered === 0);
-  failing = true;
   client.send("secret");
   await until(() => failures >= 2);
   assert(client.buffered > 0);
