@@ -11,6 +11,8 @@ func (s *sink) RoomHandled(id wire.RoomID, _ wire.Epoch, h tunnel.Handled) {
 	s.record("handled %v %s %d", id, h.User, h.Seq)
 }
 
+func (s *sink) RoomStore(id wire.RoomID, _ wire.Epoch) { s.record("not saved %v", id) }
+
 func TestMovedRoomSkipsHandledMessagesAndPassesThemOn(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{

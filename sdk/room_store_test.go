@@ -123,7 +123,7 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 	f.dir.failing.Store(true)
 	f.tun.Downlink(2, 1).Data(f.session, 1, []byte("a"), false)
 	move()
-	f.dir.failures.await(t, 2)
+	f.awaitLine(t, "not saved 2")
 	f.dir.failing.Store(false)
 	f.awaitLine(t, "acked 1 1")
 	f.send(2, "b") // the failed move has left the room on this backend
