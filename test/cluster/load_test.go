@@ -26,6 +26,7 @@ type workloadConfig struct {
 	players      int             // number of players, split evenly among legacy clients, SDK clients on TCP and SDK clients on WebSocket
 	tunnels      []string        // tunnel addresses that the backends dial; defaults to all running nodes
 	clientNodes  harness.Cluster // nodes that the players connect to; defaults to all running nodes
+	hosts        harness.Cluster // nodes whose hosts run the backends and players; defaults to all running nodes
 	sendInterval time.Duration   // interval between a player's messages; defaults to 100 ms
 	localTunnels bool            // each backend dials only the node on its own host
 	gameLoops    bool
@@ -57,13 +58,17 @@ func (w *scenario) startWorkload(p workloadConfig) *workload {
 	if p.clientNodes == nil {
 		p.clientNodes = running
 	}
+	if p.hosts == nil {
+		p.hosts = running
+	}
 	l := &workload{scenario: w, app: harness.NewApp("load"), plan: p, players: map[string]player{}}
 	w.t.Cleanup(l.saveHistory)
 	for i := range p.backends {
-		host := running[i%len(running)].Host
+		local := p.hosts[i%len(p.hosts)]
+		host := local.Host
 		b := harness.Backend{App: l.app, Name: fmt.Sprint("backend-", i+1), Kind: p.kind, Region: host.Region, Addrs: p.tunnels, OnEvent: l.history.Add}
 		if b.GameLoop = p.gameLoops; p.localTunnels {
-			b.Addrs = []string{running[i%len(running)].Tunnel}
+			b.Addrs = []string{local.Tunnel}
 		}
 		l.backends = append(l.backends, b.StartOn(w.t, host))
 	}
@@ -72,7 +77,7 @@ func (w *scenario) startWorkload(p workloadConfig) *workload {
 	for range 2 * p.backends {
 		rooms = append(rooms, l.waitCreate(w.randomNode()))
 	}
-	l.startPlayers(running, rooms)
+	l.startPlayers(p.hosts, rooms)
 	l.startRequests()
 	l.waitForReplies()
 	return l

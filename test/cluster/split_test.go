@@ -54,7 +54,10 @@ func TestSessionsSurviveACutLink(t *testing.T) {
 	leader := w.nodes.WaitLeader()
 	followers := w.nodes.Running(leader)
 	owner, edge := followers[0], followers[1]
-	l := w.startWorkload(workloadConfig{backends: 2, players: 9, tunnels: []string{owner.Tunnel}, clientNodes: harness.Cluster{edge, leader}})
+	l := w.startWorkload(workloadConfig{
+		backends: 2, players: 9, tunnels: []string{owner.Tunnel}, clientNodes: harness.Cluster{edge, leader},
+		hosts: harness.Cluster{leader}, // the cut must not affect the connections of backends and players
+	})
 	unaffected, began := l.playersAvoiding(edge), time.Now()
 	w.net.Cut(owner.Host, edge.Host)
 	harness.WaitWithin(t, 30*time.Second, "status to report the pair and its relay", func() bool {
