@@ -68,7 +68,7 @@ var codeTable = [...]CodeInfo{
 	{CodeTooBig, "too_big", "Message too big; send smaller messages", ReconnectNever, "Send smaller messages, or raise the app's limit."},
 	{CodeInternal, "internal", "Internal error", ReconnectLater, "Report a bug if it happens again."},
 	{CodeRestart, "restart", "Service restart", ReconnectElsewhere, "The node is stopping."},
-	{CodeTryLater, "try_later", "Try again later", ReconnectLater, "A limit is reached, or the node is overloaded."},
+	{CodeTryLater, "try_later", "Try again later", ReconnectLater, "A limit is reached, or the node is overloaded or has no lease."},
 	{CodeRoomNotFound, "room_not_found", "Room not found", ReconnectNever, "The backend does not know the room, or closed this user's connection."},
 	{CodeNoBackend, "no_backend", "No backend of this app is connected", ReconnectLater, "Start a backend. Clients reconnect automatically."},
 	{CodeBadToken, "bad_token", "Invalid token", ReconnectNever, "Log in again. The client tries one new token."},
