@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
+import { now } from "../backend/lease.js";
 import { Router } from "../backend/router.js";
 import { DATA, OPEN, ROOM_RELEASE, decode, encode } from "../codec.js";
 import { App, startNode, until } from "./node.js";
@@ -65,6 +66,7 @@ test("a moved room skips handled messages, and passes the numbers on", async () 
     write, send: (frame) => write(encode(frame)), scheduleFlush() {},
   };
   const router = new Router({ message: (_, __, message) => calls.push(String(message)), save: () => calls.push("save") }, console, 100);
+  router.lease.extend(now(), Infinity);
   const common = { room: 2n, epoch: 1n, channel: 1, client: Buffer.alloc(16, 7), user: Buffer.from("Zoë") };
   for (const frame of [
     { type: HANDLED, index: 9, user: Buffer.from("absent") }, { type: HANDLED, index: 1 }, { type: OPEN, seq: 1, payload: Buffer.alloc(16) },
