@@ -66,10 +66,12 @@ func (m *moveFixture) join(request func(string, wire.RoomID, string, client.Out)
 }
 
 // start starts a move away from the backend with the given index.
-func (m *moveFixture) start(from int) <-chan error {
+func (m *moveFixture) start(from int) <-chan error { return m.startWithContext(m.t.Context(), from) }
+
+func (m *moveFixture) startWithContext(ctx context.Context, from int) <-chan error {
 	result, q := make(chan error, 1), MoveRequest{Key: room7, Epoch: m.row().Epoch, To: m.ids[1-from]}
 	go func() {
-		result <- m.nodes[from].r.MoveRoom(m.t.Context(), q, func(_ context.Context, h Handover) error { return m.nodes[1-from].r.AcceptHandover(h) })
+		result <- m.nodes[from].r.MoveRoom(ctx, q, func(_ context.Context, h Handover) error { return m.nodes[1-from].r.AcceptHandover(h) })
 	}()
 	synctest.Wait()
 	return result
@@ -174,6 +176,32 @@ func TestRoomContinuesAfterAFailedMove(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestMoveCompletesAfterItsCallerHasLeft(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(plainJoin, "ann")
+		ctx, cancel := context.WithCancel(t.Context())
+		result := m.startWithContext(ctx, 0)
+		ann.send("held")
+		cancel()
+		synctest.Wait()
+		m.release(0, 0)
+		m.expectResult(result, "<nil>")
+		m.expect(1, `open 7 ann; data 7 ann 1 "held"`)
+	})
+}
+
+func TestRetryWaitsForTheAnswerToAnEarlierMove(t *testing.T) {
+	withMove(t, func(_ *testing.T, m *moveFixture) {
+		m.expectResult(m.start(0), "within 10s")
+		m.join(plainJoin, "ann")
+		m.expectResult(m.start(0), "still saving")
+		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.(tunnel.StoreReceiver).RoomStore(7, m.row().Epoch) })
+		result := m.start(0)
+		m.release(0, 0)
+		m.expectResult(result, "<nil>")
+	})
 }
 
 func TestRoomIsPlacedAgainIfTheTargetDiesDuringAMove(t *testing.T) {

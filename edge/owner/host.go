@@ -27,8 +27,9 @@ type Host struct {
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
 
-	move       *move // not nil while the room moves on command
-	handedOver bool  // sendHandover has run
+	move        *move   // not nil while the room moves on command
+	storeSentOn *Tunnel // the tunnel that carried an unanswered RoomStore frame
+	handedOver  bool    // sendHandover has run
 }
 
 func hostOf(r *room.Room) *Host {
@@ -69,7 +70,9 @@ func (h *Host) Stale(row room.Row) bool {
 }
 
 // Idle implements room.Host.
-func (h *Host) Idle() bool { return len(h.members) == 0 && !h.local && h.load == nil && h.move == nil }
+func (h *Host) Idle() bool {
+	return len(h.members) == 0 && !h.local && h.load == nil && h.move == nil && !h.awaitsStoreAnswer()
+}
 
 // TunnelChanged implements room.Host.
 func (h *Host) TunnelChanged() bool { return h.tunnel != h.usableTunnel() }

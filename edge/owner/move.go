@@ -23,6 +23,7 @@ const (
 var (
 	errRowChanged   = errors.New("the room's assignment has changed; check 'trunkline where' and retry")
 	errMoving       = errors.New("the room is already moving; retry when that move has ended")
+	errStillSaving  = errors.New("the backend is still saving the room for an earlier move; see the backend's log and retry")
 	errDetached     = errors.New("the room's backend has lost its tunnel or the room; check 'trunkline backends' and retry")
 	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
@@ -63,8 +64,10 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	for _, peerIsDone := range held {
 		h.awaitOrCancel(ctx, m, peerIsDone, holdTimeout, errHoldTimeout)
 	}
+	ctx = context.WithoutCancel(ctx) // RoomStore cannot be taken back, so the move no longer depends on its caller
 	h.room.Update(func() {
 		if m.storing = h.move == m; m.storing {
+			h.storeSentOn = m.tunnel
 			h.downlink.Downlink.(tunnel.MoveDownlink).Store()
 			h.room.FlushLater(h.downlink.Conn)
 		}
@@ -81,7 +84,6 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	if len(handover.Handled) == 0 { // the backend may never have loaded the room
 		handover.Handled = o.handovers.take(q.Key, h.backend.id)
 	}
-	ctx = context.WithoutCancel(ctx) // the backend has given up the room, so the table must follow
 	if err = handOver(ctx, handover); err == nil {
 		err = o.env.Placer.Transfer(ctx, q.App, q.ID, q.Epoch, q.To)
 	}
@@ -110,6 +112,8 @@ func (o *Owner) startMove(q MoveRequest) (h *Host, m *move, held []<-chan struct
 			err = errMoving
 		case h.tunnel == nil:
 			err = errDetached
+		case h.awaitsStoreAnswer(): // this move would mistake that answer for its own
+			err = errStillSaving
 		case !tunnel.SupportsMoves(h.tunnel.Conn):
 			err = errCannotStore
 		default:
@@ -173,10 +177,17 @@ func (h *Host) endMove() {
 	}
 }
 
+// awaitsStoreAnswer reports whether the backend has yet to answer a RoomStore frame, even if that move has timed out.
+func (h *Host) awaitsStoreAnswer() bool { return h.tunnel != nil && h.storeSentOn == h.tunnel }
+
 // updateMove calls change inside Room.Update, if t's backend was asked to save the room. It reports whether it called change.
-func (t *Tunnel) updateMove(id wire.RoomID, epoch wire.Epoch, change func(h *Host)) (found bool) {
+// isAnswer is true for the frame that ends the backend's save.
+func (t *Tunnel) updateMove(id wire.RoomID, epoch wire.Epoch, isAnswer bool, change func(h *Host)) (found bool) {
 	if h := t.backend.host(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
+			if isAnswer && h.storeSentOn == t {
+				h.storeSentOn = nil
+			}
 			if found = h.tunnel == t && h.move != nil && h.move.storing; found {
 				change(h)
 			}
@@ -187,12 +198,12 @@ func (t *Tunnel) updateMove(id wire.RoomID, epoch wire.Epoch, change func(h *Hos
 
 // RoomStore cancels a move, because the backend could not save the room.
 func (t *Tunnel) RoomStore(id wire.RoomID, epoch wire.Epoch) {
-	t.updateMove(id, epoch, func(h *Host) { h.cancelMove(errSaveFailed) })
+	t.updateMove(id, epoch, true, func(h *Host) { h.cancelMove(errSaveFailed) })
 }
 
 // RoomHandled records a client's last handled message for the room's next backend.
 func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Handled) {
-	t.updateMove(id, epoch, func(h *Host) { h.move.handled.add(handled) })
+	t.updateMove(id, epoch, false, func(h *Host) { h.move.handled.add(handled) })
 }
 
 // releaseForMove lets Move commit the room's next assignment. Move unfreezes the room.
