@@ -32,6 +32,9 @@ func (r *Room) handleMove(att *attachment) {
 	if err := r.saveForMove(); err != nil {
 		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
 		r.withUplink(att, tunnel.Uplink.RefuseStore)
+		if r.stored != nil && r.stored.abandoned { // the room could never commit again
+			r.releaseAfterPanic()
+		}
 		return
 	}
 	if !r.isActiveOn(att) {

@@ -177,6 +177,7 @@ func (r *Room) callMessage(s *Session, seq uint64, handler func() error) error {
 	st.dirty = true
 	message := store.Message{User: s.client.user, Client: s.client.id, Seq: seq}
 	if slices.Contains(st.committed.Failed, message) {
+		r.saveWithRetries() // otherwise further panics could push the message out of the list, and repeat forever
 		return nil
 	}
 	err := r.callHandler("Message", handler)

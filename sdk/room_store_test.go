@@ -42,6 +42,8 @@ type storedFixture struct {
 	session *tunnel.Session
 	epoch   wire.Epoch
 	stop    func() error
+
+	savePanics atomic.Bool
 }
 
 func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
@@ -59,7 +61,9 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 			}
 		},
 		Save: func(r *Room) ([]byte, error) {
-			f.saves.Add(1)
+			if f.saves.Add(1); f.savePanics.Load() {
+				panic("bad content")
+			}
 			return []byte(r.Data.(string)), nil
 		},
 	})
@@ -131,6 +135,25 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 	f.awaitLine(t, "handled 2 u 2")
 	f.awaitLine(t, "released 2 1")
 	expectStored(t, dir, 2, "ab")
+}
+
+func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
+	f := startStored(t, t.TempDir(), 1)
+	f.savePanics.Store(true)
+	f.tun.Downlink(2, 1).(tunnel.MoveDownlink).Store()
+	f.tun.Flush()
+	f.expect(t, "not saved 2", "released 2 1")
+}
+
+// The list of failed messages is limited, so a client could otherwise keep a room in a cycle of panics.
+func TestSkippedMessageIsCommittedBeforeTheNextPanic(t *testing.T) {
+	dir := t.TempDir()
+	for epoch := range wire.Epoch(2) {
+		f := startStored(t, dir, epoch+1)
+		f.send(1, "a!!")
+		f.awaitLine(t, fmt.Sprint("released 2 ", uint64(epoch+1)))
+	}
+	expectStored(t, dir, 3, "a")
 }
 
 func TestMessageThatPanicsIsSkippedWithoutItsChanges(t *testing.T) {

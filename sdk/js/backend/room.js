@@ -261,7 +261,8 @@ export class RoomState {
       session.lastHandled = Math.max(session.lastHandled, seq);
       if (!this.stored) session.channel?.scheduleAck();
     }
-    if (closeError && this.stored) await this.stored.saveWithRetries();
+    // A skipped message is committed at once. Otherwise further exceptions could push it out of the list of failed messages.
+    if ((closeError || !isNew) && this.stored) await this.stored.saveWithRetries();
     if (closeError) this.closeSession(session, closeError);
   }
 
@@ -353,14 +354,15 @@ export class RoomState {
 
   /** Saves the room after its queued messages, reports each client's last handled message, and releases the room. */
   move() {
-    const { uplink, id: room, epoch } = this, isActive = () => this.phase === "active" && !uplink.ended;
+    const { uplink, id: room, epoch } = this, isActive = () => this.phase === "active" && !uplink.ended && !this.#router.stopping;
     this.enqueue(async () => {
       if (!isActive()) return;
       try {
         await this.save();
       } catch (error) {
         this.#router.log.error(`trunkline: cannot save room ${this.api.id}, so the room does not move:`, error);
-        return uplink.send({ type: ROOM_STORE, room, epoch });
+        uplink.send({ type: ROOM_STORE, room, epoch });
+        return this.stored?.abandoned && this.release(); // the room could never commit again
       }
       if (!isActive()) return;
       const joined = [...this.sessions].filter(([, session]) => session.joined);
