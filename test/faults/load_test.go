@@ -207,9 +207,10 @@ type backend struct {
 	incarnation          [16]byte
 	id                   wire.BackendID
 	gen                  wire.Gen
-	node                 wire.LeaseID // lease of the owner node
-	unknownRegistrations wire.Gen     // registrations with an unknown outcome since the last success
-	maybeRemoved         bool         // whether a removal with an unknown outcome may have been applied
+	node                 wire.LeaseID   // lease of the owner node
+	unknownRegistrations wire.Gen       // registrations with an unknown outcome since the last success
+	possibleLeases       []wire.LeaseID // the leases to which those registrations may have attached the backend
+	maybeRemoved         bool           // whether a removal with an unknown outcome may have been applied
 	turn                 int
 }
 
@@ -250,6 +251,7 @@ func (a *actor) register() {
 		a.history.fail("a native backend was refused: %v", err)
 	case outcomeOf(err) == unknown:
 		b.unknownRegistrations++
+		b.possibleLeases = append(b.possibleLeases, n.LeaseID())
 	case err != nil:
 	case !at.Reattached && at.Gen != 1:
 		a.history.fail("new backend %d has generation %d", at.Backend, at.Gen)
@@ -261,7 +263,7 @@ func (a *actor) register() {
 			at.Backend, b.unknownRegistrations, at.Gen)
 	case at.Reattached && b.id != 0 && at.Backend != b.id && b.unknownRegistrations == 0:
 		a.history.fail("backend %d received the existing ID %d", b.id, at.Backend)
-	case !at.Reattached && b.id != 0 && !b.maybeRemoved && !a.leaseEnded(n, b.node):
+	case !at.Reattached && b.id != 0 && !b.maybeRemoved && !anyLeaseEnded(n, append(b.possibleLeases, b.node)):
 		a.history.fail("backend %d of open node lease %d received the new ID %d", b.id, b.node, at.Backend)
 	}
 	if err == nil {
@@ -270,9 +272,11 @@ func (a *actor) register() {
 	}
 }
 
-func (a *actor) leaseEnded(n *cluster.Node, lease wire.LeaseID) bool {
-	_, open := n.Table().Lease(lease)
-	return !open
+func anyLeaseEnded(n *cluster.Node, leases []wire.LeaseID) bool {
+	return slices.ContainsFunc(leases, func(lease wire.LeaseID) bool {
+		_, open := n.Table().Lease(lease)
+		return !open
+	})
 }
 
 func (a *actor) deregister() {
