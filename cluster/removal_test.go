@@ -111,7 +111,7 @@ func removalKeepsTheQuorum(
 	if !leads {
 		node, other = other, node
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second) // ForceRemove waits for an election and for the lease
 	defer cancel()
 	if err := remove(ctx, node, other); err != nil {
 		t.Error(err)
