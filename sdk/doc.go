@@ -31,8 +31,9 @@
 // drops the duplicates.
 //
 // A message can still be handled twice if a backend crashes before acknowledging it, because
-// the room's next backend receives it again. To detect this, number your messages and save
-// the last number with the room.
+// the room's next backend receives it again. With BackendConfig.Store, the backend acknowledges a message
+// only after its commit, and the next backend skips committed messages. Without a store, number your messages
+// and save the last number with the room.
 //
 // Messages that a backend sent in the last seconds before its tunnel broke may be lost.
 // Clients of this package then call OnGap, so that the application can reload the room.

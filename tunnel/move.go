@@ -18,7 +18,7 @@ type Handled struct {
 // MoveDownlink is implemented by the Downlinks of a Near and of a native tunnel. On a tunnel, its methods require
 // [SupportsMoves].
 type MoveDownlink interface {
-	// Store sends RoomStore behind the room's queued messages.
+	// Store sends RoomStore after the room's queued messages.
 	Store()
 	// Handled passes on what the room's previous backend has handled. Call it before the room's first Open.
 	Handled(h Handled)
@@ -59,7 +59,7 @@ func (u Uplink) Handled(h Handled) { u.room.Handled(h) }
 // RefuseStore replies to RoomStore that the backend could not save the room, and keeps the room.
 func (u Uplink) RefuseStore() { u.room.Store() }
 
-// HoldRoom asks the peer to hold the messages of a room's clients. The peer confirms with RoomStore, behind its last message.
+// HoldRoom asks the peer to hold the messages of a room's clients. The peer confirms with RoomStore, after its last message.
 func (a *Far) HoldRoom(room wire.RoomID, epoch wire.Epoch) {
 	a.sendControl(&wire.Frame{Type: wire.RoomStore, Room: room, Epoch: epoch})
 }

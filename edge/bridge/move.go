@@ -49,7 +49,7 @@ func (rr *remoteRoom) confirmHolds() {
 	}
 }
 
-// RoomStore holds the messages of a room's clients, and confirms the hold behind the last forwarded message.
+// RoomStore holds the messages of a room's clients, and confirms the hold after the last forwarded message.
 func (out *Outbound) RoomStore(id wire.RoomID, epoch wire.Epoch) {
 	out.updateRoute(id, epoch, func(rt *route) {
 		rt.held = true

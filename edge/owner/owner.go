@@ -2,7 +2,7 @@
 //
 // It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
-// [Accounts] ensures that a backend is notified whenever a user leaves.
+// [Accounts] ensures that a backend is notified whenever a user leaves. [Owner.Move] moves a room to another backend on command.
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
