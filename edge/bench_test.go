@@ -36,6 +36,8 @@ func (nullDownlink) New(string, []byte)                             {}
 func (nullDownlink) Open(*tunnel.Session)                           {}
 func (nullDownlink) Data(*tunnel.Session, uint64, []byte, bool)     {}
 func (nullDownlink) Close(*tunnel.Session, uint64, wire.Code)       {}
+func (nullDownlink) Ack(*tunnel.Session, uint64)                    {}
+func (nullDownlink) Repeat(*tunnel.Session, uint64)                 {}
 func (nullDownlink) Admit(int) <-chan struct{}                      { return nil }
 func (nullDownlink) Released()                                      {}
 func (nullDownlink) NotOwner()                                      {}

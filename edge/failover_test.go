@@ -398,7 +398,7 @@ func TestLegacyOwnerAcknowledgesToNativeClients(t *testing.T) {
 		}
 		session.Flush()
 		checkReceived(t, "client", out.takeFrames(), "registered; ack 5")
-		session.Leave()
+		session.Leave(false)
 	})
 }
 

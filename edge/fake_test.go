@@ -182,8 +182,18 @@ func (l *fakeDownlink) Data(s *tunnel.Session, seq uint64, p []byte, unreliable 
 	}
 }
 
-func (l *fakeDownlink) Close(s *tunnel.Session, _ uint64, _ wire.Code) {
-	l.t.record("close %s %s", l.room, s.User)
+func (l *fakeDownlink) Close(s *tunnel.Session, _ uint64, code wire.Code) {
+	if code == wire.CodeAbnormal {
+		l.t.record("lost %s %s", l.room, s.User)
+	} else {
+		l.t.record("close %s %s", l.room, s.User)
+	}
+}
+
+func (l *fakeDownlink) Ack(s *tunnel.Session, seq uint64) { l.t.record("ack %s %d", s.User, seq) }
+
+func (l *fakeDownlink) Repeat(s *tunnel.Session, seq uint64) {
+	l.t.record("repeat %s %d", s.User, seq)
 }
 
 func (l *fakeDownlink) Admit(int) <-chan struct{} {
@@ -207,6 +217,7 @@ type fakeOut struct {
 	onFlush    func()
 	closed     atomic.Bool
 	heartbeats atomic.Int32
+	charged    atomic.Int64
 
 	mu     sync.Mutex
 	frames []string
@@ -230,7 +241,8 @@ func (o *fakeOut) Deliver(p []byte, _ bool)             { o.record(string(p)) }
 func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.record(string(m.Bytes())) }
 func (o *fakeOut) Acked(seq uint64)                     { o.record(fmt.Sprintf("ack %d", seq)) }
 func (o *fakeOut) Lost(from, to uint64)                 { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
-func (o *fakeOut) Gap()                                 { o.record("gap") }
+func (o *fakeOut) RequestAck()                          { o.record("confirm") }
+func (o *fakeOut) Charge(n int)                         { o.charged.Add(int64(n)) }
 func (o *fakeOut) Repeat(next uint64)                   { o.record(fmt.Sprintf("repeat %d", next)) }
 func (o *fakeOut) RepeatPending() bool                  { return false }
 func (o *fakeOut) Heartbeat()                           { o.heartbeats.Add(1) }
@@ -238,6 +250,14 @@ func (o *fakeOut) Queued() int                          { return 0 }
 func (o *fakeOut) Flush() {
 	if o.onFlush != nil {
 		o.onFlush()
+	}
+}
+
+func (o *fakeOut) Gap(from, next uint64) {
+	if from < next {
+		o.record(fmt.Sprintf("gap %d-%d", from, next-1))
+	} else {
+		o.record("gap")
 	}
 }
 
@@ -390,7 +410,7 @@ func (p *player) send(msg string) {
 
 func (p *player) leave() {
 	synctest.Wait() // wait for pending Down calls to return or block
-	p.session.Leave()
+	p.session.Leave(false)
 	synctest.Wait()
 }
 

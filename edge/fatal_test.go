@@ -86,7 +86,7 @@ func (c *resendingClient) Repeat(next uint64) {
 func (c *resendingClient) RepeatPending() bool { return c.resendFrom.Load() != 0 }
 
 func (c *resendingClient) run(session client.Session, messages []string, stop <-chan struct{}) {
-	defer session.Leave()
+	defer session.Leave(false)
 	for next := uint64(1); ; next++ {
 		for next > uint64(len(messages)) && !c.RepeatPending() {
 			session.Flush()
@@ -161,6 +161,7 @@ func TestGracefulShutdownsDropNoMessage(t *testing.T) {
 			owner.fromBackend(b, tunnel.Sink.Leaving)
 			owner.breakTunnel(b)
 			awaitTimers()
+			owner.acceptAll(next)
 			checkReceived(t, "client", ann.takeFrames(), "repeat 1; gap")
 			b = next
 		}
@@ -205,7 +206,7 @@ func TestPanicInARoomLeavesTheOthersAlone(t *testing.T) {
 			}
 		}
 		edge.r.env.Go(func(context.Context) {
-			defer ann.session.Leave() // a real client's reader also defers Leave
+			defer ann.session.Leave(false) // a real client's reader also defers Leave
 			_ = ann.session.Down([]byte("hello"))
 		})
 		time.Sleep(20 * time.Second)
@@ -235,7 +236,7 @@ func TestPanicWhileARoomIsOpenedLeavesTheOthersAlone(t *testing.T) {
 		panicsAt(b, "open 7 eve")
 		edge.r.env.Go(func(context.Context) {
 			if eve, _ := edge.tryJoin(secret, 7, "eve"); eve.session != nil {
-				eve.session.Leave()
+				eve.session.Leave(false)
 			}
 		})
 		time.Sleep(10 * time.Second)

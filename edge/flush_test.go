@@ -132,6 +132,7 @@ func TestMessageBeforeTheEndOfAFlowIsFlushed(t *testing.T) {
 		w[0].r.bridge.Inbound()[0].Cut()
 		c.cut(1, 0, false)
 		time.Sleep(5 * time.Second)
+		w[0].acceptAll(b)
 		if received := ann.takeFrames(); !strings.Contains(received, "first; written") || !strings.Contains(received, "gap; written") {
 			t.Errorf("the client received %q", received)
 		}

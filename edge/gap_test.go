@@ -26,6 +26,15 @@ func (w *testNode) joinSDK(secret string, id wire.RoomID, user string) *player {
 	return p
 }
 
+// acceptAll makes a backend without wire.FeatureResume accept the open sessions.
+func (w *testNode) acceptAll(b *fakeTunnel) {
+	w.fromBackend(b, func(s tunnel.Sink) {
+		for channel := range uint32(8) {
+			s.SessionAccepted(channel + 1)
+		}
+	})
+}
+
 // onOneAndTwoNodes runs f on a one-node cluster and on a two-node cluster. Tests attach backends to owner and connect
 // clients to edge. In the one-node cluster, owner and edge are the same node.
 func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode)) {
@@ -37,8 +46,8 @@ func onOneAndTwoNodes(t *testing.T, f func(t *testing.T, owner, edge *testNode))
 }
 
 // A tunnel loses messages, and the backend reconnects within the grace period. An SDK client is asked to resend its lost
-// messages. A client without the SDK is disconnected if any of its messages were lost.
-func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
+// messages. The node resends those of a client without the SDK.
+func TestMessagesLostInATunnelAreRepeated(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "s1")
 		ann, bob, eve := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob"), edge.join(secret, 7, "eve")
@@ -57,13 +66,13 @@ func TestMessagesLostInATunnelAreRepeatedOrTheClientIsClosed(t *testing.T) {
 			p.takeFrames()
 		}
 		b = owner.attachBackend(tunnel.Native, secret, "s1")
-		bob.send("b4") // must not change the close code
+		bob.send("b4")
 		time.Sleep(time.Second)
 		checkReceived(t, "the SDK client", ann.takeFrames(), "repeat 2")
-		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
+		checkReceived(t, "the other client", bob.takeFrames(), "")
 		checkReceived(t, "the client without unhandled messages", eve.takeFrames(), "")
 		ann.send("a2")
-		if received := b.takeFrames(); !strings.HasSuffix(received, `data 7 ann 2 "a2"`) || strings.Contains(received, "data 7 bob") {
+		if received := b.takeFrames(); !strings.HasSuffix(received, `data 7 bob 2 "b2"; data 7 bob 3 "b3"; data 7 bob 4 "b4"; data 7 ann 2 "a2"`) {
 			t.Errorf("the backend received %s", received)
 		}
 		for _, p := range []*player{ann, bob, eve} {
@@ -123,6 +132,7 @@ func TestClientsGetAGapWhenAFlowBreaks(t *testing.T) {
 		bob.takeFrames()
 		w[0].r.bridge.Inbound()[0].Cut()
 		time.Sleep(5 * time.Second)
+		w[0].acceptAll(b)
 		checkReceived(t, "the SDK client", ann.takeFrames(), "gap")
 		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
 		b.takeFrames()
@@ -166,6 +176,7 @@ func (w *testNode) loseMessage(b *fakeTunnel) {
 	w.r.bridge.Inbound()[0].Cut()
 	w.fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("lost"), false) })
 	time.Sleep(5 * time.Second)
+	w.acceptAll(b)
 }
 
 // A backend reports a missing message on a healthy tunnel. The node closes the session, which would otherwise hang.
@@ -220,8 +231,9 @@ func TestClientsGetAGapAfterAFlowStalled(t *testing.T) {
 		bob.takeFrames()
 		c.cut(1, 0, true)
 		time.Sleep(5 * time.Second)
-		w[2].attachBackend(tunnel.Native, secret, "s1")
+		b := w[2].attachBackend(tunnel.Native, secret, "s1")
 		time.Sleep(time.Second)
+		w[2].acceptAll(b)
 		checkReceived(t, "the SDK client", ann.takeFrames(), "gap")
 		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
 		c.cut(1, 0, false)

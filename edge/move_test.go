@@ -135,7 +135,7 @@ func TestMovesDoNotCountAsCrashes(t *testing.T) {
 			result := m.start(from)
 			m.release(from, 0)
 			m.expectResult(result, "<nil>")
-			checkReceived(t, "ann", ann.takeFrames(), "repeat 1; gap")
+			checkReceived(t, "ann", ann.takeFrames(), "repeat 1")
 		}
 	})
 }

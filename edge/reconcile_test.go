@@ -58,7 +58,7 @@ func TestClientThatReloadsDuringPlacementReceivesMessages(t *testing.T) {
 		ctx, reload := context.WithCancel(w.ctx)
 		w.r.env.Go(func(context.Context) {
 			if session, _ := w.r.Join(ctx, plainJoin(secret, 7, "ann", &fakeOut{})); session != nil {
-				session.Leave()
+				session.Leave(false)
 			}
 		})
 		synctest.Wait()
@@ -293,7 +293,7 @@ func TestManyRoomsThatMoveHoldUpNoOtherApp(t *testing.T) {
 		}
 		ann.leave()
 		for _, p := range all {
-			p.session.Leave()
+			p.session.Leave(false)
 		}
 	})
 }

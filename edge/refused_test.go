@@ -48,7 +48,7 @@ func TestClientThatJoinsARefusedRoomIsNotForgotten(t *testing.T) {
 		if received := b.takeFrames(); !bob.closed.Load() && !strings.Contains(received, "hello") {
 			t.Errorf("bob is connected, and the backend received %s", received)
 		}
-		ann.Leave()
+		ann.Leave(false)
 		bob.leave()
 	})
 }

@@ -241,7 +241,7 @@ func TestBroadcastCrossesTheLinkOnce(t *testing.T) {
 		}
 		for _, p := range players {
 			checkReceived(t, "client", p.takeFrames(), "registered; "+payload)
-			p.session.Leave()
+			p.session.Leave(false)
 		}
 	})
 }

@@ -83,6 +83,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.changed.wake = make(chan struct{}, 1)
 	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
 	e.Lease, e.Tunnel.NodeLease, e.Tunnel.BackendLease = deps.Lease, deps.Lease, cfg.BackendLease()
+	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)
 		return ok

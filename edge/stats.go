@@ -114,6 +114,8 @@ func (r *Router) Collect(emit func(name string, value float64, labels ...string)
 		{"edge_frames_dropped_total", &s.DroppedTooBig, []string{"reason", "unreliable_too_big"}},
 		{"edge_stream_holes_total", &s.StreamHoles, nil},
 		{"edge_frames_unacknowledged_total", &s.Unacked, nil},
+		{"edge_messages_resent_total", &s.ResentToClients, []string{"to", "client"}},
+		{"edge_messages_resent_total", &s.ResentToBackends, []string{"to", "backend"}},
 		{"edge_rooms_created_total", &s.Creates, nil},
 		{"edge_creates_repeated_total", &s.CreatesRetried, nil},
 		{"edge_creates_unanswered_total", &s.CreatesTimedOut, nil},

@@ -9,8 +9,11 @@ import (
 // snapshot format. CONTRIBUTING.md describes how to add a level.
 //
 //	1: version 0.1.0
-//	2: backend versions, bans, moves on command, and revocations that wait for the lease
+//	2: backend versions, bans, moves on command, resending to clients, and revocations that wait for the lease
 const MaxLevel = 2
+
+// ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
+const ResumeLevel = 2
 
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of Trunkline is too old")

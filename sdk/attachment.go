@@ -140,7 +140,7 @@ func (att *attachment) Open(o tunnel.Session) {
 	if created {
 		att.enqueue(r, event{kind: evLoad}, nil)
 	}
-	session, confirmed := r.bindSession(att, &o)
+	session := r.bindSession(att, &o)
 	in := &inboundChannel{att: att, conn: o.Conn, channel: o.Channel, session: session, nextSeq: o.Next}
 	if latest := session.newestChannel; latest != nil && latest.att == att {
 		in.prev = latest
@@ -150,7 +150,7 @@ func (att *attachment) Open(o tunnel.Session) {
 		r.channels = make(map[uint32]struct{})
 	}
 	r.channels[o.Channel] = struct{}{}
-	att.enqueue(r, event{kind: evOpen, confirmed: confirmed, session: session, channel: o.Channel}, nil)
+	att.enqueue(r, event{kind: evOpen, session: session, channel: o.Channel}, nil)
 }
 
 // Data queues a message for its room. It drops duplicates and requests a resend if a reliable message is missing.
@@ -182,7 +182,7 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 
 // Closed ends a channel's session after the queued messages have been handled. A session with another open channel continues
 // on that channel instead.
-func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
+func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code) {
 	in := att.inputs[channel]
 	if in == nil {
 		return
@@ -196,7 +196,7 @@ func (att *attachment) Closed(channel uint32, _ uint64, _ wire.Code) {
 	if !in.session.sentData && r.skipSession(in.session, att, channel) {
 		return
 	}
-	if !att.enqueue(r, event{kind: evClose, session: in.session, channel: channel}, nil) {
+	if !att.enqueue(r, event{kind: evClose, session: in.session, channel: channel, mayResume: code == wire.CodeAbnormal}, nil) {
 		att.tun.CloseChannel(channel)
 	}
 }

@@ -32,7 +32,7 @@ type Handlers struct {
 	// a user may rejoin a few seconds before Leave is called for the old session.
 	Join func(r *Room, session *Session) error
 	// Leave is called when a session ends, once for each Join that returned nil. If the whole room leaves this backend, Gone
-	// is called instead.
+	// is called instead. An SDK client that loses its connection has BackendConfig.RejoinWait to resume the session.
 	Leave func(r *Room, session *Session)
 	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
@@ -82,9 +82,12 @@ type BackendConfig struct {
 	OnAttached func(addr string)
 	// OnDetached, if set, is called when the tunnel has closed. It must not block.
 	OnDetached func(err error)
-	// RejoinWait is how long the backend waits for sessions to resume after it reconnects. Leave is called for each session
-	// that has not resumed by then. The default is 10 seconds.
+	// RejoinWait is how long the backend keeps a session after an SDK client has lost its connection, and after the backend
+	// has reconnected. Leave is called for each session that has not resumed by then. The default is 10 seconds.
 	RejoinWait time.Duration
+	// Keep is the size of each session's send buffer in bytes. The buffer holds unacknowledged messages for resending. A client
+	// that misses more is notified of a gap. The default is 1 MiB, and the maximum is 32 MiB.
+	Keep int
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
 	// Store, if set, holds the content of the app's rooms, and requires Handlers.Save. The backend then acknowledges a message
@@ -144,7 +147,7 @@ type CloseError struct {
 func (e *CloseError) Error() string { return fmt.Sprintf("closed with code %d: %q", e.Code, e.Reason) }
 
 var (
-	// ErrDetached means that a message was not sent, because the tunnel is down or the session has not resumed yet.
+	// ErrDetached means that the tunnel is down, or that the session has not resumed on the new tunnel yet.
 	ErrDetached = errors.New("the backend is not connected to a node")
 	// ErrGone means that the room, the session or the client has ended.
 	ErrGone = errors.New("the room or session has ended")

@@ -75,11 +75,17 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, fmt.Errorf("sdk: BackendConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
 	}
+	if cfg.Keep < 0 || cfg.Keep > maxKeep {
+		return nil, fmt.Errorf("sdk: BackendConfig.Keep must be between 0 and 32 MiB, got %d bytes", cfg.Keep)
+	}
 	if cfg.Store != nil && h.Save == nil {
 		return nil, errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
 	}
 	if cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage
+	}
+	if cfg.Keep == 0 {
+		cfg.Keep = defaultKeep
 	}
 	if cfg.RejoinWait <= 0 {
 		cfg.RejoinWait = defaultRejoinWait

@@ -73,8 +73,8 @@ func TestRoomLifecycle(t *testing.T) {
 	j.expect(t, "new 5 alice map", "join 5 alice", "message alice all", "join 5 bob", "message bob out", "leave 5 bob")
 	sent := c.await(t, 10)
 	for _, want := range []string{
-		"accepted 5 9", "joined 1", "all 5 9 but 0 to all", "all 5 9 but 1 to others", "user 5 9 alice to alice",
-		"session 1 1 to you", "session 1 1 perhaps", "acked 1 1", "joined 2", "close 2 4321 out you go",
+		"accepted 5 9", "joined 1", "all 5 9 but 0 to all", "all 5 9 but 1 to others", "session 1 2 to alice",
+		"session 1 3 to you", "session 1 1 perhaps", "acked 1 1", "joined 2", "close 2 4321 out you go",
 	} {
 		if !strings.Contains(strings.Join(sent, "\n")+"\n", want+"\n") {
 			t.Errorf("%q was not sent: %q", want, sent)
@@ -160,7 +160,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		if string(data) == "block" {
 			close(blocked)
 			<-detached
-			sendErr <- from.Send([]byte("into the void"))
+			sendErr <- from.Send([]byte("kept"))
 		}
 	}
 	b, _ := runBackend(t, BackendConfig{
@@ -179,7 +179,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	<-blocked
 	c.expect(t, "accepted 2 1", "joined 1", "joined 2")
 	a.resetConn()
-	if err := <-sendErr; !errors.Is(err, ErrDetached) {
+	if err := <-sendErr; err != nil {
 		t.Fatalf("a send on a broken tunnel: %v", err)
 	}
 	again := c.nextTunnel(t)

@@ -35,9 +35,9 @@
 // only after its commit, and the next backend skips committed messages. Without a store, number your messages
 // and save the last number with the room.
 //
-// Messages that a backend sent in the last seconds before its tunnel broke may be lost.
-// Clients of this package then call OnGap, so that the application can reload the room.
-// Legacy clients are closed with code 4409 and must reconnect.
+// A backend keeps each session's messages until the client has received them, and resends them after a broken connection.
+// A client calls OnGap if it has missed more than BackendConfig.Keep, or if its room has moved to another backend. The
+// application should then reload the room.
 //
 // Unreliable messages (SendUnreliable, BroadcastUnreliable) may be lost, but never arrive out of order. Sending them never
 // blocks. Use them for data that the next message replaces, such as positions.
@@ -52,7 +52,7 @@
 // # Limits
 //
 // A send fails with [ErrTooBig] for an oversized message and with [ErrGone] after the room or
-// session has ended. A backend's send fails with [ErrDetached] while the tunnel is down.
+// session has ended.
 // All queues are bounded. Under congestion, a backend's send blocks and a client's send
 // returns [ErrFull].
 //

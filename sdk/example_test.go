@@ -254,6 +254,7 @@ func (c *exampleTunnelNode) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, payload
 
 func (c *exampleTunnelNode) RoomAccepted(wire.RoomID, wire.Epoch) {}
 func (c *exampleTunnelNode) SessionAccepted(uint32)               { c.joined = true }
+func (c *exampleTunnelNode) Sequence(uint32, uint64, uint64)      {}
 func (c *exampleTunnelNode) Acked(uint32, uint64)                 {}
 func (c *exampleTunnelNode) Load(tunnel.Load)                     {}
 func (c *exampleTunnelNode) Leaving()                             {}

@@ -137,11 +137,11 @@ func TestRoomLoadsAfterItsGoneHandler(t *testing.T) {
 	}
 }
 
-// Messages that a room sends while the tunnel is down are lost, so the backend must report a gap to the affected sessions.
+// A node without wire.FeatureResume cannot ask for the messages that a room sent while the tunnel was down. The backend must
+// report a gap to the affected sessions.
 func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
-	c.heartbeatInterval.Store(int64(500 * time.Millisecond))
 	rooms, detached := make(chan *Room, 4), make(chan struct{}, 4)
 	outage, endOutage := context.WithCancel(t.Context())
 	defer endOutage()
@@ -165,9 +165,6 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 	for id := range 4 {
 		c.awaitLine(t, "joined "+string(rune('2'+id)))
 	}
-	for range 4 { // wait for several heartbeats, so that the node has acknowledged all earlier messages
-		<-c.heartbeats
-	}
 	a.resetConn()
 	<-detached
 	lost := []error{of[3].Broadcast([]byte("x")), of[4].SendUser("u", []byte("x")), nil}
@@ -175,7 +172,7 @@ func TestMessagesSentDuringABreakCauseAGap(t *testing.T) {
 		lost[2] = session.Send([]byte("x"))
 	}
 	for _, err := range lost {
-		if err != ErrDetached {
+		if err != nil {
 			t.Errorf("send returned %v", err)
 		}
 	}

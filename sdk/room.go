@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,6 @@ type Room struct {
 	up             tunnel.Uplink // the room's uplink on uplinkAtt
 	uplinkAtt      *attachment   // the most recent non-nil att
 	sessions       map[clientKey]*Session
-	broadcasted    bool           // Broadcast or SendUser has been called since the tunnel last closed
 	ended          []endedSession // recently ended sessions, oldest first
 	endedTruncated bool           // recordEnded has discarded at least one old entry
 	joining        *Session       // set while the Join handler runs
@@ -129,8 +129,8 @@ func (r *Room) Sessions() []*Session {
 	return all
 }
 
-// Broadcast sends a copy of data to every session in the room. It blocks while the tunnel is congested. It can return
-// [ErrDetached], [ErrGone] or [ErrTooBig].
+// Broadcast sends a copy of data to every session in the room. It blocks and resends like [Session.Send], and can
+// return [ErrGone] or [ErrTooBig].
 func (r *Room) Broadcast(data []byte) error { return r.broadcast(nil, data, false) }
 
 // BroadcastExcept is like [Room.Broadcast] but skips one session.
@@ -144,21 +144,49 @@ func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, 
 
 func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 	return r.send(nil, len(data), unreliable, func(up tunnel.Uplink) {
-		channel := uint32(0)
-		if except != nil && except.att == r.att {
-			channel = except.channel
+		var excluded []uint32
+		if except != nil {
+			excluded = except.openChannels()
 		}
-		up.ToAll(channel, data, unreliable)
-		// The node broadcasts only to sessions that have joined, so send the joining session its own copy.
-		if s := r.joining; s != nil && s != except && s.att == r.att && !s.joined && !s.kicked && !s.left {
-			s.sendLocked(up, data, unreliable)
+		oneFrame := r.att != nil && len(excluded) <= 1 // a frame can exclude only one channel
+		if oneFrame {
+			channel := uint32(0)
+			if len(excluded) > 0 {
+				channel = excluded[0]
+			}
+			up.ToAll(channel, data, unreliable)
+		}
+		if unreliable {
+			if s := r.joining; s != nil && s != except && !s.joined && s.isPresent() {
+				s.sendLocked(data, true)
+			}
+			return
+		}
+		shared, limit := bytes.Clone(data), r.keepLimit()
+		for _, s := range r.sessions {
+			switch {
+			case s == except || !s.isPresent():
+			case s.joined && oneFrame: // the node broadcasts only to sessions that have joined
+				s.sent.add(shared, limit)
+			default:
+				s.sendReliable(shared)
+			}
 		}
 	})
 }
 
+// isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
+func (s *Session) isPresent() bool { return (s.joined || s == s.room.joining) && !s.kicked && !s.left }
+
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
-	return r.send(nil, len(data), false, func(up tunnel.Uplink) { up.ToUser(user, data) })
+	return r.send(nil, len(data), false, func(tunnel.Uplink) {
+		for _, s := range r.sessions {
+			if s.client.user == user && s.isPresent() {
+				s.sendLocked(data, false)
+			}
+		}
+	})
 }
 
 // Flush writes all messages sent so far, without waiting for the handler to return.
@@ -217,21 +245,16 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Up
 		case r.phase == phaseGone, r.phase == phaseReleasing, to != nil && (to.left || to.kicked):
 			r.mu.Unlock()
 			return ErrGone
-		case r.att == nil, to != nil && to.att != r.att: // the room or the session has not resumed yet
-			if !unreliable {
-				r.recordMissed(to)
-			}
+		case r.att == nil: // write only keeps the message
+			write(r.up)
 			r.mu.Unlock()
-			return ErrDetached
+			return nil
 		}
 		var wait <-chan struct{}
 		if !unreliable {
 			wait = r.up.Admit(n)
 		}
 		if wait == nil {
-			if to == nil && !unreliable {
-				r.broadcasted = true
-			}
 			write(r.up)
 			att, running := r.att, r.running
 			r.mu.Unlock()
@@ -246,16 +269,6 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Up
 		r.mu.Unlock()
 		att.tun.Flush()
 		<-wait // also closed when the tunnel closes
-	}
-}
-
-// recordMissed records a failed send, so that the session is notified of a gap when it resumes. A nil session stands for all
-// sessions. The caller holds r.mu.
-func (r *Room) recordMissed(to *Session) {
-	if to == nil {
-		r.broadcasted = true
-	} else {
-		to.mayHaveGap = true
 	}
 }
 
@@ -315,17 +328,9 @@ func (r *Room) resume(att *attachment) {
 	r.channels = nil
 }
 
-// suspend detaches the room from a closed tunnel, and marks the sessions that may have missed messages. If the room is not
-// active, suspend evicts it and returns false.
+// suspend detaches the room from a closed tunnel. If the room is not active, suspend evicts it and returns false.
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
-	if r.att != nil {
-		lost := !r.att.tun.AllDelivered(r.up)
-		for _, s := range r.sessions {
-			s.mayHaveGap = lost || (s.mayHaveGap || r.broadcasted) && s.att != r.att
-		}
-		r.broadcasted = false
-	}
 	r.att = nil
 	keep = r.phase == phaseActive
 	r.mu.Unlock()

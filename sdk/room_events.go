@@ -3,6 +3,7 @@ package sdk
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/lease"
@@ -20,6 +21,8 @@ const (
 	evUnreliable                      // an unreliable message arrived
 	evClose                           // a session ends
 	evExpireSessions                  // RejoinWait has expired
+	evExpireSession                   // RejoinWait has expired for a client that lost its connection
+	evRepeat                          // a client lacks messages
 	evDo                              // Do was called
 	evMove                            // the node asks the backend to save and release the room
 	evSave                            // a scheduled commit is due
@@ -30,7 +33,7 @@ const (
 // event is one entry of a room's inbox. Its payload is Room.arena[from:to].
 type event struct {
 	kind        eventKind
-	confirmed   bool // evOpen: the join was already confirmed to the node
+	mayResume   bool // evClose: the client has lost its connection
 	initialized bool // evGone: NewRoom or Load had succeeded
 	channel     uint32
 	att         *attachment
@@ -135,6 +138,10 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		r.handleClose(e)
 	case evExpireSessions:
 		r.expireSessions(e.att)
+	case evExpireSession:
+		r.removeSession(e.session, func() bool { return e.session.binds != e.seq })
+	case evRepeat:
+		r.resend(e)
 	case evDo:
 		e.done <- r.handleDo(e.do)
 	case evMove:
@@ -194,9 +201,10 @@ func (r *Room) joinOrResume(e *event) {
 		before, ok := r.findEndedSession(s.client)
 		s.lastHandled = max(s.lastHandled, before.lastHandled)
 		// Report a gap if the client stayed connected between its two sessions, because the client missed the broadcasts in
-		// between. Assume a gap if the previous session may have been dropped from r.ended.
-		if current && (ok && before.conn == s.conn || !ok && r.endedTruncated && s.resumed) {
-			r.up.Gap(e.channel, s.lastSent+1)
+		// between. Assume a gap if the previous session may have been dropped from r.ended. A node with
+		// wire.FeatureResume detects the new session by its numbers.
+		if current && !e.att.tun.Resumes() && (ok && before.conn == s.conn || !ok && r.endedTruncated && s.resumed) {
+			r.up.Gap(e.channel, s.sent.last+1)
 		}
 	}
 	r.mu.Unlock()
@@ -220,11 +228,12 @@ func (r *Room) joinOrResume(e *event) {
 		}
 	}
 	r.withUplink(e.att, func(up tunnel.Uplink) {
-		if !s.left && !s.kicked {
-			s.joined = true
-			if !e.confirmed {
-				up.Join(e.channel)
-			}
+		if s.left || s.kicked || s.joined {
+			return
+		}
+		s.joined = true
+		for _, channel := range s.openChannels() { // bindSession confirms later channels
+			up.Join(channel)
 		}
 	})
 	r.mu.Lock()
@@ -347,17 +356,23 @@ func (r *Room) sendAcks() {
 	r.pendingAcks = r.pendingAcks[:0]
 }
 
-// handleClose closes the event's channel. It also ends the session, unless the session has resumed on another channel.
+// handleClose closes the event's channel. It also ends the session, unless the client has resumed or may still resume.
 func (r *Room) handleClose(e *event) {
 	s := e.session
 	r.mu.Lock()
 	if r.att == e.att {
-		r.up.CloseSession(e.channel, s.lastSent+1, wire.CodeNormal, "")
+		r.up.CloseSession(e.channel, s.sent.last+1, wire.CodeNormal, "")
 	} else {
 		e.att.tun.CloseChannel(e.channel)
 	}
+	if s.att == e.att {
+		s.channels = slices.DeleteFunc(s.channels, func(channel uint32) bool { return channel == e.channel })
+		if e.mayResume && s.channel == e.channel && s.joined && !s.kicked {
+			r.awaitResume(s)
+		}
+	}
 	r.mu.Unlock()
-	r.removeSession(s, func() bool { return s.att != e.att || s.channel != e.channel })
+	r.removeSession(s, func() bool { return !s.kicked && (s.att != e.att || s.channel != e.channel) })
 }
 
 // removeSession removes s and calls Leave if s had joined. It does nothing if the resumed callback returns true. The
@@ -390,7 +405,7 @@ func (r *Room) expireSessions(att *attachment) {
 	var missing []*Session
 	if r.att == att {
 		for _, s := range r.sessions {
-			if s.att != att {
+			if s.att != att && s.att != nil {
 				missing = append(missing, s)
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -70,7 +69,6 @@ func TestLateOpenFromTheOldNodeKeepsTheSession(t *testing.T) {
 	a.Flush()
 	j.expect(t, "load 2", "join 2 u", "message u one")
 	c.awaitLine(t, "joined 1")
-	c.awaitLine(t, "gap 1") // while both channels were open, the backend's messages went to the old node
 	l.Data(here, 2, []byte("two"), false)
 	a.Flush()
 	j.expect(t, "message u two")
@@ -92,7 +90,7 @@ func TestRepliesGoToTheClientsCurrentNode(t *testing.T) {
 	l.Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(1), Next: 5, Resumed: true})
 	l.Data(here, 8, []byte("eight"), false)
 	a.Flush()
-	c.awaitLine(t, "session 1 1 eight")
+	c.awaitPrefix(t, "session 1 ")
 }
 
 // A client moves to another node while its room is loading. The backend must handle the messages from the old node in order,
@@ -162,12 +160,10 @@ func TestUnreliableMessagesDoNotWait(t *testing.T) {
 	}
 }
 
-// The backend uses acknowledged heartbeats to learn which messages have reached the node. After a reconnect, it reports a
-// gap only in rooms whose messages may not have arrived.
+// On a node without wire.FeatureResume, the backend reports a gap only to sessions that it has sent a message.
 func TestQuietSessionsMissNothing(t *testing.T) {
 	t.Parallel()
 	c := newTunnelNode(t)
-	c.heartbeatInterval.Store(int64(500 * time.Millisecond))
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{Message: func(_ *Room, from *Session, data []byte) {
 		_ = from.Send(data)
 	}})
@@ -181,9 +177,6 @@ func TestQuietSessionsMissNothing(t *testing.T) {
 	}
 	open(a)
 	c.awaitLine(t, "joined 1")
-	for range 4 { // wait for several heartbeats, so that the node has acknowledged all earlier messages
-		<-c.heartbeats
-	}
 	a.Downlink(3, 1).Data(busy, 1, []byte("hi"), false)
 	a.Flush()
 	c.awaitLine(t, "session 2 1 hi")

@@ -20,17 +20,18 @@ type Session struct {
 	client clientKey
 
 	// Guarded by room.mu.
-	att        *attachment // the tunnel on which the session's channel is open
-	conn       wire.ConnID // identifies the client's connection to its node
-	channel    uint32
-	firstSeq   uint64 // sequence number of the first message on channel
-	lastSent   uint64 // sequence number of the last message sent to the client
-	joined     bool
-	joinBody   []byte // encoded wire.JoinBody
-	mayHaveGap bool   // messages sent before the session resumed may be lost
-	kicked     bool   // Close was called
-	left       bool
-	resumed    bool // the client was reconnecting when it opened this session
+	att      *attachment // the tunnel of the session's channels; nil while the room waits for the client to reconnect
+	conn     wire.ConnID // identifies the client's connection to its node
+	channel  uint32      // the channel of the client's newest connection
+	channels []uint32    // all channels on att; a client has two while it switches nodes
+	binds    uint64      // number of channels so far
+	firstSeq uint64      // sequence number of the first message on channel
+	sent     sentMessages
+	joined   bool
+	joinBody []byte // encoded wire.JoinBody
+	kicked   bool   // Close was called
+	left     bool
+	resumed  bool // the client was reconnecting when it opened this session
 
 	// Owned by the tunnel's reader.
 	newestChannel *inboundChannel // head of the list of open channels, linked by prev
@@ -51,8 +52,8 @@ type clientKey struct {
 }
 
 // bindSession finds or creates a client's session and binds the session to o.Channel. If the session has already joined,
-// bindSession confirms the join to the node and returns true.
-func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, confirmed bool) {
+// bindSession confirms the join to the node.
+func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	client := clientKey{o.User, o.Client}
@@ -61,6 +62,9 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, conf
 			r.b.sessions.Add(1)
 		}
 		s = &Session{room: r, client: client, resumed: o.Resumed}
+		if o.Resumed {
+			s.sent.renumber()
+		}
 		if r.phase != phaseGone {
 			r.sessions[client] = s
 		}
@@ -70,18 +74,19 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session, conf
 	if r.name == "" && body.Decode(o.Join) == nil {
 		r.name = string(body.Room)
 	}
-	missed := s.mayHaveGap || r.broadcasted && s.att != att
+	if s.att != att {
+		s.channels = nil
+	}
+	s.channels, s.binds = append(s.channels, o.Channel), s.binds+1
 	if s.att != att || o.Next >= s.firstSeq { // ignore a late Open from the client's previous node
 		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
 	}
-	if !s.joined || s.kicked || r.uplinkAtt != att {
-		return s, false
+	if r.uplinkAtt == att {
+		if s.startChannel(att, o.Channel); s.joined {
+			r.up.Join(o.Channel)
+		}
 	}
-	if missed { // report the gap before any further message
-		r.up.Gap(o.Channel, s.lastSent+1)
-	}
-	r.up.Join(o.Channel)
-	return s, true
+	return s
 }
 
 // skipSession discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
@@ -95,7 +100,7 @@ func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
 	s.left = true // makes joinOrResume skip the session's queued evOpen event
 	delete(r.sessions, s.client)
 	r.b.sessions.Add(-1)
-	r.up.CloseSession(channel, s.lastSent+1, wire.CodeNormal, "")
+	r.up.CloseSession(channel, s.sent.last+1, wire.CodeNormal, "")
 	return true
 }
 
@@ -147,16 +152,12 @@ func (r *Room) findEndedSession(client clientKey) (_ endedSession, ok bool) {
 	return endedSession{}, false
 }
 
-// rebindSession moves a session from a closed channel to another of its channels. It reports a gap, because messages on the closed
-// channel may be lost.
+// rebindSession moves a session from a closed channel to another of its channels.
 func (r *Room) rebindSession(s *Session, att *attachment, ended uint32, to *inboundChannel) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.att == att && s.channel == ended {
 		s.conn, s.channel, s.firstSeq = to.conn, to.channel, 0
-		if r.uplinkAtt == att {
-			r.up.Gap(to.channel, s.lastSent+1)
-		}
 	}
 }
 
@@ -203,8 +204,8 @@ func (s *Session) Resumed() bool { return s.resumed }
 // Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }
 
-// Send sends a copy of data to the client. It blocks while the tunnel is congested. It can return [ErrDetached], [ErrGone]
-// or [ErrTooBig].
+// Send sends a copy of data to the client. It blocks while the tunnel is congested. The backend keeps the message until
+// the client has received it, and resends it after a broken connection. Send can return [ErrGone] or [ErrTooBig].
 func (s *Session) Send(data []byte) error { return s.send(data, false) }
 
 // SendUnreliable sends a message that may be lost, for example under congestion. The message may overtake reliable messages,
@@ -213,21 +214,22 @@ func (s *Session) Send(data []byte) error { return s.send(data, false) }
 func (s *Session) SendUnreliable(data []byte) error { return s.send(data, true) }
 
 func (s *Session) send(data []byte, unreliable bool) error {
-	return s.room.send(s, len(data), unreliable, func(up tunnel.Uplink) { s.sendLocked(up, data, unreliable) })
+	return s.room.send(s, len(data), unreliable, func(tunnel.Uplink) { s.sendLocked(data, unreliable) })
 }
 
-// sendLocked sends one message. Only reliable messages advance the sequence number. The caller holds s.room.mu.
-func (s *Session) sendLocked(up tunnel.Uplink, data []byte, unreliable bool) {
+// sendLocked sends one message. The caller holds s.room.mu.
+func (s *Session) sendLocked(data []byte, unreliable bool) {
 	if !unreliable {
-		s.lastSent++
+		s.sendReliable(s.sent.copy(data))
+	} else if len(s.openChannels()) > 0 {
+		s.room.up.ToSession(s.channel, 0, data, true)
 	}
-	up.ToSession(s.channel, s.lastSent, data, unreliable)
 }
 
 // Close disconnects the client with the given code and reason. The reason is limited to 123 bytes. Messages already sent to
 // the session are delivered first, and later messages from it are dropped. Leave is called if the session had joined.
 //
-// Close returns [ErrGone] if the session is already closed, and [ErrDetached] if it is not attached to a tunnel.
+// Close returns [ErrGone] if the session is already closed, and [ErrDetached] until it has resumed after a broken tunnel.
 func (s *Session) Close(code wire.Code, reason string) error {
 	r := s.room
 	r.mu.Lock()
@@ -235,13 +237,15 @@ func (s *Session) Close(code wire.Code, reason string) error {
 	case s.left || s.kicked:
 		r.mu.Unlock()
 		return ErrGone
-	case r.att == nil || s.att != r.att:
+	case r.att == nil || s.att != r.att && s.att != nil:
 		r.mu.Unlock()
 		return ErrDetached
 	}
 	s.kicked = true
 	att, channel := r.att, s.channel
-	r.up.CloseSession(channel, s.lastSent+1, code, reason)
+	for _, channel := range s.openChannels() {
+		r.up.CloseSession(channel, s.sent.last+1, code, reason)
+	}
 	running := r.running
 	r.mu.Unlock()
 	if first, _ := r.push(event{kind: evClose, att: att, session: s, channel: channel}, nil); first {

@@ -114,6 +114,7 @@ type tunnelNode struct {
 	heartbeatInterval atomic.Int64                   // zero selects the default
 	stall             chan struct{}                  // if set, sink.ToSession blocks until this channel is closed
 	lease             atomic.Pointer[lease.Deadline] // if set, the node grants leases
+	resumes           atomic.Bool                    // if set, the node offers wire.FeatureResume
 	heartbeats        chan struct{}                  // receives a value for each backend heartbeat
 }
 
@@ -160,7 +161,7 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 			nc = tls.Server(nc, c.tlsConfig)
 		}
 		cfg := tunnel.Default()
-		cfg.Linger = 200 * time.Millisecond
+		cfg.Linger, cfg.AllowResume = 200*time.Millisecond, c.resumes.Load
 		if cfg.NodeLease = c.lease.Load(); cfg.NodeLease != nil {
 			cfg.BackendLease = 400 * time.Millisecond
 		}
@@ -254,6 +255,10 @@ func (s *sink) Acked(ch uint32, seq uint64) {
 	if !s.quiet {
 		s.record("acked %d %d", ch, seq)
 	}
+}
+
+func (s *sink) Sequence(ch uint32, next, first uint64) {
+	s.record("sequence %d %d from %d", ch, next, first)
 }
 
 func (s *sink) Repeat(ch uint32, seq uint64) { s.record("repeat %d %d", ch, seq) }

@@ -80,6 +80,9 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		t.sendClose(wire.CodeVersion.String())
 		return nil, nil, newError(ReasonVersion, err)
 	}
+	if cfg.AllowResume != nil && !cfg.AllowResume() {
+		hello.Features &^= wire.FeatureResume
+	}
 	reg, credit, err := readNativeRegistration(r, &cfg)
 	if err != nil {
 		t := newNative(c, hello, window)

@@ -24,6 +24,10 @@ type Handler interface {
 	// Closed is called once when the node closes a session, even if this end closed the session first. Reply with
 	// Uplink.CloseSession after sending the session's last message.
 	Closed(channel uint32, seq uint64, code wire.Code)
+	// Acked is called when the client has received the messages up to seq.
+	Acked(channel uint32, seq uint64)
+	// Repeat is called when the client lacks the messages from seq on. Reply with Uplink.Sequence and the messages.
+	Repeat(channel uint32, seq uint64)
 	// Released is called when the node confirms an Uplink.Release.
 	Released(room wire.RoomID, epoch wire.Epoch)
 	// NotOwner is called when the room has moved to another backend.
@@ -38,8 +42,9 @@ type Handler interface {
 // All methods except Run are safe for concurrent use.
 type Attachment struct {
 	*connMux
-	backend wire.BackendID
-	gen     wire.Gen
+	backend  wire.BackendID
+	gen      wire.Gen
+	features wire.Features
 
 	longestLease time.Duration   // 0 if the node grants no leases
 	deadline     *lease.Deadline // nil until Renew is called
@@ -118,7 +123,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	if err := ours.Check(answer); err != nil {
 		return nil, newError(ReasonVersion, err)
 	}
-	return newAttachment(c, &f)
+	return newAttachment(c, answer.Features, &f)
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
@@ -137,7 +142,7 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 	return c.w.Flush()
 }
 
-func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
+func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment, error) {
 	var body wire.RegisteredBody
 	if f.Type != wire.Registered {
 		return nil, newError(ReasonType, fmt.Errorf("read registration reply: got %v frame, want %v", f.Type, wire.Registered))
@@ -153,7 +158,7 @@ func newAttachment(c *conn, f *wire.Frame) (*Attachment, error) {
 		c.cfg.Heartbeat, c.cfg.NativeIdle = beat, beats*beat
 	}
 	return &Attachment{
-		connMux: newConnMux(c, int(min(body.Credit, 64<<20))), backend: body.Backend, gen: body.Gen,
+		connMux: newConnMux(c, int(min(body.Credit, 64<<20))), backend: body.Backend, gen: body.Gen, features: features,
 		longestLease: time.Duration(body.LeaseMs) * time.Millisecond,
 	}, nil
 }
@@ -186,15 +191,8 @@ func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
 	return Uplink{a.findOrCreateRoom(room, epoch)}
 }
 
-// AllDelivered reports whether the frames sent on u are known to have reached the node. A frame counts as delivered once the
-// node has acknowledged a heartbeat from 1.5 heartbeat intervals later.
-// Call AllDelivered only after the tunnel has ended.
-func (a *Attachment) AllDelivered(u Uplink) bool {
-	b := a.w.Acquire()
-	lastSent := u.room.lastSent
-	a.w.Release(b)
-	return a.ackedHeartbeat.Load()-lastSent > int64(a.cfg.Heartbeat)*3/2
-}
+// Resumes reports whether the node supports wire.FeatureResume.
+func (a *Attachment) Resumes() bool { return a.features&wire.FeatureResume != 0 }
 
 func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	switch f.Type {

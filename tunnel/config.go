@@ -37,6 +37,8 @@ type Config struct {
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
 	// read Registration.Holds, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
+	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
+	AllowResume func() bool
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
 	OnWrongPort func(local net.Addr)
 	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, Admit makes senders wait.

@@ -14,6 +14,7 @@ import (
 type connMux struct {
 	*mux
 	c              *conn
+	lastHeartbeat  atomic.Int64 // sequence number of the last heartbeat sent, or 0
 	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat
 	rtt            atomic.Int64
 	load           func() Load // supplies the load report for heartbeats; nil at the node's end
@@ -77,7 +78,6 @@ func (m *connMux) queueHeartbeat() {
 		load := m.load()
 		f.Size, f.Index = load.Permille, load.Sessions
 	}
-	// Update lastHeartbeat before sending. Otherwise AllDelivered could count a later frame as acknowledged.
 	m.lastHeartbeat.Store(int64(f.Seq))
 	m.sendControl(&f)
 }

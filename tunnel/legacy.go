@@ -300,6 +300,10 @@ func (r *legacyRoom) wake() {
 	r.wait = nil
 }
 
+func (r *legacyRoom) Ack(*Session, uint64) {}
+
+func (r *legacyRoom) Repeat(*Session, uint64) {}
+
 func (r *legacyRoom) Released() {}
 
 func (r *legacyRoom) NotOwner() {}

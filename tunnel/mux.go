@@ -27,9 +27,8 @@ type mux struct {
 	unfinishedBytes int        // total size of the messages that are partly sent
 	largeWaiters    []*muxRoom // rooms waiting to start a fragmented message
 
-	lastHeartbeat atomic.Int64 // sequence number of the last heartbeat sent, or 0
-	needsSchedule atomic.Bool  // set if a room has frames to send or a blocked sender, so that Flush calls schedule
-	urgent        atomic.Bool  // set if FlushUrgent must write the batch immediately
+	needsSchedule atomic.Bool // set if a room has frames to send or a blocked sender, so that Flush calls schedule
+	urgent        atomic.Bool // set if FlushUrgent must write the batch immediately
 
 	chans struct {
 		sync.Mutex
@@ -80,7 +79,7 @@ func (m *mux) findOrCreateRoom(room wire.RoomID, epoch wire.Epoch) *muxRoom {
 	if old != nil && old.epoch == epoch {
 		return old
 	}
-	r := &muxRoom{m: m, id: room, epoch: epoch, credit: m.peerWindow, lastSent: nothingSent}
+	r := &muxRoom{m: m, id: room, epoch: epoch, credit: m.peerWindow}
 	if old != nil && old.epoch > epoch {
 		r.ended.Store(true)
 		return r

@@ -565,28 +565,3 @@ func emptyMessagesTakeCredit(t *testing.T, p *pair) {
 	p.far.Flush()
 	await(sent - limit)
 }
-
-// A message counts as delivered once the node has acknowledged two later heartbeats.
-func TestHeartbeatAcksConfirmArrival(t *testing.T) {
-	p := nativePair(t, testConfig(), Registration{})
-	beat := int64(testConfig().Heartbeat)
-	up := p.backend.Uplink(5, 9)
-	arrived := func(answered int64) bool {
-		p.backend.ackedHeartbeat.Store(answered)
-		return p.backend.AllDelivered(up)
-	}
-	p.backend.lastHeartbeat.Store(10 * beat)
-	up.ToAll(0, []byte("hi"), false)
-	if arrived(10*beat) || arrived(11*beat) || !arrived(12*beat) {
-		t.Error("the message counts as arrived too early or too late")
-	}
-	p.backend.Close("over")
-	p.backendRun.awaitReason(t)
-	if !arrived(12 * beat) {
-		t.Error("the end of the tunnel has changed the result of AllDelivered")
-	}
-	up.ToAll(0, []byte("ho"), false)
-	if arrived(100 * beat) {
-		t.Error("a message counts as arrived that was sent after the tunnel had ended")
-	}
-}

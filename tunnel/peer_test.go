@@ -141,6 +141,10 @@ func (n *recorder) Gap(ch uint32)                            { n.record("gap %d"
 func (n *recorder) Repeat(ch uint32, seq uint64)             { n.record("repeat %d %d", ch, seq) }
 func (n *recorder) Pause(ch uint32)                          { n.record("pause %d", ch) }
 
+func (n *recorder) Sequence(ch uint32, next, first uint64) {
+	n.record("sequence %d %d from %d", ch, next, first)
+}
+
 func (n *recorder) Flush() {
 	if f := n.onFlush.Load(); f != nil {
 		(*f)()

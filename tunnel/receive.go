@@ -106,7 +106,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
 		if first, isReply := m.closeRemote(f.Channel); first && !isReply {
 			sink.CloseSession(f.Channel, f.Code, f.Payload)
 		}
-	case wire.Accept, wire.Ack, wire.Repeat, wire.Gap:
+	case wire.Accept, wire.Ack, wire.Repeat, wire.Gap, wire.Sequence:
 		if m.checkChannel(f.Channel) {
 			handleSessionFrame(f, sink)
 		}
@@ -187,6 +187,8 @@ func handleSessionFrame(f *wire.Frame, sink Sink) {
 		sink.Acked(f.Channel, f.Seq)
 	case wire.Gap:
 		sink.Gap(f.Channel)
+	case wire.Sequence:
+		sink.Sequence(f.Channel, f.Seq, f.Index)
 	default:
 		sink.Repeat(f.Channel, f.Seq)
 	}
@@ -228,7 +230,9 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 	case wire.RoomStore, wire.Handled:
 		return handleMoveFrame(f, h)
 	case wire.Ack:
-		// The backend keeps no sent messages, so it ignores acknowledgements.
+		h.Acked(f.Channel, f.Seq)
+	case wire.Repeat:
+		h.Repeat(f.Channel, f.Seq)
 	default:
 		return m.handleCredit(f)
 	}

@@ -2,7 +2,6 @@ package tunnel
 
 import (
 	"encoding/binary"
-	"math"
 	"slices"
 	"sync/atomic"
 
@@ -22,7 +21,6 @@ type muxRoom struct {
 	credit        int
 	sendingSize   int      // size of the message that is partly sent, or 0
 	waitsForLarge bool     // whether the room is in m.largeWaiters
-	lastSent      int64    // value of m.lastHeartbeat when the room last sent a frame
 	seq           uint64   // sequence number of the last Broadcast or NewRoom; identifies a message's fragments
 	next          *muxRoom // next room in the m.ready list
 	wait          chan struct{}
@@ -38,20 +36,11 @@ type muxRoom struct {
 // second is the message size for a first fragment, and 0 otherwise.
 const recordHeader = 8
 
-const (
-	// nothingSent is the value of muxRoom.lastSent until the room sends its first frame.
-	nothingSent = math.MinInt64 / 2
-	// frameDropped is the value of muxRoom.lastSent after a frame was dropped. It makes AllDelivered return false.
-	frameDropped = math.MaxInt64
-)
-
 // sendFrame sends a frame that needs no credit, in order with the room's messages.
 func (r *muxRoom) sendFrame(f *wire.Frame) {
 	b := r.m.w.Acquire()
 	if r.isOpen() {
 		b = r.appendOrQueue(b, f, 0)
-	} else if lossCausesGap(f.Type) {
-		r.lastSent = frameDropped
 	}
 	r.m.w.Release(b)
 }
@@ -102,9 +91,6 @@ func (r *muxRoom) dropQueue() {
 // nothing to send. The caller holds the write lock.
 func (r *muxRoom) shutdown() {
 	r.ended.Store(true)
-	if r.head < len(r.queue) {
-		r.lastSent = frameDropped
-	}
 	r.dropQueue()
 	r.finishLargeMessage()
 	if r.wait != nil {
@@ -183,6 +169,14 @@ func (r *muxRoom) Open(s *Session) {
 
 func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
 	r.sendClose(&wire.Frame{Type: wire.Close, Channel: s.Channel, Seq: seq, Code: code})
+}
+
+func (r *muxRoom) Ack(s *Session, seq uint64) {
+	r.m.sendControl(&wire.Frame{Type: wire.Ack, Channel: s.Channel, Seq: seq})
+}
+
+func (r *muxRoom) Repeat(s *Session, seq uint64) {
+	r.m.sendControl(&wire.Frame{Type: wire.Repeat, Channel: s.Channel, Seq: seq})
 }
 
 func (r *muxRoom) Released() { r.endAndNotify(wire.RoomReleased) }

@@ -76,9 +76,6 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	defer func() { r.m.w.Release(b) }()
 	unreliable := f.Flags&wire.Unreliable != 0
 	if !r.isOpen() {
-		if !unreliable {
-			r.lastSent = frameDropped
-		}
 		return
 	}
 	if f.Type == wire.Data && !r.m.isChannelOpen(f.Channel) {
@@ -126,7 +123,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 	}
 	r.m.cfg.Counters.countSent(Native)
 	if r.head == len(r.queue) && r.m.hasSpace(len(b)) && r.canSendFrame(cost, total) {
-		r.recordSent(cost, total, f.Type, f.Flags)
+		r.recordSent(cost, total, f.Flags)
 		r.m.markUrgent()
 		return wire.AppendFrame(pipe.Grow(b, size), f)
 	}
@@ -162,11 +159,8 @@ func (r *muxRoom) canSendFrame(cost, total int) bool {
 }
 
 // recordSent updates the credit and the fragment accounting for a frame that enters the batch.
-func (r *muxRoom) recordSent(cost, total int, t wire.Type, flags wire.Flags) {
+func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 	r.credit -= cost
-	if lossCausesGap(t) {
-		r.lastSent = r.m.lastHeartbeat.Load()
-	}
 	switch {
 	case total > 0:
 		r.sendingSize = total
@@ -176,10 +170,6 @@ func (r *muxRoom) recordSent(cost, total int, t wire.Type, flags wire.Flags) {
 		r.finishLargeMessage()
 	}
 }
-
-// lossCausesGap reports whether a client could miss data if a frame of type t is lost. Losing an Accept or RoomAccept is
-// harmless, because the backend resends them after reconnecting.
-func lossCausesGap(t wire.Type) bool { return t != wire.Accept && t != wire.RoomAccept }
 
 // appendUnreliable appends an unreliable message to the batch, or drops the message if the unsent bytes have reached
 // 2*highWater. Reliable messages start to queue at highWater, so unreliable messages can overtake them. The caller holds the
@@ -318,7 +308,7 @@ func (r *muxRoom) dequeue(b []byte) []byte {
 		}
 		b = append(pipe.Grow(b, len(frame)), frame...)
 		moved += len(frame)
-		r.recordSent(cost, total, wire.Type(frame[4]), wire.Flags(frame[5]))
+		r.recordSent(cost, total, wire.Flags(frame[5]))
 		r.head += recordHeader + len(frame)
 		r.m.queued -= recordHeader + len(frame)
 	}

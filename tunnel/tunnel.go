@@ -109,6 +109,10 @@ type Downlink interface {
 	// Close ends a session (UNSUBSCRIBE_USER on a legacy tunnel). seq is the sequence number that the session's next message
 	// would have had.
 	Close(s *Session, seq uint64, code wire.Code)
+	// Ack confirms that the client has received the messages up to seq. Call it only after Sink.Sequence.
+	Ack(s *Session, seq uint64)
+	// Repeat asks the backend to resend its messages, starting at seq. Call it only after Sink.Sequence.
+	Repeat(s *Session, seq uint64)
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})
@@ -175,6 +179,8 @@ type Sink interface {
 	Repeat(channel uint32, seq uint64)
 	// Gap is called when messages to a session may have been lost.
 	Gap(channel uint32)
+	// Sequence is called with the number of a session's next message. The backend can resend the messages from first on.
+	Sequence(channel uint32, next, first uint64)
 	// Load is called for each heartbeat with the backend's load report.
 	Load(load Load)
 	// Leaving is called when a native backend announces its shutdown.

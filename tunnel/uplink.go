@@ -86,6 +86,11 @@ func (u Uplink) Gap(channel uint32, next uint64) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Gap, Channel: channel, Seq: next, Index: next})
 }
 
+// Sequence states the number of a session's next message, and of the oldest message that the backend can resend.
+func (u Uplink) Sequence(channel uint32, next, first uint64) {
+	u.room.sendFrame(&wire.Frame{Type: wire.Sequence, Channel: channel, Seq: next, Index: first})
+}
+
 // Pause asks the client's node to stop forwarding a session's messages until the next Ack. It bypasses the room's queue.
 func (u Uplink) Pause(channel uint32) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Pause, Channel: channel})

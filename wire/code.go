@@ -46,7 +46,8 @@ const (
 	CodeTakenOver       Code = 4503
 )
 
-// CodeAbnormal indicates that a connection ended without a close code. It never appears on the wire.
+// CodeAbnormal indicates that a connection ended without a close code. Clients never receive it. In a Close frame
+// to a backend, it means that the client may resume the session.
 const CodeAbnormal Code = 1006
 
 // CodeInfo describes a close code.

@@ -41,9 +41,10 @@
 //	                  Any direction. Ends the sender's side of the channel, with its final seq. The peer replies with Close,
 //	                  which frees the channel number. On a tunnel or during the handshake, channel 0 ends the connection.
 //	 4 Ack            │ channel u32 │ seq u64 │
-//	                  B to O to E to C. Confirms that all messages up to seq were handled. C to E is reserved.
+//	                  B to O to E to C. Confirms that all messages up to seq were handled.
+//	                  E to O to B, after Sequence. Confirms that the client has received all messages up to seq.
 //	 5 Repeat         │ channel u32 │ seq u64 │
-//	                  Receiver to sender. Requests a resend, starting at seq.
+//	                  Receiver to sender. Requests a resend, starting at seq. B replies with Sequence and the messages.
 //	 6 Stale          │ channel u32 │ index u64 │
 //	                  O to E, reserved. The epoch or gen of the Open is older than O's table, which is at index.
 //	 7 Behind         │ channel u32 │ index u64 │
@@ -72,6 +73,7 @@
 //	17 Heartbeat      │ seq u64 │ index u64 │ size u32 │
 //	                  Any direction. A tunnel sends it every RegisteredBody.HeartbeatMs. From B, index is the session count
 //	                  and size is the load in permille. E sends it to C every second while E is not reading from C.
+//	                  From E to C, seq is the number of the last message, so that the reply acknowledges that message.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
 //	                  Echoes the seq of a Heartbeat, to measure the round trip. With FeatureLease, size extends B's lease to
 //	                  that many milliseconds after B sent the Heartbeat.
@@ -99,6 +101,9 @@
 //	30 Handled        │ room u64 │ epoch u64 │ client 16 │ index u64 │ user │
 //	                  With FeatureMoves. The room has handled this client's messages up to index. B sends it to O before
 //	                  RoomRelease. O sends it to the next B before the first Open.
+//	31 Sequence       │ channel u32 │ seq u64 │ index u64 │
+//	                  B to O to E, with FeatureResume. Starts each channel. The channel's next reliable Data or Broadcast has the
+//	                  number seq, and B can resend from index. From O, seq 0 excludes the session from broadcasts until Accept.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

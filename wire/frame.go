@@ -309,6 +309,7 @@ var layouts = [typeEnd]layout{
 	Pause:        {"pause", fChannel, 0},
 	RoomStore:    {"room_store", fRoom | fEpoch, 0},
 	Handled:      {"handled", fRoom | fEpoch | fClient | fIndex | fUser, 0},
+	Sequence:     {"sequence", fChannel | fSeq | fIndex, 0},
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

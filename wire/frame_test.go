@@ -91,6 +91,7 @@ var goldenFrames = []struct {
 		Frame{Type: Handled, Room: gRoom, Epoch: gEpoch, Client: clientIDOf(gClient), Index: 9, User: []byte("alice")},
 		"00000031 1e 00 0123456789abcdef 0000010000000203 " + gClient + " 0000000000000009 0005 616c696365",
 	},
+	{"sequence", Frame{Type: Sequence, Channel: 7, Seq: 9, Index: 8}, "00000016 1f 00 00000007 0000000000000009 0000000000000008"},
 }
 
 func clientIDOf(s string) (id ClientID) {
@@ -174,7 +175,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"nothing", "", ErrShort},
 		{"a type alone", "02", ErrShort},
 		{"type 0", "0000", ErrType},
-		{"a type after the last", "1f00", ErrType},
+		{"a type after the last", "2000", ErrType},
 		{"type 255", "ff00", ErrType},
 		{"an unknown flag", "0240 00000007 0000000000000009", ErrFlags},
 		{"a flag of another type", "0401 00000007 0000000000000009", ErrFlags},

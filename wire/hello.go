@@ -32,6 +32,10 @@ const FeatureLease Features = 4
 // FeatureMoves allows the frames RoomStore and Handled on a tunnel.
 const FeatureMoves Features = 8
 
+// FeatureResume allows the frames that resend a backend's messages on a tunnel: Sequence, and Ack and Repeat to the backend. A
+// client offers it if it drops a message that arrives on two connections.
+const FeatureResume Features = 16
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {
@@ -48,7 +52,7 @@ var (
 
 // OurHello returns the versions and features that this package supports.
 func OurHello() Hello {
-	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion | FeatureLease | FeatureMoves}
+	return Hello{Min: MinVersion, Max: MaxVersion, Features: FeatureBackendVersion | FeatureRegion | FeatureLease | FeatureMoves | FeatureResume}
 }
 
 // AppendHello appends the encoded hello to dst.

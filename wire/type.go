@@ -37,6 +37,7 @@ const (
 	Pause
 	RoomStore
 	Handled
+	Sequence
 	typeEnd
 )
 

@@ -125,6 +125,27 @@ func (s *remoteSession) forwardUnreliable(payload []byte) {
 	}
 }
 
+// Acked forwards a client's acknowledgement to the backend.
+func (in *Inbound) Acked(channel uint32, seq uint64) {
+	in.updateMember(channel, func(m *owner.Member) { m.Ack(seq) })
+}
+
+// Repeat asks the backend to resend its messages to a session.
+func (in *Inbound) Repeat(channel uint32, first uint64) {
+	in.updateMember(channel, func(m *owner.Member) { m.Repeat(first) })
+}
+
+// updateMember calls change inside Room.Update, if the session's backend numbers its messages.
+func (in *Inbound) updateMember(channel uint32, change func(m *owner.Member)) {
+	if s := in.session(channel); s != nil && s.room.Load() != nil {
+		s.room.Load().Update(func() {
+			if s.numbered {
+				change(s.member)
+			}
+		})
+	}
+}
+
 // pendingFlush collects the tunnels to flush and the acknowledgements to send after a batch of messages.
 type pendingFlush struct {
 	tunnels []room.Flusher

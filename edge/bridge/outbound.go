@@ -60,8 +60,8 @@ type channel struct {
 	ready   atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
 	closed  bool
 
-	// unreportedGap is set if messages to the client may have been lost between the two nodes. The backend cannot detect
-	// such a loss, so this node must notify the client.
+	// unreportedGap is set if messages to the client may have been lost between the two nodes. A backend without
+	// wire.FeatureResume cannot detect such a loss, so this node must notify the client.
 	unreportedGap bool
 }
 
@@ -87,6 +87,20 @@ func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 		c.next = seq + 1
 	}
 	c.route.downlink.Data(&c.session.Info, seq, payload, unreliable)
+}
+
+// Ack implements room.Channel.
+func (c *channel) Ack(seq uint64) {
+	if rt := c.route; !rt.closed.Load() {
+		rt.downlink.Ack(&c.session.Info, seq)
+		rt.room.FlushLater(rt.downlink.Conn)
+	}
+}
+
+// Repeat implements room.Channel.
+func (c *channel) Repeat(first uint64) {
+	c.route.downlink.Repeat(&c.session.Info, first)
+	c.route.room.FlushLater(c.route.downlink.Conn)
 }
 
 // Receive handles a batch of frames from the owner node.
@@ -203,7 +217,7 @@ func (c *channel) resume() {
 	c.session.Resume()
 	if c.unreportedGap {
 		c.unreportedGap = false
-		c.session.Gap()
+		c.session.SuspectGap()
 	}
 }
 
@@ -236,6 +250,18 @@ func (out *Outbound) Repeat(number uint32, first uint64) {
 // Gap notifies a client that it may have missed messages.
 func (out *Outbound) Gap(number uint32) {
 	out.updateChannel(number, func(c *channel) { c.session.Gap() })
+}
+
+// Sequence passes the backend's count to a session. The number 0 means that the backend's tunnel has ended.
+func (out *Outbound) Sequence(number uint32, next, first uint64) {
+	out.updateChannel(number, func(c *channel) {
+		if next == 0 {
+			c.session.Pause()
+			return
+		}
+		c.unreportedGap = false
+		c.session.Sequence(next, first)
+	})
 }
 
 // CloseSession disconnects a client that the owner node has removed.

@@ -52,7 +52,8 @@ type remoteSession struct {
 	info     tunnel.Session
 	joined   bool
 	accepted bool
-	ackIndex int // index of the session's latest entry in pendingFlush.acks
+	numbered bool // the backend has sent a Sequence frame
+	ackIndex int  // index of the session's latest entry in pendingFlush.acks
 }
 
 // Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
@@ -215,9 +216,17 @@ func (rr *remoteRoom) close() {
 	for _, s := range sessions {
 		s.unregister()
 		if r := s.room.Load(); r != nil {
-			r.Update(func() { s.leave(wire.CodeGoingAway) })
+			r.Update(func() { s.leave(s.lostCode()) })
 		}
 	}
+}
+
+// lostCode returns the close code for a session that has lost its flow. If possible, the backend lets the client resume.
+func (s *remoteSession) lostCode() wire.Code {
+	if s.numbered {
+		return wire.CodeAbnormal
+	}
+	return wire.CodeGoingAway
 }
 
 // join adds the session to the host of its room. It returns false if this node does not host the room.
@@ -297,6 +306,9 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 func (s *remoteSession) Pause() {
 	s.setAccepted(false)
 	s.parent.uplink.Pause(s.channel)
+	if s.numbered { // the peer must not count the broadcasts that other sessions receive before this one resumes
+		s.parent.uplink.Sequence(s.channel, 0, 0)
+	}
 	s.parent.in.flushSoon()
 }
 
@@ -316,6 +328,13 @@ func (s *remoteSession) Repeat(first uint64) {
 // Gap implements owner.Client.
 func (s *remoteSession) Gap() {
 	s.parent.uplink.Gap(s.channel, s.parent.in.lastSeq.Load()+1)
+	s.parent.in.flushSoon()
+}
+
+// Sequence implements owner.Client.
+func (s *remoteSession) Sequence(next, first uint64) {
+	s.numbered = true
+	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }
 

@@ -289,7 +289,9 @@ func (c *channel) Close(code wire.Code) {
 	switch accounts := &out.bridge.owner.Accounts; {
 	case !c.remove():
 	case c.route.closed.Load() || out.state.Load() != flowOpen:
-		accounts.LeaveLater(c.route.room, out.Process, &c.session.Info)
+		if code != wire.CodeAbnormal { // otherwise the backend ends the session if the client does not resume it
+			accounts.LeaveLater(c.route.room, out.Process, &c.session.Info)
+		}
 	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
 		accounts.Leave(out.Process, &c.session.Info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 		c.sendClose(code)

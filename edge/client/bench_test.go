@@ -20,7 +20,9 @@ type countingSession struct{ messages int }
 func (b *countingSession) Down([]byte) error { b.messages++; return nil }
 func (b *countingSession) Datagram([]byte)   {}
 func (b *countingSession) Flush()            {}
-func (b *countingSession) Leave()            {}
+func (*countingSession) Received(uint64)     {}
+func (*countingSession) Sweep()              {}
+func (b *countingSession) Leave(bool)        {}
 
 var transportKinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 

@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room. Down, Flush and Leave are called only from the goroutine that reads the
+// Session is a client's membership of a room. Down, Flush, Received and Leave are called only from the goroutine that reads the
 // connection.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
@@ -26,8 +26,13 @@ type Session interface {
 	// Datagram forwards an unreliable message on a best-effort basis. It must not block or retain payload. Any goroutine may
 	// call Datagram, even during Down or after Leave.
 	Datagram(payload []byte)
-	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended.
-	Leave()
+	// Received is called when a native client confirms that it has received the messages up to seq.
+	Received(seq uint64)
+	// Sweep is called once per ping interval, from another goroutine. It must not block.
+	Sweep()
+	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended. mayResume
+	// reports whether the client is expected to reconnect.
+	Leave(mayResume bool)
 }
 
 // Out is the sending side of a client's connection. It queues frames until Flush is called. Its methods never block and are
@@ -45,8 +50,11 @@ type Out interface {
 	// Lost notifies a native client that its messages in the range [from, to) were lost. It also acknowledges all earlier
 	// messages.
 	Lost(from, to uint64)
-	// Gap notifies a native client that it may have missed messages.
-	Gap()
+	// Gap notifies a native client that the messages to it in the range [from, next) are lost. If the range is empty, earlier
+	// messages may be lost. The next message gets the number next.
+	Gap(from, next uint64)
+	// RequestAck asks a native client to confirm the messages queued so far. The reply arrives as Session.Received.
+	RequestAck()
 	// Repeat asks a native client to resend its messages, starting at next.
 	Repeat(next uint64)
 	// RepeatPending reports whether the client has yet to act on a Repeat call. If so, Session.Down may drop its current
@@ -62,6 +70,8 @@ type Out interface {
 	Close(code wire.Code, reason string)
 	// Kick is like Close, but records the backend as the cause of the disconnect.
 	Kick(code wire.Code, reason string)
+	// Charge counts n more bytes against the memory budget, on behalf of the client. A negative n releases bytes.
+	Charge(n int)
 	// Info describes the client, with its current round-trip time.
 	Info() SessionInfo
 	// Queued returns the number of unsent bytes.
@@ -78,6 +88,8 @@ type JoinRequest struct {
 	Client  wire.ClientID // zero for legacy clients
 	Next    uint64        // sequence number of the client's next message; always 1 for legacy clients
 	Resumed bool          // whether the native client had an earlier session, on any node
+	Seen    uint64        // sequence number of the last message that a resumed client has received
+	Resumes bool          // whether the client supports wire.FeatureResume; other clients are sent a gap when they resume
 	Out     Out
 
 	BackendVersion string // version that the room's backend must have, or empty for any version

@@ -53,6 +53,7 @@ type client struct {
 	stackGrown  atomic.Bool   // the reader has forwarded a message, so its stack may have grown
 	wantRestart atomic.Bool   // the sweep has requested a new reader goroutine
 	midMessage  atomic.Bool   // part of an unfinished message arrived since the last sweep
+	sentGoAway  atomic.Bool   // the server has asked the client to connect to another node
 	closeCode   atomic.Uint32 // code from the first call to Close; 0 while the connection is open
 	closed      atomic.Pointer[closeDetails]
 }
@@ -155,7 +156,17 @@ func (c *client) leaveSession() {
 			c.srv.LogPanic(r)
 		}
 	}()
-	c.session.Leave()
+	c.session.Leave(c.mayResume())
+}
+
+// mayResume reports whether an SDK client would reconnect after this connection has ended. After GoAway, a client closes the
+// connection normally, and the close can reach the backend before the client's new session.
+func (c *client) mayResume() bool {
+	closed := c.closed.Load()
+	if closed != nil && closed.label == labelClient {
+		return c.sentGoAway.Load()
+	}
+	return closed == nil || closed.code.Reconnect() != wire.ReconnectNever
 }
 
 // teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
@@ -224,7 +235,7 @@ type transport interface {
 	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
 	// sendDatagram sends an unreliable message as a datagram. It returns false if the message must use the stream instead.
 	sendDatagram(payload []byte) bool
-	// appendControl appends a native control frame. For a Gap frame, it also fills in the sequence numbers.
+	// appendControl appends a native control frame. For a Heartbeat frame, it also fills in the sequence number.
 	appendControl(b []byte, f wire.Frame) []byte
 	// appendPing appends a frame that the client must reply to, if the protocol has pings.
 	appendPing(b []byte) []byte

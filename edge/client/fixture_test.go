@@ -73,7 +73,9 @@ func (s *fakeSession) Datagram(payload []byte) { s.got <- "datagram " + string(p
 
 func (s *fakeSession) Flush() { s.rt.flushes.Add(1) }
 
-func (s *fakeSession) Leave() {
+func (*fakeSession) Received(uint64) {}
+func (*fakeSession) Sweep()          {}
+func (s *fakeSession) Leave(bool) {
 	left := true
 	s.once.Do(func() { close(s.gone); left = false })
 	if left {

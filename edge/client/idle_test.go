@@ -20,7 +20,9 @@ type idleSession struct{}
 func (idleSession) Down([]byte) error { return nil }
 func (idleSession) Datagram([]byte)   {}
 func (idleSession) Flush()            {}
-func (idleSession) Leave()            {}
+func (idleSession) Received(uint64)   {}
+func (idleSession) Sweep()            {}
+func (idleSession) Leave(bool)        {}
 
 func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) {
 	q.Out.Registered()

@@ -104,7 +104,7 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	hs.requestRoom(claims, room, "native")
 	r := &hs.request
 	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
-	r.BackendVersion = string(body.BackendVersion)
+	r.BackendVersion, r.Seen, r.Resumes = string(body.BackendVersion), n.sent, n.resumes()
 	if c.room != room.String() {
 		r.RoomName = c.room
 	}
@@ -114,11 +114,13 @@ func (n *native) appendJoined(b []byte) []byte {
 	var space [64]byte
 	body := wire.ConnectedBody{Room: n.c.expiry.room, Next: n.expectedSeq, Down: n.sent + 1}
 	b = n.appendFrame(b, &wire.Frame{Type: wire.Connected, Payload: body.Append(space[:0])})
-	if n.resumed {
-		b = n.appendControl(b, wire.Frame{Type: wire.Gap}) // messages to the previous session may be lost, and this node cannot resend them
+	if n.resumed && !n.resumes() {
+		b = n.appendFrame(b, &wire.Frame{Type: wire.Gap, Index: body.Down, Seq: body.Down})
 	}
 	return b
 }
+
+func (n *native) resumes() bool { return n.hello.Features&wire.FeatureResume != 0 }
 
 func (n *native) appendPing(b []byte) []byte {
 	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat})

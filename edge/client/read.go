@@ -237,8 +237,9 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		return n.handleData(f)
 	case wire.Heartbeat:
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
-	case wire.HeartbeatAck, wire.Ack, wire.Repeat, wire.GoAway:
-		// These frames only keep the connection alive. The node stores no sent messages, so it has none to free or resend.
+	case wire.HeartbeatAck:
+		c.session.Received(f.Seq)
+	case wire.Ack, wire.Repeat, wire.GoAway: // these frames only keep the connection alive
 	case wire.Token:
 		return c.refreshToken(f.Payload)
 	case wire.Close:

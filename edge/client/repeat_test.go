@@ -53,7 +53,7 @@ func TestClientRepeatsFromTheRequestedNumber(t *testing.T) {
 			t.Fatalf("session received %q, want %q", got, want)
 		}
 	}
-	s.out.Gap()
+	s.out.Gap(1, 1)
 	s.out.Repeat(2)
 	s.out.Flush()
 	close(held)

@@ -450,10 +450,7 @@ func TestNative(t *testing.T) {
 			if err := connected.Decode(f.Payload); err != nil || connected.Next != 10 || connected.Down != 6 {
 				t.Errorf("resumed as %+v %v", connected, err)
 			}
-			if f := c.n.readFrame(); f.Type != wire.Gap || f.Seq != 6 || f.Index != 6 {
-				t.Errorf("got %v %d %d", f.Type, f.Seq, f.Index)
-			}
-			if s := w.awaitSession(); !s.r.Resumed || s.r.Next != 10 {
+			if s := w.awaitSession(); !s.r.Resumed || s.r.Next != 10 || s.r.Seen != 5 || !s.r.Resumes {
 				t.Errorf("joined %+v", s.r)
 			}
 			c.send(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Seq: 10, Code: wire.CodeNormal}))

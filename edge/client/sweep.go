@@ -76,6 +76,7 @@ func (w *timingWheel) advance(f func(*client)) {
 func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
+	c.session.Sweep()
 	if c.midMessage.Swap(false) {
 		c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}

@@ -126,7 +126,13 @@ func (c *client) Lost(from, to uint64) {
 	c.queueControl(wire.Frame{Type: wire.Lost, Index: from, Seq: to})
 }
 
-func (c *client) Gap() { c.queueControl(wire.Frame{Type: wire.Gap}) }
+func (c *client) Gap(from, next uint64) {
+	c.queueControl(wire.Frame{Type: wire.Gap, Index: from, Seq: next})
+}
+
+func (c *client) RequestAck() { c.queueControl(wire.Frame{Type: wire.Heartbeat}) }
+
+func (c *client) Charge(n int) { c.pc.Charge(n) }
 
 func (c *client) Repeat(next uint64) { c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next}) }
 
@@ -135,7 +141,7 @@ func (c *client) RepeatPending() bool { return c.transport.repeatPending() }
 func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
 
 func (c *client) Heartbeat() {
-	c.queueControl(wire.Frame{Type: wire.Heartbeat})
+	c.RequestAck()
 	c.Flush()
 }
 
@@ -162,8 +168,12 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 		n.acked.Store(f.Seq - 1)
 	case wire.Repeat:
 		n.repeatFrom.Store(f.Seq)
-	case wire.Gap: // any message sent so far may be lost
-		f.Seq, f.Index = n.sent+1, n.sent+1
+	case wire.Gap:
+		n.sent = f.Seq - 1
+	case wire.Heartbeat: // the client echoes the number after it has read all earlier frames
+		f.Seq = n.sent
+	case wire.GoAway:
+		n.c.sentGoAway.Store(true)
 	}
 	return n.appendFrame(b, &f)
 }

@@ -23,6 +23,8 @@ type Client interface {
 	Repeat(first uint64)
 	// Gap notifies the client that it may have missed messages.
 	Gap()
+	// Sequence is called with the number of the backend's next message. The backend can resend the messages from first on.
+	Sequence(next, first uint64)
 	// Kick disconnects the client.
 	Kick(code wire.Code, reason string)
 }
@@ -169,6 +171,7 @@ func (m *Member) Close(code wire.Code) {
 	switch accounts, p := &h.owner.Accounts, h.backend.Process; {
 	case !m.remove():
 	case p.Native && !m.announced && !m.info.Resumed: // the backend never saw the session
+	case !wasOpen && code == wire.CodeAbnormal: // the backend ends the session if the client does not resume it
 	case !wasOpen || h.load != nil || h.tunnel.syncing.Load():
 		accounts.LeaveLater(h.room, p, m.info)
 	case accounts.Leave(p, m.info, h.tunnel.Attachment):

@@ -44,6 +44,22 @@ func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }
 
+// Ack implements room.Channel.
+func (m *Member) Ack(seq uint64) {
+	if h := m.host; m.state == memberOpen {
+		h.downlink.Ack(m.info, seq)
+		h.room.FlushLater(h.downlink.Conn)
+	}
+}
+
+// Repeat implements room.Channel. Without a tunnel it does nothing, because the next channel starts with the backend's count.
+func (m *Member) Repeat(first uint64) {
+	if h := m.host; m.state == memberOpen {
+		h.downlink.Repeat(m.info, first)
+		h.room.FlushLater(h.downlink.Conn)
+	}
+}
+
 // Acked forwards the backend's acknowledgement to a client.
 func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	if m := t.channels.Get(channel); m != nil && seq > 0 && seq >= m.progress.Acked.Load() {

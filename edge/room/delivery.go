@@ -8,14 +8,14 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file implements a session's recovery from lost messages.
+// This file recovers the messages from a client to its backend.
 //
-// A native backend acknowledges each message that it has handled, and an SDK client resends unacknowledged messages.
-// Messages to a client are never resent. An SDK client that may have missed messages receives a GAP frame.
+// A native backend acknowledges each message that it has handled. An SDK client resends its unacknowledged messages, and the
+// node resends those of other clients.
 //
-// Other clients can neither resend messages nor handle gaps, so the node closes them with code 4409. They stay connected
-// only if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy
-// backend also resends it after each SUBSCRIBE.
+// Clients without an SDK cannot handle a gap, so the node closes them with code 4409 if a message is lost. They stay connected
+// if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy backend
+// also resends it after each SUBSCRIBE.
 
 // IsolationTimeout is the longest time that a caller waits for, or holds, a backend's isolation semaphore. After a backend
 // crashes, the semaphore makes the node retry messages and rooms one at a time, to identify the cause.
@@ -29,6 +29,7 @@ type delivery struct {
 	progress    Progress
 	lastSuspect uint64                 // messages up to this sequence number may have crashed a backend
 	isolation   atomic.Pointer[func()] // releases the backend's isolation semaphore; nil if not held
+	kept        *keptMessages          // nil for an SDK client
 	gapOnReopen bool                   // the previous route may have lost messages to the client
 }
 
@@ -56,22 +57,23 @@ func (s *Session) reopen(previous Row) {
 	if !previous.Native { // messages to a legacy backend are never resent
 		s.progress.Acked.Store(s.progress.Sent)
 	}
-	if s.usesSDK && moved && !s.room.gracefulShutdown {
+	if _, count := s.progress.Unacked(); moved && count > 0 && s.usesAgent { // the agent's server may have the messages
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		return
+	}
+	if moved && !s.room.gracefulShutdown {
 		if _, live := s.room.env.LiveBackend(previous.Backend); !live { // a live backend has released the room, and has not crashed
 			s.markSuspects()
 		}
 	}
-	if s.usesSDK || !moved {
-		if first, count := s.progress.Unacked(); count > 0 {
-			s.Repeat(first)
-		}
-		if moved || !previous.Native || s.gapOnReopen {
-			s.Gap()
-		}
-	} else if _, count := s.progress.Unacked(); count > 0 && s.usesAgent {
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
-	} else {
-		s.progress.Acked.Store(s.progress.Sent) // the client starts over with the new backend
+	if first, count := s.progress.Unacked(); count > 0 && s.closeReason == nil {
+		s.Repeat(first)
+	}
+	if moved {
+		s.restartNumbering()
+	}
+	if moved && s.usesSDK || !moved && (!previous.Native || s.gapOnReopen) {
+		s.SuspectGap()
 	}
 	if s.closeReason != nil {
 		return
@@ -86,31 +88,19 @@ func (s *Session) reopen(previous Row) {
 	}
 }
 
-// Repeat asks the client to resend its messages, starting at sequence number first. It disconnects a client that cannot
-// resend.
+// Repeat resends the client's messages, starting at sequence number first.
 func (s *Session) Repeat(first uint64) {
-	if !s.usesSDK {
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+	s.progress.Sent = first - 1
+	if s.kept != nil {
+		s.startResend(first)
 		return
 	}
-	s.progress.Sent = first - 1
 	s.out.Repeat(first)
 	s.room.FlushLater(s.out)
 }
 
-// Gap notifies an SDK client that it may have missed messages. Other clients are disconnected if the backend is native.
-func (s *Session) Gap() {
-	switch {
-	case s.usesSDK:
-		s.out.Gap()
-		s.room.FlushLater(s.out)
-	case s.room.row.Native:
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
-	}
-}
-
 // RouteLost records that the session's route has ended. If gap is true, the client may have missed messages, and the session
-// calls Gap when it reopens.
+// calls SuspectGap when it reopens.
 func (s *Session) RouteLost(gap bool) {
 	_, count := s.progress.Unacked()
 	s.room.env.Stats.Unacked.Add(count)
@@ -127,7 +117,9 @@ func (s *Session) markSuspects() {
 	}
 	if r := s.room; first <= s.lastSuspect {
 		s.progress.Acked.Store(first)
-		s.out.Lost(first, first+1)
+		if s.out.Lost(first, first+1); !s.usesSDK {
+			s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		}
 		if r.env.MayLog("dropped", r.App.String()) {
 			r.AfterUnlock(func() {
 				r.env.Log.Warn("dropping a message: two backends died while handling it", "app", r.App.String(), "room", r.ID.String())

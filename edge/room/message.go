@@ -2,15 +2,10 @@ package room
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -43,6 +38,10 @@ type Channel interface {
 	Downlink() *Downlink
 	// Send queues a message. The channel must be ready.
 	Send(seq uint64, payload []byte, unreliable bool)
+	// Ack confirms that the client has received the backend's messages up to seq. Callers use Room.Update.
+	Ack(seq uint64)
+	// Repeat asks the backend to resend its messages, starting at first. Callers use Room.Update.
+	Repeat(first uint64)
 	// Close ends the channel. The backend is notified as soon as it is reachable. Later calls do nothing.
 	Close(code wire.Code)
 	// Discard ends the channel without notifying the backend.
@@ -70,6 +69,7 @@ type Attempt struct {
 	Refusal *client.Refusal // if not nil, the caller must close the session
 	Space   <-chan struct{} // closed when the downlink has space or the lease is renewed; nil if the channel is not ready
 
+	wake             <-chan struct{}
 	timeout          time.Duration // how long to wait before the next attempt, or 0 for no limit
 	isolation        chan struct{} // the semaphore to acquire before the next attempt
 	awaitedIsolation chan struct{} // the semaphore that the message has already waited for
@@ -101,24 +101,47 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	switch {
 	case s.closeReason != nil:
 		a.Refusal = s.closeReason
+	case s.kept != nil && s.kept.finished != nil:
+		a.Space, a.wake = s.kept.finished, nil // the resent messages come first
+		return false
 	case s.mustWaitForLease(a):
 	case downlink != nil && s.usesSDK && s.out.RepeatPending():
 		return true // drop the message, because the client is about to resend it
-	case downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation():
-		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
-	case r.Admit(downlink, payload, a):
-		s.progress.Sent++
-		s.channel.Send(s.progress.Sent, payload, false)
+	case s.send(downlink, payload, a):
 		s.unflushed = downlink.Conn
-		if downlink.NoAcks && s.usesSDK {
+		if s.usesSDK && downlink.NoAcks {
 			s.ackDue = s.progress.Sent
 		}
 		return true
 	}
+	s.prepareWait(a)
+	return false
+}
+
+// send queues a message for the backend, unless the message must wait.
+func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
+	r := s.room
+	if downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation() {
+		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
+		return false
+	}
+	if !r.Admit(downlink, payload, a) {
+		return false
+	}
+	s.progress.Sent++
+	if s.kept != nil && s.kept.finished == nil && r.row.Native { // keep the message before its acknowledgement can arrive
+		s.kept.add(s.progress.Sent, payload)
+	}
+	s.channel.Send(s.progress.Sent, payload, false)
+	return true
+}
+
+// prepareWait lets the session's events interrupt the next call of waitToRetry.
+func (s *Session) prepareWait(a *Attempt) {
 	if s.wake == nil {
 		s.wake = make(chan struct{}, 1)
 	}
-	return false
+	a.wake = s.wake
 }
 
 // Admit reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
@@ -170,7 +193,9 @@ func (s *Session) waitToRetry(a *Attempt) {
 		case <-timeout:
 			a.awaitedIsolation = cmp.Or(a.isolation, a.awaitedIsolation)
 		case <-a.Space:
-		case <-s.wake:
+		case <-a.wake:
+		case <-s.room.env.Done():
+			a.Refusal = Refusal(wire.CodeRestart)
 		}
 		a.Space, a.isolation, a.timeout = nil, nil, 0
 		return
@@ -221,7 +246,22 @@ func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
 
 // Deliver queues a backend's message for the client. It does not require the room's lock.
 func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
-	s.out.Deliver(payload, unreliable)
+	s.deliver(b, payload, nil, unreliable)
+}
+
+// deliver queues a message, by reference if shared is not nil.
+func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unreliable bool) {
+	if !unreliable && !s.countMessage() {
+		return
+	}
+	if shared != nil {
+		s.out.DeliverShared(shared, unreliable)
+	} else {
+		s.out.Deliver(payload, unreliable)
+	}
+	if !unreliable {
+		s.requestAckIfDue(b, len(payload))
+	}
 	b.Add(&s.output)
 }
 
@@ -234,6 +274,9 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 	s.progress.Acked.Store(seq)
 	if seq > previous && s.isolation.Load() != nil {
 		s.endIsolation()
+	}
+	if s.kept != nil {
+		s.kept.dropThrough(seq)
 	}
 	s.out.Acked(seq)
 	b.Add(&s.output)
@@ -257,158 +300,10 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 		defer shared.Release()
 	}
 	for _, s := range r.sessions {
-		if !s.accepted || s.Info.Channel == except {
-			continue
+		if s.accepted && s.Info.Channel != except {
+			s.deliver(b, payload, shared, unreliable)
+			n++
 		}
-		if shared != nil {
-			s.out.DeliverShared(shared, unreliable)
-		} else {
-			s.out.Deliver(payload, unreliable)
-		}
-		b.Add(&s.output)
-		n++
 	}
 	return n
-}
-
-// Output is a connection that a Batch flushes.
-type Output struct {
-	To Flusher
-	// Throttle, if set, is called after the flush and can block to slow the backend down. It returns the deadline for the
-	// next output's Throttle, so all outputs share one timeout.
-	Throttle func(deadline time.Time) time.Time
-
-	dirty atomic.Bool // the output is already in a Batch and awaits a flush
-}
-
-// Batch collects the outputs that have queued messages, so that each is flushed once. A Batch belongs to the reader of one
-// tunnel or flow, and is not safe for concurrent use.
-type Batch struct {
-	Env *env.Env
-
-	outputs           []*Output
-	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
-	background        chan struct{} // closed when all background flushes have finished; nil if there are none
-	readAhead         int           // bytes delivered since the background flushes started
-}
-
-// Add marks an output for the next Flush.
-func (b *Batch) Add(o *Output) {
-	if !o.dirty.Swap(true) {
-		b.outputs = append(b.outputs, o)
-	}
-}
-
-// RecordDelivery records that a message was queued for the given number of recipients.
-func (b *Batch) RecordDelivery(payload []byte, recipients int) {
-	b.readAhead += len(payload)
-	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
-	b.Env.Stats.FramesUp.Add(uint64(recipients))
-}
-
-// Flush flushes all outputs. After a large broadcast, it flushes the first InlineFlushes outputs itself and the rest in the
-// background. It blocks while the node has no lease. The caller must hold no lock.
-func (b *Batch) Flush() {
-	if len(b.outputs) > 0 && !b.Env.AwaitLease() {
-		return
-	}
-	if b.background != nil {
-		b.limitReadAhead()
-	}
-	inline := b.outputs
-	if b.hasLargeBroadcast && len(inline) > InlineFlushes {
-		b.flushInBackground(slices.Clone(inline[InlineFlushes:]))
-		inline = inline[:InlineFlushes]
-	}
-	flushOutputs(inline, time.Time{})
-	clear(b.outputs)
-	b.outputs, b.hasLargeBroadcast = b.outputs[:0], false
-}
-
-// limitReadAhead blocks until the background flushes finish, if the batch has delivered MaxReadAhead bytes since they
-// started.
-func (b *Batch) limitReadAhead() {
-	if b.readAhead >= MaxReadAhead {
-		select {
-		case <-b.background:
-		case <-b.Env.Done():
-		}
-	}
-	select {
-	case <-b.background:
-		b.background = nil
-	default:
-	}
-}
-
-// flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished.
-func (b *Batch) flushInBackground(outputs []*Output) {
-	previous, done := b.background, make(chan struct{})
-	b.background = done
-	if previous == nil {
-		b.readAhead = 0
-	}
-	b.Env.Go(func(context.Context) {
-		defer close(done)
-		if previous != nil {
-			<-previous
-		}
-		var deadline time.Time
-		for chunk := range slices.Chunk(outputs, InlineFlushes) {
-			deadline = flushOutputs(chunk, deadline)
-			pipe.Yield()
-		}
-	})
-}
-
-func flushOutputs(outputs []*Output, deadline time.Time) time.Time {
-	for _, o := range outputs {
-		o.dirty.Store(false) // clear before flushing, so that a concurrent delivery causes another flush
-		o.To.Flush()
-	}
-	for _, o := range outputs {
-		if o.Throttle != nil {
-			deadline = o.Throttle(deadline)
-		}
-	}
-	return deadline
-}
-
-// Channels maps the channel numbers of one tunnel or flow to values. It is safe for concurrent use.
-type Channels[T any] struct {
-	mu   sync.Mutex
-	last uint32
-	open map[uint32]*T
-}
-
-// Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add only allocates a number.
-func (c *Channels[T]) Add(v *T) uint32 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.last++
-	for c.last == 0 || c.open[c.last] != nil {
-		c.last++
-	}
-	if c.open == nil {
-		c.open = make(map[uint32]*T)
-	}
-	if v != nil {
-		c.open[c.last] = v
-	}
-	return c.last
-}
-
-// Remove frees a channel number.
-func (c *Channels[T]) Remove(n uint32) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.open, n)
-}
-
-// Get returns the value stored under channel number n, or nil.
-func (c *Channels[T]) Get(n uint32) *T {
-	c.mu.Lock()
-	v := c.open[n]
-	c.mu.Unlock()
-	return v
 }

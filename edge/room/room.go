@@ -1,8 +1,8 @@
 // Package room keeps the sessions of this node's clients, grouped by room.
 //
 // A [Room] reaches its backend through a [Route], and each [Session] has a [Channel] on that route. The package does not know
-// whether a route leads to a tunnel on this node or to another node. It buffers no messages: while a channel is not ready, the
-// client's reader blocks in [Session.Down].
+// whether a route leads to a tunnel on this node or to another node. While a channel is not ready, the
+// client's reader blocks in [Session.Down]. The package buffers only the unacknowledged messages of clients without an SDK.
 //
 // Every event goes through [Room.Update], which applies the change and then calls reconcile. Only reconcile opens and closes
 // routes, requests placements and removes rooms.
@@ -15,7 +15,7 @@
 //
 // # Goroutines
 //
-// The package starts one goroutine per proposal, expired timer and large broadcast. The router's Env owns them.
+// The package starts one goroutine per proposal, expired timer, resend and large broadcast. The router's Env owns them.
 package room
 
 import (

@@ -36,6 +36,7 @@ type Session struct {
 	index       int             // position in Room.sessions
 	next        *Session        // the same user's next session
 	delivery
+	numbering
 
 	// Only the goroutine that reads from the client uses these fields.
 	unflushed Flusher // the connection that the next Flush must write to
@@ -104,6 +105,11 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 		_, _ = rand.Read(s.Info.Client[:]) // never fails
 	}
 	s.progress.Start(q.Next)
+	s.delivered.Store(q.Seen)
+	s.mayResend = q.Resumes || !q.Resumed
+	if !s.usesSDK {
+		s.kept = &keptMessages{out: q.Out}
+	}
 	return s
 }
 
@@ -116,14 +122,14 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 		r.Unlock()
 		return nil
 	}
-	s.wake = make(chan struct{}, 1)
-	refusal = s.closeReason
+	wake := make(chan struct{}, 1)
+	s.wake, refusal = wake, s.closeReason
 	r.Unlock()
 	if refusal != nil {
 		return refusal
 	}
 	select {
-	case <-s.wake:
+	case <-wake:
 	case <-time.After(r.env.Config.BackendWait):
 		r.env.Stats.JoinsTimedOut.Add(1)
 		refusal = s.noBackendRefusal()
@@ -162,6 +168,9 @@ func (r *Room) admitNext(row Row) {
 	r.sessions = append(r.sessions, s)
 	r.users[s.Info.User] = s
 	s.out.Registered() // the client must receive this confirmation before the backend's first message
+	if s.Info.Resumed && s.mayResend {
+		s.SuspectGap()
+	}
 	s.open(nil)
 }
 
@@ -184,7 +193,12 @@ func (s *Session) open(previous Channel) {
 }
 
 // Accepted subscribes the session to the room's broadcasts. It is called once the backend has accepted the session.
-func (s *Session) Accepted(*Batch) { s.accepted = true }
+func (s *Session) Accepted(*Batch) {
+	s.accepted, s.joined = true, true
+	if s.mayHaveGap.Load() {
+		s.Gap()
+	}
+}
 
 // Pause excludes the session from broadcasts until the backend accepts the session again. It is called when the session
 // loses its tunnel or route.
@@ -196,11 +210,19 @@ func (s *Session) Pause() {
 // Resume unblocks a pending Down call after the session's channel has become ready.
 func (s *Session) Resume() { env.Wake(s.wake) }
 
-// Leave ends the session after the client has disconnected.
-func (s *Session) Leave() {
+// Leave ends the session after the client has disconnected. If an SDK client may resume, the backend keeps its session.
+func (s *Session) Leave(mayResume bool) {
 	s.Flush()
+	if s.kept != nil {
+		s.awaitResend()
+	}
 	s.endIsolation()
-	s.room.Update(func() { s.remove(Refusal(wire.CodeNormal)) })
+	s.room.Update(func() {
+		if mayResume && s.usesSDK && s.room.row.Native {
+			s.remove(&client.Refusal{Code: wire.CodeAbnormal})
+		}
+		s.remove(Refusal(wire.CodeNormal))
+	})
 	s.room.env.Stats.Sessions.Add(-1)
 }
 

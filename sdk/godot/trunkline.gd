@@ -191,7 +191,7 @@ func _begin(now):
 	_timeouts = 0
 	_timed_at = 0
 	_queued = 0
-	_out = "TRK1".to_ascii() + PoolByteArray([1, 1, 0, 0, 0, 1])
+	_out = "TRK1".to_ascii() + PoolByteArray([1, 1, 0, 0, 0, 17])
 	_due = now + _timeout()
 	var b = _buffer()
 	for _i in range(4):

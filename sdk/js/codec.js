@@ -37,8 +37,8 @@ export const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, RO
 
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
-/** The preamble that the dialer sends before its first frame: version 1, and the feature for backend versions. */
-export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 0, 1);
+/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1) and resuming (16). */
+export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 0, 17);
 
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;
@@ -54,7 +54,7 @@ const fields = {
 };
 
 // The fields of each frame type, starting with type 1.
-const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtvp rxd cqi zp cqi c re resiu".split(" ");
+const layouts = "cqregnosup cqp cqkp cq cq ci ci c rz qrep qreup re rekp re re re qiz qz kp p p p asxymtvp rxd cqi zp cqi c re resiu cqi".split(" ");
 
 /** @param {number} type @param {number} flags */
 function layout(type, flags) {

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -63,13 +62,11 @@ func (l *workload) checkNoPause(since time.Time, users []string) {
 	}
 }
 
-// checkNoDisconnect checks that all players have stayed connected since a given time. If nodes are killed, a legacy
-// client may be closed with 4409 because it cannot be notified of a gap.
+// checkNoDisconnect checks that all players have stayed connected since a given time.
 func (l *workload) checkNoDisconnect(since time.Time) {
 	l.t.Helper()
 	for _, e := range l.events("disconnected") {
-		allowed := l.plan.killsNodes && l.players[e.User].Kind == legacy && strings.Contains(e.Text, "4409")
-		if e.Time().After(since) && !allowed {
+		if e.Time().After(since) {
 			l.t.Errorf("%s was disconnected: %s", e.User, e.Text)
 		}
 	}

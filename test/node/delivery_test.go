@@ -1,15 +1,16 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/compat/legacyclient"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -19,10 +20,8 @@ import (
 // longGrace gives the backend enough time to reconnect before its rooms move, even on a busy machine.
 const longGrace = "--grace=10s"
 
-// SDK clients and a backend exchange numbered messages while the tunnel repeatedly drops data and then breaks. The backend
-// must handle every message exactly once and in order. A client that misses messages from the backend must be notified
-// through OnGap.
-func TestBrokenTunnelsLoseNothingSilently(t *testing.T) {
+// Clients with and without an SDK exchange messages with a backend, while the tunnel repeatedly drops data and then breaks.
+func TestBrokenTunnelsLoseNothing(t *testing.T) {
 	t.Parallel()
 	for name, nodes := range map[string]int{"one node": 1, "two nodes": 2} {
 		t.Run(name, func(t *testing.T) {
@@ -34,37 +33,73 @@ func TestBrokenTunnelsLoseNothingSilently(t *testing.T) {
 				p := faultnet.StartTCPProxy(t, c.Tunnel)
 				proxies, tunnels = append(proxies, p), append(tunnels, p.Addr)
 			}
-			d := startDelivery(t, all, tunnels)
+			d := startDelivery(t, all, tunnels, nil)
 			random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
 			for range 10 {
-				time.Sleep(time.Duration(50+random.IntN(150)) * time.Millisecond)
-				directions := 1 + random.IntN(3)
-				for _, p := range proxies {
-					p.Down.SetCut(directions&1 != 0)
-					p.Up.SetCut(directions&2 != 0)
-				}
-				time.Sleep(time.Duration(20+random.IntN(100)) * time.Millisecond)
-				for _, p := range proxies {
-					p.Reset()
-					p.Down.SetCut(false)
-					p.Up.SetCut(false)
-				}
+				dropAndReset(random, proxies)
 				harness.WaitNext(t, "a new tunnel", &d.backend.Attached)
 			}
 			d.verify(t)
+			requireResends(t, all, "client")
+			requireResends(t, all, "backend")
 		})
 	}
 }
 
+// The connections of SDK clients repeatedly drop data and then break. Each client resumes at another node and on another
+// transport.
+func TestClientsResumeAnywhereWithoutLoss(t *testing.T) {
+	t.Parallel()
+	all := harness.NewCluster(t, 2, harness.NewServe, longGrace).Start()
+	proxies := []*faultnet.TCPProxy{faultnet.StartTCPProxy(t, all[0].Client), faultnet.StartTCPProxy(t, all[1].TCP)}
+	d := startDelivery(t, all, all.TunnelAddrs(), []string{"ws://" + proxies[0].Addr, "tcp://" + proxies[1].Addr})
+	random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
+	for range 4 {
+		dropAndReset(random, proxies)
+		for _, s := range d.senders {
+			if s.client != nil {
+				harness.WaitNext(t, "a new connection", &s.client.Connects)
+			}
+		}
+	}
+	d.verify(t)
+	requireResends(t, all, "client")
+}
+
 // The backend's owner node stops gracefully while clients of other nodes exchange messages with the backend.
-func TestPlannedStopLosesNothingSilently(t *testing.T) {
+func TestPlannedStopLosesNothing(t *testing.T) {
 	t.Parallel()
 	all := harness.NewCluster(t, 3, harness.NewServe, longGrace).Start()
 	all.WaitHealthy()
-	d := startDelivery(t, all[1:], all[:2].TunnelAddrs())
+	d := startDelivery(t, all[1:], all[:2].TunnelAddrs(), nil)
 	all[0].Stop()
 	harness.WaitNext(t, "a new tunnel", &d.backend.Attached)
 	d.verify(t)
+}
+
+// dropAndReset makes the proxies drop data in one or both directions for a moment, and then breaks their connections.
+func dropAndReset(random *rand.Rand, proxies []*faultnet.TCPProxy) {
+	time.Sleep(time.Duration(50+random.IntN(150)) * time.Millisecond)
+	directions := 1 + random.IntN(3)
+	for _, p := range proxies {
+		p.Down.SetCut(directions&1 != 0)
+		p.Up.SetCut(directions&2 != 0)
+	}
+	time.Sleep(time.Duration(20+random.IntN(100)) * time.Millisecond)
+	for _, p := range proxies {
+		p.Reset()
+		p.Down.SetCut(false)
+		p.Up.SetCut(false)
+	}
+}
+
+// requireResends fails the test if the faults lost no message in one direction.
+func requireResends(t *testing.T, nodes harness.Cluster, to string) {
+	t.Helper()
+	metric := fmt.Sprintf("trunkline_edge_messages_resent_total{to=%q}", to)
+	if !slices.ContainsFunc(nodes, func(n *harness.Node) bool { return n.Metric(metric) > 0 }) {
+		t.Errorf("%s is 0 on every node", metric)
+	}
 }
 
 // deliveryFixture is a backend and clients that exchange numbered messages.
@@ -74,29 +109,44 @@ type deliveryFixture struct {
 }
 
 type sender struct {
+	client   *harness.Client // nil for a client without an SDK
 	stop     func()
 	sent     int
 	handled  eventlog.Log[int]    // messages that the backend has handled
-	received eventlog.Log[string] // "reply N", "broadcast N" or "gap LOST"
+	expected eventlog.Log[string] // messages that the backend has sent to the client
+	received eventlog.Log[string]
 }
 
-// startDelivery starts the backend and the clients, and waits until every client has received a message.
-func startDelivery(t *testing.T, nodes harness.Cluster, tunnels []string) *deliveryFixture {
+// startDelivery starts the backend and two rooms, and waits until every client has received a message. Each room has three SDK
+// clients and one other client. The SDK clients use addrs, or else one node each.
+func startDelivery(t *testing.T, nodes harness.Cluster, tunnels, addrs []string) *deliveryFixture {
 	t.Helper()
 	a, d := harness.NewApp("delivery"), &deliveryFixture{senders: map[string]*sender{}}
-	for i := range 6 {
+	for i := range 8 {
 		d.senders[userName(i)] = new(sender)
 	}
 	d.backend = a.StartBackend(t, sdk.Handlers{Message: d.handle}, tunnels...)
 	for i := range len(d.senders) {
-		s, c := d.senders[userName(i)], nodes[i%len(nodes)]
-		client := a.Connect(t, sdk.ClientConfig{
-			Addrs: []string{"ws://" + c.Client}, Room: fmt.Sprint("room", i/2), Token: a.IssueToken(t, c, userName(i)),
-			OnMessage: func(data []byte) { s.received.Add(string(data)) },
-			OnGap:     func(g sdk.Gap) { s.received.Add(fmt.Sprint("gap ", g.Lost)) },
-		})
-		s.stop = harness.RunEvery(t, time.Millisecond, func(int) {
-			if client.Send(fmt.Append(nil, s.sent+1)) == nil {
+		s, node, room := d.senders[userName(i)], nodes[(i+i/4)%len(nodes)], fmt.Sprint("room", i/4)
+		token := a.IssueToken(t, node, userName(i))
+		var send func([]byte) error
+		if i%4 == 0 {
+			send = s.connectPlain(t, a, node, token, room)
+		} else {
+			cfg := sdk.ClientConfig{
+				Addrs: addrs, Room: room, Token: token,
+				OnMessage: func(data []byte) { s.received.Add(string(data)) },
+				OnGap:     func(g sdk.Gap) { s.received.Add(fmt.Sprint("gap ", g)) },
+			}
+			if addrs == nil {
+				cfg.Addrs = []string{"ws://" + node.Client}
+			}
+			s.client = a.Connect(t, cfg)
+			harness.WaitNext(t, "a first connection", &s.client.Connects)
+			send = s.client.Send
+		}
+		s.stop = harness.RunEvery(t, 4*time.Millisecond, func(int) {
+			if send(fmt.Append(nil, s.sent+1)) == nil {
 				s.sent++
 			}
 		})
@@ -105,19 +155,47 @@ func startDelivery(t *testing.T, nodes harness.Cluster, tunnels []string) *deliv
 	return d
 }
 
-// handle records a message, and sends a numbered reply and a numbered broadcast.
-func (d *deliveryFixture) handle(room *sdk.Room, from *sdk.Session, data []byte) {
-	n, _ := strconv.Atoi(string(data))
-	d.senders[from.User()].handled.Add(n)
-	if last, _ := from.Data.(int); from.Send(fmt.Append(nil, "reply ", last+1)) == nil {
-		from.Data = last + 1
-	}
-	if last, _ := room.Data.(int); room.Broadcast(fmt.Append(nil, "broadcast ", last+1)) == nil {
-		room.Data = last + 1
-	}
+func (s *sender) connectPlain(t *testing.T, a harness.App, node *harness.Node, token, room string) (send func([]byte) error) {
+	conn, err := legacyclient.Dialer{Base: "ws://" + node.Client}.JoinD(harness.Context(t), a.ID, token, room)
+	harness.Check(t, err)
+	harness.Go(t, func(ctx context.Context) {
+		defer conn.Close()
+		for {
+			m, err := conn.Next(ctx)
+			if err != nil {
+				s.received.Add(err.Error())
+				return
+			}
+			if len(m.Data) > 0 { // an empty message confirms the join
+				s.received.Add(string(m.Data))
+			}
+		}
+	})
+	return conn.Send
 }
 
-// verify stops the senders and checks that no message in either direction was duplicated, reordered or silently lost.
+// handle records a message, and replies in one of the four ways to send.
+func (d *deliveryFixture) handle(room *sdk.Room, from *sdk.Session, data []byte) {
+	n, _ := strconv.Atoi(string(data))
+	reply, recipients := fmt.Appendf(nil, "%s sent %d", from.User(), n), []*sdk.Session{from}
+	switch n % 4 {
+	case 0:
+		_ = from.Send(reply)
+	case 1:
+		_ = room.SendUser(from.User(), reply)
+	case 2:
+		_, recipients = room.Broadcast(reply), room.Sessions()
+	case 3:
+		_ = room.BroadcastExcept(from, reply)
+		recipients = slices.DeleteFunc(room.Sessions(), func(s *sdk.Session) bool { return s == from })
+	}
+	for _, s := range recipients {
+		d.senders[s.User()].expected.Add(string(reply))
+	}
+	d.senders[from.User()].handled.Add(n)
+}
+
+// verify stops the senders and checks that every message arrived once and in order, in both directions and without a gap.
 func (d *deliveryFixture) verify(t *testing.T) {
 	t.Helper()
 	time.Sleep(100 * time.Millisecond) // let some messages flow after the last fault
@@ -126,21 +204,18 @@ func (d *deliveryFixture) verify(t *testing.T) {
 	}
 	for user, s := range d.senders {
 		harness.WaitFor(t, "the last message of "+user, func() bool { return slices.Contains(s.handled.All(), s.sent) })
-		harness.WaitFor(t, "a gap for "+user, func() bool { return slices.Contains(s.received.All(), "gap 0") })
 		checkSequence(t, user, s.handled.All(), 1, s.sent)
-		last, gapless := map[string]int{}, map[string]bool{} // keyed by message kind
-		for _, text := range s.received.All() {
-			kind, number, _ := strings.Cut(text, " ")
-			switch n, _ := strconv.Atoi(number); {
-			case text == "gap 0":
-				clear(gapless)
-			case kind == "gap":
-				t.Fatalf("%s reported %d lost messages", user, n)
-			case n <= last[kind], n > last[kind]+1 && gapless[kind]:
-				t.Fatalf("%s received %s after %d", user, text, last[kind])
-			default:
-				last[kind], gapless[kind] = n, true
+	}
+	for user, s := range d.senders {
+		want := s.expected.All()
+		harness.WaitFor(t, "the last message to "+user, func() bool {
+			got := s.received.All()
+			for i, text := range got {
+				if i >= len(want) || text != want[i] {
+					t.Fatalf("message %d to %s is %q, want %q", i, user, text, want[min(i, len(want)-1)])
+				}
 			}
-		}
+			return len(got) == len(want)
+		})
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/faultnet"
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // failoverFixture is a node with three backends and players that send continuously.
@@ -98,10 +97,6 @@ func (f *failoverFixture) checkRoomsMoved(t *testing.T, killed time.Time, grace 
 // checkRoomsStayed checks that the victim has kept its rooms after reconnecting.
 func (f *failoverFixture) checkRoomsStayed(t *testing.T, broken time.Time, grace time.Duration) {
 	for _, p := range f.affected {
-		if f.victim.Kind == native && p.kind == legacy { // the legacy protocol cannot report a gap
-			p.checkClosed(t, wire.CodeUndelivered)
-			continue
-		}
 		p.checkServedBy(t, f.victim.Name)
 		p.checkPauses(t, broken, grace+harness.Slack)
 		p.checkUndisturbed(t)

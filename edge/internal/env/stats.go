@@ -21,6 +21,7 @@ type Stats struct {
 	WaitsForSpace, WaitsForBackend                       atomic.Uint64
 	DroppedNotOwner, DroppedNoSession, DroppedStaleEpoch atomic.Uint64
 	DroppedNotReady, DroppedTooBig                       atomic.Uint64 // unreliable messages only
+	ResentToClients, ResentToBackends                    atomic.Uint64
 	StreamHoles, Unacked                                 atomic.Uint64
 
 	Placements, RowsRemoved, RoomsReleased, ProposalsFailed atomic.Uint64

@@ -328,7 +328,6 @@ export class Room {
     this.#forget(next - 1);
     if (this.#joined && down > this.#seen + 1) this.#miss(this.#seen + 1, down);
     if (this.#end) return; // all messages had arrived before `close`, or a listener has closed the room
-    this.#seen = Math.max(down, 1) - 1;
     this.#joined = true;
     for (const message of this.#kept) this.#write(connection, message);
     this.node = node;

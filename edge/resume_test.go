@@ -1,0 +1,260 @@
+package edge
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// startChannel makes a backend with wire.FeatureResume accept a session.
+func startChannel(s tunnel.Sink, channel uint32, next, first uint64) {
+	s.Sequence(channel, next, first)
+	s.SessionAccepted(channel)
+}
+
+// joinNumbered attaches a backend, and joins the SDK client ann on channel 1 and the plain client bob on channel 2. Both have
+// received one message.
+func joinNumbered(owner, edge *testNode) (b *fakeTunnel, ann, bob *player) {
+	b = owner.attachBackend(tunnel.Native, secret, "s1")
+	ann, bob = edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
+	owner.fromBackend(b, func(s tunnel.Sink) {
+		startChannel(s, 1, 1, 1)
+		startChannel(s, 2, 1, 1)
+		broadcastText(owner, s, "m1")
+	})
+	b.takeFrames()
+	ann.takeFrames()
+	bob.takeFrames()
+	return b, ann, bob
+}
+
+func broadcastText(owner *testNode, s tunnel.Sink, text string) {
+	s.ToAll(7, owner.r.rooms.Row(room7).Epoch, 0, []byte(text), false)
+}
+
+// reconnect replaces the tunnel of backend s1.
+func (w *testNode) reconnect(b *fakeTunnel) *fakeTunnel {
+	w.breakTunnel(b)
+	b = w.attachBackend(tunnel.Native, secret, "s1")
+	b.takeFrames()
+	return b
+}
+
+// The tunnel loses m2. Ann resumes first, so the broadcast m3 reaches the node before bob has resumed.
+func TestNodeAsksForTheMessagesThatATunnelLost(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, bob := joinNumbered(owner, edge)
+		b = owner.reconnect(b)
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			startChannel(s, 1, 3, 1)
+			broadcastText(owner, s, "m3")
+			startChannel(s, 2, 4, 1)
+		})
+		checkReceived(t, "backend", b.takeFrames(), "repeat ann 2; repeat bob 2")
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			for range 2 { // a request from before the break can cause a second resend
+				for _, channel := range []uint32{1, 2} {
+					s.Sequence(channel, 2, 2)
+					s.ToSession(channel, 2, []byte("m2"), false)
+					s.ToSession(channel, 3, []byte("m3"), false)
+				}
+			}
+			broadcastText(owner, s, "m4")
+		})
+		for _, p := range []*player{ann, bob} {
+			checkReceived(t, "client", p.takeFrames(), "m2; m3; m4")
+			p.leave()
+		}
+	})
+}
+
+func TestGapNamesTheMessagesThatTheBackendHasDropped(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, bob := joinNumbered(owner, edge)
+		owner.fromBackend(owner.reconnect(b), func(s tunnel.Sink) {
+			startChannel(s, 1, 9, 5)
+			startChannel(s, 2, 9, 5)
+			broadcastText(owner, s, "m9")
+		})
+		checkReceived(t, "the SDK client", ann.takeFrames(), "gap 2-8; m9")
+		checkReceived(t, "the other client", bob.takeFrames(), "closed 4409 Messages may be lost")
+		ann.leave()
+		bob.leave()
+	})
+}
+
+func TestBrokenFlowCausesNoGapIfNothingIsMissing(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b, ann, bob := joinNumbered(w[0], w[1])
+		w[0].r.bridge.Inbound()[0].Cut()
+		time.Sleep(5 * time.Second)
+		w[0].fromBackend(b, func(s tunnel.Sink) {
+			startChannel(s, 3, 2, 1)
+			startChannel(s, 4, 2, 1)
+			broadcastText(w[0], s, "m2")
+		})
+		for _, p := range []*player{ann, bob} {
+			checkReceived(t, "client", p.takeFrames(), "m2")
+			p.leave()
+		}
+	})
+}
+
+// A room moves. The SDK client is sent one gap before the first message, and the other client stays connected.
+func TestNextBackendStartsNewNumbers(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, bob := joinNumbered(owner, edge)
+		owner.breakTunnel(b)
+		b = owner.attachBackend(tunnel.Native, secret, "s2")
+		time.Sleep(5 * time.Second)
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			startChannel(s, 1, 1<<41, 1<<41)
+			startChannel(s, 2, 1<<42, 1<<42)
+			broadcastText(owner, s, "state")
+		})
+		checkReceived(t, "the SDK client", ann.takeFrames(), "gap; state")
+		checkReceived(t, "the other client", bob.takeFrames(), "state")
+		ann.leave()
+		bob.leave()
+	})
+}
+
+func TestClientResumesAtAnotherNode(t *testing.T) {
+	for _, tc := range []struct {
+		name            string
+		resumes         bool
+		backend, client string
+	}{
+		{"with the feature", true, "repeat ann 2", "registered"},
+		{"without the feature", false, "", "registered; gap 2-2"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+				b, ann, bob := joinNumbered(w[0], w[0])
+				ann.session.Leave(true)
+				bob.session.Leave(true)
+				checkReceived(t, "backend", b.takeFrames(), "lost 7 ann; close 7 bob")
+
+				out := new(fakeOut)
+				q := sdkJoin(secret, 7, "ann", out)
+				q.Resumed, q.Seen, q.Resumes = true, 1, tc.resumes
+				session, _ := w[1].r.Join(w[1].ctx, q)
+				synctest.Wait()
+				b.takeFrames()
+				w[0].fromBackend(b, func(s tunnel.Sink) { startChannel(s, 3, 3, 1) })
+				checkReceived(t, "backend", b.takeFrames(), tc.backend)
+				checkReceived(t, "client", out.takeFrames(), tc.client)
+				session.Leave(false)
+			})
+		})
+	}
+}
+
+func TestResumedClientGetsAGapFromABackendWithoutNumbers(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b, out := w.attachBackend(tunnel.Native, secret, "s1"), new(fakeOut)
+		q := sdkJoin(secret, 7, "ann", out)
+		q.Resumed, q.Resumes = true, true
+		session, _ := w.r.Join(w.ctx, q)
+		w.fromBackend(b, func(s tunnel.Sink) {
+			s.ToSession(1, 1, []byte("state"), false)
+			s.SessionAccepted(1)
+		})
+		checkReceived(t, "client", out.takeFrames(), "registered; gap; state")
+		session.Leave(false)
+	})
+}
+
+func TestBackendLearnsWhatClientsHaveReceived(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, bob := joinNumbered(owner, edge)
+		owner.fromBackend(b, func(s tunnel.Sink) { broadcastText(owner, s, strings.Repeat("x", 32<<10)) })
+		if frames := ann.takeFrames(); !strings.HasSuffix(frames, "x; confirm") {
+			t.Errorf("the SDK client received %.40q", frames)
+		}
+		for _, seq := range []uint64{2, 2, 1, 3} { // only the first acknowledgement is new and true
+			ann.session.Received(seq)
+		}
+		synctest.Wait()
+		checkReceived(t, "backend", b.takeFrames(), "ack bob 2; ack ann 2")
+
+		owner.fromBackend(b, func(s tunnel.Sink) { broadcastText(owner, s, "m3") })
+		for range 2 {
+			ann.session.Sweep()
+			bob.session.Sweep()
+		}
+		synctest.Wait()
+		checkReceived(t, "backend", b.takeFrames(), "ack bob 3")
+		if n := ann.heartbeats.Load(); n != 1 {
+			t.Errorf("the quiet SDK client was asked %d times, want once", n)
+		}
+		ann.leave()
+		bob.leave()
+	})
+}
+
+// The room moves after a crash. The node resends the plain client's unacknowledged messages before its new ones.
+func TestNodeResendsForAClientWithoutSDK(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
+		bob := edge.join(secret, 7, "bob")
+		for i := range 3 {
+			bob.send(fmt.Sprint("b", i+1))
+		}
+		owner.fromBackend(b, func(s tunnel.Sink) { s.Acked(1, 1) })
+		owner.breakTunnel(b)
+		bob.send("b4")
+		b = owner.attachBackend(tunnel.Native, secret, "s2")
+		time.Sleep(20 * time.Second)
+		checkReceived(t, "backend", b.takeFrames(), `confirm; open 7 bob; data 7 bob 2 "b2"; data 7 bob 3 "b3"; data 7 bob 4 "b4"`)
+		checkReceived(t, "client", withoutFrames(bob.takeFrames(), "ack"), "registered")
+		bob.leave()
+	})
+}
+
+func TestNodeKeepsALimitedNumberOfBytesPerClient(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		ann, bob := w.join(secret, 7, "ann"), w.join(secret, 7, "bob")
+		for range 40 {
+			ann.send(strings.Repeat("a", room.MaxKept/8))
+			bob.send(strings.Repeat("b", room.MaxKept/8))
+		}
+		if n := bob.charged.Load(); n < room.MaxKept/2 || n > 4*room.MaxKept {
+			t.Errorf("the client is charged %d bytes", n)
+		}
+		w.fromBackend(b, func(s tunnel.Sink) { s.Acked(1, 40) })
+		if n := ann.charged.Load(); n != 0 {
+			t.Errorf("a client without unacknowledged messages is charged %d bytes", n)
+		}
+		w.reconnect(b)
+		checkReceived(t, "the acknowledged client", ann.takeFrames(), "registered; ack 40")
+		checkReceived(t, "the other client", bob.takeFrames(), "registered; closed 4409 Messages may be lost")
+		ann.leave()
+		bob.leave()
+	})
+}
+
+// A message of a client without an SDK crashes two backends. The node then closes the client, which it cannot notify otherwise.
+func TestMessageOfAClientWithoutSDKCrashesTwoBackendsAtMost(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		bob := w.join(secret, 7, "bob")
+		bob.send("poison")
+		for _, name := range []string{"s2", "s3"} {
+			w.breakTunnel(b)
+			b = w.attachBackend(tunnel.Native, secret, name)
+			time.Sleep(5 * time.Second)
+		}
+		if frames := b.takeFrames(); strings.Contains(frames, "poison") {
+			t.Errorf("the third backend received %s", frames)
+		}
+		checkReceived(t, "client", withoutFrames(bob.takeFrames(), "lost"), "registered; closed 4409 Messages may be lost")
+		bob.leave()
+	})
+}

@@ -1,0 +1,160 @@
+package room
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/pipe"
+)
+
+// Output is a connection that a Batch flushes.
+type Output struct {
+	To Flusher
+	// Throttle, if set, is called after the flush and can block to slow the backend down. It returns the deadline for the
+	// next output's Throttle, so all outputs share one timeout.
+	Throttle func(deadline time.Time) time.Time
+
+	dirty atomic.Bool // the output is already in a Batch and awaits a flush
+}
+
+// Batch collects the outputs that have queued messages, so that each is flushed once. A Batch belongs to the reader of one
+// tunnel or flow, and is not safe for concurrent use.
+type Batch struct {
+	Env *env.Env
+
+	outputs           []*Output
+	acksDue           []*Session    // clients without an SDK, for which Flush acknowledges
+	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
+	background        chan struct{} // closed when all background flushes have finished; nil if there are none
+	readAhead         int           // bytes delivered since the background flushes started
+}
+
+// Add marks an output for the next Flush.
+func (b *Batch) Add(o *Output) {
+	if !o.dirty.Swap(true) {
+		b.outputs = append(b.outputs, o)
+	}
+}
+
+// RecordDelivery records that a message was queued for the given number of recipients.
+func (b *Batch) RecordDelivery(payload []byte, recipients int) {
+	b.readAhead += len(payload)
+	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
+	b.Env.Stats.FramesUp.Add(uint64(recipients))
+}
+
+// Flush flushes all outputs. After a large broadcast, it flushes the first InlineFlushes outputs itself and the rest in the
+// background. It blocks while the node has no lease. The caller must hold no lock.
+func (b *Batch) Flush() {
+	if len(b.outputs) > 0 && !b.Env.AwaitLease() {
+		return
+	}
+	if b.background != nil {
+		b.limitReadAhead()
+	}
+	inline := b.outputs
+	if b.hasLargeBroadcast && len(inline) > InlineFlushes {
+		b.flushInBackground(slices.Clone(inline[InlineFlushes:]))
+		inline = inline[:InlineFlushes]
+	}
+	flushOutputs(inline, time.Time{})
+	clear(b.outputs)
+	b.outputs, b.hasLargeBroadcast = b.outputs[:0], false
+	for _, s := range b.acksDue {
+		s.Received(s.delivered.Load())
+	}
+	clear(b.acksDue)
+	b.acksDue = b.acksDue[:0]
+}
+
+// limitReadAhead blocks until the background flushes finish, if the batch has delivered MaxReadAhead bytes since they
+// started.
+func (b *Batch) limitReadAhead() {
+	if b.readAhead >= MaxReadAhead {
+		select {
+		case <-b.background:
+		case <-b.Env.Done():
+		}
+	}
+	select {
+	case <-b.background:
+		b.background = nil
+	default:
+	}
+}
+
+// flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished.
+func (b *Batch) flushInBackground(outputs []*Output) {
+	previous, done := b.background, make(chan struct{})
+	b.background = done
+	if previous == nil {
+		b.readAhead = 0
+	}
+	b.Env.Go(func(context.Context) {
+		defer close(done)
+		if previous != nil {
+			<-previous
+		}
+		var deadline time.Time
+		for chunk := range slices.Chunk(outputs, InlineFlushes) {
+			deadline = flushOutputs(chunk, deadline)
+			pipe.Yield()
+		}
+	})
+}
+
+func flushOutputs(outputs []*Output, deadline time.Time) time.Time {
+	for _, o := range outputs {
+		o.dirty.Store(false) // clear before flushing, so that a concurrent delivery causes another flush
+		o.To.Flush()
+	}
+	for _, o := range outputs {
+		if o.Throttle != nil {
+			deadline = o.Throttle(deadline)
+		}
+	}
+	return deadline
+}
+
+// Channels maps the channel numbers of one tunnel or flow to values. It is safe for concurrent use.
+type Channels[T any] struct {
+	mu   sync.Mutex
+	last uint32
+	open map[uint32]*T
+}
+
+// Add stores v under an unused, nonzero channel number and returns the number. If v is nil, Add only allocates a number.
+func (c *Channels[T]) Add(v *T) uint32 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.last++
+	for c.last == 0 || c.open[c.last] != nil {
+		c.last++
+	}
+	if c.open == nil {
+		c.open = make(map[uint32]*T)
+	}
+	if v != nil {
+		c.open[c.last] = v
+	}
+	return c.last
+}
+
+// Remove frees a channel number.
+func (c *Channels[T]) Remove(n uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.open, n)
+}
+
+// Get returns the value stored under channel number n, or nil.
+func (c *Channels[T]) Get(n uint32) *T {
+	c.mu.Lock()
+	v := c.open[n]
+	c.mu.Unlock()
+	return v
+}

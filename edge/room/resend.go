@@ -1,0 +1,164 @@
+package room
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file keeps and resends the messages of a client without an SDK.
+
+const (
+	// MaxKept is the number of unacknowledged bytes that the node keeps for one client. It keeps one larger message too.
+	MaxKept = 1 << 20
+	// unchargedSize is the capacity up to which a buffer is exempt from the memory budget.
+	unchargedSize = 4 << 10
+	lengthSize    = 4
+)
+
+// keptMessages holds consecutive messages until the backend acknowledges them. It is safe for concurrent use.
+type keptMessages struct {
+	out client.Out // charged for the buffer
+
+	mu          sync.Mutex
+	buf         []byte // pooled, and nil while empty; buf[head:] has each message after its length
+	head        int
+	first, next uint64 // sequence numbers of the oldest message and of the next one
+
+	// The room's lock guards these fields.
+	queue    [][]byte      // the messages that await their resend
+	finished chan struct{} // closed when the queue is empty; nil unless Session.resend is running
+}
+
+// add keeps a copy of message seq, and drops the oldest messages above MaxKept.
+func (k *keptMessages) add(seq uint64, payload []byte) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if seq != k.next {
+		k.head, k.first = len(k.buf), seq
+	}
+	size := lengthSize + len(payload)
+	for k.head < len(k.buf) && len(k.buf)-k.head+size > MaxKept {
+		k.dropOldest()
+	}
+	if rest := k.buf[k.head:]; cap(k.buf)-len(k.buf) < size {
+		k.setBuffer(append(pipe.TakeBuffer(2*len(rest)+size), rest...))
+	}
+	k.buf, k.next = append(binary.BigEndian.AppendUint32(k.buf, uint32(len(payload))), payload...), seq+1
+}
+
+// dropThrough frees the messages up to seq.
+func (k *keptMessages) dropThrough(seq uint64) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if seq >= k.next-1 {
+		k.setBuffer(nil)
+		k.first = k.next
+	}
+	for k.head < len(k.buf) && k.first <= seq {
+		k.dropOldest()
+	}
+}
+
+func (k *keptMessages) dropOldest() {
+	k.head += lengthSize + int(binary.BigEndian.Uint32(k.buf[k.head:]))
+	k.first++
+}
+
+func (k *keptMessages) setBuffer(buf []byte) {
+	if change := max(cap(buf), unchargedSize) - max(cap(k.buf), unchargedSize); change != 0 {
+		k.out.Charge(change)
+	}
+	pipe.ReturnBuffer(k.buf)
+	k.buf, k.head = buf, 0
+}
+
+// copyFrom returns the messages from sequence number seq on. It returns false if that message was dropped.
+func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if seq < k.first || seq > k.next {
+		return nil, false
+	}
+	for rest := bytes.Clone(k.buf[k.head:]); len(rest) > 0; {
+		end := lengthSize + int(binary.BigEndian.Uint32(rest))
+		messages, rest = append(messages, rest[lengthSize:end]), rest[end:]
+	}
+	return messages[seq-k.first:], true
+}
+
+// startResend resends the kept messages in the background, starting at first. It closes the session if one of them is missing.
+func (s *Session) startResend(first uint64) {
+	k, ok := s.kept, false
+	if k.queue, ok = k.copyFrom(first); !ok {
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		return
+	}
+	s.room.env.Stats.ResentToBackends.Add(uint64(len(k.queue)))
+	if k.finished != nil {
+		return
+	}
+	k.finished = make(chan struct{})
+	if s.wake != nil {
+		close(s.wake) // a blocked reader now waits for k.finished, which leaves the next channel to resend
+		s.wake = nil
+	}
+	s.room.env.Go(s.resend)
+}
+
+// resend sends the queued messages to the backend, with the same backpressure as Down.
+func (s *Session) resend(ctx context.Context) {
+	for a := new(Attempt); ctx.Err() == nil; {
+		conn, finished := s.resendNext(a)
+		switch {
+		case finished:
+			return
+		case conn != nil:
+			conn.Flush()
+			*a = Attempt{}
+		case a.Refusal != nil:
+			s.room.Update(func() { s.close(a.Refusal) })
+		default:
+			s.waitToRetry(a)
+		}
+	}
+}
+
+// resendNext makes one attempt to send the first queued message. After a send, it returns the connection to flush.
+func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
+	s.room.Lock()
+	defer s.room.Unlock()
+	k := s.kept
+	if len(k.queue) == 0 || s.closeReason != nil {
+		close(k.finished)
+		k.queue, k.finished = nil, nil
+		return nil, true
+	}
+	downlink := s.channel.Downlink()
+	if a.Space = s.room.env.Lease.Expired(); a.Space != nil || !s.send(downlink, k.queue[0], a) {
+		s.prepareWait(a)
+		return nil, false
+	}
+	if k.queue = k.queue[1:]; downlink.NoAcks {
+		k.dropThrough(s.progress.Sent)
+	}
+	return downlink.Conn, false
+}
+
+// awaitResend blocks while the node resends the client's messages. The caller must not hold the room's lock.
+func (s *Session) awaitResend() {
+	s.room.Lock()
+	finished := s.kept.finished
+	s.room.Unlock()
+	if finished != nil {
+		select {
+		case <-finished:
+		case <-s.room.env.Done():
+		}
+	}
+}

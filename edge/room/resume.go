@@ -1,0 +1,162 @@
+package room
+
+import (
+	"math"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file recovers the messages from a backend to a client. See docs/adr/0017-delivery-to-clients.md.
+//
+// The backend and the client's node both count a session's reliable messages, including broadcasts. The backend starts each
+// channel with its count. If the node has counted fewer, it asks the backend to resend, or reports a gap.
+
+const (
+	// ackInterval is the number of delivered bytes after which the backend gets an acknowledgement.
+	ackInterval = 32 << 10
+	// messageOverhead is what each kept message counts in addition to its payload, in bytes.
+	messageOverhead = 64
+	// maxDistance separates the numberings of two sessions of one client, which start at random numbers.
+	maxDistance = 1 << 24
+)
+
+// numbering tracks the reliable messages to a client. The atomic fields are used without the room's lock.
+type numbering struct {
+	delivered   atomic.Uint64 // sequence number of the last message queued for the client
+	skip        atomic.Int64  // how many of the channel's next messages are duplicates, or await a resend
+	unconfirmed atomic.Int32  // bytes delivered since the last request for an acknowledgement
+	numbered    atomic.Bool   // the backend numbers and keeps its messages
+	mayHaveGap  atomic.Bool   // the client is due a gap, unless the backend's count shows that no message is missing
+
+	confirmed uint64 // sequence number of the last acknowledgement to the backend
+	mayResend bool   // false until the first Sequence call, if the client could deliver a resent message twice
+	joined    bool   // the current backend has accepted the session at least once
+}
+
+// countMessage counts a reliable message, and reports whether the client must receive it.
+func (s *Session) countMessage() bool {
+	if s.skip.Load() > 0 {
+		s.skip.Add(-1)
+		return false
+	}
+	if s.usesSDK && s.mayHaveGap.Load() {
+		s.notifyGap()
+	}
+	s.delivered.Add(1)
+	return true
+}
+
+// requestAckIfDue must follow each reliable message. The node acknowledges on behalf of a client without an SDK.
+func (s *Session) requestAckIfDue(b *Batch, size int) {
+	if !s.numbered.Load() || s.unconfirmed.Add(int32(size+messageOverhead)) < ackInterval {
+		return
+	}
+	s.unconfirmed.Store(0)
+	if s.usesSDK {
+		s.out.RequestAck()
+	} else {
+		b.acksDue = append(b.acksDue, s)
+	}
+}
+
+// Sweep acknowledges the messages of a quiet session, so that the backend can free them.
+func (s *Session) Sweep() {
+	switch {
+	case s.unconfirmed.Swap(0) == 0:
+	case s.usesSDK:
+		s.out.Heartbeat()
+	default:
+		s.Received(s.delivered.Load())
+	}
+}
+
+// Received forwards a client's acknowledgement to the backend. It ignores numbers that are old or were never sent, so that a
+// client cannot flood the tunnel.
+func (s *Session) Received(seq uint64) {
+	if !s.numbered.Load() {
+		return
+	}
+	s.room.Update(func() {
+		if s.closeReason == nil && s.numbered.Load() && seq > s.confirmed && seq <= s.delivered.Load() {
+			s.confirmed = seq
+			s.channel.Ack(seq)
+		}
+	})
+}
+
+// Sequence handles the backend's count. The channel's next message has the number next, and the backend can resend from first.
+func (s *Session) Sequence(next, first uint64) {
+	want := s.delivered.Load() + 1
+	related := max(next, want)-min(next, want) < maxDistance
+	s.numbered.Store(true)
+	s.mayHaveGap.Store(false)
+	s.skip.Store(0)
+	switch {
+	case related && next <= want:
+		s.skip.Store(int64(want - next))
+	case related && first <= want && s.mayResend:
+		s.skip.Store(math.MaxInt64) // until the next Sequence call, which precedes the resent messages
+		s.channel.Repeat(want)
+		s.room.env.Stats.ResentToClients.Add(next - want)
+	default:
+		s.skipTo(next, related)
+		want = next
+	}
+	s.mayResend, s.confirmed = true, want-1
+	if first < want && want-first < maxDistance { // the acknowledgement on the previous channel may be lost
+		s.confirmed = first - 1
+		s.unconfirmed.Add(1)
+	}
+}
+
+// skipTo continues with message number next, and reports a gap. If certain is false, the backend has started a new session.
+func (s *Session) skipTo(next uint64, certain bool) {
+	from := s.delivered.Swap(next-1) + 1
+	switch {
+	case s.usesSDK:
+		if !certain {
+			from = next
+		}
+		s.out.Gap(from, next)
+		s.room.FlushLater(s.out)
+	case certain || s.joined:
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+	}
+}
+
+// restartNumbering prepares the session for another backend.
+func (s *Session) restartNumbering() {
+	s.numbered.Store(false)
+	s.mayHaveGap.Store(false)
+	s.skip.Store(0)
+	s.joined = false
+}
+
+// SuspectGap records that the client may have missed messages. A native backend's first frame on the channel settles the
+// question. Without a Sequence frame, the session reports a gap.
+func (s *Session) SuspectGap() {
+	if s.room.row.Native {
+		s.mayHaveGap.Store(true)
+	} else {
+		s.Gap()
+	}
+}
+
+// Gap notifies an SDK client that it may have missed messages. Other clients are disconnected if the backend is native.
+func (s *Session) Gap() {
+	s.skip.Store(0)
+	switch {
+	case s.usesSDK:
+		s.notifyGap()
+		s.room.FlushLater(s.out)
+	case s.room.row.Native:
+		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+	}
+}
+
+func (s *Session) notifyGap() {
+	s.mayHaveGap.Store(false)
+	next := s.delivered.Load() + 1
+	s.out.Gap(next, next)
+}

@@ -1,0 +1,151 @@
+package sdk
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// This file keeps a backend's messages until their clients have received them, and resends them after a broken connection.
+
+const (
+	// maxKeep is the upper bound for BackendConfig.Keep. One resend must fit into the tunnel's queue.
+	maxKeep = 32 << 20
+	// maxChunk is the size up to which several messages of a session share one allocation.
+	maxChunk = 4 << 10
+)
+
+// sentMessages holds a session's unacknowledged messages. Room.mu guards it.
+type sentMessages struct {
+	kept  [][]byte // the newest messages, oldest first; all recipients of a broadcast share its bytes
+	size  int      // size of kept, including messageOverhead
+	last  uint64   // sequence number of the last message
+	acked uint64   // sequence number of the last acknowledged message
+	chunk []byte   // backs the copies of small messages
+}
+
+// renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
+// reports a gap. The numbers stay exact in JavaScript.
+func (m *sentMessages) renumber() {
+	start := 1<<40 + rand.Uint64N(1<<52)
+	*m = sentMessages{last: start, acked: start}
+}
+
+// first returns the sequence number of the oldest kept message, or of the next message if none is kept.
+func (m *sentMessages) first() uint64 { return m.last + 1 - uint64(len(m.kept)) }
+
+// copy returns a copy of data.
+func (m *sentMessages) copy(data []byte) []byte {
+	if cap(m.chunk)-len(m.chunk) < len(data) {
+		m.chunk = make([]byte, 0, max(len(data), min(2*cap(m.chunk), maxChunk)))
+	}
+	m.chunk = append(m.chunk, data...)
+	return m.chunk[len(m.chunk)-len(data):]
+}
+
+// add numbers a message and keeps it. It drops the oldest messages while the size exceeds limit.
+func (m *sentMessages) add(data []byte, limit int) {
+	m.last++
+	m.kept = append(m.kept, data)
+	for m.size += len(data) + messageOverhead; m.size > limit; {
+		m.dropOldest()
+	}
+}
+
+// ack drops the messages up to seq.
+func (m *sentMessages) ack(seq uint64) {
+	if seq <= m.acked || seq > m.last {
+		return
+	}
+	for m.acked = seq; m.first() <= seq; {
+		m.dropOldest()
+	}
+}
+
+func (m *sentMessages) dropOldest() {
+	m.size -= len(m.kept[0]) + messageOverhead
+	if m.kept[0], m.kept = nil, m.kept[1:]; len(m.kept) == 0 {
+		m.kept, m.chunk = nil, nil
+	}
+}
+
+// keepLimit returns the size of each session's send buffer. The caller holds r.mu.
+func (r *Room) keepLimit() int {
+	if !r.uplinkAtt.tun.Resumes() { // the node would never acknowledge
+		return 0
+	}
+	return r.b.cfg.Keep
+}
+
+// openChannels returns the session's channels on the room's current tunnel. The caller holds s.room.mu.
+func (s *Session) openChannels() []uint32 {
+	if s.att != s.room.att {
+		return nil
+	}
+	return s.channels
+}
+
+// sendReliable keeps a message, and sends it on all channels of the session. Every node of the client then counts the same
+// messages. The caller holds s.room.mu, and must not modify data afterwards.
+func (s *Session) sendReliable(data []byte) {
+	s.sent.add(data, s.room.keepLimit())
+	for _, channel := range s.openChannels() {
+		s.room.up.ToSession(channel, s.sent.last, data, false)
+	}
+}
+
+// startChannel tells the node how many messages the session has been sent. A node without wire.FeatureResume is sent a gap
+// instead, if a message may be missing. The caller holds s.room.mu.
+func (s *Session) startChannel(att *attachment, channel uint32) {
+	switch up := s.room.up; {
+	case att.tun.Resumes():
+		up.Sequence(channel, s.sent.last+1, s.sent.first())
+	case s.sent.acked != s.sent.last:
+		up.Gap(channel, s.sent.last+1)
+		s.sent.renumber()
+	}
+}
+
+// Acked frees the messages that a client has received.
+func (att *attachment) Acked(channel uint32, seq uint64) {
+	if in := att.inputs[channel]; in != nil {
+		s := in.session
+		s.room.mu.Lock()
+		defer s.room.mu.Unlock()
+		s.sent.ack(seq)
+	}
+}
+
+// Repeat queues a resend. The room's worker performs it, because the resend may wait for the tunnel.
+func (att *attachment) Repeat(channel uint32, seq uint64) {
+	if in := att.inputs[channel]; in != nil {
+		att.enqueue(in.session.room, event{kind: evRepeat, session: in.session, channel: channel, seq: seq}, nil)
+	}
+}
+
+// resend sends a session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
+func (r *Room) resend(e *event) {
+	s := e.session
+	_ = r.send(s, 0, false, func(up tunnel.Uplink) { // fails only if the session has ended
+		if r.att != e.att {
+			return
+		}
+		seq := min(max(e.seq, s.sent.first()), s.sent.last+1)
+		up.Sequence(e.channel, seq, seq)
+		for i, data := range s.sent.kept[seq-s.sent.first():] {
+			up.ToSession(e.channel, seq+uint64(i), data, false)
+		}
+	})
+}
+
+// awaitResume keeps a session without a channel for RejoinWait. The caller holds r.mu.
+func (r *Room) awaitResume(s *Session) {
+	s.att, s.channels = nil, nil
+	binds := s.binds
+	time.AfterFunc(r.b.cfg.RejoinWait, func() {
+		if first, _ := r.push(event{kind: evExpireSession, session: s, seq: binds}, nil); first {
+			r.startWorker()
+		}
+	})
+}

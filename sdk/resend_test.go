@@ -1,0 +1,144 @@
+package sdk
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// resumeFixture is a backend with one room, on a node that supports wire.FeatureResume. The session of ann is on channel 1.
+type resumeFixture struct {
+	*tunnelNode
+	tun      *nodeTunnel
+	handlers *eventLog
+	ann      *Session
+}
+
+func newResumeFixture(t *testing.T, cfg BackendConfig) *resumeFixture {
+	f := &resumeFixture{tunnelNode: newTunnelNode(t), handlers: newEventLog()}
+	f.resumes.Store(true)
+	joined := make(chan *Session, 8)
+	cfg.Addrs, cfg.Plain = []string{f.addr()}, true
+	runBackend(t, cfg, Handlers{
+		Join:  func(_ *Room, s *Session) error { joined <- s; f.handlers.record("join %s", s.User()); return nil },
+		Leave: func(_ *Room, s *Session) { f.handlers.record("leave %s", s.User()) },
+	})
+	f.tun = f.nextTunnel(t)
+	f.open("ann", 1, false)
+	f.ann = <-joined
+	f.awaitLine(t, "joined 1")
+	f.awaitLine(t, "sequence 1 1 from 1")
+	f.expect(t, f.await(t, 3)...)
+	f.handlers.expect(t, "join ann")
+	return f
+}
+
+func (f *resumeFixture) toBackend(send func(tunnel.Downlink)) {
+	send(f.tun.Downlink(5, 9))
+	f.tun.Flush()
+}
+
+func (f *resumeFixture) open(user string, channel uint32, resumed bool) {
+	f.toBackend(func(d tunnel.Downlink) {
+		d.Open(&tunnel.Session{Channel: channel, User: user, Client: clientID(1), Next: 1, Resumed: resumed})
+	})
+}
+
+func (f *resumeFixture) close(channel uint32, code wire.Code) {
+	f.toBackend(func(d tunnel.Downlink) { d.Close(&tunnel.Session{Channel: channel}, 1, code) })
+}
+
+func (f *resumeFixture) repeat(channel uint32, first uint64) {
+	f.toBackend(func(d tunnel.Downlink) { d.Repeat(&tunnel.Session{Channel: channel}, first) })
+}
+
+func TestBackendResendsUnacknowledgedMessagesOnANewTunnel(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	room := f.ann.Room()
+	_ = f.ann.Send([]byte("a"))
+	_ = room.Broadcast([]byte("b"))
+	_ = room.BroadcastExcept(f.ann, []byte("not for ann"))
+	f.expect(t, "session 1 1 a", "all 5 9 but 0 b", "all 5 9 but 1 not for ann")
+	f.toBackend(func(d tunnel.Downlink) { d.Ack(&tunnel.Session{Channel: 1}, 1) })
+	f.repeat(1, 3) // the reply shows that the acknowledgement has arrived
+	f.expect(t, "sequence 1 3 from 3")
+
+	f.tun.resetConn()
+	f.tun = f.nextTunnel(t)
+	f.joinBob()
+	if err := room.SendUser("ann", []byte("c")); err != nil {
+		t.Fatalf("SendUser before the session has resumed: %v", err)
+	}
+	f.open("ann", 2, true)
+	f.expect(t, "sequence 2 4 from 2", "joined 2")
+	f.repeat(2, 2)
+	f.expect(t, "sequence 2 2 from 2", "session 2 2 b", "session 2 3 c")
+	f.handlers.expect(t)
+}
+
+// joinBob adds a session on channel 9. The room has then handled all earlier frames.
+func (f *resumeFixture) joinBob() {
+	f.open("bob", 9, false)
+	f.expect(f.t, "sequence 9 1 from 1", "joined 9")
+	f.handlers.expect(f.t, "join bob")
+}
+
+func TestBackendKeepsOnlyTheNewestMessages(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{Keep: 2 * (1 + messageOverhead)})
+	for _, text := range []string{"a", "b", "c"} {
+		_ = f.ann.Send([]byte(text))
+	}
+	f.repeat(1, 1)
+	f.expect(t, "session 1 1 a", "session 1 2 b", "session 1 3 c", "sequence 1 2 from 2", "session 1 2 b", "session 1 3 c")
+}
+
+func TestSessionWaitsForAClientThatLostItsConnection(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
+	f.close(1, wire.CodeAbnormal)
+	f.joinBob()
+	_ = f.ann.Send([]byte("a"))
+	f.open("ann", 2, true)
+	f.expect(t, "sequence 2 2 from 1", "joined 2")
+	f.close(2, wire.CodeNormal)
+	f.handlers.expect(t, "leave ann")
+}
+
+func TestSessionEndsIfItsClientDoesNotReturn(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: 50 * time.Millisecond})
+	f.close(1, wire.CodeAbnormal)
+	f.handlers.expect(t, "leave ann")
+
+	f.open("ann", 2, true)
+	var next uint64
+	if _, err := fmt.Sscanf(f.await(t, 1)[0], "sequence 2 %d", &next); err != nil || next < 1<<40 {
+		t.Errorf("the new session starts at %d (%v), which a client could mistake for its old session", next, err)
+	}
+}
+
+func TestSessionWithoutAConnectionCanBeClosed(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
+	f.close(1, wire.CodeAbnormal)
+	f.joinBob()
+	if err := f.ann.Close(4600, "bye"); err != nil {
+		t.Fatal(err)
+	}
+	f.handlers.expect(t, "leave ann")
+}
+
+// While a client switches nodes, both nodes must count the same messages.
+func TestBothChannelsOfASessionGetTheSameMessages(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	room := f.ann.Room()
+	f.joinBob()
+	f.open("ann", 2, true)
+	f.expect(t, "sequence 2 1 from 1", "joined 2")
+	_ = f.ann.Send([]byte("a"))
+	_ = room.BroadcastExcept(f.ann, []byte("b"))
+	if got := strings.Join(f.await(t, 3), "; "); got != "session 1 1 a; session 2 1 a; session 9 1 b" {
+		t.Errorf("the node received %s", got)
+	}
+}
