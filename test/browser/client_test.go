@@ -145,8 +145,8 @@ func TestPageOutlivesItsNodes(t *testing.T) {
 	w.nodes[1].Kill()
 	w.Run(`await client.waitFor((event, to) => event === "moved" && to.node === "http://`+w.nodes[2].Client+`");`+pick, &events)
 	t.Logf("at the third node after %v: %v", time.Since(began).Round(time.Millisecond), events)
-	if !slices.ContainsFunc(events, func(n struct{ Event, Status string }) bool { return n.Event == "gap" }) {
-		t.Errorf("the page reported no gap: %v", events)
+	if slices.ContainsFunc(events, func(n struct{ Event, Status string }) bool { return n.Event == "gap" }) {
+		t.Errorf("the page reported a gap: %v", events)
 	}
 	var sent int
 	w.Run(`

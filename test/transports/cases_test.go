@@ -34,7 +34,7 @@ var cases = []testCase{
 	{name: "rejected permanently", room: bannedRoom, run: checkRejection},
 	{name: "rejected temporarily", room: busyRoom, run: checkRetry},
 	{name: "unreliable messages", run: checkUnreliable},
-	{name: "gap", cutsTunnel: true, run: checkGap, inject: func(_ *fixture, backends []*backend) {
+	{name: "tunnel breaks", cutsTunnel: true, run: checkTunnelBreak, inject: func(_ *fixture, backends []*backend) {
 		for _, b := range backends {
 			b.tunnel.Reset()
 		}
@@ -162,6 +162,10 @@ func checkRejection(ctx context.Context, p *player) error {
 }
 
 func checkRetry(ctx context.Context, p *player) error {
+	p.mayGetGap = true // the second session starts with new numbers
+	if _, err := p.awaitEvent(ctx, "a gap", func(e event) bool { return e.What == "gap" }); err != nil {
+		return err
+	}
 	if err := p.roundTrip(ctx, "hello"); err != nil {
 		return err
 	}
@@ -192,15 +196,12 @@ func checkUnreliable(ctx context.Context, p *player) error {
 	return nil
 }
 
-// checkGap checks that the client reports a gap when the tunnel breaks, and can still exchange messages afterwards.
-func checkGap(ctx context.Context, p *player) error {
+// checkTunnelBreak checks that the client receives every reply although the tunnel breaks.
+func checkTunnelBreak(ctx context.Context, p *player) error {
 	if err := p.sendThroughFault(ctx); err != nil {
 		return err
 	}
-	if _, err := p.awaitEvent(ctx, "a gap", func(e event) bool { return e.What == "gap" }); err != nil {
-		return err
-	}
-	return p.roundTrip(ctx, "after the gap")
+	return p.roundTrip(ctx, "after the break")
 }
 
 // failoverLimit is the time limit for reaching another node. It includes time for the backend to reconnect.

@@ -17,7 +17,7 @@ import (
 const sendInterval = 20 * time.Millisecond
 
 // player runs one test case with one client. It checks that the backend handles each message exactly once and in order.
-// Replies must also arrive in order, and the client must report a gap for any missing reply.
+// Every reply must also arrive once and in order. The client may report a gap only if mayGetGap is set.
 type player struct {
 	clientKind
 	driver
@@ -30,8 +30,8 @@ type player struct {
 	handled eventlog.Log[string]   // reliable messages that the backend has handled
 
 	sent       []string
+	mayGetGap  bool
 	replies    int      // the number of replies received or skipped
-	gap        bool     // whether the client has reported a gap since the last reply
 	broadcasts []string // reliable broadcasts received so far
 	unreliable []string
 	node       int // index of the connected node
@@ -81,7 +81,9 @@ func (p *player) record(e event) error {
 	case "lost":
 		return errors.New("the client reported lost messages although the backend is running")
 	case "gap":
-		p.gap = true
+		if !p.mayGetGap {
+			return errors.New("the client reported a gap although its session has continued")
+		}
 	case "message":
 		return p.checkReply(string(e.Data))
 	}
@@ -105,11 +107,10 @@ func (p *player) checkReply(m string) error {
 	switch {
 	case skipped < 0:
 		return fmt.Errorf("duplicate or reordered reply %.40q after %d others", m, p.replies)
-	case skipped > 0 && !p.gap:
-		return fmt.Errorf("%d replies are missing before %.40q without a gap", skipped, m)
+	case skipped > 0:
+		return fmt.Errorf("%d replies are missing before %.40q", skipped, m)
 	}
-	p.replies += skipped + 1
-	p.gap = false
+	p.replies++
 	return nil
 }
 

@@ -82,7 +82,7 @@ export class Session {
    * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
    * @param {Data} data
    * @param {{ unreliable?: boolean }} [options] an unreliable message is dropped under congestion, and has at most 32 KiB
-   * @returns {boolean} false if the message was dropped, for example while the tunnel is down
+   * @returns {boolean} false if the message was dropped. A reliable message is dropped only after the session has ended
    */
   send(data, { unreliable = false } = {}) {
     return this.#state.send(this.#state.room.checkSend(data, unreliable), unreliable);

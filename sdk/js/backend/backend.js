@@ -34,7 +34,8 @@ export { issueToken } from "./token.js";
  * @property {number} [capacity] a soft limit on the number of sessions and of rooms, for placing new rooms
  * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
  * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default
- * @property {number} [rejoinWait] the milliseconds that sessions have to resume after a reconnect, 10,000 by default
+ * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
+ * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default
  */
@@ -52,7 +53,7 @@ export { issueToken } from "./token.js";
  * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 
-const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "rejoinWait", "store", "log"];
+const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep", "rejoinWait", "store", "log"];
 const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
@@ -86,7 +87,6 @@ export class Backend {
   #router;
   #registration;
   #tls;
-  #rejoinWait;
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
   #tunnel;
@@ -94,13 +94,16 @@ export class Backend {
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
-    const { nodes, plain, tls = {}, rejoinWait = 10_000, log = console } = options;
+    const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#registration = makeRegistration(options);
     this.#tls = plain ? undefined : tls;
-    this.#rejoinWait = checkInteger("rejoinWait", rejoinWait, 1, 3_600_000);
-    this.#router = new Router(handlers, log, this.#registration.maxMessage, options.store);
+    this.#router = new Router(handlers, log, {
+      maxMessage: this.#registration.maxMessage,
+      keep: checkInteger("keep", keep, 1, 32 << 20),
+      rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
+    }, options.store);
     /** Resolves when a node has first accepted the backend. @type {Promise<void>} */
     this.ready = new Promise((resolve) => this.#onAttached = resolve);
     /** Resolves after `close`, and rejects if a node rejects the backend permanently. */
@@ -160,7 +163,7 @@ export class Backend {
       attached: () => {
         attached = true;
         router.resume(tunnel);
-        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), this.#rejoinWait);
+        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
         this.#onAttached();
       },

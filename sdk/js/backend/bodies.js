@@ -5,11 +5,14 @@ import { FRAGMENT, HELLO, HOLD, REGISTER, encode } from "../codec.js";
 /** The frame types of a move. They are defined here to keep them out of the client's bundle. */
 export const ROOM_STORE = 29, HANDLED = 30;
 
+/** The frame that states the number of a session's next message, and the feature that allows the frame. */
+export const SEQUENCE = 31, FEATURE_RESUME = 16;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
-/** The protocol features that the backend offers: leases (4) and moves on command (8). */
-const FEATURES = 4 | 8;
+/** The protocol features that the backend offers: leases (4), moves on command (8) and resuming. */
+const FEATURES = 4 | 8 | FEATURE_RESUME;
 
 /**
  * @typedef {object} Registration

@@ -27,6 +27,11 @@ export class Queue {
     return this.#oldest.pop();
   }
 
+  /** Returns the items, oldest first. */
+  toArray() {
+    return [...this.#oldest].reverse().concat(this.#newest);
+  }
+
   /** @param {T} item */
   remove(item) {
     for (const items of [this.#newest, this.#oldest]) {

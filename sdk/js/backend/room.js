@@ -58,8 +58,8 @@ export class RoomState {
   #lastBroadcast = 0;
   /** @type {SessionState | undefined} */
   #joining;
-  /** Sessions that have not resumed since the tunnel broke, with the number of their last broadcast. @type {Map<SessionState, number>} */
-  #suspended = new Map();
+  /** Sessions that have not resumed since the tunnel broke. @type {Set<SessionState>} */
+  #suspended = new Set();
   /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
   #pendingCloses = new Map();
   /** Past sessions, oldest first. A returning client may resend handled messages. @type {Map<string, { connection: string, lastHandled: number }>} */
@@ -79,6 +79,11 @@ export class RoomState {
 
   get canSend() {
     return this.phase === "loading" || this.phase === "active";
+  }
+
+  /** The size of each session's send buffer. An older node would never acknowledge its messages. */
+  get keepLimit() {
+    return this.uplink.tunnel.resumes ? this.#router.limits.keep : 0;
   }
 
   get paused() {
@@ -173,24 +178,23 @@ export class RoomState {
   /** Starts or resumes a session. @param {Required<Frame>} frame */
   open(frame) {
     const { roomName, userName, info } = decodeJoin(frame.payload), user = String(frame.user);
-    const key = sessionKey(frame);
+    const key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
     let session = this.sessions.get(key);
-    if (!session || session.closed) this.sessions.set(key, session = new SessionState(this, key, user, info));
+    if (!session || session.closed) {
+      this.sessions.set(key, session = new SessionState(this, key, user, info));
+      if (resumed) session.sent.renumber();
+    }
     Object.assign(session.api, { name: userName, info });
     if (roomName && this.api.name === this.api.id) this.api.name = roomName;
 
     const channel = new Channel(this.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
     session.addChannel(channel);
-    const missedBroadcast = this.#lastBroadcast > (this.#suspended.get(session) ?? Infinity);
     this.#suspended.delete(session);
     this.#pendingCloses.delete(key);
     if (pendingClose) return this.closeSession(session, pendingClose);
-    if (!session.joined) {
-      const resumed = Boolean(frame.flags & RESUMED);
-      return this.enqueue(channel.joinTask = () => this.#join(channel, resumed));
-    }
-    if (session.mayHaveGap || missedBroadcast) channel.reportGap();
-    channel.accept();
+    channel.start();
+    if (session.joined) channel.accept();
+    else this.enqueue(channel.joinTask = () => this.#join(channel, resumed));
   }
 
   /** Reports whether a channel's queued events should still reach the handlers. @param {Channel} channel */
@@ -202,13 +206,13 @@ export class RoomState {
   async #join(channel, resumed) {
     const { session } = channel, previous = this.#ended.get(session.key);
     channel.joinTask = undefined;
-    if (!this.#isCurrent(channel)) return;
-    if (session.joined) return channel.accept();
+    if (!this.#isCurrent(channel) || session.joined) return;
     session.lastHandled = previous?.lastHandled ?? 0;
     // A client that stayed connected after its previous session ended has missed the broadcasts in between.
+    // A node that resumes sessions detects the new session by its numbers.
     const stayedConnected = previous?.connection === session.connection;
     const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
-    if (stayedConnected || mayBeForgotten) channel.reportGap();
+    if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
     this.stored?.markDirty();
     this.#joining = session;
     this.present.set(session.api, session);
@@ -224,12 +228,12 @@ export class RoomState {
     }
     if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
     session.joined = true;
-    channel.accept();
+    for (const each of session.channels) each.accept();
   }
 
   /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
   receive(channel, frame) {
-    const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.maxMessage);
+    const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.limits.maxMessage);
     if (!message) return;
     const size = message.length;
     if (!(flags & UNRELIABLE)) {
@@ -266,12 +270,20 @@ export class RoomState {
     if (closeError) this.closeSession(session, closeError);
   }
 
-  /** Ends a session after its queued messages, unless it has resumed on another channel by then. @param {Channel} channel */
-  channelClosed(channel) {
+  /**
+   * Ends a session after its queued messages, unless it has resumed on another channel by then.
+   * @param {Channel} channel @param {boolean} mayResume whether the client has lost its connection
+   */
+  channelClosed(channel, mayResume) {
     const { session, joinTask } = channel;
     const finish = () => {
       channel.close();
-      return session.channel === channel && this.#endSession(session);
+      if (session.channel !== channel) return;
+      if (!mayResume || !session.joined || session.closed) return this.#endSession(session);
+      session.channel = undefined;
+      const timer = session.resumeTimer = setTimeout(() => {
+        this.enqueue(() => session.resumeTimer === timer && this.#endSession(session));
+      }, this.#router.limits.rejoinWait).unref();
     };
     if (channel.closeSent) this.#pendingCloses.delete(session.key);
     channel.unregister();
@@ -286,7 +298,7 @@ export class RoomState {
   closeSession(session, error) {
     if (session.closed || this.phase === "gone") return;
     session.closed = true;
-    if (session.channels.length || this.#suspended.has(session)) remember(this.#pendingCloses, session.key, error);
+    if (session.channels.length || session.resumeTimer || this.#suspended.has(session)) remember(this.#pendingCloses, session.key, error);
     for (const channel of session.channels) channel.close(error.code, error.message);
     this.enqueue(() => this.#endSession(session));
   }
@@ -310,19 +322,27 @@ export class RoomState {
 
   /** Returns the bytes of a message, or throws if the room cannot send it. @param {Data} data @param {boolean} unreliable */
   checkSend(data, unreliable) {
-    const payload = checkMessage(data, Math.min(this.#router.maxMessage, unreliable ? FRAGMENT : Infinity));
-    if (!unreliable) this.uplink.checkSpace(payload.length);
-    return payload;
+    const payload = checkMessage(data, Math.min(this.#router.limits.maxMessage, unreliable ? FRAGMENT : Infinity));
+    if (unreliable) return payload;
+    this.uplink.checkSpace(payload.length);
+    return typeof data === "string" ? payload : Buffer.from(payload); // the sessions keep the bytes
   }
 
   /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
   broadcast(payload, except, unreliable) {
-    const seq = unreliable ? 0 : ++this.#lastBroadcast;
-    if (!this.canSend || this.uplink.ended) return false;
-    const channel = (except && this.present.get(except)?.channel?.id) ?? 0;
-    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0);
-    // The node broadcasts only to accepted sessions, so the joining session needs its own copy.
-    if (this.#joining?.api !== except) this.#joining?.send(payload, unreliable);
+    if (!this.canSend) return false;
+    const excluded = (except && this.present.get(except)?.channels) ?? [], channel = excluded[0]?.id ?? 0;
+    const oneFrame = !this.uplink.ended && excluded.length <= 1; // a frame can exclude only one channel
+    if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
+    if (!unreliable) {
+      for (const [api, session] of this.present) {
+        if (api === except) continue;
+        if (session.joined && oneFrame) session.sent.add(payload, this.keepLimit); // the node broadcasts only to accepted sessions
+        else session.send(payload, false);
+      }
+    }
+    if (!oneFrame) return !unreliable;
+    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : ++this.#lastBroadcast;
     return this.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.id, epoch: this.epoch, payload });
   }
 
@@ -378,9 +398,7 @@ export class RoomState {
   suspend() {
     if (this.phase !== "active") return this.evict();
     for (const session of this.sessions.values()) {
-      if (this.#suspended.has(session)) continue;
-      this.#suspended.set(session, this.#lastBroadcast);
-      session.mayHaveGap = !this.uplink.allDelivered;
+      if (!session.resumeTimer) this.#suspended.add(session);
       session.channel = undefined;
       session.channels = [];
     }
@@ -390,7 +408,7 @@ export class RoomState {
   /** Ends the sessions that have not resumed on the current tunnel. */
   expireSessions() {
     const { uplink } = this;
-    for (const session of this.#suspended.keys()) this.enqueue(() => !uplink.ended && !session.channel && this.#endSession(session));
+    for (const session of this.#suspended) this.enqueue(() => !uplink.ended && !session.channel && this.#endSession(session));
   }
 
   /** Ends the room on this backend, and queues the `release` handler. */

@@ -1,4 +1,4 @@
-import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, ROOM_RELEASE, ROOM_RELEASED } from "../codec.js";
+import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_RELEASE, ROOM_RELEASED } from "../codec.js";
 import { HANDLED, ROOM_STORE } from "./bodies.js";
 import { Lease } from "./lease.js";
 import { RoomState } from "./room.js";
@@ -7,6 +7,11 @@ import { Uplink } from "./uplink.js";
 /** @import { Handlers, Log } from "./backend.js" */
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
+
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number }} Limits */
+
+/** The code with which a node closes a channel after it has lost the client's connection. */
+const ABNORMAL = 1006;
 
 /** Holds the backend's rooms, and passes each frame to its room. */
 export class Router {
@@ -19,12 +24,12 @@ export class Router {
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
 
-  /** @param {Handlers} handlers @param {Log} log @param {number} maxMessage @param {Bucket} [store] */
-  constructor(handlers, log, maxMessage, store) {
+  /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
+  constructor(handlers, log, limits, store) {
     this.store = store;
     this.handlers = handlers;
     this.log = log;
-    this.maxMessage = maxMessage;
+    this.limits = limits;
   }
 
   get sessionCount() {
@@ -48,15 +53,17 @@ export class Router {
       case NEW_ROOM:
         return this.#create(tunnel, frame);
       case CLOSE:
-        if (channel) return channel.session.room.channelClosed(channel);
+        if (channel) return channel.session.room.channelClosed(channel, frame.code === ABNORMAL);
         return tunnel.send({ type: CLOSE, channel: frame.channel, code: 1000 }); // the channel's room has ended
       case CREDIT:
         return this.rooms.get(frame.room)?.uplink.addCredit(frame.size);
       case ROOM_RELEASED:
       case NOT_OWNER:
         return this.#find(frame)?.evict();
-      case ACK: // the backend keeps no sent messages
-        return;
+      case ACK:
+        return channel?.session.sent.ack(frame.seq);
+      case REPEAT: // a task waits until the room's queue has space
+        return channel?.session.room.enqueue(() => channel.resend(frame.seq));
       default:
         throw new Error(`the node sent unexpected frame type ${frame.type}`);
     }
@@ -107,7 +114,7 @@ export class Router {
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   #create(tunnel, frame) {
     const { handlers } = this, room = this.#find(frame) ?? this.#add(tunnel, frame);
-    const data = room.uplink.assemble(frame, this.maxMessage), user = String(frame.user);
+    const data = room.uplink.assemble(frame, this.limits.maxMessage), user = String(frame.user);
     if (!data) return;
     room.uplink.consume(data.length);
     room.initialize("create", () => handlers.create ? handlers.create(room.api, user, data) : handlers.load?.(room.api));

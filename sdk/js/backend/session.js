@@ -1,6 +1,8 @@
 import { ACCEPT, ACK, CLOSE, DATA, GAP, REPEAT, UNRELIABLE } from "../codec.js";
 import { Session } from "./api.js";
+import { SEQUENCE } from "./bodies.js";
 import { encodeReason } from "./checks.js";
+import { SentMessages } from "./sent.js";
 /** @import { Frame } from "../codec.js" */
 /** @import { Info } from "./bodies.js" */
 /** @import { RoomState, Task } from "./room.js" */
@@ -10,17 +12,18 @@ import { encodeReason } from "./checks.js";
 export class SessionState {
   /** The open channels, oldest first. A client has two while it switches nodes. @type {Channel[]} */
   channels = [];
-  /** The channel for outgoing messages. It is undefined until the session resumes on a new tunnel. @type {Channel | undefined} */
+  /** The channel of the client's newest connection. It is undefined until the session resumes. @type {Channel | undefined} */
   channel;
   /** Identifies the client's most recent connection to a node. */
   connection = "";
-  lastSent = 0;
+  sent = new SentMessages();
   lastHandled = 0;
   lastSaved = 0;
   hasMessages = false;
   joined = false;
   closed = false;
-  mayHaveGap = false;
+  /** Ends the session unless the client reconnects first. @type {NodeJS.Timeout | undefined} */
+  resumeTimer;
 
   /** @param {RoomState} room @param {string} key @param {string} user @param {Info} info */
   constructor(room, key, user, info) {
@@ -37,6 +40,8 @@ export class SessionState {
 
   /** @param {Channel} channel */
   addChannel(channel) {
+    clearTimeout(this.resumeTimer);
+    this.resumeTimer = undefined;
     this.channels.push(channel);
     // A lower first number marks a late Open from the client's previous node.
     if (!this.channel || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
@@ -46,21 +51,20 @@ export class SessionState {
   removeChannel(channel) {
     this.channels = this.channels.filter((other) => other !== channel);
     const newest = this.channels.at(-1);
-    if (!newest || this.channel !== channel) return;
-    this.#useChannel(newest);
-    newest.reportGap(); // messages on the closed channel may be lost
+    if (newest && this.channel === channel) this.#useChannel(newest);
   }
 
-  /** @param {Uint8Array} payload @param {boolean} unreliable */
+  /**
+   * Sends a message. A reliable one is kept and uses all channels, so that every node of the client counts the same messages.
+   * @param {Uint8Array} payload must not change afterwards @param {boolean} unreliable
+   */
   send(payload, unreliable) {
     const { channel } = this;
     if (this.closed || !this.room.canSend) return false;
-    if (!channel || channel.closeSent) {
-      this.mayHaveGap ||= !unreliable;
-      return false;
-    }
-    const seq = unreliable ? ++channel.lastUnreliable : ++this.lastSent;
-    return channel.uplink.sendMessage({ type: DATA, flags: unreliable ? UNRELIABLE : 0, channel: channel.id, seq, payload });
+    if (unreliable) return Boolean(channel?.send(++channel.lastUnreliable, payload, UNRELIABLE));
+    this.sent.add(payload, this.room.keepLimit);
+    for (const each of this.channels) each.send(this.sent.last, payload);
+    return true;
   }
 
   /** @param {Channel} channel */
@@ -129,8 +133,30 @@ export class Channel {
     this.uplink.send({ type: ACCEPT, channel: this.id });
   }
 
+  /** @param {number} seq @param {Uint8Array} payload */
+  send(seq, payload, flags = 0) {
+    return !this.closeSent && this.uplink.sendMessage({ type: DATA, flags, channel: this.id, seq, payload });
+  }
+
+  /** Tells the node how many messages the session has been sent. An older node is sent a gap instead, if a message may be missing. */
+  start() {
+    const { sent } = this.session;
+    if (this.uplink.tunnel.resumes) return this.uplink.send({ type: SEQUENCE, channel: this.id, seq: sent.last + 1, index: sent.first });
+    if (sent.acked === sent.last) return;
+    this.reportGap();
+    sent.renumber();
+  }
+
+  /** Sends the session's messages again. If the oldest ones were dropped, the node reports a gap. @param {number} from */
+  resend(from) {
+    const { sent } = this.session, seq = Math.min(Math.max(from, sent.first), sent.last + 1);
+    if (this.closeSent) return;
+    this.uplink.send({ type: SEQUENCE, channel: this.id, seq, index: seq });
+    sent.kept.toArray().slice(seq - sent.first).forEach((payload, i) => this.send(seq + i, payload));
+  }
+
   reportGap() {
-    const next = this.session.lastSent + 1;
+    const next = this.session.sent.last + 1;
     this.uplink.send({ type: GAP, channel: this.id, seq: next, index: next });
   }
 
@@ -140,6 +166,6 @@ export class Channel {
     this.acknowledge();
     this.closeSent = true;
     const sender = this.uplink.ended ? this.uplink.tunnel : this.uplink;
-    sender.send({ type: CLOSE, channel: this.id, seq: this.session.lastSent + 1, code, payload: encodeReason(reason) });
+    sender.send({ type: CLOSE, channel: this.id, seq: this.session.sent.last + 1, code, payload: encodeReason(reason) });
   }
 }

@@ -1,7 +1,7 @@
 import net from "node:net";
 import tls from "node:tls";
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "../codec.js";
-import { decodeRegistered } from "./bodies.js";
+import { FEATURE_RESUME, decodeRegistered } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
 /** @import { Lease, Moment } from "./lease.js" */
@@ -39,11 +39,12 @@ export class Tunnel {
   window = 0;
   /** The total size of the messages that are partly sent. */
   unfinishedBytes = 0;
-  sentHeartbeat = 0;
-  ackedHeartbeat = 0;
-  /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
-  heartbeatsPerInterval = 1;
+  /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
+  resumes = false;
 
+  #sentHeartbeat = 0;
+  /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
+  #heartbeatsPerInterval = 1;
   #socket;
   #events;
   #timer;
@@ -152,6 +153,7 @@ export class Tunnel {
     if (!this.#helloRead && input.length >= HELLO.length) {
       if (input.compare(HELLO, 0, 4, 0, 4) !== 0) throw new Error("the server uses another protocol");
       this.#helloRead = true;
+      this.resumes = Boolean(input[HELLO.length - 1] & FEATURE_RESUME);
       at = HELLO.length;
     }
     while (this.#helloRead && at + 4 <= input.length) {
@@ -173,7 +175,6 @@ export class Tunnel {
       case HEARTBEAT:
         return this.send({ type: HEARTBEAT_ACK, seq: frame.seq });
       case HEARTBEAT_ACK:
-        this.ackedHeartbeat = frame.seq;
         return this.#extendLease(frame);
       case GO_AWAY:
         this.#error = new Error("the node is shutting down");
@@ -190,7 +191,7 @@ export class Tunnel {
     const { heartbeatMs, window, leaseMs } = decodeRegistered(frame.payload);
     const intervalMs = leaseMs ? Math.min(leaseMs / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
-    this.heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
+    this.#heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
     this.#timer = setInterval(() => this.#sendHeartbeat(), intervalMs);
     this.#events.attached();
@@ -210,8 +211,8 @@ export class Tunnel {
   #sendHeartbeat() {
     // Count ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
     if (++this.#silentHeartbeats > this.#maxSilentHeartbeats) return void this.#socket.destroy(new Error("the node stopped responding"));
-    const seq = ++this.sentHeartbeat;
-    if (seq % this.heartbeatsPerInterval === 0) this.#load = this.#events.heartbeat();
+    const seq = ++this.#sentHeartbeat;
+    if (seq % this.#heartbeatsPerInterval === 0) this.#load = this.#events.heartbeat();
     this.#renewals?.set(seq, now()).delete(seq - MAX_UNANSWERED_HEARTBEATS);
     this.send({ type: HEARTBEAT, seq, index: this.#load.sessions, size: this.#load.permille });
   }

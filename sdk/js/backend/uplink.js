@@ -1,4 +1,4 @@
-import { ACCEPT, CLOSE, CONT, CREDIT, FRAGMENT, MORE, ROOM_ACCEPT, UNRELIABLE, encode } from "../codec.js";
+import { CLOSE, CONT, CREDIT, FRAGMENT, MORE, UNRELIABLE, encode } from "../codec.js";
 import { WINDOW } from "./bodies.js";
 import { Queue } from "./queue.js";
 import { HIGH_WATER } from "./tunnel.js";
@@ -41,7 +41,6 @@ export class Uplink {
   #queue = new Queue();
   #queuedBytes = 0;
   #sendingSize = 0;
-  #heartbeatAtLastSend = -Infinity;
   /** @type {(() => void) | undefined} */
   #onDrained;
   /** @type {{ size: number, received: number, parts: Buffer[] } | undefined} */
@@ -52,11 +51,6 @@ export class Uplink {
     this.tunnel = tunnel;
     this.#room = room;
     this.#credit = tunnel.window;
-  }
-
-  /** Whether the node has acknowledged a heartbeat from well after the room's last frame. The node has then forwarded all frames. */
-  get allDelivered() {
-    return this.#queue.length === 0 && this.tunnel.ackedHeartbeat >= this.#heartbeatAtLastSend + 2 * this.tunnel.heartbeatsPerInterval;
   }
 
   get congested() {
@@ -181,11 +175,9 @@ export class Uplink {
 
   /** @param {Outgoing} outgoing */
   #write({ bytes, cost, messageSize }) {
-    const type = bytes[TYPE_OFFSET], isLastFragment = (bytes[FLAGS_OFFSET] & (MORE | CONT)) === CONT;
+    const isLastFragment = (bytes[FLAGS_OFFSET] & (MORE | CONT)) === CONT;
     this.#credit -= cost;
     if (messageSize || isLastFragment) this.#setSendingSize(messageSize);
-    // A lost Accept causes no gap, because the backend resends it after reconnecting.
-    if (type !== ACCEPT && type !== ROOM_ACCEPT) this.#heartbeatAtLastSend = this.tunnel.sentHeartbeat;
     this.tunnel.write(bytes);
   }
 

@@ -133,11 +133,12 @@ test("each message is handled once and in order while the tunnel breaks", async 
   }, { nodes: proxy.address });
   const client = app.connect("lobby");
   for (const n of numbers(500)) client.send(n);
-  await until(() => client.buffered === 0 && client.gaps > 0);
+  await until(() => client.buffered === 0 && client.received.length >= 500);
+  assert.deepEqual([client.received, client.gaps], [numbers(500), 0]);
   assert.deepEqual(calls, ["load", "join", ...numbers(500)]);
 });
 
-test("a backend without a tunnel reports gaps, closes and leaves after it reconnects", async (t) => {
+test("a backend without a tunnel delivers its messages, closes and leaves after it reconnects", async (t) => {
   const app = new App(t, node), proxy = await app.proxy(), left = [];
   const backend = app.serve({ leave: (_, { user }) => left.push(user) }, { nodes: proxy.address, rejoinWait: 1000 });
   const [stays, kicked, quits] = ["stays", "kicked", "quits"].map((user) => app.connect("lobby", { user }));
@@ -146,11 +147,58 @@ test("a backend without a tunnel reports gaps, closes and leaves after it reconn
   proxy.down = true;
   proxy.cut();
   await until(() => app.log.includes("detached"));
-  assert.equal(room.broadcast("missed"), false);
+  assert.equal(room.broadcast("kept"), true);
   room.sessions.find(({ user }) => user === "kicked").close(4600);
   await quits.close();
   proxy.down = false;
-  await until(() => stays.gaps > 0 && kicked.why?.code === 4600 && left.includes("kicked") && left.includes("quits"));
+  await until(() => stays.received.length && kicked.why?.code === 4600 && left.includes("kicked") && left.includes("quits"));
+  assert.deepEqual([stays.received, stays.gaps], [["kept"], 0]);
+});
+
+test("a client that loses its connection resumes its session and misses nothing", async (t) => {
+  const app = new App(t, node), proxy = await app.proxy(node.client), calls = [], bytes = Buffer.from("a");
+  const backend = app.serve({ join: () => calls.push("join"), leave: () => calls.push("leave") }, { rejoinWait: 60_000 });
+  const client = app.connect("lobby", {}, { nodes: `http://${proxy.address}` });
+  await until(() => backend.rooms[0]?.sessions.length);
+  const [room] = backend.rooms, [session] = room.sessions;
+  proxy.down = true;
+  proxy.cut();
+  await until(() => client.status === "reconnecting");
+  session.send(bytes);
+  bytes[0]++; // the backend keeps a copy
+  room.broadcast("not for the client", { except: session });
+  room.broadcast(bytes);
+  proxy.down = false;
+  await until(() => client.received.length === 2);
+  assert.deepEqual([client.received, client.gaps, calls], [["a", "b"], 0, ["join"]]);
+  await client.close();
+  await until(() => calls.includes("leave"));
+});
+
+test("a gap names the messages that exceeded the option keep", async (t) => {
+  const app = new App(t, node), proxy = await app.proxy(), gaps = [];
+  const backend = app.serve({}, { nodes: proxy.address, keep: 200 }), client = app.connect("lobby");
+  client.on("gap", (gap) => gaps.push(gap));
+  await until(() => backend.rooms[0]?.sessions.length);
+  proxy.down = true;
+  proxy.cut();
+  await until(() => app.log.includes("detached"));
+  for (const n of numbers(10)) backend.rooms[0].broadcast(n);
+  proxy.down = false;
+  await until(() => gaps.length);
+  assert.deepEqual(gaps, [{ from: 1, to: 10, certain: true }]);
+});
+
+test("a session ends if its client does not return within rejoinWait", async (t) => {
+  const app = new App(t, node), proxy = await app.proxy(node.client), calls = [];
+  app.serve({ join: () => calls.push("join"), leave: () => calls.push("leave") }, { rejoinWait: 50 });
+  const client = app.connect("lobby", {}, { nodes: `http://${proxy.address}` });
+  await until(() => calls.length);
+  proxy.down = true;
+  proxy.cut();
+  await until(() => calls.includes("leave"));
+  proxy.down = false;
+  await until(() => client.gaps === 1 && calls.length === 3);
 });
 
 test("close moves a busy room without losing or repeating a message", async (t) => {

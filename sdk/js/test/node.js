@@ -60,10 +60,10 @@ export class App {
   }
 
   /** Returns a client with the additional properties `received`, `gaps` and `why`. */
-  connect(room, claims) {
+  connect(room, claims, options) {
     // The node learns the key of an unlisted app from the app's first backend.
     const access = this.#access(claims), token = () => this.#backends[0].ready.then(() => access.token);
-    const client = Object.assign(connect({ ...access, token, room, WebSocket, keep: 64 << 20 }), { received: [], gaps: 0 });
+    const client = Object.assign(connect({ ...access, token, room, WebSocket, keep: 64 << 20, ...options }), { received: [], gaps: 0 });
     client.on("message", (message) => client.received.push(String(message)));
     client.on("gap", () => client.gaps++);
     client.on("status", (_, why) => client.why = why ?? client.why);
@@ -75,12 +75,12 @@ export class App {
     return createRoom({ ...this.#access(), data });
   }
 
-  /** Returns a proxy for the tunnel port. `cut` closes its connections, and it rejects new connections while `down` is set. */
-  async proxy() {
+  /** Returns a proxy for a port of the node. `cut` closes its connections, and it rejects new connections while `down` is set. */
+  async proxy(target = this.node.tunnel) {
     const sockets = new Set(), proxy = { down: false, cut: () => sockets.forEach((socket) => socket.destroy()) };
     const server = net.createServer((backend) => {
       if (proxy.down) return backend.destroy();
-      const node = net.connect(Number(this.node.tunnel.split(":")[1]), "127.0.0.1");
+      const node = net.connect(Number(target.split(":")[1]), "127.0.0.1");
       for (const socket of [backend, node]) sockets.add(socket.setNoDelay().on("error", () => {}));
       backend.pipe(node).pipe(backend);
     });
