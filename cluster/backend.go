@@ -99,7 +99,19 @@ func (p *Proposer) claimRooms(ctx context.Context, r *placement.RegisterRequest,
 // MarkGone marks a backend as gone, which frees its rooms for reassignment. It is idempotent. It returns placement.ErrStale
 // if the backend has reattached and gen is out of date.
 func (p *Proposer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
-	r, err := p.commit(ctx, &placement.MarkGone{Backend: id, Gen: gen})
+	return p.commitEnd(ctx, id, &placement.MarkGone{Backend: id, Gen: gen})
+}
+
+// EndBackend is like MarkGone, but also writes the reason to the log if the feature level allows that.
+func (p *Proposer) EndBackend(ctx context.Context, id wire.BackendID, gen wire.Gen, reason placement.EndReason) error {
+	if p.table.Level() < placement.EndBackendLevel {
+		return p.MarkGone(ctx, id, gen)
+	}
+	return p.commitEnd(ctx, id, &placement.EndBackend{MarkGone: placement.MarkGone{Backend: id, Gen: gen}, Reason: reason})
+}
+
+func (p *Proposer) commitEnd(ctx context.Context, id wire.BackendID, cmd placement.Command) error {
+	r, err := p.commit(ctx, cmd)
 	if r.Outcome == placement.NoBackend {
 		return nil
 	}

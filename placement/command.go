@@ -43,6 +43,7 @@ const (
 	KindDeleteApp  Kind = 49
 
 	KindRegisterVersioned Kind = 19
+	KindEndBackend        Kind = 23
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
 

@@ -132,6 +132,7 @@ func (c *tableState) markGone(slot uint32) {
 	backend := *c.backends.get(slot)
 	backend.Gone = true
 	c.backends.set(slot, &backend)
+	c.reportRow(BackendEnded, storedRow{backend: slot})
 	delete(c.byName, keyOf(&backend))
 	e := c.appIndex.find(backend.App)
 	i := slices.Index(e.live, slot)

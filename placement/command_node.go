@@ -124,19 +124,19 @@ func (e *EndLease) apply(c *tableState, _ uint64) Result {
 // endLeases applies the effects of [EndLease] to every lease for which match returns true. at is the proposer's Unix time.
 func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 	ended := map[wire.LeaseID]bool{}
-	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool {
+	for _, s := range c.leases {
 		if !match(&s) {
-			return false
+			continue
 		}
 		ended[s.ID] = true
 		rec := c.nodes[s.Node]
 		rec.ended = max(at, 1)
 		c.nodes[s.Node] = rec
-		return true
-	})
-	for _, id := range c.backendsOfLeases(ended) {
-		c.markGone(c.byID[id])
 	}
+	for _, id := range c.backendsOfLeases(ended) {
+		c.markGone(c.byID[id]) // needs the lease to report the node's name
+	}
+	c.leases = slices.DeleteFunc(c.leases, func(s Lease) bool { return ended[s.ID] })
 	retired := false
 	for kid, k := range c.keys {
 		if ended[k.Lease] {

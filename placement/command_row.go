@@ -106,6 +106,7 @@ func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index u
 
 // assignRow is like moveRow, but leaves the row's taint unchanged.
 func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
+	c.reportRow(Unassigned, row)
 	from := row.backend
 	if c.backends.get(from).Version != c.backends.get(slot).Version {
 		row.flags &^= flagVersionRequired
@@ -113,6 +114,7 @@ func (c *tableState) assignRow(app wire.AppID, row storedRow, slot uint32, index
 	row.backend, row.epoch = slot, wire.MakeEpoch(c.cluster.Generation, index)
 	c.rowCounts[slot]++
 	c.putRow(row)
+	c.reportRow(Assigned, row)
 	c.recordChange(Change{Kind: RowChanged, App: app, Room: row.room, Backend: c.backends.get(slot).ID})
 	c.rowCounts[from]--
 	c.dropIfUnused(from)
@@ -297,10 +299,12 @@ func (c *tableState) addRow(e *appEntry, r storedRow) {
 	c.rows++
 	e.rooms++
 	c.rowCounts[r.backend]++
+	c.reportRow(Assigned, r)
 	c.recordChange(Change{Kind: RowChanged, App: e.id, Room: r.room, Backend: c.backends.get(r.backend).ID})
 }
 
 func (c *tableState) dropRow(r storedRow) {
+	c.reportRow(Unassigned, r)
 	c.shards[shardOf(c.hashOf(r))].remove(c, r)
 	c.rows--
 	c.releaseTaint(r.taint)

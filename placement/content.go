@@ -83,6 +83,7 @@ type tableState struct {
 	changes                           []Change
 	group                             requestGroup // the Request that is being applied
 	results                           []byte       // encoded results of the current Request
+	reporter
 }
 
 func newTableState() *tableState {
@@ -110,6 +111,7 @@ func (c *tableState) addApp(id wire.AppID) *appEntry {
 func (c *tableState) dropApp(e *appEntry) {
 	c.appIndex.remove(e)
 	c.apps.drop(e.slot)
+	c.report(Event{Kind: AppDropped, App: e.id})
 }
 
 // retireIfUnused removes an unlisted app that has no backends or rows left. An app with a login configuration is marked as

@@ -25,7 +25,7 @@
 // # Reading
 //
 // Table.Lookup is lock-free and does not allocate. Rows are stored in 1,024 shards and use 38 to 57 bytes each. Other reads
-// share one RWMutex. Snapshots are copy-on-write.
+// share one RWMutex. Snapshots are copy-on-write. Table.Observe reports each assignment together with the command that caused it.
 //
 // The package starts no goroutines. One goroutine calls Apply and Restore, and any number may read.
 package placement

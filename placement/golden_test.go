@@ -42,6 +42,7 @@ func sampleCommands() []Command {
 		&RequireVersion{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Transfer{App: app, Room: 8, Expect: wire.MakeEpoch(9, 10), To: 11},
 		&MarkGone{Backend: 6, Gen: 7},
+		&EndBackend{MarkGone{Backend: 6, Gen: 7}, EndShutdown},
 		&Drain{Backend: 6, Draining: true},
 		&Create{App: app, Room: 8, Backend: 6, Mode: TentativeRow},
 		&Move{App: app, Room: 8, Expect: wire.MakeEpoch(9, 10), To: 11},

@@ -27,6 +27,9 @@ func (t *Table) Restore(r io.Reader) error {
 	t.mu.Lock()
 	t.state.Store(c)
 	t.history.reset(c.index)
+	if t.observer != nil {
+		t.observer(Event{Kind: Skipped})
+	}
 	woken := t.publishIndex(c.index)
 	t.mu.Unlock()
 	if woken != nil {

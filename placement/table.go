@@ -26,9 +26,10 @@ type Table struct {
 	index    atomic.Uint64
 	maxLevel uint16 // highest supported feature level
 
-	mu      sync.RWMutex
-	history history
-	changed chan struct{} // nil while there are no waiters
+	mu       sync.RWMutex
+	history  history
+	observer func(Event)
+	changed  chan struct{} // nil while there are no waiters
 }
 
 // New returns an empty table at index 0. Its first command must be Form.
@@ -58,8 +59,10 @@ func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error
 	t.mu.Lock()
 	c.index = index
 	for _, cmd := range commands {
+		c.reporter = reporter{t.observer, cmd}
 		dst = append(dst, c.applyCommand(cmd, index))
 	}
+	c.reporter = reporter{}
 	c.endGroup()
 	t.history.add(c.changes)
 	c.changes = c.changes[:0]
@@ -249,6 +252,8 @@ func newCommand(k Kind) Command {
 		return new(Transfer)
 	case KindMarkGone:
 		return new(MarkGone)
+	case KindEndBackend:
+		return new(EndBackend)
 	case KindDrain:
 		return new(Drain)
 	case KindCreate:

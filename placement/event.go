@@ -1,0 +1,64 @@
+package placement
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// EventKind is the type of an Event. It determines which fields are set.
+type EventKind uint8
+
+// The observer of a table receives these kinds of event.
+const (
+	Assigned     EventKind = iota + 1 // Room has a new Epoch on Backend
+	Unassigned                        // Room has left Backend, because it has moved or its row was deleted
+	BackendEnded                      // Backend is gone, and still has Backend.Rows rooms
+	AppDropped                        // the table no longer has App
+	Skipped                           // the table has skipped entries, for example by restoring a snapshot
+)
+
+// Event describes one effect of a command. Unlike a Change, it carries the state that the command is about to replace.
+type Event struct {
+	Kind    EventKind
+	Command Command // nil for Skipped
+	App     wire.AppID
+	Room    wire.RoomID
+	Epoch   wire.Epoch
+	Pending bool // the room was created, but its backend has not accepted it
+	Backend Backend
+	Node    string // name of the backend's owner node, or empty if that node's lease has ended earlier
+}
+
+// Observe makes the table call observer for each later event. If the table has already applied entries, the first event is
+// Skipped. The table is locked during each call, so observer must return quickly and must not call the table.
+func (t *Table) Observe(observer func(Event)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.observer = observer
+	if t.Index() > 0 {
+		observer(Event{Kind: Skipped})
+	}
+}
+
+// reporter is set in a tableState only while the table applies a command.
+type reporter struct {
+	observer func(Event) // may be nil
+	command  Command
+}
+
+func (r *reporter) report(e Event) {
+	if r.observer != nil {
+		e.Command = r.command
+		r.observer(e)
+	}
+}
+
+// reportRow reports an event of a row and its backend. For BackendEnded, only row.backend is set.
+func (c *tableState) reportRow(kind EventKind, row storedRow) {
+	if c.observer == nil {
+		return
+	}
+	e := Event{Kind: kind, Room: row.room, Epoch: row.epoch, Pending: row.flags&flagPending != 0, Backend: c.backend(row.backend)}
+	e.App = e.Backend.App
+	if i := c.leaseIndex(e.Backend.Node); i >= 0 {
+		e.Node = c.leases[i].Node
+	}
+	c.report(e)
+}
