@@ -39,11 +39,11 @@ type fakePlacer struct {
 
 	beforePlace, afterPlace func()
 
-	leaderless    atomic.Bool  // makes Barrier, MarkGone and Release fail
+	leaderless    atomic.Bool  // makes Barrier, EndBackend and Release fail
 	loseReplies   atomic.Bool  // Register and Confirm commit but return an error
 	registerDelay atomic.Int64 // a time.Duration that Register sleeps before it commits
 
-	electionEnd atomic.Pointer[time.Time] // Barrier and MarkGone block until this time
+	electionEnd atomic.Pointer[time.Time] // Barrier and EndBackend block until this time
 }
 
 func newFakePlacer(t *testing.T) *fakePlacer {
@@ -235,9 +235,12 @@ func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (p
 	return placement.Attached{Backend: res.Backend, Gen: res.Gen, Reattached: res.Known}, p.resultError(res)
 }
 
-func (p *fakePlacer) MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen) error {
+func (p *fakePlacer) EndBackend(ctx context.Context, id wire.BackendID, gen wire.Gen, reason placement.EndReason) error {
 	if err := p.Barrier(ctx); err != nil {
 		return err
+	}
+	if p.table.Level() >= placement.EndBackendLevel {
+		return p.resultError(p.apply(&placement.EndBackend{MarkGone: placement.MarkGone{Backend: id, Gen: gen}, Reason: reason}))
 	}
 	return p.resultError(p.apply(&placement.MarkGone{Backend: id, Gen: gen}))
 }

@@ -54,6 +54,9 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
+	// OnPause, if set, is called with the time for which a room's sessions on this node waited after an epoch had ended. It
+	// runs under the room's lock, and must not block.
+	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
 	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
 	Links *link.Config
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
@@ -84,6 +87,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
 	e.Lease, e.Tunnel.NodeLease, e.Tunnel.BackendLease = deps.Lease, deps.Lease, cfg.BackendLease()
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
+	e.OnPause = deps.OnPause
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)
 		return ok

@@ -25,6 +25,7 @@ type backend struct {
 	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
 	runningGraces atomic.Int32
 	shuttingDown  atomic.Bool // the backend has announced its shutdown
+	wasSilent     atomic.Bool // the node closed the last tunnel, because the backend stopped sending or reading
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -83,6 +84,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	if !b.Native && reason == tunnel.ReasonPeer && !e.Stopped() {
 		t.recordCrash()
 	}
+	b.wasSilent.Store(reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled)
 	b.tunnel.CompareAndSwap(t, nil)
 	b.updateRooms()
 	close(t.ended)
@@ -139,7 +141,7 @@ func (b *backend) isDisconnected() bool {
 // markGone marks the backend as gone in the table, which frees its rooms to move to other backends.
 func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 	e := b.owner.env
-	switch err := e.Placer.MarkGone(ctx, b.id, gen); {
+	switch err := e.Placer.EndBackend(ctx, b.id, gen, b.endReason()); {
 	case err == nil:
 		e.Stats.BackendsGone.Add(1)
 	case errors.Is(err, placement.ErrStale): // the backend has just registered again
@@ -147,6 +149,16 @@ func (b *backend) markGone(ctx context.Context, gen wire.Gen) {
 		e.Stats.ProposalsFailed.Add(1)
 		b.logger().Error("marking a backend as gone failed; retrying", "err", err)
 	}
+}
+
+func (b *backend) endReason() placement.EndReason {
+	switch {
+	case b.shuttingDown.Load():
+		return placement.EndShutdown
+	case b.wasSilent.Load():
+		return placement.EndSilent
+	}
+	return placement.EndDisconnected
 }
 
 // StartGracesAfterRestart starts a grace period for each backend that was attached before this node restarted. If the node

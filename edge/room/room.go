@@ -117,6 +117,8 @@ type Room struct {
 	backoff    time.Duration
 	backingOff bool // the room waits for retryAt before it opens a route
 
+	pause pause
+
 	flushes  []Flusher // flushed after Update unlocks the room
 	deferred []func()  // called after Update unlocks the room
 }
@@ -136,6 +138,7 @@ func (r *Room) updateAndUnlock(change func()) {
 	}
 	for r.reconcile() {
 	}
+	r.measurePause()
 }
 
 func (r *Room) unlockAndFlush() {

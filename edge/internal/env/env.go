@@ -39,6 +39,8 @@ type Env struct {
 	Draining atomic.Bool
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
+	// OnPause is edge.Deps.OnPause, and may be nil.
+	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
 
 	logged sync.Map // maps each kind of log line to an *Expiring of recently logged keys
 

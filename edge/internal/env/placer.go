@@ -35,8 +35,8 @@ type Placer interface {
 
 	// Register records that a backend has attached to this node.
 	Register(ctx context.Context, q placement.RegisterRequest) (placement.Attached, error)
-	// MarkGone marks a backend as gone so that its rooms can move, unless the backend has reattached since generation gen.
-	MarkGone(ctx context.Context, id wire.BackendID, gen wire.Gen) error
+	// EndBackend marks a backend as gone so that its rooms can move, unless the backend has reattached since generation gen.
+	EndBackend(ctx context.Context, id wire.BackendID, gen wire.Gen, reason placement.EndReason) error
 	// Report publishes a backend's load as a placement hint. It commits nothing.
 	Report(id wire.BackendID, permille uint32, sessions uint64)
 }

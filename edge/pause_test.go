@@ -1,0 +1,73 @@
+package edge
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// accept makes a backend accept the session that sent the last message.
+func (m *moveFixture) accept(backend int) {
+	m.nodes[backend].fromBackend(m.backends[backend], func(s tunnel.Sink) { s.SessionAccepted(m.channel) })
+}
+
+func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
+	const loadTime = 30 * time.Millisecond
+	endTunnel := func(reason string) func(*moveFixture) {
+		return func(m *moveFixture) {
+			m.backends[0].Close(reason)
+			time.Sleep(Default().Grace + time.Millisecond)
+		}
+	}
+	for name, tt := range map[string]struct {
+		change func(m *moveFixture)
+		want   string
+	}{
+		"crash":   {endTunnel(tunnel.ReasonPeer), fmt.Sprint("reason ", placement.EndDisconnected, "; pause 1.031s")},
+		"silence": {endTunnel(tunnel.ReasonIdle), fmt.Sprint("reason ", placement.EndSilent, "; pause 1.031s")},
+		"shutdown": {func(m *moveFixture) {
+			m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.Leaving() })
+			m.nodes[0].breakTunnel(m.backends[0])
+		}, fmt.Sprint("reason ", placement.EndShutdown, "; pause 30ms")},
+		"move after a failed move": {func(m *moveFixture) {
+			result := m.start(0)
+			time.Sleep(time.Second)
+			m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.(tunnel.StoreReceiver).RoomStore(7, m.row().Epoch) })
+			m.expectResult(result, "could not save")
+			result = m.start(0)
+			time.Sleep(200 * time.Millisecond)
+			m.release(0, 0)
+			m.expectResult(result, "<nil>")
+		}, "pause 230ms"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMove(t, func(t *testing.T, m *moveFixture) {
+				var seen fakeOut
+				first := m.row().Epoch
+				m.clients.r.env.OnPause = func(_ wire.AppID, _ wire.RoomID, epoch wire.Epoch, pause time.Duration) {
+					if seen.record(fmt.Sprint("pause ", pause)); epoch != first {
+						t.Errorf("the pause follows epoch %d, want %d", epoch, first)
+					}
+				}
+				m.clients.r.env.Table.Observe(func(e placement.Event) {
+					if end, ok := e.Command.(*placement.EndBackend); ok {
+						seen.record(fmt.Sprint("reason ", end.Reason))
+					}
+				})
+				ann := m.join(plainJoin, "ann")
+				ann.send("one")
+				m.accept(0)
+				time.Sleep(time.Second)
+				tt.change(m)
+				ann.send("two")
+				time.Sleep(loadTime)
+				m.accept(1)
+				checkReceived(t, "the clients' node", seen.takeFrames(), tt.want)
+			})
+		})
+	}
+}
