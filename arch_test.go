@@ -203,6 +203,11 @@ var importRules = []importRule{
 		"the caller supplies the observations of the cluster",
 	},
 	{
+		"server/history",
+		[]string{"admin", "placement", "wire"},
+		"it observes the table, and the caller supplies the pauses",
+	},
+	{
 		"server/bots",
 		[]string{"sdk", "wire"},
 		"bots reach a node only through its public ports",

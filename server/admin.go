@@ -40,6 +40,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/rooms/{room}":               n.withRoom(n.closeRoom),
 		"GET /v1/disconnects":                   n.requireJoined(n.listDisconnects),
 
+		// This handler is in admin_why.go.
+		"GET /v1/rooms/{room}/why": n.requireJoined(n.explainRoom),
+
 		// These handlers are in admin_moves.go.
 		"POST /v1/rooms/{room}/move": n.withRoom(n.moveRoom),
 		"POST /v1/drain":             n.requireJoined(n.drainBackend),

@@ -28,6 +28,7 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -67,6 +68,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 // initAfterJoin creates the components that need the node lease and an up-to-date table.
 func (n *node) initAfterJoin() error {
 	n.apps = apps.Policy{Table: n.cluster.Table(), Open: n.cfg.Apps == "open", DefaultMaxMessage: int(n.cfg.MaxMessage)}
+	n.history.CaughtUp()
 	err := runSteps(n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
 	n.joined.Store(err == nil)
 	return err
@@ -124,6 +126,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if n.cluster, err = cluster.Open(cfg); err != nil {
 		return fmt.Errorf("open cluster state: %w", err)
 	}
+	n.history = history.New(n.cluster.Table())
 	return nil
 }
 
@@ -178,7 +181,7 @@ func (n *node) initEdge() (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
-	deps.Lease, deps.OnAttached = n.cluster.Deadline(), n.warnOfBackendMistakes
+	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.warnOfBackendMistakes, n.history.RecordPause
 	n.router, err = edge.New(cfg, deps)
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
@@ -58,6 +59,7 @@ type node struct {
 	quicTLS *tls.Config // TLS configuration for QUIC; a dev node sets it even with --tls off
 	tickets certs.Tickets
 	cluster *cluster.Node
+	history *history.History
 	logins  *logins.Store
 	admin   *admin.Server
 	live    *live.Hub

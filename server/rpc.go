@@ -48,6 +48,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodListSessions.Handler(jsonHandler(n, n.listLocalSessions)),
 		methodCloseSessions.Handler(jsonHandler(n, n.closeLocalSessions)),
 		methodDisconnects.Handler(jsonHandler(n, n.listLocalDisconnects)),
+		methodRoomReport.Handler(jsonHandler(n, n.reportRoom)),
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
 		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
 		methodRTTs.Handler(n.handleRTTs),

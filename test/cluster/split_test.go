@@ -65,6 +65,17 @@ func TestSessionsSurviveACutLink(t *testing.T) {
 	})
 	l.waitForReplies()
 	t.Logf("every player had a reply %v after the cut", time.Since(began).Round(time.Millisecond))
+	harness.WaitFor(t, "rooms why to name the relay", func() bool {
+		for room := range leader.Rooms(l.app) {
+			why, _ := leader.AdminAPI().ExplainRoom(t.Context(), admin.Filter{Room: room})
+			if slices.ContainsFunc(why.Sessions, func(s admin.SessionPath) bool {
+				return s.NodeID == edge.Name && s.Relay == leader.Name && s.OwnerNode == owner.Name
+			}) {
+				return true
+			}
+		}
+		return false
+	})
 	time.Sleep(testenv.Scale(3*time.Second, 15*time.Second))
 	l.checkNoPause(began, unaffected)
 	w.heal()

@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// RoomExplanation is the response to GET /v1/rooms/{room}/why.
+type RoomExplanation struct {
+	Room Room `json:"room"` // its status is "removed" if the table no longer has the room
+	RoomHistory
+	Sessions      []SessionPath `json:"sessions"`                    // oldest first
+	TotalSessions int           `json:"totalSessions"`               // includes the sessions beyond the limit
+	Unresponsive  []string      `json:"unresponsiveNodes,omitempty"` // nodes that did not send their sessions or their history
+}
+
+// RoomHistory lists the backends of a room.
+type RoomHistory struct {
+	Assignments []Assignment `json:"assignments"`          // oldest first
+	Incomplete  *Incomplete  `json:"incomplete,omitempty"` // nil if no assignment is missing
+}
+
+// Incomplete means that a RoomHistory may lack assignments that ended before a certain time.
+type Incomplete struct {
+	Before time.Time `json:"before"`
+	Reason string    `json:"reason"` // IncompleteRestart or IncompleteLimit
+}
+
+// These are the values of Incomplete.Reason.
+const (
+	IncompleteRestart = "restart" // the node has loaded its table from a snapshot
+	IncompleteLimit   = "limit"   // the node has dropped assignments to save memory
+)
+
+// Assignment describes one epoch of a room. A zero time is unknown, or has yet to come.
+type Assignment struct {
+	Epoch       uint64    `json:"epoch"`
+	Backend     uint64    `json:"backend"`
+	BackendName string    `json:"backendName"`
+	NodeID      string    `json:"nodeId,omitempty"` // the backend's last owner node during the assignment
+	Start       time.Time `json:"start,omitzero"`
+	End         time.Time `json:"end,omitzero"`
+	Cause       Cause     `json:"cause,omitempty"` // empty while the backend has the room
+	// PauseMillis is the longest time that a node held its sessions between this backend and the next. It is 0 if no node
+	// has measured a pause.
+	PauseMillis float64 `json:"pauseMillis,omitempty"`
+}
+
+// Cause tells why a room has left a backend.
+type Cause string
+
+// docs/operations/why.md explains these causes.
+const (
+	CauseDisconnected Cause = "backend-disconnected"
+	CauseSilent       Cause = "backend-silent"
+	CauseShutdown     Cause = "backend-shutdown"
+	CauseGone         Cause = "backend-gone"
+	CauseNodeLost     Cause = "node-lost"
+	CauseMoved        Cause = "moved"
+	CauseReleased     Cause = "released"
+	CauseNotAccepted  Cause = "not-accepted"
+	CauseRemoved      Cause = "removed"
+	CauseRecovered    Cause = "cluster-recovered"
+	CauseAppDeleted   Cause = "app-deleted"
+	CauseUnknown      Cause = "unknown"
+)
+
+// SessionPath describes a session and the hops from its node to the room's backend. A round trip of 0 is not measured.
+type SessionPath struct {
+	Session
+	Relay           string  `json:"relay,omitempty"` // the node that relays the link to the owner node
+	OwnerNode       string  `json:"ownerNode,omitempty"`
+	BackendName     string  `json:"backendName,omitempty"` // empty while the room has no backend
+	LinkRTTMillis   float64 `json:"linkRttMillis"`         // between the session's node and the owner node, through the relay if any
+	TunnelRTTMillis float64 `json:"tunnelRttMillis"`       // between the owner node and the backend
+	TotalRTTMillis  float64 `json:"totalRttMillis"`        // between the client and the backend; 0 unless every hop is measured
+}
+
+// ExplainRoom returns the history and the session paths of filter.Room. filter.App is required only if several apps have the room.
+func (c *Client) ExplainRoom(ctx context.Context, filter Filter) (e RoomExplanation, err error) {
+	return e, c.do(ctx, http.MethodGet, roomPath(filter.Room)+"/why", filter.query(), nil, &e)
+}

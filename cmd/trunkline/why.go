@@ -1,0 +1,140 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+var causeSentences = map[admin.Cause]string{
+	admin.CauseDisconnected: "the backend crashed or lost its connection",
+	admin.CauseSilent:       "the backend stopped responding",
+	admin.CauseShutdown:     "the backend shut down",
+	admin.CauseGone:         "the backend crashed, stopped responding or shut down",
+	admin.CauseNodeLost:     "the owner node lost its lease or was removed",
+	admin.CauseMoved:        "the room was moved on command",
+	admin.CauseReleased:     "the backend released the room",
+	admin.CauseNotAccepted:  "the backend never accepted the room",
+	admin.CauseRemoved:      "the node removed the room, because backends crashed while loading it",
+	admin.CauseRecovered:    "the cluster was recovered or restored",
+	admin.CauseAppDeleted:   "the app was deleted",
+	admin.CauseUnknown:      "no node remembers the cause",
+}
+
+type roomWhyCommand struct {
+	roomFlags
+	sessionListFlags
+}
+
+func (c *roomWhyCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := cmp.Or(checkRoom(c.Room), checkLimit(c.Limit)); err != nil {
+		return err
+	}
+	e, err := client.ExplainRoom(ctx, admin.Filter{App: app, Room: c.Room, User: c.User, Limit: c.Limit})
+	if err != nil {
+		return err
+	}
+	defer warnIfIncomplete(w, len(e.Sessions), e.TotalSessions, nil)
+	return c.print(w, e, func(t io.Writer) { writeExplanation(t, c.Room, e, time.Now()) })
+}
+
+func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now time.Time) {
+	writeRow(t, describeLocation(name, e, now))
+	switch i := e.Incomplete; {
+	case i != nil && i.Reason == admin.IncompleteLimit:
+		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because it has reached its size limit.")
+	case i != nil:
+		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because the nodes have started or loaded a snapshot since.")
+	case slices.ContainsFunc(e.Assignments, func(a admin.Assignment) bool { return a.Start.IsZero() }):
+		writeRow(t, "Some times and pauses are missing, because the nodes have started since.")
+	}
+	for _, node := range e.Unresponsive {
+		writeRow(t, "Node "+node+" is silent, so its sessions and their pauses are missing. See 'trunkline members'.")
+	}
+	if former := slices.DeleteFunc(slices.Clone(e.Assignments), func(a admin.Assignment) bool { return a.Cause == "" }); len(former) > 0 {
+		writeRow(t)
+		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
+		for _, a := range former {
+			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), describeCause(a.Cause))
+		}
+	}
+	if len(e.Sessions) > 0 {
+		writeRow(t)
+		writeRow(t, "SESSION", "USER", "TRANSPORT", "PATH", "ROUND TRIP")
+		for _, s := range e.Sessions {
+			writeRow(t, s.SessionID, cmp.Or(s.Name, s.User), s.Transport, formatPath(s), formatRoundTrip(s))
+		}
+	}
+}
+
+func describeLocation(name string, e admin.RoomExplanation, now time.Time) string {
+	var last admin.Assignment
+	if len(e.Assignments) > 0 {
+		last = e.Assignments[len(e.Assignments)-1]
+	}
+	switch {
+	case last.Cause != "" && e.Room.Status == "removed":
+		return fmt.Sprintf("Room %s has had no backend %s, and has left the table.", name, formatSince(last.End, now))
+	case last.Cause != "":
+		return fmt.Sprintf("Room %s has had no backend %s. It needs a client and a backend to continue.", name, formatSince(last.End, now))
+	}
+	text := fmt.Sprintf("Room %s has been on backend %s %s. Its owner node is %s.", name, last.BackendName, formatSince(last.Start, now), last.NodeID)
+	if e.Room.Status == "pending" || e.Room.Status == "tentative" {
+		text += " The backend has not accepted the room yet."
+	}
+	return text
+}
+
+func describeCause(c admin.Cause) string { return cmp.Or(causeSentences[c], string(c)) }
+
+func formatTime(at time.Time) string {
+	if at.IsZero() {
+		return "-"
+	}
+	return at.Local().Format(time.Stamp)
+}
+
+func formatSince(at, now time.Time) string {
+	if at.IsZero() {
+		return "since an unknown time"
+	}
+	return fmt.Sprintf("since %s (%v)", formatTime(at), max(now.Sub(at), 0).Round(time.Second))
+}
+
+func formatPause(a admin.Assignment) string {
+	pause := time.Duration(a.PauseMillis * float64(time.Millisecond))
+	text := max(pause.Round(time.Millisecond), time.Millisecond).String()
+	switch {
+	case pause == 0:
+		return "-"
+	case a.Cause == admin.CauseSilent || a.Cause == admin.CauseNodeLost: // the clients waited before any node noticed the failure
+		return "over " + text
+	}
+	return text
+}
+
+func formatPath(s admin.SessionPath) string {
+	hops := []string{s.NodeID}
+	if s.Relay != "" {
+		hops = append(hops, s.Relay+" (relay)")
+	}
+	if s.OwnerNode != "" && s.OwnerNode != s.NodeID {
+		hops = append(hops, s.OwnerNode)
+	}
+	return strings.Join(append(hops, cmp.Or(s.BackendName, "(no backend)")), " > ")
+}
+
+func formatRoundTrip(s admin.SessionPath) string {
+	hops := []string{formatOr("client %.2f", s.RTTMillis, "client ?")}
+	if s.OwnerNode != "" && s.OwnerNode != s.NodeID {
+		hops = append(hops, formatOr("link %.2f", s.LinkRTTMillis, "link ?"))
+	}
+	hops = append(hops, formatOr("tunnel %.2f", s.TunnelRTTMillis, "tunnel ?"))
+	return fmt.Sprintf("%s (%s)", formatOr("%.2fms", s.TotalRTTMillis, "?"), strings.Join(hops, ", "))
+}

@@ -1,0 +1,41 @@
+package history
+
+import (
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+var endCauses = map[placement.EndReason]admin.Cause{
+	placement.EndDisconnected: admin.CauseDisconnected,
+	placement.EndSilent:       admin.CauseSilent,
+	placement.EndShutdown:     admin.CauseShutdown,
+}
+
+// causeOf returns why a backend has ended, or why a room has left a live backend.
+func causeOf(e *placement.Event) admin.Cause {
+	switch command := e.Command.(type) {
+	case *placement.EndBackend:
+		return endCauses[command.Reason]
+	case *placement.MarkGone:
+		return admin.CauseGone
+	case *placement.EndLease, *placement.Revoke, *placement.Unbind:
+		return admin.CauseNodeLost
+	case *placement.Recover:
+		return admin.CauseRecovered
+	case *placement.DeleteApp:
+		return admin.CauseAppDeleted
+	case *placement.Transfer:
+		return admin.CauseMoved
+	case *placement.Remove:
+		return admin.CauseNotAccepted
+	case *placement.Release:
+		if e.Pending {
+			return admin.CauseNotAccepted
+		}
+		if !e.Backend.Native { // a legacy backend cannot release a room, so the node has removed it
+			return admin.CauseRemoved
+		}
+		return admin.CauseReleased
+	}
+	return admin.CauseUnknown
+}

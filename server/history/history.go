@@ -1,0 +1,256 @@
+// Package history remembers which backends each room has had, why the room left them, and how long its sessions waited.
+//
+// Every node applies the same log, so every node has the same assignments and causes. Times come from the node's own clock, and
+// pauses from its own sessions. [Merge] combines the histories of several nodes.
+//
+// A history is in memory, and is bounded per room, per app and per node. An app only ever drops its own rooms. The package
+// starts no goroutines, and is never called for a message.
+package history
+
+import (
+	"container/list"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// limits count assignments.
+type limits struct {
+	room, app, node int
+	// Once the node has shared assignments, only apps with fewer than reserve may grow.
+	shared, reserve int
+}
+
+// History records the events of one table. It is safe for concurrent use.
+type History struct {
+	table  *placement.Table
+	limits limits
+
+	mu        sync.Mutex
+	caughtUp  bool
+	skippedAt time.Time // when the table last skipped entries
+	refusedAt time.Time // when the node was last too full for an app without a history
+	size      int
+	apps      map[wire.AppID]*app
+	ended     map[wire.BackendID]*endedBackend // backends that are gone and still have rooms
+}
+
+type app struct {
+	rooms map[wire.RoomID]*room
+	// Each room is in one of these lists, least recently changed first. The app drops its removed rooms first.
+	removed, placed list.List
+	size            int
+	droppedAt       time.Time // when a room of the app was last dropped or refused
+}
+
+type room struct {
+	id          wire.RoomID
+	element     *list.Element
+	assignments []admin.Assignment
+	droppedAt   time.Time // assignments that ended before this time may have been dropped
+	created     bool      // the first assignment has created the room, so nothing precedes it
+}
+
+// endedBackend lets the history end all assignments of a backend without visiting them.
+type endedBackend struct {
+	at    time.Time
+	cause admin.Cause
+	node  string
+	rooms int
+}
+
+// New returns a History that observes table.
+func New(table *placement.Table) *History {
+	h := &History{
+		table: table, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100},
+		apps: map[wire.AppID]*app{}, ended: map[wire.BackendID]*endedBackend{},
+	}
+	table.Observe(h.observe)
+	return h
+}
+
+// CaughtUp reports that the table is current. Earlier events get no time, because they come from old log entries.
+func (h *History) CaughtUp() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.caughtUp = true
+}
+
+func (h *History) observe(e placement.Event) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	var at time.Time
+	if h.caughtUp {
+		at = now()
+	}
+	a := assignmentOf(e.Epoch, &e.Backend, e.Node)
+	switch e.Kind {
+	case placement.Assigned:
+		a.Start = at
+		h.record(&e, a)
+	case placement.Unassigned:
+		if e.Backend.Gone {
+			h.ended[e.Backend.ID].end(&a)
+			h.releaseEnded(e.Backend.ID)
+		} else {
+			a.End, a.Cause = at, causeOf(&e)
+		}
+		h.record(&e, a)
+	case placement.BackendEnded:
+		if e.Backend.Rows > 0 {
+			h.ended[e.Backend.ID] = &endedBackend{at, causeOf(&e), e.Node, e.Backend.Rows}
+		}
+	case placement.AppDropped:
+		if p := h.apps[e.App]; p != nil {
+			h.size -= p.size
+			delete(h.apps, e.App)
+		}
+	case placement.Skipped:
+		h.skippedAt = now()
+		clear(h.ended)
+	}
+}
+
+func now() time.Time { return time.Now().UTC() }
+
+func assignmentOf(epoch wire.Epoch, b *placement.Backend, node string) admin.Assignment {
+	return admin.Assignment{Epoch: uint64(epoch), Backend: uint64(b.ID), BackendName: b.BackendName, NodeID: node}
+}
+
+// end copies the backend's end into a. A nil b means that the history has missed the end.
+func (b *endedBackend) end(a *admin.Assignment) {
+	if a.Cause = admin.CauseUnknown; b != nil {
+		a.End, a.Cause, a.NodeID = b.at, b.cause, b.node
+	}
+}
+
+func (h *History) releaseEnded(id wire.BackendID) {
+	if b := h.ended[id]; b != nil {
+		if b.rooms--; b.rooms == 0 {
+			delete(h.ended, id)
+		}
+	}
+}
+
+// record adds or completes an assignment, and then enforces the limits.
+func (h *History) record(e *placement.Event, a admin.Assignment) {
+	p := h.apps[e.App]
+	if p == nil && h.size >= h.limits.node {
+		h.refusedAt = now()
+		return
+	}
+	if p == nil {
+		p = &app{rooms: map[wire.RoomID]*room{}, droppedAt: h.refusedAt}
+		h.apps[e.App] = p
+	}
+	r := p.findOrAdd(e)
+	before := len(r.assignments)
+	r.assignments = mergeAssignment(r.assignments, a)
+	if len(r.assignments) > h.limits.room {
+		r.assignments, r.droppedAt = slices.Delete(r.assignments, 0, 1), now()
+		if start := r.assignments[0].Start; !start.IsZero() {
+			r.droppedAt = start
+		}
+	}
+	p.unlink(r)
+	if a.Cause == "" {
+		r.element = p.placed.PushBack(r)
+	} else {
+		r.element = p.removed.PushBack(r)
+	}
+	if len(r.assignments) > before {
+		p.size++
+		h.size++
+		if l := h.limits; p.size > l.app || h.size > l.node || h.size > l.shared && p.size > l.reserve {
+			h.size -= p.dropRoom()
+		}
+	}
+}
+
+func (p *app) findOrAdd(e *placement.Event) *room {
+	r := p.rooms[e.Room]
+	if r == nil {
+		r = &room{id: e.Room, created: e.Command.Kind() == placement.KindCreate && e.Pending} // a created room has a new random ID
+		if !r.created {
+			r.droppedAt = p.droppedAt
+		}
+		p.rooms[e.Room] = r
+	}
+	return r
+}
+
+func (p *app) unlink(r *room) {
+	if r.element != nil { // Remove ignores an element of another list
+		p.removed.Remove(r.element)
+		p.placed.Remove(r.element)
+	}
+}
+
+// dropRoom drops one room, and returns the number of its assignments.
+func (p *app) dropRoom() int {
+	oldest := p.removed.Front()
+	if oldest == nil {
+		oldest = p.placed.Front()
+	}
+	r := oldest.Value.(*room)
+	p.unlink(r)
+	delete(p.rooms, r.id)
+	p.size -= len(r.assignments)
+	p.droppedAt = now()
+	return len(r.assignments)
+}
+
+// RecordPause records how long this node held a room's sessions after the given epoch.
+func (h *History) RecordPause(appID wire.AppID, id wire.RoomID, epoch wire.Epoch, pause time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if p := h.apps[appID]; p != nil && p.rooms[id] != nil {
+		assignments := p.rooms[id].assignments
+		if i, found := findEpoch(assignments, uint64(epoch)); found {
+			assignments[i].PauseMillis = max(assignments[i].PauseMillis, float64(pause.Microseconds())/1000)
+		}
+	}
+}
+
+// Room returns this node's history of a room. It always includes the room's current row.
+func (h *History) Room(appID wire.AppID, id wire.RoomID) (out admin.RoomHistory) {
+	// Read the table first, because the table holds its own lock when it calls observe.
+	row, placed := h.table.Lookup(appID, id)
+	backend, found := h.table.Backend(row.Backend)
+	lease, _ := h.table.Lease(backend.Node)
+
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	skippedAt, droppedAt := h.skippedAt, h.refusedAt
+	if p := h.apps[appID]; p != nil {
+		droppedAt = p.droppedAt
+		if r := p.rooms[id]; r != nil {
+			out.Assignments, droppedAt = slices.Clone(r.assignments), r.droppedAt
+			if r.created && r.assignments[0].Start.After(skippedAt) {
+				skippedAt = time.Time{}
+			}
+		}
+	}
+	for i, a := range out.Assignments {
+		if a.Cause == "" && a.Epoch != uint64(row.Epoch) && a.Start.Before(h.skippedAt) { // the table has skipped the end
+			out.Assignments[i].Cause = admin.CauseUnknown
+		}
+	}
+	if placed && found {
+		current := assignmentOf(row.Epoch, &backend, lease.Node)
+		if backend.Gone {
+			h.ended[backend.ID].end(&current)
+		}
+		out.Assignments = mergeAssignment(out.Assignments, current)
+	}
+	if droppedAt.After(skippedAt) {
+		out.Incomplete = &admin.Incomplete{Before: droppedAt, Reason: admin.IncompleteLimit}
+	} else if !skippedAt.IsZero() {
+		out.Incomplete = &admin.Incomplete{Before: skippedAt, Reason: admin.IncompleteRestart}
+	}
+	return out
+}

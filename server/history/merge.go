@@ -1,0 +1,54 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// Merge combines the histories that several nodes have of one room. The result is complete if one of the histories is.
+func Merge(histories []admin.RoomHistory) (out admin.RoomHistory) {
+	for i, h := range histories {
+		for _, a := range h.Assignments {
+			out.Assignments = mergeAssignment(out.Assignments, a)
+		}
+		if i == 0 || h.Incomplete == nil || out.Incomplete != nil && h.Incomplete.Before.Before(out.Incomplete.Before) {
+			out.Incomplete = h.Incomplete
+		}
+	}
+	for i := range out.Assignments {
+		if a := &out.Assignments[i]; a.Cause == "" && i < len(out.Assignments)-1 { // only a node that lags has this assignment
+			a.Cause = admin.CauseUnknown
+		}
+	}
+	return out
+}
+
+func findEpoch(sorted []admin.Assignment, epoch uint64) (int, bool) {
+	return slices.BinarySearchFunc(sorted, epoch, func(a admin.Assignment, epoch uint64) int { return cmp.Compare(a.Epoch, epoch) })
+}
+
+// mergeAssignment inserts a into sorted, or adds its facts to the assignment with the same epoch. It keeps the earliest times,
+// because a node can apply an entry late but never early.
+func mergeAssignment(sorted []admin.Assignment, a admin.Assignment) []admin.Assignment {
+	i, found := findEpoch(sorted, a.Epoch)
+	if !found {
+		return slices.Insert(sorted, i, a)
+	}
+	known := &sorted[i]
+	if known.Cause == "" || known.Cause == admin.CauseUnknown {
+		known.Cause, known.NodeID = cmp.Or(a.Cause, known.Cause), cmp.Or(a.NodeID, known.NodeID)
+	}
+	known.Start, known.End = earliest(known.Start, a.Start), earliest(known.End, a.End)
+	known.PauseMillis = max(known.PauseMillis, a.PauseMillis)
+	return sorted
+}
+
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
