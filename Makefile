@@ -44,7 +44,7 @@ BIN ?= bin
 build: ## build bin/trunkline
 	go build -ldflags "$(STAMPS)" -o $(BIN)/ ./cmd/trunkline
 
-demo: ## crash a backend and a node of a small cluster, and count every message
+demo: ## kill a backend and a node of a small cluster, and count every message
 	go run ./cmd/trunkline demo
 
 fmt: $(GOFUMPT) ## format the tree

@@ -184,7 +184,7 @@ var importRules = []importRule{
 	},
 	{
 		"cmd/trunkline",
-		[]string{"admin", "agent", "cluster", "cluster/trust", "cmd/trunkline/demo", "osfile", "sdk", "server", "wire"},
+		[]string{"admin", "agent", "cluster", "cluster/trust", "cmd/trunkline/drill", "osfile", "sdk", "server", "wire"},
 		"the command line parses flags and prints results; package server runs the node",
 	},
 	{
@@ -233,9 +233,9 @@ var importRules = []importRule{
 		"the load generator measures nodes from outside, so it needs only the public protocols",
 	},
 	{
-		"cmd/trunkline/demo",
-		[]string{"process", "sdk"},
-		"the demo uses only the public SDK",
+		"cmd/trunkline/drill",
+		[]string{"admin", "process", "sdk", "sdk/store", "wire"},
+		"a drill sees the cluster from outside, through the public SDK and the admin API",
 	},
 	{
 		"test",

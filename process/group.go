@@ -67,6 +67,16 @@ func (g *Group) Stop() {
 	}
 }
 
+// Kill is like Stop, but kills the children immediately.
+func (g *Group) Kill() {
+	g.mu.Lock()
+	for _, p := range g.all {
+		p.Kill()
+	}
+	g.mu.Unlock()
+	g.Stop()
+}
+
 // Start starts a child process. If c.WaitReady is set, Start waits for the child's first line of standard output. If that line
 // never arrives, the error includes the child's most recent output.
 func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {

@@ -1,11 +1,5 @@
 package main
 
-import (
-	"context"
-
-	"github.com/trunkline-edge/trunkline/cmd/trunkline/demo"
-)
-
 type commands struct {
 	Dev   devCommand   `cmd:"" help:"Run an in-memory node for local development."`
 	Demo  demoCommand  `cmd:"" help:"Run a small cluster, kill a backend and a node, and check every message."`
@@ -44,18 +38,11 @@ type commands struct {
 	Snapshot    snapshotCommand    `cmd:"" help:"Save, restore and inspect snapshots of the table." group:"A cluster:"`
 	Recover     recoverCommand     `cmd:"" help:"Recover from a lost quorum by making a stopped node the only voter." group:"A cluster:"`
 
+	Drill        drillCommand        `cmd:"" help:"Kill a backend or node of a local test cluster, and report what its clients saw." group:"Tools:"`
+	DrillBackend drillBackendCommand `cmd:"" hidden:"" help:"Run a backend for a drill."`
+
 	Config     configCommand     `cmd:"" help:"Check a configuration." group:"Tools:"`
 	Completion completionCommand `cmd:"" help:"Print a shell completion script." group:"Tools:"`
 	Man        manCommand        `cmd:"" hidden:"" help:"Print the manual page."`
 	Version    versionCommand    `cmd:"" help:"Print the version." group:"Tools:"`
-}
-
-type demoCommand struct {
-	demo.Options
-}
-
-func (c *demoCommand) Run(ctx context.Context, w *cli) error {
-	ctx, cancel := w.signalContext(ctx)
-	defer cancel()
-	return demo.Run(ctx, c.Options, w.stdout)
 }

@@ -57,7 +57,10 @@ func installSignalHandlers(command string, signals, hangups chan<- os.Signal) {
 	switch command {
 	case "serve":
 		signal.Notify(hangups, syscall.SIGHUP)
-	case "dev", "demo", "connect", "agent":
+	case "demo", "drill":
+		signal.Ignore(syscall.SIGPIPE) // a closed output must not end the command before it has deleted its files
+		fallthrough
+	case "dev", "connect", "agent":
 		if !signal.Ignored(syscall.SIGHUP) { // under nohup, SIGHUP must stay ignored
 			signal.Notify(signals, syscall.SIGHUP)
 		}

@@ -1,0 +1,96 @@
+package drill
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+const (
+	// backendCommand is the hidden command that calls RunBackend.
+	backendCommand = "drill-backend"
+	// backendVariable holds a backendConfig. Other users could read the secret in an argument.
+	backendVariable = "DRILL_BACKEND"
+)
+
+type backendConfig struct {
+	Name, Secret, StoreDir string
+	Tunnels                []string
+}
+
+// span is a sequence of consecutive message numbers.
+type span struct{ First, Last int }
+
+// handledSpans is the content of a room: for each user, the numbers of the messages in the order in which they were handled.
+type handledSpans map[string][]span
+
+func appendNumber(spans []span, number int) []span {
+	if n := len(spans); n > 0 && spans[n-1].Last+1 == number {
+		spans[n-1].Last = number
+		return spans
+	}
+	return append(spans, span{number, number})
+}
+
+// reply is a backend's answer to a message. The backend judges nothing, and leaves all checks to the client.
+type reply struct {
+	Number  int
+	Backend string
+	Epoch   uint64
+	Handled []span // the room's content for this user
+}
+
+// RunBackend runs one backend of a drill until its parent process ends. It writes a line to ready once it has attached.
+func RunBackend(ctx context.Context, ready io.Writer) error {
+	var cfg backendConfig
+	if err := json.Unmarshal([]byte(os.Getenv(backendVariable)), &cfg); err != nil {
+		return fmt.Errorf("read %s: %w; run 'trunkline drill' instead", backendVariable, err)
+	}
+	var once sync.Once
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: cfg.Tunnels, InOrder: true, Plain: true, Secret: sdk.Secret(cfg.Secret), BackendName: cfg.Name, Store: store.Dir(cfg.StoreDir),
+		OnAttached: func(addr string) { once.Do(func() { fmt.Fprintln(ready, addr) }) },
+	}, handlers(cfg.Name))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		process.WaitForParent(ctx)
+		cancel()
+	}()
+	return backend.Run(ctx)
+}
+
+func handlers(name string) sdk.Handlers {
+	return sdk.Handlers{
+		NewRoom: func(r *sdk.Room, _ string, _ []byte) error {
+			r.Data = handledSpans{}
+			return nil
+		},
+		Load: func(r *sdk.Room) error {
+			content := handledSpans{}
+			if r.Data = content; r.Saved() == nil {
+				return nil
+			}
+			return json.Unmarshal(r.Saved(), &content)
+		},
+		Save: func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
+		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
+			number, _ := strconv.Atoi(string(data)) // the client notices a wrong number
+			content, user := r.Data.(handledSpans), from.User()
+			content[user] = appendNumber(content[user], number)
+			answer, _ := json.Marshal(reply{number, name, uint64(r.Epoch()), content[user]})
+			_ = from.Send(answer) // the client counts lost replies
+		},
+	}
+}
