@@ -23,6 +23,7 @@ type client struct {
 	sendTimes []time.Time // of the messages after answered
 	completed int         // messages up to this number were acknowledged, or reported as dropped
 	dropped   int
+	moves     int // changes of the room's backend
 
 	nodeKilled    bool // the drill has killed the client's node, so one disconnect is expected
 	backendKilled bool // the drill has killed the room's backend, so one move is expected
@@ -39,7 +40,7 @@ func (c *client) countReply(r reply, now time.Time) {
 		if !c.backendKilled {
 			c.UnexpectedMoves++
 		}
-		c.backendKilled = false
+		c.backendKilled, c.moves = false, c.moves+1
 	}
 	c.latest = r
 	if r.Number <= c.answered {
@@ -63,6 +64,9 @@ func (c *client) countDisconnect() {
 func (c *client) finalCounts() Counts {
 	out := c.Counts
 	out.Acknowledged, out.Unanswered = c.completed-c.dropped, c.Sent-c.answered
+	if c.moves == 0 {
+		out.UnexpectedGaps = c.Gaps
+	}
 	if c.Gaps == 0 {
 		out.RepliesLostWithoutGap = c.RepliesLost
 	}

@@ -26,21 +26,26 @@ func TestEachBrokenPromiseIsReported(t *testing.T) {
 			c.latest.Handled = []span{{1, 4}}
 		},
 		"lost messages: 2": func(c *client) {
-			c.Gaps = 1
-			receive(c, [2]int{1, 1}, [2]int{1, 4})
+			c.backendKilled, c.Gaps = true, 1
+			receive(c, [2]int{1, 1}, [2]int{2, 4})
 		},
 		"messages handled twice: 1": func(c *client) {
 			c.backendKilled = true
 			receive(c, [2]int{1, 1}, [2]int{1, 2}, [2]int{2, 2}, [2]int{2, 3}, [2]int{2, 4})
 		},
 		"messages handled out of order: 1; replies out of order: 1": func(c *client) {
-			c.Gaps = 1
-			receive(c, [2]int{1, 1}, [2]int{1, 3}, [2]int{1, 2}, [2]int{1, 4})
+			c.backendKilled, c.Gaps = true, 1
+			receive(c, [2]int{1, 1}, [2]int{2, 3}, [2]int{2, 2}, [2]int{2, 4})
 		},
 		"replies out of order: 1": func(c *client) { // the former backend replies after its successor
-			receive(c, [2]int{2, 1}, [2]int{2, 4})
+			c.backendKilled = true
+			receive(c, [2]int{1, 1}, [2]int{2, 4})
 			c.latest.Handled, c.Gaps = []span{{1, 4}}, 1
 			c.countReply(reply{Number: 4, Epoch: 1}, time.Time{})
+		},
+		"gaps in rooms that kept their backend: 1": func(c *client) {
+			c.Gaps = 1
+			receive(c, inOrder...)
 		},
 		"replies lost without a gap: 2": func(c *client) {
 			receive(c, [2]int{1, 1}, [2]int{1, 4})

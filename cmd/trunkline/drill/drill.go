@@ -103,7 +103,7 @@ messages sent      %5d
     acknowledged   %5d
     lost           %5d
     handled twice  %5d  (the backends save their rooms in a store)
-replies lost       %5d  (replies in flight can be lost in a failure; the SDK then calls OnGap)
+replies lost       %5d  (the last replies of a killed backend can be lost; the SDK then calls OnGap)
 disconnects        %5d  (the clients of the killed node reconnect to another node)
 
 Next, run 'trunkline drill' for more failures and figures, or 'trunkline dev --bots 20' for the console.

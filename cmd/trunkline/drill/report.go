@@ -23,6 +23,7 @@ type Counts struct {
 	OutOfOrder   int `json:"outOfOrder"`
 
 	Gaps                  int `json:"gaps"`
+	UnexpectedGaps        int `json:"unexpectedGaps"`
 	RepliesLost           int `json:"repliesLost"`
 	RepliesLostWithoutGap int `json:"repliesLostWithoutGap"`
 	RepliesRepeated       int `json:"repliesRepeated"`
@@ -47,6 +48,7 @@ func (c *Counts) counters() []counter {
 		{"  handled twice", &c.HandledTwice, "messages handled twice"},
 		{"  out of order", &c.OutOfOrder, "messages handled out of order"},
 		{"gaps reported to clients", &c.Gaps, ""},
+		{"  without a move", &c.UnexpectedGaps, "gaps in rooms that kept their backend"},
 		{"replies lost", &c.RepliesLost, ""},
 		{"  without a gap", &c.RepliesLostWithoutGap, "replies lost without a gap"},
 		{"replies repeated", &c.RepliesRepeated, ""},
