@@ -258,3 +258,34 @@ func TestMessageOfAClientWithoutSDKCrashesTwoBackendsAtMost(t *testing.T) {
 		bob.leave()
 	})
 }
+
+// A client reconnects before the node's acknowledgement has reached it, and resends a message that the legacy backend has.
+func TestLegacyBackendGetsNoMessageTwice(t *testing.T) {
+	for _, oldSessionEnds := range []bool{true, false} {
+		onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+			b := owner.attachBackend(tunnel.Legacy, secret, "s1")
+			first := owner.joinSDK(secret, 7, "ann")
+			awaitRoomLoad()
+			first.send("a1")
+			if oldSessionEnds {
+				first.leave()
+			} else {
+				defer first.leave()
+			}
+
+			second := &player{fakeOut: new(fakeOut), w: edge}
+			q := sdkJoin(secret, 7, "ann", second.fakeOut)
+			q.Resumed, q.Resumes = true, true
+			second.session, _ = edge.r.Join(edge.ctx, q)
+			awaitRoomLoad()
+			second.send("a1")
+			second.send("a2")
+			awaitTimers()
+			if frames := b.takeFrames(); strings.Count(frames, `"a1"`) != 1 || strings.Count(frames, `"a2"`) != 1 {
+				t.Errorf("the backend received %s", frames)
+			}
+			checkReceived(t, "client", second.takeFrames(), "registered; gap; ack 1; ack 2")
+			second.leave()
+		})
+	}
+}

@@ -43,8 +43,8 @@
 // blocks. Use them for data that the next message replaces, such as positions.
 //
 // A legacy backend, which uses the Hathora protocol, has no acknowledgements or duplicate
-// detection. If its tunnel breaks, recent messages may be lost, and OnGap is called. If the
-// client's connection breaks, recent messages may arrive twice.
+// detection. If its tunnel breaks, recent messages may be lost, and OnGap is called. The node
+// drops the duplicates instead, unless the room has changed its backend or owner node in the meantime.
 //
 // All cases and their tests are listed at
 // https://github.com/trunkline-edge/trunkline/blob/main/docs/guarantees.md#order-and-delivery

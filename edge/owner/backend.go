@@ -27,6 +27,8 @@ type backend struct {
 	shuttingDown  atomic.Bool // the backend has announced its shutdown
 	wasSilent     atomic.Bool // the node closed the last tunnel, because the backend stopped sending or reading
 
+	senders env.Expiring[senderKey, *sender] // empty for a native backend
+
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
 }

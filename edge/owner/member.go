@@ -43,7 +43,8 @@ type Member struct {
 	info   *tunnel.Session
 	client Client
 	host   *Host
-	serial uint64 // orders members by creation
+	sender *sender // nil for a native backend
+	serial uint64  // orders members by creation
 
 	state          memberState
 	announced      bool // the member was open on this or an earlier tunnel
@@ -71,7 +72,9 @@ func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 // Add adds m to the room, and announces m to the backend as soon as possible. If a node has opened the same session twice,
 // the newer member replaces the older one.
 func (h *Host) Add(m *Member) {
-	m.host = h
+	if m.host = h; !h.backend.Native {
+		m.trackSender()
+	}
 	h.owner.Accounts.AddSession(h.backend.Process, m.info)
 	first, duplicate := len(h.members) == 0, h.members[m.key()]
 	if duplicate != nil && duplicate.serial > m.serial {
@@ -198,6 +201,9 @@ func (m *Member) remove() bool {
 	}
 	if h.members[m.key()] == m {
 		delete(h.members, m.key())
+	}
+	if m.sender != nil {
+		m.releaseSender()
 	}
 	m.state = memberClosed
 	return true

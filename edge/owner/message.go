@@ -39,7 +39,9 @@ func (m *Member) ShouldDrop(seq uint64) bool {
 // Send implements room.Channel.
 func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
-		m.progress.Sent, m.awaitingResend = seq, false
+		if m.progress.Sent, m.awaitingResend = seq, false; m.sender.isDuplicate(seq) {
+			return
+		}
 	}
 	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }

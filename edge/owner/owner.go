@@ -127,6 +127,11 @@ func (o *Owner) Sweep() {
 	o.handovers.sweep()
 	o.crashes.Sweep()
 	o.duplicates.Sweep()
+	for _, id := range o.Backends() {
+		if b := o.find(id); b != nil {
+			b.senders.Sweep()
+		}
+	}
 }
 
 // Conns returns the tunnel connections that have sent a valid registration.
@@ -175,6 +180,7 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	if o.backends[id] == nil {
 		if entry, ok := o.env.LiveBackend(id); ok {
 			o.backends[id] = &backend{Process: ProcessOf(&entry), owner: o, id: id, hosts: make(map[wire.RoomID]*Host)}
+			o.backends[id].senders.Limit = maxSenders
 		}
 	}
 	return o.backends[id]
