@@ -67,20 +67,21 @@ func (n *Node) Relay(to wire.LeaseID) (via string, since time.Time) {
 type dialResult struct {
 	conn net.Conn
 	via  string // empty for the direct path
+	took time.Duration
 	err  error
 }
 
 // dialAnyPath dials the direct path and then one relay after another, and returns the first connection. The next attempt
-// starts when an earlier one fails or after headStart, because a path that drops packets reports no error.
+// starts when an earlier one fails or after headStart, because a path that drops packets reports no error. The relays are
+// dialed again after relayPause, while the direct dial has no result.
 func (n *Node) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan dialResult)
 	go n.dialPath(ctx, to, Member{}, results)
-	peer, _ := n.gossip.Load().Member(to.Node)
-	next := time.NewTimer(max(headStart+3*peer.RTT, n.paths.pauseLeft(to.ID))) // a direct dial takes three round trips
+	next := time.NewTimer(max(n.directHeadStart(to), n.paths.pauseLeft(to.ID)))
 	defer next.Stop()
-	relays := chooseRelays(n.Members(), n.cfg.NodeID, to.Node)
+	relays, directFailed := chooseRelays(n.Members(), n.cfg.NodeID, to.Node), false
 	var errs []error
 	for started := 1; len(errs) < started; {
 		select {
@@ -91,23 +92,37 @@ func (n *Node) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, e
 			if errs = append(errs, r.err); started == 1 && n.paths.pauseLeft(to.ID) > 0 {
 				return nil, r.err
 			}
+			directFailed = directFailed || r.via == ""
 		case <-next.C:
+			if len(relays) == 0 && !directFailed {
+				relays = chooseRelays(n.Members(), n.cfg.NodeID, to.Node)
+			}
 		case <-ctx.Done():
 			return nil, errors.Join(append(errs, ctx.Err())...)
 		}
-		if started <= len(relays) {
-			go n.dialPath(ctx, to, relays[started-1], results)
+		if len(relays) > 0 {
+			go n.dialPath(ctx, to, relays[0], results)
 			started++
-			next.Reset(headStart)
+			wait := headStart
+			if relays = relays[1:]; len(relays) == 0 {
+				wait = relayPause
+			}
+			next.Reset(wait)
 		}
 	}
 	n.paths.recordFailure(to.ID)
 	return nil, errors.Join(errs...)
 }
 
+// directHeadStart returns how long a direct dial runs before the first relay is dialed. A direct dial takes three round trips.
+func (n *Node) directHeadStart(to placement.Lease) time.Duration {
+	peer, _ := n.gossip.Load().Member(to.Node)
+	return headStart + 3*peer.RTT
+}
+
 // dialPath dials through a relay, or directly if relay is the zero Member. It discards its result if ctx ends first.
 func (n *Node) dialPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
-	r := dialResult{via: relay.Node}
+	r, began := dialResult{via: relay.Node}, time.Now()
 	if relay.Node == "" {
 		r.conn, r.err = n.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link)
 	} else {
@@ -116,6 +131,7 @@ func (n *Node) dialPath(ctx context.Context, to placement.Lease, relay Member, r
 			NodeID: to.Node, KeyHash: to.Key,
 		})
 	}
+	r.took = time.Since(began)
 	select {
 	case results <- r:
 	case <-ctx.Done():
@@ -180,12 +196,13 @@ func (n *Node) trackPath(r dialResult, to placement.Lease) net.Conn {
 	n.paths.relayed = append(n.paths.relayed, c)
 	n.paths.mu.Unlock()
 	n.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
-	go n.closeWhenDirectWorks(ctx, c, to)
+	go n.closeWhenDirectWorks(ctx, c, to, r.took)
 	return c
 }
 
-// closeWhenDirectWorks closes c once a direct handshake succeeds. The link then dials again and resumes without loss.
-func (n *Node) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease) {
+// closeWhenDirectWorks closes c once a direct handshake is fast enough to win the next dial against the relay. The link then
+// dials again and resumes without loss.
+func (n *Node) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease, relayTook time.Duration) {
 	retry := time.NewTicker(directRetry)
 	defer retry.Stop()
 	for {
@@ -196,7 +213,10 @@ func (n *Node) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to plac
 		case <-n.stopped:
 			return
 		}
-		if direct, err := n.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link); err == nil {
+		dialCtx, cancel := context.WithTimeout(ctx, n.directHeadStart(to)+relayTook)
+		direct, err := n.port.Dial(dialCtx, to.NodeAddr, to.Node, nodeport.Link)
+		cancel()
+		if err == nil {
 			n.log.Info("link returns to the direct path", "peer", to.Node)
 			_ = direct.Close()
 			_ = c.Close()

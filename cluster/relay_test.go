@@ -28,6 +28,7 @@ type relayCluster struct {
 
 	mu      sync.Mutex
 	blocked map[[2]string]error // by dialer and address; nil drops the packets
+	delays  map[[2]string]time.Duration
 	dials   map[[2]string]int
 	written map[string][]byte // by node, on the connections that it dialed
 }
@@ -43,10 +44,15 @@ func (n tappedNetwork) Dial(ctx context.Context, addr string) (net.Conn, error) 
 	n.c.mu.Lock()
 	n.c.dials[[2]string{n.node, addr}]++
 	err, blocked := n.c.blocked[[2]string{n.node, addr}]
+	delay := n.c.delays[[2]string{n.node, addr}]
 	n.c.mu.Unlock()
 	if blocked && err == nil {
-		<-ctx.Done()
-		err = ctx.Err()
+		delay = time.Hour
+	}
+	select {
+	case <-time.After(delay):
+	case <-ctx.Done():
+		return nil, ctx.Err()
 	}
 	if err != nil {
 		return nil, err
@@ -162,6 +168,35 @@ func TestLinkIsRelayedUntilTheDirectPathWorks(t *testing.T) {
 			t.Errorf("relay %q after the cut", via)
 		}
 		c.WaitUntil("the relay is idle", func() bool { return c.metric("n1", "relay_connections") == 0 })
+	})
+}
+
+// A slow dial, such as one that waits for DNS, loses against the relay. The link would only return to the same relay.
+func TestRelayedLinkStaysWhileTheDirectDialIsSlow(t *testing.T) {
+	runRelayTest(t, 3, func(t *testing.T, c *relayCluster) {
+		c.mu.Lock()
+		c.delays = map[[2]string]time.Duration{{"n2", c.addr("n3")}: 2 * time.Second}
+		c.mu.Unlock()
+		if conn, via := c.link("n2", "n3"); via != "n1" || closedWithin(conn, 20*time.Second) {
+			t.Errorf("the connection through %q closed", via)
+		}
+	})
+}
+
+// The relay fails at first, for example because it restarts. The direct dial then still waits for its timeout.
+func TestRelayIsDialedAgainWhileTheDirectDialHangs(t *testing.T) {
+	runRelayTest(t, 3, func(t *testing.T, c *relayCluster) {
+		c.block("n2", "n3", nil)
+		c.block("n1", "n3", errors.New("refused"))
+		time.AfterFunc(time.Second, func() {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			delete(c.blocked, [2]string{"n1", c.addr("n3")})
+		})
+		began := time.Now()
+		if _, via := c.link("n2", "n3"); via != "n1" || time.Since(began) > 4*time.Second {
+			t.Errorf("relay %q after %v", via, time.Since(began))
+		}
 	})
 }
 
