@@ -109,6 +109,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot connect to {{ $labels.peer }}."
           runbook: docs/operations/alarms/link-down.md
+      - alert: TrunklineLinkRelayed
+        expr: trunkline_link_relayed == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reaches {{ $labels.peer }} only through a relay."
+          runbook: docs/operations/alarms/link-relayed.md
       - alert: TrunklineLinkBreaking
         expr: increase(trunkline_link_connections_broken_total[10m]) > 10
         labels: {severity: warning}
