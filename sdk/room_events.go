@@ -183,6 +183,10 @@ func (r *Room) initialize(name string, att *attachment, handler func() error) {
 		}
 		return
 	}
+	if errors.Is(err, errEpochBehind) { // the node places the room again, with a higher epoch
+		r.withUplink(att, tunnel.Uplink.Release)
+		return
+	}
 	code, reason := wire.CodeRoomNotFound, ""
 	var closeErr *CloseError
 	if errors.As(err, &closeErr) {

@@ -21,11 +21,16 @@ const (
 	storeTimeout = 10 * time.Second
 	// maxFailedMessages limits store.State.Failed.
 	maxFailedMessages = 64
+	// maxReleaseDelay limits the backoff of a room that fails before it commits. It is below the node's timeout for a move.
+	maxReleaseDelay = 8 * time.Second
+	// maxEpochGap is the largest lead of the store's epoch that the backend closes by releasing the room. A cluster that replaces
+	// another within a minute shares its generation, and is behind by the few log entries of that minute.
+	maxEpochGap = 1 << 16
 )
 
 // storedRoom is the part of a room that exists only with BackendConfig.Store. The worker that runs the room's handlers owns it.
 type storedRoom struct {
-	writer    *store.Writer
+	writer    *store.Writer // nil until the first commit of a room that the store does not have
 	committed store.State
 	handled   map[clientKey]handledMessage
 	clock     int  // counts the updates of handled
@@ -40,7 +45,10 @@ type handledMessage struct {
 	at  int // value of storedRoom.clock
 }
 
-var errAbandoned = errors.New("the room's content may be inconsistent")
+var (
+	errAbandoned   = errors.New("the room's content may be inconsistent")
+	errEpochBehind = errors.New("the room needs a higher epoch")
+)
 
 // Epoch returns the number of this assignment of the room. A later backend of the room has a higher epoch, so a database can use
 // the epoch as a fencing token.
@@ -61,13 +69,11 @@ func (r *Room) start(name string, handler func() error) (err error) {
 	if st == nil {
 		return r.callHandler(name, handler)
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, storeTimeout)
-	defer cancel()
-	if st.writer, st.committed, err = store.Open(ctx, r.b.cfg.Store, r.id, r.epoch); err == nil {
-		for _, m := range st.committed.Handled {
-			st.markHandled(clientKey{m.User, m.Client}, m.Seq)
-		}
-		st.restored = len(st.handled)
+	err = r.restore()
+	if ahead, ok := errors.AsType[*store.EpochError](err); ok && name == "Load" && ahead.Stored-r.epoch <= maxEpochGap {
+		return errEpochBehind
+	}
+	if err == nil {
 		if err := r.callHandler(name, handler); err != nil || name == "Load" && st.committed.Content != nil {
 			return err
 		}
@@ -78,6 +84,22 @@ func (r *Room) start(name string, handler func() error) (err error) {
 	}
 	r.b.cfg.Log.Error("cannot start a stored room", "room", r.id, "err", err)
 	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
+}
+
+// restore opens the room if the store has it. Any client can make up a room, so the store gets a folder only at the first commit.
+func (r *Room) restore() error {
+	ctx, cancel := context.WithTimeout(r.ctx, storeTimeout)
+	defer cancel()
+	st := r.stored
+	exists, err := store.Exists(ctx, r.b.cfg.Store, r.id)
+	if exists {
+		st.writer, st.committed, err = store.Open(ctx, r.b.cfg.Store, r.id, r.epoch)
+	}
+	for _, m := range st.committed.Handled {
+		st.markHandled(clientKey{m.User, m.Client}, m.Seq)
+	}
+	st.restored = len(st.handled)
+	return err
 }
 
 // save calls Handlers.Save, and commits the content together with the numbers of the handled messages. It does nothing without
@@ -102,6 +124,15 @@ func (r *Room) save() error {
 func (r *Room) commit(state store.State) error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
+	if r.stored.writer == nil {
+		writer, found, err := store.Open(ctx, r.b.cfg.Store, r.id, r.epoch)
+		if err != nil {
+			return err
+		} else if found.Content != nil {
+			return errors.New("another backend has stored the room while this one loaded it")
+		}
+		r.stored.writer = writer
+	}
 	err := r.stored.writer.Commit(ctx, state)
 	if err == nil {
 		r.stored.committed = state
@@ -148,7 +179,19 @@ func (r *Room) saveBatch() {
 func (r *Room) saveAndRelease(att *attachment) {
 	r.saveWithRetries()
 	r.sendAcks()
+	for waited := time.Duration(0); waited < r.stored.releaseDelay() && !r.inPhase(phaseGone); waited += saveInterval {
+		time.Sleep(saveInterval)
+	}
 	r.withUplink(att, tunnel.Uplink.Release)
+}
+
+// releaseDelay returns the backoff for a room that has failed on several backends without a commit. Its next backend gets the
+// same messages, and would fail at once.
+func (st *storedRoom) releaseDelay() time.Duration {
+	if opens := st.writer.OpensSinceCommit(); st.abandoned && opens > 1 {
+		return min(saveInterval<<min(opens-2, 8), maxReleaseDelay)
+	}
+	return 0
 }
 
 // saveLast tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -47,13 +49,20 @@ type storedFixture struct {
 }
 
 func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
+	f := openStored(t, dir, epoch, func(*storedFixture) error { return nil })
+	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
+	return f
+}
+
+// openStored opens a session without waiting for the result. Load returns the result of onLoad.
+func openStored(t *testing.T, dir string, epoch wire.Epoch, onLoad func(*storedFixture) error) *storedFixture {
 	f := &storedFixture{tunnelNode: newTunnelNode(t), dir: &failingDir{Dir: store.Dir(dir), failures: newEventLog()}, calls: newEventLog(), epoch: epoch}
 	_, f.stop = runBackend(t, BackendConfig{Addrs: []string{f.addr()}, Plain: true, Store: f.dir, Log: slog.New(slog.NewTextHandler(t.Output(), nil))}, Handlers{
 		Load: func(r *Room) error {
 			r.Data = string(r.Saved())
 			f.room.Store(r)
 			f.calls.record("load %d %s", r.Epoch(), r.Data)
-			return nil
+			return onLoad(f)
 		},
 		Message: func(r *Room, _ *Session, data []byte) {
 			if r.Data = r.Data.(string) + string(data); string(data) == "!" {
@@ -70,7 +79,6 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 	f.tun, f.session = f.nextTunnel(t), &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
 	f.tun.Downlink(2, epoch).Open(f.session)
 	f.tun.Flush()
-	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
 	return f
 }
 
@@ -143,6 +151,54 @@ func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
 	f.tun.Downlink(2, 1).(tunnel.MoveDownlink).Store()
 	f.tun.Flush()
 	f.expect(t, "not saved 2", "released 2 1")
+}
+
+func TestRoomThatNeverCommitsIsReleasedWithBackoff(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	startStored(t, dir, 1)
+	for i, atLeast := range []time.Duration{0, time.Second, 2 * time.Second} {
+		start := time.Now()
+		f := openStored(t, dir, wire.Epoch(i+2), func(f *storedFixture) error { f.savePanics.Store(true); return nil })
+		f.send(1, "a")
+		f.awaitLine(t, fmt.Sprint("released 2 ", i+2))
+		if took := time.Since(start); took < atLeast {
+			t.Errorf("release %d came after %v, want at least %v", i+1, took, atLeast)
+		}
+	}
+}
+
+func TestRejectedRoomLeavesNothingInTheStore(t *testing.T) {
+	dir := t.TempDir()
+	reject := func(*storedFixture) error { return errors.New("no such room") }
+	openStored(t, dir, 1, reject).expect(t, "refused 2 1 4000 ")
+	if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
+		t.Errorf("the store has %v (error %v)", files, err)
+	}
+	// A missing mount must not make the room look unknown.
+	openStored(t, filepath.Join(dir, "unmounted"), 1, reject).expect(t, "refused 2 1 1011 the backend cannot use its store; try again")
+}
+
+func TestRoomThatWasStoredDuringLoadIsNotOverwritten(t *testing.T) {
+	dir := t.TempDir()
+	f := openStored(t, dir, 2, func(*storedFixture) error {
+		w, _, err := store.Open(t.Context(), store.Dir(dir), 2, 1)
+		if err != nil {
+			return err
+		}
+		return w.Commit(t.Context(), store.State{Content: []byte("earlier")})
+	})
+	f.expect(t, "refused 2 2 1011 the backend cannot use its store; try again")
+	expectStored(t, dir, 3, "earlier")
+}
+
+// Each release makes the cluster assign the room again, with a higher epoch.
+func TestRoomIsReleasedIfTheStoreIsSlightlyAhead(t *testing.T) {
+	dir := t.TempDir()
+	startStored(t, dir, 1<<20)
+	load := func(*storedFixture) error { return nil }
+	openStored(t, dir, 1<<20-1000, load).expect(t, fmt.Sprint("released 2 ", 1<<20-1000))
+	openStored(t, dir, 1, load).expect(t, "refused 2 1 1011 the backend cannot use its store; try again")
 }
 
 // The list of failed messages is limited, so a client could otherwise keep a room in a cycle of panics.

@@ -57,7 +57,8 @@ func (d Dir) Read(_ context.Context, folder, name string) ([]byte, error) {
 func (d Dir) List(_ context.Context, folder string) ([]string, error) {
 	f, err := os.Open(filepath.Join(string(d), folder))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		_, err = os.Stat(string(d)) // a missing mount must not look like a new room
+		return nil, err
 	} else if err != nil {
 		return nil, err
 	}

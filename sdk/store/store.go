@@ -8,9 +8,11 @@ package store
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strconv"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -36,6 +38,12 @@ var (
 	errRaced      = errors.New("another backend keeps writing the room; try again")
 )
 
+// EpochError is the [ErrFenced] of an [Open] that found a higher epoch.
+type EpochError struct{ Stored wire.Epoch }
+
+func (e *EpochError) Error() string { return fmt.Sprintf("%v in epoch %d", ErrFenced, e.Stored) }
+func (e *EpochError) Unwrap() error { return ErrFenced }
+
 const (
 	maxOpenAttempts = 32
 	nameLength      = 16
@@ -46,17 +54,30 @@ type Writer struct {
 	bucket   Bucket
 	folder   string
 	epoch    wire.Epoch
+	seal     []byte // the writer's own seal, which the next writer deletes
+	sealName string
 	next     uint64 // number of the next record
 	current  uint64 // number of the newest state, or 0
 	previous uint64 // number of the state before current, or 0
 	pending  []byte // the record that a failed Create may have written as next
 }
 
+func folderName(room wire.RoomID) string { return "room-" + room.String() }
+
+// Exists reports whether a room was ever opened. Unlike [Open], it writes nothing.
+func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) {
+	numbers, err := listRecords(ctx, bucket, folderName(room))
+	if err != nil {
+		return false, fmt.Errorf("look for stored room %v: %w", room, err)
+	}
+	return len(numbers) > 0, nil
+}
+
 // Open fences all earlier writers of a room, and returns the last committed state. State.Content is nil if the room has no
-// commit. Open returns [ErrFenced] if the room was opened with a higher epoch.
+// commit. Open returns an *[EpochError] if the room was opened with a higher epoch.
 func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch) (*Writer, State, error) {
 	for attempt := 1; ; attempt++ {
-		w := &Writer{bucket: bucket, folder: "room-" + room.String(), epoch: epoch}
+		w := &Writer{bucket: bucket, folder: folderName(room), epoch: epoch}
 		state, err := w.open(ctx)
 		if err == nil {
 			return w, state, nil
@@ -68,58 +89,80 @@ func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch
 }
 
 func (w *Writer) open(ctx context.Context) (State, error) {
-	last, err := w.lastNumber(ctx)
+	numbers, err := listRecords(ctx, w.bucket, w.folder)
 	if err != nil {
 		return State{}, err
 	}
-	if last > 0 {
+	var last uint64
+	if len(numbers) > 0 {
+		last = slices.Max(numbers)
 		newest, err := w.read(ctx, last)
 		if err != nil {
 			return State{}, err
 		}
 		if newest.epoch > w.epoch {
-			return State{}, ErrFenced
+			return State{}, &EpochError{newest.epoch}
 		}
 		if w.current = last; newest.kind == kindSeal {
 			w.current = newest.base
 		}
 	}
-	if err := w.seal(ctx, last+1); err != nil || w.current == 0 {
+	older, err := w.createSeal(ctx, last+1)
+	if err != nil {
 		return State{}, err
 	}
-	loaded, err := w.read(ctx, w.current)
-	if err == nil && loaded.kind != kindState { // a paused opener has reused the number of the deleted state
-		err = errRaced
+	var loaded record
+	if w.current > 0 {
+		if loaded, err = w.read(ctx, w.current); err != nil {
+			return State{}, err
+		} else if loaded.kind != kindState { // a paused opener has reused the number of the deleted state
+			return State{}, errRaced
+		}
 	}
-	w.previous = loaded.base
-	return loaded.state, err
+	// The order matters: a writer's own seal must be gone before the seal that has taken its next number.
+	for _, number := range older {
+		if number == w.current {
+			continue
+		}
+		if err := w.bucket.Delete(ctx, w.folder, recordName(number)); err != nil {
+			return State{}, err
+		}
+	}
+	return loaded.state, nil
 }
 
-// seal takes the number that the previous writer needs for its next commit. Such a seal is never deleted.
-func (w *Writer) seal(ctx context.Context, number uint64) error {
-	seal := record{kind: kindSeal, epoch: w.epoch, base: w.current}.encode()
-	if err := w.bucket.Create(ctx, w.folder, recordName(number), seal); errors.Is(err, fs.ErrExist) {
-		return errRaced
+// createSeal takes the number that the previous writer needs for its next commit. It returns the older numbers in ascending order.
+func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64, err error) {
+	// The random content distinguishes the seal from that of a paused opener with the same number and epoch.
+	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: State{Content: []byte(rand.Text())}}.encode()
+	w.sealName, w.next = recordName(number), number+1
+	if err := w.bucket.Create(ctx, w.folder, w.sealName, w.seal); errors.Is(err, fs.ErrExist) {
+		return nil, errRaced
 	} else if err != nil {
-		return err
+		return nil, err
 	}
+	again := w.bucket.Create(ctx, w.folder, w.sealName, w.seal)
+	if again != nil && !errors.Is(again, fs.ErrExist) {
+		return nil, again
+	}
+	numbers, err := listRecords(ctx, w.bucket, w.folder)
+	switch {
+	case err != nil:
+		return nil, err
 	// While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
-	if last, err := w.lastNumber(ctx); err != nil {
-		return err
-	} else if last != number {
-		return errRaced
+	case len(numbers) == 0 || slices.Max(numbers) != number:
+		return nil, errRaced
+	case again == nil:
+		return nil, errOverwrites
 	}
-	if err := w.bucket.Create(ctx, w.folder, recordName(number), seal); err == nil {
-		return errOverwrites
-	} else if !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	w.next = number + 1
-	return nil
+	return numbers[:len(numbers)-1], nil
 }
 
-// Commit stores a state durably. If it returns nil, the next Open returns this state or a later one. After [ErrFenced], all
-// further commits fail. After any other error the state may be stored, and the caller can commit again.
+// OpensSinceCommit returns how often the room was opened since its last commit, including this writer's Open.
+func (w *Writer) OpensSinceCommit() uint64 { return w.next - 1 - w.current }
+
+// Commit stores a state durably. If it returns nil, the next Open returns this state or a later one. After an error, the state
+// may be stored too. After [ErrFenced], all further commits fail. After any other error, the caller can commit again.
 func (w *Writer) Commit(ctx context.Context, state State) error {
 	err := state.check()
 	// A number gets only one content. Otherwise a retry could succeed after a successor has loaded and deleted the first try.
@@ -144,11 +187,10 @@ func (w *Writer) createPending(ctx context.Context) error {
 	}
 	err := w.bucket.Create(ctx, w.folder, recordName(w.next), w.pending)
 	if errors.Is(err, fs.ErrExist) {
-		var found []byte
-		found, err = w.bucket.Read(ctx, w.folder, recordName(w.next))
-		if errors.Is(err, fs.ErrNotExist) || err == nil && !bytes.Equal(found, w.pending) {
-			return ErrFenced
-		}
+		err = w.expectFile(ctx, recordName(w.next), w.pending)
+	}
+	if err == nil { // the number may have been free only because a later writer has deleted the seal there
+		err = w.expectFile(ctx, w.sealName, w.seal)
 	}
 	if err == nil {
 		w.previous, w.current, w.next, w.pending = w.current, w.next, w.next+1, nil
@@ -156,14 +198,25 @@ func (w *Writer) createPending(ctx context.Context) error {
 	return err
 }
 
-func (w *Writer) lastNumber(ctx context.Context) (last uint64, err error) {
-	names, err := w.bucket.List(ctx, w.folder)
+// expectFile returns ErrFenced if a file is missing or has other bytes.
+func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error {
+	found, err := w.bucket.Read(ctx, w.folder, name)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !bytes.Equal(found, want) {
+		return ErrFenced
+	}
+	return err
+}
+
+// listRecords returns the numbers of a folder's records in ascending order.
+func listRecords(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, err error) {
+	names, err := bucket.List(ctx, folder)
 	for _, name := range names {
 		if number, err := strconv.ParseUint(name, 10, 64); err == nil && len(name) == nameLength {
-			last = max(last, number)
+			numbers = append(numbers, number)
 		}
 	}
-	return last, err
+	slices.Sort(numbers)
+	return numbers, err
 }
 
 func (w *Writer) read(ctx context.Context, number uint64) (record, error) {

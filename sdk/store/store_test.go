@@ -79,16 +79,16 @@ func TestDamagedRecordIsNeverLoaded(t *testing.T) {
 	}
 }
 
-func TestOnlySealsAndTwoStatesRemain(t *testing.T) {
+func TestOnlyOneSealAndTwoStatesRemain(t *testing.T) {
 	bucket := memory{}
-	for epoch := range wire.Epoch(3) {
-		w, _ := open(t, bucket, epoch)
-		for range 5 {
+	for epoch, commits := range []int{5, 0, 0, 1, 0, 5} {
+		w, _ := open(t, bucket, wire.Epoch(epoch))
+		for range commits {
 			check(t, w.Commit(t.Context(), sample))
 		}
-	}
-	if len(bucket) != 3+2 {
-		t.Errorf("the bucket has %d files", len(bucket))
+		if want := 2 + min(commits, 1); len(bucket) != want {
+			t.Errorf("epoch %d: the bucket has %d files, want %d", epoch, len(bucket), want)
+		}
 	}
 }
 

@@ -50,7 +50,8 @@ export function directoryBucket(root) {
       if (info && info.size > MAX_RECORD) throw new RangeError(`read ${path}: the file exceeds 64 MiB; restore the folder from a backup`);
       return readFile(path).catch(ignore("ENOENT"));
     },
-    list: async (folder) => await readdir(join(root, folder)).catch(ignore("ENOENT")) ?? [],
+    // A missing mount must not look like a new room.
+    list: async (folder) => await readdir(join(root, folder)).catch(ignore("ENOENT")) ?? stat(root).then(() => []),
     delete: (folder, name) => rm(join(root, folder, name), { force: true }),
   };
 }

@@ -159,6 +159,9 @@ export class RoomState {
         this.api.saved = undefined;
       } catch (error) {
         if (error instanceof CloseError) return this.#refuse(error);
+        if (handler === "load" && !this.#initialized && this.stored?.needsHigherEpoch(error)) { // the node places the room again
+          return this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
+        }
         this.#refuse(new CloseError(1011));
         return this.#fail(handler, error);
       }
@@ -360,7 +363,7 @@ export class RoomState {
     this.phase = "releasing";
     this.lifetime.abort();
     this.enqueue(async () => {
-      if (this.stored) await this.stored.saveWithRetries();
+      if (this.stored) await this.stored.saveForRelease();
       if (this.uplink.ended) return this.evict();
       for (const session of this.sessions.values()) session.channel?.acknowledge();
       this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });

@@ -1,7 +1,7 @@
 // Commits a room's content to a bucket that all backends share. The epoch fences earlier backends.
 // docs/adr/0014-fenced-store.md explains the rules and the format, which the Go package sdk/store shares.
 
-import { createHash } from "node:crypto";
+import { createHash, randomBytes } from "node:crypto";
 
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
@@ -29,10 +29,12 @@ const MAX_OPEN_ATTEMPTS = 32;
 
 /** The room has a later writer. The caller must give up the room. */
 export class FencedError extends Error {
-  /** @param {string} folder */
-  constructor(folder) {
+  /** @param {string} folder @param {bigint} [storedEpoch] */
+  constructor(folder, storedEpoch) {
     super(`write ${folder}: a later backend has opened the room`);
     this.name = "FencedError";
+    /** The higher epoch that `openStore` has found. */
+    this.storedEpoch = storedEpoch;
   }
 }
 
@@ -41,6 +43,18 @@ export const recordName = (number) => String(number).padStart(16, "0");
 /** @param {Uint8Array} bytes */
 const checksum = (bytes) => createHash("sha256").update(bytes).digest();
 
+/** @param {string} room */
+function folderName(room) {
+  if (!/^[0-9a-z]{1,13}$/.test(room)) throw new TypeError("open stored room: invalid room ID; pass room.id");
+  return `room-${room}`;
+}
+
+/** Returns the numbers of a folder's records in ascending order. @param {Bucket} bucket @param {string} folder */
+const listRecords = async (bucket, folder) => (await bucket.list(folder)).filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+
+/** Reports whether a room was ever opened. It writes nothing. @param {Bucket} bucket @param {string} room */
+export const isStored = async (bucket, room) => (await listRecords(bucket, folderName(room))).length > 0;
+
 /**
  * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
  * It throws a FencedError if the room was opened with a higher epoch.
@@ -48,28 +62,30 @@ const checksum = (bytes) => createHash("sha256").update(bytes).digest();
  * @returns {Promise<{ writer: Writer, state: State }>}
  */
 export async function openStore(bucket, room, epoch) {
-  if (!/^[0-9a-z]{1,13}$/.test(room)) throw new TypeError("open stored room: invalid room ID; pass room.id");
-  const folder = `room-${room}`;
-  const lastNumber = async () => (await bucket.list(folder)).reduce((last, name) => /^\d{16}$/.test(name) ? Math.max(last, Number(name)) : last, 0);
+  const folder = folderName(room);
   const read = async (/** @type {number} */ number) => {
     const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data);
     if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
     return record;
   };
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
-    const last = await lastNumber(), newest = last ? await read(last) : { kind: SEAL, epoch, base: 0 };
+    const last = (await listRecords(bucket, folder)).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0 };
     if (!newest) continue;
-    if (newest.epoch > epoch) throw new FencedError(folder);
-    // The seal takes the number that the previous writer needs for its next commit. Such a seal is never deleted.
-    const current = newest.kind === SEAL ? newest.base : last, seal = encodeRecord(SEAL, epoch, current, {});
-    if (!await bucket.create(folder, recordName(last + 1), seal)) continue;
+    if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
+    // The seal takes the number that the previous writer needs for its next commit. Its random content distinguishes it from the
+    // seal of a paused opener with the same number and epoch.
+    const current = newest.kind === SEAL ? newest.base : last;
+    const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16) }) };
+    if (!await bucket.create(folder, seal.name, seal.data)) continue;
+    const overwrites = await bucket.create(folder, seal.name, seal.data), older = await listRecords(bucket, folder);
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
-    if (await lastNumber() !== last + 1) continue;
-    if (await bucket.create(folder, recordName(last + 1), seal)) {
-      throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
-    }
-    const loaded = current ? await read(current) : { kind: STATE, base: 0, state: {} };
-    if (loaded?.kind === STATE) return { writer: new Writer(bucket, folder, epoch, { next: last + 2, current, previous: loaded.base }), state: loaded.state };
+    if (older.pop() !== last + 1) continue;
+    if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
+    const loaded = current ? await read(current) : { kind: STATE, state: {} };
+    if (loaded?.kind !== STATE) continue;
+    // The order matters: a writer's own seal must be gone before the seal that has taken its next number.
+    for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
+    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }), state: loaded.state };
   }
   throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
 }
@@ -79,6 +95,7 @@ export class Writer {
   #bucket;
   #folder;
   #epoch;
+  #seal;
   #numbers;
   #busy = false;
   /** The record that a failed `create` may have written. @type {Buffer | undefined} */
@@ -86,16 +103,23 @@ export class Writer {
 
   /**
    * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
+   * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
    * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
    */
-  constructor(bucket, folder, epoch, numbers) {
+  constructor(bucket, folder, epoch, seal, numbers) {
     this.#bucket = bucket;
     this.#folder = folder;
     this.#epoch = epoch;
+    this.#seal = seal;
     this.#numbers = numbers;
   }
 
-  /** Stores a state durably. After an error other than FencedError the state may be stored, and the caller can commit again. @param {State} state */
+  /** How often the room was opened since its last commit, including this writer's open. */
+  get opensSinceCommit() {
+    return this.#numbers.next - 1 - this.#numbers.current;
+  }
+
+  /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
   async commit(state) {
     if (this.#busy) throw new Error(`commit ${this.#folder}: another commit is running; await it first`);
     this.#busy = true;
@@ -114,7 +138,8 @@ export class Writer {
     // Deleting first keeps the deletions in order, and leaves no third state after a crash.
     if (previous) await bucket.delete(folder, recordName(previous));
     const stored = await bucket.create(folder, recordName(next), record) || (await bucket.read(folder, recordName(next)))?.equals(record);
-    if (!stored) throw new FencedError(folder);
+    // The number may have been free only because a later writer has deleted the seal there.
+    if (!stored || !(await bucket.read(folder, this.#seal.name))?.equals(this.#seal.data)) throw new FencedError(folder);
     this.#numbers = { next: next + 1, current: next, previous: current };
     this.#pending = undefined;
   }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkMessage } from "./checks.js";
-import { FencedError, openStore } from "./store.js";
+import { FencedError, isStored, openStore } from "./store.js";
 /** @import { Data } from "./checks.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
@@ -10,6 +10,13 @@ import { FencedError, openStore } from "./store.js";
 /** The delay of a commit that no message waits for, and the pause after a failed commit. */
 const SAVE_INTERVAL_MS = 1000;
 const MAX_ENDED_CLIENTS = 4096, MAX_FAILED_MESSAGES = 64;
+/** The longest backoff of a room that fails before it commits. It is below the node's timeout for a move. */
+const MAX_RELEASE_DELAY_MS = 8000;
+/**
+ * The largest lead of the store's epoch that the backend closes by releasing the room. A cluster that replaces another within a
+ * minute shares its generation, and is behind by the few log entries of that minute.
+ */
+const MAX_EPOCH_GAP = 1n << 16n;
 
 /** The part of a room that exists only with the option `store`. Its async methods must run as tasks of the room. */
 export class StoredRoom {
@@ -19,7 +26,7 @@ export class StoredRoom {
   #room;
   #router;
   #bucket;
-  /** @type {Writer | undefined} */
+  /** It is undefined until the first commit of a room that the store does not have. @type {Writer | undefined} */
   #writer;
   /** @type {State} */
   #committed = {};
@@ -39,8 +46,12 @@ export class StoredRoom {
     this.#bucket = bucket;
   }
 
-  /** Fences the room's earlier backends, and returns a copy of the stored content. */
+  /**
+   * Fences the room's earlier backends, and returns a copy of the stored content. Any client can make up a room, so the store gets a
+   * folder only at the first commit.
+   */
   async open() {
+    if (!await isStored(this.#bucket, this.#room.api.id)) return void this.markDirty();
     const { writer, state } = await openStore(this.#bucket, this.#room.api.id, this.#room.epoch);
     this.#writer = writer;
     this.#committed = state;
@@ -48,6 +59,11 @@ export class StoredRoom {
     this.#restored = this.#handled.size;
     this.markDirty();
     return state.content && Buffer.from(state.content);
+  }
+
+  /** Reports whether an error of `open` means that a few more assignments give the room a high enough epoch. @param {unknown} error */
+  needsHigherEpoch(error) {
+    return error instanceof FencedError && error.storedEpoch !== undefined && error.storedEpoch - this.#room.epoch <= MAX_EPOCH_GAP;
   }
 
   /** Records that a handler runs, and schedules a commit. */
@@ -111,6 +127,15 @@ export class StoredRoom {
     }
   }
 
+  /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+  async saveForRelease() {
+    await this.saveWithRetries();
+    const opens = this.#writer?.opensSinceCommit ?? 0;
+    const delay = this.abandoned && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
+    const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
+    for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
+  }
+
   /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
   async saveLast() {
     if (!this.abandoned) await this.save().catch((error) => this.#warn("cannot save the last changes of", error));
@@ -119,7 +144,12 @@ export class StoredRoom {
   /** @param {State} state */
   async #commit(state) {
     try {
-      await /** @type {Writer} */ (this.#writer).commit(state);
+      if (!this.#writer) {
+        const { writer, state: found } = await openStore(this.#bucket, this.#room.api.id, this.#room.epoch);
+        if (found.content) throw new Error("another backend has stored the room while this one loaded it");
+        this.#writer = writer;
+      }
+      await this.#writer.commit(state);
       this.#committed = state;
     } catch (error) {
       this.abandoned ||= error instanceof FencedError;

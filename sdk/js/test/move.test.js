@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { openStore } from "../backend/backend.js";
 import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
-import { now } from "../backend/lease.js";
-import { Router } from "../backend/router.js";
-import { DATA, OPEN, ROOM_RELEASE, decode, encode } from "../codec.js";
-import { App, startNode, until } from "./node.js";
+import { DATA, ROOM_RELEASE } from "../codec.js";
+import { App, memoryBucket, startNode, until } from "./node.js";
+import { open, startRouter } from "./router.js";
 
 const node = await startNode();
 
@@ -60,20 +60,28 @@ test("a room stays if save throws", async (t) => {
 });
 
 test("a moved room skips handled messages, and passes the numbers on", async () => {
-  const calls = [], frames = [], write = (bytes) => frames.push(decode(Buffer.from(bytes).subarray(4)));
-  const tunnel = {
-    window: 1 << 20, unsentBytes: 0, channels: new Map(), unacknowledged: new Set(),
-    write, send: (frame) => write(encode(frame)), scheduleFlush() {},
-  };
-  const router = new Router({ message: (_, __, message) => calls.push(String(message)), save: () => calls.push("save") }, console, 100);
-  router.lease.extend(now(), Infinity);
-  const common = { room: 2n, epoch: 1n, channel: 1, client: Buffer.alloc(16, 7), user: Buffer.from("Zoë") };
-  for (const frame of [
-    { type: HANDLED, index: 9, user: Buffer.from("absent") }, { type: HANDLED, index: 1 }, { type: OPEN, seq: 1, payload: Buffer.alloc(16) },
+  const calls = [], { frames, receive } = startRouter({ message: (_, __, message) => calls.push(String(message)), save: () => calls.push("save") });
+  receive(
+    { type: HANDLED, index: 9, user: Buffer.from("absent") }, { type: HANDLED, index: 1 }, open,
     { type: DATA, seq: 1, payload: Buffer.from("resent") }, { type: DATA, seq: 2, payload: Buffer.from("new") }, { type: ROOM_STORE },
-  ]) router.handle(tunnel, decode(Buffer.from(encode({ ...common, ...frame })).subarray(4)));
+  );
   await until(() => frames.at(-1)?.type === ROOM_RELEASE);
   assert.deepEqual(calls, ["new", "save"]);
   const handled = frames.filter(({ type }) => type === HANDLED);
   assert.deepEqual(handled.map(({ user, client, index }) => `${user} ${client[15]} ${index}`), ["absent 7 9", "Zoë 7 2"]);
+});
+
+test("a stored room is released if a move finds it fenced", async () => {
+  const store = memoryBucket(), { router, frames, receive } = startRouter({ join: () => openStore(store, "2", 2n), save: () => "" }, store);
+  receive(open, { type: ROOM_STORE });
+  for (let i = 0; i < 2; i++) await router.rooms.get(2n).idle(); // the move queues the release
+  assert.deepEqual(frames.slice(-2).map(({ type }) => type), [ROOM_STORE, ROOM_RELEASE]);
+});
+
+// The backend drops its queued messages, so the node must not take the release for the end of a move.
+test("a stopping backend completes no move", async () => {
+  const { router, frames, receive } = startRouter({ join: () => router.stopping = true, save() {} });
+  receive(open, { type: DATA, seq: 1, payload: Buffer.from("dropped") }, { type: ROOM_STORE });
+  for (let i = 0; i < 2; i++) await router.rooms.get(2n).idle();
+  assert(!frames.some(({ type }) => type === ROOM_RELEASE));
 });

@@ -20,6 +20,16 @@ export async function until(condition) {
   }
 }
 
+/** Returns a bucket with one folder. */
+export function memoryBucket(files = new Map()) {
+  return {
+    create: async (_, name, data) => !files.has(name) && Boolean(files.set(name, data)),
+    read: async (_, name) => files.get(name),
+    list: async () => [...files.keys()],
+    delete: async (_, name) => files.delete(name),
+  };
+}
+
 /** Starts `trunkline dev` on free ports. `make build` creates the binary. */
 export async function startNode(...flags) {
   const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
@@ -62,7 +72,7 @@ export class App {
   /** Returns a client with the additional properties `received`, `gaps` and `why`. */
   connect(room, claims, options) {
     // The node learns the key of an unlisted app from the app's first backend.
-    const access = this.#access(claims), token = () => this.#backends[0].ready.then(() => access.token);
+    const access = this.#access(claims), token = () => Promise.resolve(this.#backends[0]?.ready).then(() => access.token);
     const client = Object.assign(connect({ ...access, token, room, WebSocket, keep: 64 << 20, ...options }), { received: [], gaps: 0 });
     client.on("message", (message) => client.received.push(String(message)));
     client.on("gap", () => client.gaps++);

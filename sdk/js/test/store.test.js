@@ -1,27 +1,23 @@
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { FencedError, directoryBucket, openStore } from "../backend/backend.js";
+import { fileURLToPath } from "node:url";
+import { CloseError, FencedError, directoryBucket, openStore } from "../backend/backend.js";
 import { sign } from "../backend/buckets.js";
-import { App, startNode, until } from "./node.js";
+import { DATA, ROOM_RELEASE } from "../codec.js";
+import { App, memoryBucket, startNode, until } from "./node.js";
+import { open, startRouter } from "./router.js";
 
 const node = await startNode("--grace=25s");
 const root = mkdtempSync(join(tmpdir(), "trunkline-store-"));
 after(() => rmSync(root, { recursive: true }));
 const newDirectory = () => directoryBucket(mkdtempSync(join(root, "app-")));
 const stored = async (bucket) => String((await openStore(bucket, "5", 2n ** 64n - 1n)).state.content);
-
-function memoryBucket(files = new Map()) {
-  return {
-    create: async (_, name, data) => !files.has(name) && Boolean(files.set(name, data)),
-    read: async (_, name) => files.get(name),
-    list: async () => [...files.keys()],
-    delete: async (_, name) => files.delete(name),
-  };
-}
 
 /** Handlers that append each message to the room's content. */
 const appending = {
@@ -87,6 +83,15 @@ test("a damaged record and a bucket that overwrites are rejected", async () => {
   await assert.rejects(openStore(bucket, "../5", 2n), /invalid room ID/);
 });
 
+test("only one seal and two states remain", async () => {
+  const files = new Map(), bucket = memoryBucket(files);
+  for (const [epoch, commits] of [5, 0, 0, 1, 0, 5].entries()) {
+    const { writer } = await openStore(bucket, "5", BigInt(epoch));
+    for (let i = 0; i < commits; i++) await writer.commit({});
+    assert.equal(files.size, commits ? 3 : 2);
+  }
+});
+
 test("the signature matches the example GET Object of the Amazon S3 API reference", () => {
   const keys = { accessKey: "example", secretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" }, url = new URL("https://examplebucket.s3.amazonaws.com/test.txt");
   const { authorization } = sign(keys, "GET", url, { range: "bytes=0-9" }, "", new Date("2013-05-24"));
@@ -143,4 +148,97 @@ test("a game loop commits once a second, and release and close save the room", a
   await second.do(() => second.data += " and closed");
   await backend.close();
   assert.equal(await stored(store), "released and closed");
+});
+
+test("a room that load rejects leaves nothing in the store", async (t) => {
+  const dir = mkdtempSync(join(root, "app-"));
+  for (const [path, code] of [[dir, 4000], [join(dir, "unmounted"), 1011]]) { // a missing mount must not make the room look unknown
+    const app = new App(t, node);
+    app.serve({ ...appending, load: () => Promise.reject(new CloseError(4000)) }, { store: directoryBucket(path) });
+    const client = app.connect("5");
+    await until(() => client.why);
+    assert.equal(client.why.code, code);
+  }
+  assert.deepEqual(readdirSync(dir), []);
+});
+
+test("a room that was stored during load is not overwritten", async (t) => {
+  const app = new App(t, node), store = newDirectory();
+  async function load(room) {
+    if (!room.saved) await (await openStore(store, "5", 1n)).writer.commit({ content: Buffer.from("earlier") });
+    appending.load(room);
+  }
+  app.serve({ ...appending, load }, { store });
+  const client = app.connect("5");
+  client.send(" and later");
+  await until(() => client.buffered === 0);
+  assert.equal(await stored(store), "earlier and later");
+});
+
+test("a room that never commits is released with backoff", async (t) => {
+  const app = new App(t, node), bucket = newDirectory(), loads = [];
+  await (await openStore(bucket, "5", 1n)).writer.commit({});
+  let failing = true;
+  const isState = (record) => record[4] === 2;
+  const create = (folder, name, record) => !(failing && isState(record)) && bucket.create(folder, name, record);
+  app.serve({ ...appending, load: () => loads.push(performance.now()) }, { store: { ...bucket, create } });
+  app.connect("5").send("a");
+  await until(() => loads.length >= 3);
+  assert(loads[2] - loads[1] > 900, `loads at ${loads}`);
+  failing = false;
+});
+
+test("a room opens after the cluster was formed again within a minute", async (t) => {
+  const app = new App(t, node), store = newDirectory(), backend = app.serve(appending, { store });
+  app.connect("6");
+  await until(() => backend.rooms.length);
+  await (await openStore(store, "5", backend.rooms[0].epoch + 100n)).writer.commit({ content: Buffer.from("old") });
+  const client = app.connect("5");
+  client.send(" and new");
+  await until(() => client.buffered === 0 || app.log.includes("exception"));
+  assert.equal(await stored(store), "old and new");
+});
+
+// The list of failed messages is limited to 64, so a client could otherwise keep a room in a cycle of exceptions.
+test("a skipped message is committed before the next exception", async () => {
+  const store = memoryBucket();
+  for (const epoch of [1n, 2n]) {
+    const { frames, receive } = startRouter(appending, store);
+    receive({ ...open, epoch }, ...[..."a!!"].map((text, i) => ({ type: DATA, seq: i + 1, payload: Buffer.from(text) })));
+    await until(() => frames.some(({ type }) => type === ROOM_RELEASE));
+  }
+  assert.equal(await stored(store), "a");
+});
+
+test("killed backends store every message once", async (t) => {
+  const app = new App(t, await startNode()), dir = mkdtempSync(join(root, "app-"));
+  const script = fileURLToPath(new URL("crashing.js", import.meta.url));
+  async function start() {
+    const child = spawn(process.execPath, [script, app.node.tunnel, app.secret, dir], { stdio: ["ignore", "pipe", "inherit"] });
+    t.after(() => child.kill("SIGKILL"));
+    await once(child.stdout, "data");
+    return child;
+  }
+  let backend = await start();
+  const clients = ["ann", "bob"].map((user) => app.connect("5", { user }));
+  let sent = 0;
+  function send() {
+    for (const last = sent + 20; sent < last; sent++) clients.forEach((client) => client.send(String(sent + 1)));
+  }
+  const acknowledged = () => until(() => clients.every((client) => client.buffered === 0));
+  for (const point of ["after", "before", "after"]) {
+    send();
+    await acknowledged(); // the node drops a message that two crashes have interrupted
+    const exited = once(backend, "exit");
+    writeFileSync(join(dir, point), "");
+    send();
+    assert.deepEqual(await exited, [null, "SIGKILL"]);
+    backend = await start();
+  }
+  await acknowledged();
+  backend.kill("SIGKILL");
+  const lines = (await stored(directoryBucket(dir))).split("\n");
+  for (const user of ["ann", "bob"]) {
+    assert.deepEqual(lines.filter((line) => line.startsWith(user)), Array.from({ length: sent }, (_, i) => `${user} ${i + 1}`));
+  }
 });
