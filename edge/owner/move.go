@@ -180,30 +180,38 @@ func (h *Host) endMove() {
 // awaitsStoreAnswer reports whether the backend has yet to answer a RoomStore frame, even if that move has timed out.
 func (h *Host) awaitsStoreAnswer() bool { return h.tunnel != nil && h.storeSentOn == h.tunnel }
 
-// updateMove calls change inside Room.Update, if t's backend was asked to save the room. It reports whether it called change.
-// isAnswer is true for the frame that ends the backend's save.
-func (t *Tunnel) updateMove(id wire.RoomID, epoch wire.Epoch, isAnswer bool, change func(h *Host)) (found bool) {
+// isSavingOn reports whether the current move has sent RoomStore on t.
+func (h *Host) isSavingOn(t *Tunnel) bool { return h.tunnel == t && h.move != nil && h.move.storing }
+
+// endSave handles the backend's answer to RoomStore. It calls decide inside Room.Update, and reports whether a move was waiting.
+func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Host)) (waiting bool) {
 	if h := t.backend.host(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
-			if isAnswer && h.storeSentOn == t {
+			if h.storeSentOn == t {
 				h.storeSentOn = nil
 			}
-			if found = h.tunnel == t && h.move != nil && h.move.storing; found {
-				change(h)
+			if waiting = h.isSavingOn(t); waiting {
+				decide(h)
 			}
 		})
 	}
-	return found
+	return waiting
 }
 
 // RoomStore cancels a move, because the backend could not save the room.
 func (t *Tunnel) RoomStore(id wire.RoomID, epoch wire.Epoch) {
-	t.updateMove(id, epoch, true, func(h *Host) { h.cancelMove(errSaveFailed) })
+	t.endSave(id, epoch, func(h *Host) { h.cancelMove(errSaveFailed) })
 }
 
 // RoomHandled records a client's last handled message for the room's next backend.
 func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Handled) {
-	t.updateMove(id, epoch, false, func(h *Host) { h.move.handled.add(handled) })
+	if h := t.backend.host(id); h != nil && h.epoch == epoch {
+		h.room.Update(func() {
+			if h.isSavingOn(t) {
+				h.move.handled.add(handled)
+			}
+		})
+	}
 }
 
 // releaseForMove lets Move commit the room's next assignment. Move unfreezes the room.

@@ -129,7 +129,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 		t.Disown(id, epoch)
 	case epoch > row.Epoch:
 		t.env.Stats.DroppedStaleEpoch.Add(1)
-	case t.updateMove(id, epoch, true, (*Host).releaseForMove):
+	case t.endSave(id, epoch, (*Host).releaseForMove):
 	case !row.Pending:
 		t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 			if !r.Frozen() {
