@@ -2,9 +2,11 @@ package owner
 
 import (
 	"errors"
+	"math"
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -71,30 +73,36 @@ func (h *Host) sendHandover() {
 // handovers holds the lists of rooms that have moved to this node's backends. It is safe for concurrent use.
 type handovers struct {
 	mu       sync.Mutex
-	rooms    map[room.Key]keptHandover
+	rooms    env.Expiring[room.Key, keptHandover]
 	appBytes map[wire.AppID]int
 }
 
 type keptHandover struct {
 	handledList
-	to      wire.BackendID
-	expires time.Time
+	to wire.BackendID
+}
+
+func newHandovers() *handovers {
+	s := &handovers{appBytes: make(map[wire.AppID]int)}
+	s.rooms.Limit = math.MaxInt // appBytes is the limit
+	s.rooms.OnRemove = func(key room.Key, kept keptHandover) {
+		if s.appBytes[key.App] -= kept.bytes; s.appBytes[key.App] == 0 {
+			delete(s.appBytes, key.App)
+		}
+	}
+	return s
 }
 
 // put replaces the room's list. It drops q if the app has reached maxHandoverBytes.
 func (s *handovers) put(q Handover) {
-	kept := keptHandover{to: q.To, expires: time.Now().Add(handoverTTL)}
+	kept := keptHandover{to: q.To}
 	for _, h := range q.Handled {
 		kept.add(h)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.rooms == nil {
-		s.rooms, s.appBytes = make(map[room.Key]keptHandover), make(map[wire.AppID]int)
-	}
-	s.removeLocked(q.Key)
-	if s.appBytes[q.App]+kept.bytes <= maxHandoverBytes {
-		s.rooms[q.Key] = kept
+	s.rooms.Take(q.Key)
+	if s.appBytes[q.App]+kept.bytes <= maxHandoverBytes && s.rooms.Add(q.Key, kept, handoverTTL) {
 		s.appBytes[q.App] += kept.bytes
 	}
 }
@@ -103,30 +111,14 @@ func (s *handovers) put(q Handover) {
 func (s *handovers) take(key room.Key, to wire.BackendID) []tunnel.Handled {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kept := s.rooms[key]
-	if kept.to != to {
+	if kept, _ := s.rooms.Get(key); kept.to != to {
 		return nil
 	}
-	s.removeLocked(key)
-	return kept.entries
-}
-
-func (s *handovers) removeLocked(key room.Key) {
-	if kept, ok := s.rooms[key]; ok {
-		delete(s.rooms, key)
-		if s.appBytes[key.App] -= kept.bytes; s.appBytes[key.App] == 0 {
-			delete(s.appBytes, key.App)
-		}
-	}
+	return s.rooms.Take(key).entries
 }
 
 func (s *handovers) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	now := time.Now()
-	for key, kept := range s.rooms {
-		if now.After(kept.expires) {
-			s.removeLocked(key)
-		}
-	}
+	s.rooms.Sweep()
 }

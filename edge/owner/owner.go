@@ -85,7 +85,7 @@ type Owner struct {
 	crashes        env.Expiring[room.Key, int]          // how many backends died while loading each room
 	duplicates     env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
-	handovers handovers
+	handovers *handovers
 
 	unregistered  ratelimit.HalfOpen[net.Conn]
 	appTunnels    ratelimit.Quota[wire.AppID]
@@ -105,6 +105,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	o := &Owner{
 		env:           e,
 		rooms:         rooms,
+		handovers:     newHandovers(),
 		registrations: ratelimit.NewBuckets[wire.AppID](registerRate, 2*max(e.Config.TunnelsPerApp, 2*registerRate)),
 		backends:      make(map[wire.BackendID]*backend),
 		conns:         make(map[tunnel.Tunnel]struct{}),

@@ -1,7 +1,6 @@
 package env
 
 import (
-	"maps"
 	"sync"
 	"time"
 )
@@ -10,6 +9,8 @@ import (
 type Expiring[K comparable, V any] struct {
 	// Limit is the maximum number of entries. A full map ignores new keys.
 	Limit int
+	// OnRemove, if set, is called for each entry that leaves the map. It must not call the map's methods.
+	OnRemove func(K, V)
 
 	mu      sync.Mutex
 	entries map[K]entry[V]
@@ -31,6 +32,7 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	if e.entries == nil {
 		e.entries = make(map[K]entry[V])
 	}
+	e.removeLocked(k)
 	e.entries[k] = entry[V]{v, now.Add(ttl)}
 	return true
 }
@@ -49,7 +51,7 @@ func (e *Expiring[K, V]) Get(k K) (v V, ok bool) {
 func (e *Expiring[K, V]) Take(k K) V {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	defer delete(e.entries, k)
+	defer e.removeLocked(k)
 	return e.entries[k].value
 }
 
@@ -58,5 +60,16 @@ func (e *Expiring[K, V]) Sweep() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	now := time.Now()
-	maps.DeleteFunc(e.entries, func(_ K, x entry[V]) bool { return !now.Before(x.expires) })
+	for k, x := range e.entries {
+		if !now.Before(x.expires) {
+			e.removeLocked(k)
+		}
+	}
+}
+
+func (e *Expiring[K, V]) removeLocked(k K) {
+	if x, ok := e.entries[k]; ok && e.OnRemove != nil {
+		e.OnRemove(k, x.value)
+	}
+	delete(e.entries, k)
 }
