@@ -9,6 +9,8 @@ import (
 type MoveRequest struct {
 	To   string `json:"to,omitempty"`   // ID or name of the target backend; by default the node chooses
 	From uint64 `json:"from,omitempty"` // if set, the room moves only if this backend has it
+	// DiscardState allows the move even if the room's backend has no save handler.
+	DiscardState bool `json:"discardState,omitempty"`
 }
 
 // Move describes a completed move of a room.

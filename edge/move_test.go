@@ -40,7 +40,7 @@ func withMove(t *testing.T, f func(t *testing.T, m *moveFixture)) {
 				w[0].placer.apply(&placement.RaiseLevel{Level: placement.TransferLevel})
 				for i, node := range m.nodes {
 					b := newFakeTunnel(tunnel.Native)
-					b.features, b.onData = wire.FeatureMoves, func(s *tunnel.Session, _ uint64, _ []byte) { m.channel = s.Channel }
+					b.features, b.onData = wire.FeatureMoves|wire.FeatureSave, func(s *tunnel.Session, _ uint64, _ []byte) { m.channel = s.Channel }
 					node.attach(b, secret, fmt.Sprint("s", i))
 					b.takeFrames()
 					m.backends[i], m.ids[i] = b, node.r.env.Table.Backends(room7.App)[i].ID
@@ -223,7 +223,7 @@ func TestMoveFailsWithoutAWorkingSource(t *testing.T) {
 	withMove(t, func(_ *testing.T, m *moveFixture) {
 		m.backends[0].features = 0
 		m.expectResult(m.start(0), "needs a native SDK")
-		m.backends[0].features = wire.FeatureMoves
+		m.backends[0].features = wire.FeatureMoves | wire.FeatureSave
 		m.join(sdkJoin, "ann")
 		if m.clients != m.nodes[0] {
 			m.cluster.cut(1, 0, true)

@@ -40,7 +40,8 @@ type Handlers struct {
 	// backend logs the error and calls Save again after a second. Load reads the content with Room.Saved.
 	//
 	// Without a Store, Save runs only before a move on command, after the room's last message. It then writes the room to the
-	// backend's own storage and returns nil. With or without a Store, an error cancels the move.
+	// backend's own storage and returns nil. With or without a Store, an error cancels the move. If Save is nil,
+	// a move needs the flag --discard-state.
 	Save func(r *Room) ([]byte, error)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.

@@ -55,7 +55,7 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err != nil {
 		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
 	}
-	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID}
+	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, DiscardState: req.DiscardState}
 	q.App, q.ID = f.App, id
 	if err := callOwnerNode(ctx, n, from.ID, methodMove, n.moveLocalRoom, q); err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)

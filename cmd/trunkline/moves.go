@@ -27,8 +27,13 @@ type roomsCommand struct {
 	Why  roomWhyCommand  `cmd:"" help:"Show where a room is, why it left its former backends, and the path of each session."`
 }
 
+type discardFlag struct {
+	DiscardState bool `help:"Move rooms even if their backend has no save handler. The rooms lose their state."`
+}
+
 type roomMoveCommand struct {
 	roomFlags
+	discardFlag
 	To string `help:"ID or name of the target backend. Default: the node's choice, preferably in the same region." placeholder:"BACKEND"`
 }
 
@@ -36,7 +41,7 @@ func (c *roomMoveCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	if err := checkRoom(c.Room); err != nil {
 		return err
 	}
-	move, err := client.MoveRoom(ctx, app, c.Room, admin.MoveRequest{To: c.To})
+	move, err := client.MoveRoom(ctx, app, c.Room, admin.MoveRequest{To: c.To, DiscardState: c.DiscardState})
 	if err != nil {
 		return err
 	}
@@ -73,6 +78,7 @@ type planFlags struct {
 	adminFlags
 	outputFlags
 	appFilter
+	discardFlag
 	Rate   int  `help:"Maximum number of moves per second, from 1 to 1000." placeholder:"N" default:"10"`
 	DryRun bool `help:"List the planned moves and change nothing."`
 }
@@ -104,7 +110,8 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, p
 			time.Sleep(time.Second / time.Duration(f.Rate))
 		}
 		moves.Go(func() error {
-			move, err := client.MoveRoom(ctx, p.App, p.Room, admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, "")})
+			request := admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, ""), DiscardState: f.DiscardState}
+			move, err := client.MoveRoom(ctx, p.App, p.Room, request)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

@@ -26,6 +26,7 @@ var (
 	errStillSaving  = errors.New("the backend is still saving the room for an earlier move; see the backend's log and retry")
 	errDetached     = errors.New("the room's backend has lost its tunnel or the room; check 'trunkline backends' and retry")
 	errCannotStore  = errors.New("the room's backend cannot save rooms on command; it needs a native SDK newer than 0.1.0")
+	errNoSave       = errors.New("the room's backend has no save handler, so the room would lose its state; add the handler, or use --discard-state")
 	errSaveFailed   = errors.New("the backend could not save the room, so the room stays; see the backend's log")
 	errHoldTimeout  = fmt.Errorf("messages from another node were still due after %v, so the room stays; check 'trunkline members' and retry", holdTimeout)
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
@@ -36,6 +37,8 @@ type MoveRequest struct {
 	room.Key
 	Epoch wire.Epoch
 	To    wire.BackendID
+	// DiscardState allows the move even if the backend cannot save the room.
+	DiscardState bool
 }
 
 // move is the state of a Host while its room moves. New members wait during the whole move. The room's lock guards the fields.
@@ -116,6 +119,8 @@ func (o *Owner) startMove(q MoveRequest) (h *Host, m *move, held []<-chan struct
 			err = errStillSaving
 		case !tunnel.SupportsMoves(h.tunnel.Conn):
 			err = errCannotStore
+		case !tunnel.SavesRooms(h.tunnel.Conn) && !q.DiscardState:
+			err = errNoSave
 		default:
 			m, err = &move{tunnel: h.tunnel, decided: make(chan struct{})}, nil
 			h.move, m.audiences = m, append(m.audiences, h.audiences...)

@@ -91,6 +91,24 @@ func TestRoomsMoveOnCommand(t *testing.T) {
 	t.Run("drain and rebalance", func(t *testing.T) { f.drainAndRebalance(t, rooms[0]) })
 }
 
+func TestRoomsWithoutSaveMoveOnlyIfTheirStateMayBeLost(t *testing.T) {
+	t.Parallel()
+	f := &movesFixture{nodes: harness.NewCluster(t, 1, harness.NewDev).Start(), app: harness.NewApp("no-save")}
+	n, handlers := f.nodes[0], f.handlers()
+	handlers.Save = nil
+	f.app.StartBackend(t, handlers, n.Tunnel)
+	room, first := createRooms(t, n, f.app, 2)[0], ""
+	for _, b := range n.Backends(f.app) {
+		first = fmt.Sprint(b.ID)
+	}
+	f.app.StartBackend(t, handlers, n.Tunnel)
+	for _, command := range [][]string{{"rooms", "move", room}, {"rebalance"}, {"drain", first}} {
+		f.expect(t, `(?s)exit status 1.*no save handler.*--discard-state`, command...)
+	}
+	f.expect(t, "moved room "+room, "rooms", "move", room, "--discard-state")
+	f.expect(t, "moved: 1, left: 0\n<nil>", "drain", first, "--discard-state")
+}
+
 // moveUnderLoad moves a room back and forth, while both kinds of client send on both nodes.
 func (f *movesFixture) moveUnderLoad(t *testing.T, room string) {
 	const moves = 20

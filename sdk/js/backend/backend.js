@@ -97,7 +97,7 @@ export class Backend {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
-    this.#registration = makeRegistration(options);
+    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save) };
     this.#tls = plain ? undefined : tls;
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,

@@ -59,6 +59,14 @@ test("a room stays if save throws", async (t) => {
   assert.match(app.log, /disk full/);
 });
 
+test("a room stays if its backend has no save handler", async (t) => {
+  const app = new App(t, node), handlers = { join: (_, session) => session.send("hello") };
+  await Promise.all([app.serve(handlers).ready, app.serve(handlers).ready]);
+  const client = app.connect("lobby");
+  await until(() => client.received.length);
+  assert.match(await move(app, "lobby"), /no save handler/);
+});
+
 test("a moved room skips handled messages, and passes the numbers on", async () => {
   const calls = [], { frames, receive } = startRouter({ message: (_, __, message) => calls.push(String(message)), save: () => calls.push("save") });
   receive(
