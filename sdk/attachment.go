@@ -69,7 +69,7 @@ func (att *attachment) serve(ctx context.Context) error {
 	return err
 }
 
-// controlLoop handles flush requests, shutdown, GoAway and the RejoinWait timeout.
+// controlLoop handles flush requests, shutdown and the RejoinWait timeout.
 func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	rejoin := time.NewTimer(att.b.cfg.RejoinWait)
 	defer rejoin.Stop()
@@ -82,8 +82,6 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			done = nil
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
-			att.tun.Close("going_away")
-		case <-att.goAway:
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.
@@ -235,7 +233,7 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	att.tun.Uplink(id, epoch).End()
 }
 
-// GoAway closes the tunnel, so that the backend attaches to another node. The backend keeps its rooms.
+// GoAway makes Backend.awaitReplacement look for another node.
 func (att *attachment) GoAway() {
 	select {
 	case att.goAway <- struct{}{}:

@@ -166,8 +166,18 @@ func (b *Backend) addConfigHint(err error) error {
 	return addCertHint(err)
 }
 
-// attach dials addr and serves the tunnel until it ends. attached reports whether the node accepted the registration.
+// attach dials addr and serves the tunnel and its replacements until the last one ends. attached reports whether the node
+// accepted the registration.
 func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (attached bool, err error) {
+	next, err := b.register(ctx, addr, retry, func() {})
+	for attached = err == nil; next != nil; {
+		next, err = b.serve(ctx, next, retry)
+	}
+	return attached, err
+}
+
+// register dials addr and registers the backend. It calls onConnected before it sends the registration.
+func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onConnected func()) (*registered, error) {
 	start := time.Now()
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
@@ -175,32 +185,40 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 	nc, err := tunnel.Dial(connectCtx, addr, b.tlsConfig, writeTimeout, b.tunnelConfig)
 	connected()
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	took := time.Since(start)
+	onConnected()
 	reg := b.reg
 	reg.Holds = b.heldRooms()
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	retry.adaptTimeout(took)
-	att := newAttachment(b, a)
+	return &registered{a, addr}, nil
+}
+
+// serve runs the rooms on a tunnel until the tunnel ends. It returns the tunnel's replacement, if any.
+func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (next *registered, err error) {
+	att := newAttachment(b, a.Attachment)
 	b.resumeRooms(att)
 	a.Renew(&b.lease)
-	b.cfg.Log.Info("attached to "+addr, "backend", uint64(a.Backend()))
+	b.cfg.Log.Info("attached to "+a.addr, "backend", uint64(a.Backend()))
 	if b.cfg.OnAttached != nil {
-		b.cfg.OnAttached(addr)
+		b.cfg.OnAttached(a.addr)
 	}
+	replacement := make(chan *registered)
+	go func() { replacement <- b.awaitReplacement(ctx, att, retry) }()
 	err = att.serve(ctx)
 	b.suspendRooms(att)
-	if ctx.Err() == nil {
-		b.cfg.Log.Warn("detached from "+addr+", reconnecting", "err", err)
-	}
 	if b.cfg.OnDetached != nil {
 		b.cfg.OnDetached(err)
 	}
-	return true, err
+	if next = <-replacement; next == nil && ctx.Err() == nil {
+		b.cfg.Log.Warn("detached from "+a.addr+", reconnecting", "err", err)
+	}
+	return next, err
 }
 
 // sampleLoad calls BackendConfig.Load until Run returns. Heartbeats renew the lease, so they must not wait for that function.

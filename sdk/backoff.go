@@ -49,12 +49,17 @@ func (b *backoff) next() (addr string, wait time.Duration) {
 		b.delay = min(max(2*b.delay, minBackoff), maxBackoff)
 		b.timeout = min(2*b.timeout, dialTimeout)
 	}
-	addr = b.addrs[b.index]
-	b.index = (b.index + 1) % len(b.addrs)
 	if b.attempts++; b.attempts == 1 && b.delay > 0 {
 		wait = b.delay/2 + rand.N(b.delay/2)
 	}
-	return addr, wait
+	return b.rotate(), wait
+}
+
+// rotate returns the next address without counting an attempt.
+func (b *backoff) rotate() string {
+	addr := b.addrs[b.index]
+	b.index = (b.index + 1) % len(b.addrs)
+	return addr
 }
 
 // prefer makes addr the next address to dial, with others as fallbacks.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/lease"
@@ -43,6 +44,7 @@ type Attachment struct {
 
 	longestLease time.Duration   // 0 if the node grants no leases
 	deadline     *lease.Deadline // nil until Renew is called
+	ignoreGrants atomic.Bool
 }
 
 // Dial connects to a node's tunnel port at addr. It uses plain TCP if tlsConfig is nil. The TLS server name defaults to the

@@ -45,9 +45,12 @@ func (a *Attachment) Renew(deadline *lease.Deadline) {
 	a.Flush()
 }
 
+// IgnoreGrants stops or resumes extending the lease. The lease that was already granted stays valid.
+func (a *Attachment) IgnoreGrants(ignore bool) { a.ignoreGrants.Store(ignore) }
+
 // extendLease applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
 func (a *Attachment) extendLease(f *wire.Frame) {
-	if sent := time.Duration(f.Seq); a.deadline != nil && sent >= 0 && sent <= a.c.age() {
+	if sent := time.Duration(f.Seq); a.deadline != nil && !a.ignoreGrants.Load() && sent >= 0 && sent <= a.c.age() {
 		a.deadline.Extend(a.c.start.Add(sent), time.Duration(f.Size)*time.Millisecond)
 	}
 }

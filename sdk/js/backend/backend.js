@@ -59,6 +59,8 @@ const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
 const FAILURE_LOG_INTERVAL_MS = 60_000;
 const DRAIN_MS = 5000, FINISH_MS = 2000;
+/** The close code with which a draining node rejects a registration before it has any effect. */
+const NODE_IS_DRAINING = 1012;
 
 /** The close codes that reject a backend permanently, with the next step. @type {Record<number, string>} */
 const REJECTIONS = {
@@ -90,6 +92,9 @@ export class Backend {
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
   #tunnel;
+  /** The newest connection, which may still be registering. @type {Tunnel | undefined} */
+  #newest;
+  #attempts = 0;
   #onAttached = () => {};
 
   /** @param {Options} options @param {Handlers} handlers */
@@ -121,6 +126,7 @@ export class Backend {
     await waitAtMost(FINISH_MS, flush());
     this.#tunnel?.send({ type: GO_AWAY, code: 1001 });
     this.#tunnel?.close();
+    this.#newest?.close();
     await this.closed;
   }
 
@@ -129,10 +135,9 @@ export class Backend {
     const { signal } = this.#stop, { log } = this.#router;
     /** @type {Map<string, number>} */
     const quietUntil = new Map();
-    for (let attempt = 0, failures = 0; !signal.aborted; attempt++) {
-      const target = targets[attempt % targets.length], { address } = target;
+    for (let failures = 0; !signal.aborted;) {
       const scale = 2 ** Math.floor(failures / targets.length);
-      const { attached, error } = await this.#attach(target, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
+      const { attached, address, error } = await this.#attach(targets, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
       if (signal.aborted) return;
       if (error instanceof CloseError && error.code in REJECTIONS) {
         throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
@@ -150,19 +155,63 @@ export class Backend {
     }
   }
 
-  /** Serves one tunnel until it ends. @param {ReturnType<typeof parseAddress>} target @param {number} timeout */
-  async #attach({ address, host, port }, timeout) {
-    const router = this.#router, { capacity } = this.#registration;
-    let attached = false, rejoinTimer;
+  /**
+   * Serves a tunnel and its replacements until the last one ends.
+   * @param {ReturnType<typeof parseAddress>[]} targets
+   * @param {number} timeout
+   */
+  async #attach(targets, timeout) {
+    let current = this.#open(targets, timeout);
+    this.#tunnel = current.tunnel;
+    while (await current.tunnel.nextGoAway()) current = await this.#replace(current.tunnel, targets) ?? current;
+    return { attached: await current.tunnel.opened, address: current.address, error: await current.tunnel.closed };
+  }
+
+  /**
+   * Tries each address once while the rooms keep running on the old tunnel. It keeps that tunnel if no registration had an effect.
+   * @param {Tunnel} old
+   * @param {ReturnType<typeof parseAddress>[]} targets
+   */
+  async #replace(old, targets) {
+    for (let i = 0; i < targets.length && !this.#stop.signal.aborted; i++) {
+      const next = this.#open(targets, MIN_ATTACH_MS, old);
+      if (await next.tunnel.opened) return next;
+      const error = await next.tunnel.closed;
+      this.#router.log.warn(`trunkline: cannot move the tunnel to ${next.address}: ${error.message}`);
+      if (old.ignoresGrants && !(error instanceof CloseError && error.code === NODE_IS_DRAINING)) return void old.abandon();
+      old.ignoresGrants = false;
+    }
+  }
+
+  /**
+   * Connects to the next address.
+   * @param {ReturnType<typeof parseAddress>[]} targets
+   * @param {number} timeout
+   * @param {Tunnel} [old] the tunnel to replace
+   */
+  #open(targets, timeout, old) {
+    const router = this.#router, { capacity } = this.#registration, { address, host, port } = targets[this.#attempts++ % targets.length];
+    /** @type {NodeJS.Timeout | undefined} */
+    let rejoinTimer;
     /** @type {Tunnel} */
-    const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout }, encodeRegistration(this.#registration, [...router.rooms.values()]), {
+    const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout }, {
       lease: router.lease,
+      connected: () => {
+        // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.
+        if (old) old.ignoresGrants = true;
+        return encodeRegistration(this.#registration, [...router.rooms.values()]);
+      },
       attached: () => {
-        attached = true;
+        old?.abandon();
+        this.#tunnel = tunnel;
         router.resume(tunnel);
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), this.#rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
         this.#onAttached();
+      },
+      detached: () => {
+        clearTimeout(rejoinTimer);
+        router.rooms.forEach((room) => room.suspend());
       },
       frame: (frame) => router.handle(tunnel, frame),
       heartbeat: () => {
@@ -171,11 +220,8 @@ export class Backend {
         return { sessions, permille: capacity && Math.floor(1000 * sessions / capacity) };
       },
     });
-    this.#tunnel = tunnel;
-    const error = await tunnel.closed;
-    clearTimeout(rejoinTimer);
-    if (attached) router.rooms.forEach((room) => room.suspend());
-    return { attached, error };
+    this.#newest = tunnel;
+    return { tunnel, address };
   }
 }
 

@@ -22,7 +22,9 @@ const LINGER_MS = 2000;
 /**
  * @typedef {object} TunnelEvents
  * @property {Lease} lease the backend's lease, which the tunnel renews and ends
+ * @property {() => Uint8Array} connected returns the registration
  * @property {() => void} attached
+ * @property {() => void} detached runs as soon as an attached tunnel has ended
  * @property {(frame: Required<Frame>) => void} frame
  * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
  */
@@ -43,6 +45,8 @@ export class Tunnel {
   ackedHeartbeat = 0;
   /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
   heartbeatsPerInterval = 1;
+  /** Whether the node's grants no longer extend the lease. */
+  ignoresGrants = false;
 
   #socket;
   #events;
@@ -51,6 +55,10 @@ export class Tunnel {
   #input = Buffer.alloc(0);
   /** It is undefined once the tunnel has ended. @type {((cause: Error) => void) | undefined} */
   #resolveClosed;
+  /** @type {(attached: boolean) => void} */
+  #resolveOpened = () => {};
+  /** @type {(asked: boolean) => void} */
+  #resolveGoAway = () => {};
   #helloRead = false;
   #load = { sessions: 0, permille: 0 };
   #silentHeartbeats = 0;
@@ -65,16 +73,15 @@ export class Tunnel {
 
   /**
    * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number }} target
-   * @param {Uint8Array} registration
    * @param {TunnelEvents} events
    */
-  constructor({ host, port, tls: options, timeout }, registration, events) {
+  constructor({ host, port, tls: options, timeout }, events) {
     const servername = net.isIP(host) ? undefined : host;
     const socket = options ? tls.connect({ servername, ...options, host, port }) : net.connect({ host, port });
     this.#socket = socket.setNoDelay();
     this.#events = events;
     this.#timer = setTimeout(() => socket.destroy(new Error(`no response within ${timeout} ms`)), timeout);
-    socket.once(options ? "secureConnect" : "connect", () => socket.write(registration));
+    socket.once(options ? "secureConnect" : "connect", () => socket.write(events.connected()));
     socket.on("error", (error) => this.#error = error);
     socket.on("data", (/** @type {Buffer} */ chunk) => {
       try {
@@ -85,16 +92,34 @@ export class Tunnel {
     });
     /** Resolves with the cause when the connection has ended. @type {Promise<Error>} */
     this.closed = new Promise((resolve) => this.#resolveClosed = resolve);
+    /** Resolves with whether the node has accepted the registration. @type {Promise<boolean>} */
+    this.opened = new Promise((resolve) => this.#resolveOpened = resolve);
     socket.on("close", () => this.#finish());
+  }
+
+  /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
+  nextGoAway() {
+    return new Promise((resolve) => this.#resolveClosed ? this.#resolveGoAway = resolve : resolve(false));
+  }
+
+  /** Ends the tunnel at once, because the node may never close its end. */
+  abandon() {
+    this.#error = new Error("the node is draining");
+    this.close();
+    this.#finish();
   }
 
   /** Ends the lease and reports the end of the tunnel. The socket may still be writing its last bytes. */
   #finish() {
     if (!this.#resolveClosed) return;
     clearTimeout(this.#timer);
-    this.#events.lease.end();
     this.#resolveClosed(this.#error);
     this.#resolveClosed = undefined;
+    this.#resolveOpened(false);
+    this.#resolveGoAway(false);
+    if (!this.window) return; // the lease belongs to the previous tunnel
+    this.#events.lease.end();
+    this.#events.detached();
   }
 
   get unsentBytes() {
@@ -123,8 +148,8 @@ export class Tunnel {
   /** Writes the pending output and ends the connection. */
   close() {
     if (!this.#resolveClosed) return;
-    this.#events.lease.end(); // the rooms may move as soon as the tunnel has closed
     if (!this.window) return void this.#socket.destroy();
+    this.#events.lease.end(); // the rooms may move as soon as the tunnel has closed
     this.#flush();
     this.#socket.end();
     setTimeout(() => this.#socket.destroy(), LINGER_MS).unref();
@@ -176,9 +201,7 @@ export class Tunnel {
         this.ackedHeartbeat = frame.seq;
         return this.#extendLease(frame);
       case GO_AWAY:
-        this.#error = new Error("the node is shutting down");
-        this.close();
-        return this.#finish(); // reconnect now, because the node may never close its end
+        return this.#resolveGoAway(true);
       default:
         this.#events.frame(frame);
     }
@@ -194,6 +217,7 @@ export class Tunnel {
     clearTimeout(this.#timer);
     this.#timer = setInterval(() => this.#sendHeartbeat(), intervalMs);
     this.#events.attached();
+    this.#resolveOpened(true);
     if (!leaseMs) return this.#events.lease.extend(now(), Infinity);
     this.#renewals = new Map();
     this.#maxSilentHeartbeats = SILENT_NODE_MS / intervalMs;
@@ -204,7 +228,7 @@ export class Tunnel {
   #extendLease({ seq, size }) {
     const sent = this.#renewals?.get(seq);
     this.#renewals?.delete(seq);
-    if (sent && this.#socket.writable) this.#events.lease.extend(sent, size);
+    if (sent && this.#socket.writable && !this.ignoresGrants) this.#events.lease.extend(sent, size);
   }
 
   #sendHeartbeat() {

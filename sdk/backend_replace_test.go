@@ -1,0 +1,66 @@
+package sdk
+
+import (
+	"net"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/lease"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func TestBackendKeepsItsTunnelUntilAnotherNodeAcceptsIt(t *testing.T) {
+	first, second, j := newTunnelNode(t), newTunnelNode(t), newEventLog()
+	runBackend(t, BackendConfig{
+		Addrs: []string{first.addr(), refusingAddr, second.addr()}, InOrder: true, Plain: true,
+		OnDetached: func(error) { j.record("detached") },
+	}, recordingHandlers(j))
+	old := first.nextTunnel(t)
+	second.rejectReasons <- wire.CodeRestart.String()
+	first.rejectReasons <- wire.CodeRestart.String()
+	old.GoAway()
+	for len(first.rejectReasons) > 0 {
+		if err := old.Probe(t.Context()); err != nil {
+			t.Fatalf("the tunnel ended without a replacement: %v", err)
+		}
+	}
+	old.Downlink(2, 1).New("ann", []byte("data"))
+	old.Flush()
+	j.expect(t, "new 2 ann data")
+	first.awaitLine(t, "accepted 2 1")
+
+	old.GoAway()
+	if next := second.nextTunnel(t); len(next.reg.Holds) != 1 {
+		t.Errorf("the backend registered with the rooms %v, want room 2", next.reg.Holds)
+	}
+	<-old.ended
+	j.expect(t, "detached")
+}
+
+// The new node may have committed the registration, and may free the rooms while the old node still grants leases.
+func TestUnansweredRegistrationEndsTheOldLeaseAndTunnel(t *testing.T) {
+	c, nodeLease := newTunnelNode(t), new(lease.Deadline)
+	nodeLease.Extend(lease.Now(), lease.Forever)
+	c.lease.Store(nodeLease)
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr(), silent.Addr().String()}, InOrder: true, Plain: true}, Handlers{})
+	old := c.nextTunnel(t)
+	b.lease.Wait(t.Context().Done())
+	old.GoAway()
+	nc, err := silent.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer nc.Close()
+	for b.lease.Held() && old.Probe(t.Context()) == nil {
+	}
+	if err := old.Probe(t.Context()); err != nil {
+		t.Fatalf("the lease lasted as long as the old tunnel: %v", err)
+	}
+	nc.Close()
+	c.nextTunnel(t)
+	<-old.ended
+}
