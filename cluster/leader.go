@@ -49,6 +49,7 @@ type leaderNode interface {
 	times() Times
 	state() *nodeState
 	preparePromotion() error
+	isPeerDraining(node string) bool
 	cancelInvites(context.Context) error
 	removeExpiredInvites(ctx context.Context, now time.Time) error
 }

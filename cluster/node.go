@@ -52,7 +52,7 @@ type Node struct {
 	replica atomic.Pointer[consensus.Replica] // nil until the node has a server ID
 	lease   atomic.Pointer[placement.Lease]   // nil until the lease is open
 
-	draining atomic.Bool // set by AnnounceStop
+	draining atomic.Bool // set by AnnounceStop and AnnounceDraining
 	leaving  atomic.Bool // set by HandOver and Leave
 	left     atomic.Bool // set when Leave has succeeded
 

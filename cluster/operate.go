@@ -15,6 +15,21 @@ func (n *Node) AnnounceStop(ctx context.Context) error {
 	return ignoreNotRunning(n.gossip.Load().AnnounceLeave(ctx))
 }
 
+// AnnounceDraining publishes whether this node is draining. It must not be called with false after AnnounceStop.
+func (n *Node) AnnounceDraining(draining bool) {
+	n.draining.Store(draining)
+	_ = n.gossip.Load().UpdateMeta(n.gossipMeta()) // watchMembership retries
+}
+
+// TransferLeadership hands the leadership to another voter, if this node leads and another voter exists. It avoids voters that
+// are draining.
+func (n *Node) TransferLeadership(ctx context.Context) error { return n.leader.transferLeadership(ctx) }
+
+func (n *Node) isPeerDraining(node string) bool {
+	peer, _ := n.gossip.Load().Member(node)
+	return peer.Meta.Draining
+}
+
 func (n *Node) isStopping() bool { return n.draining.Load() || n.leaving.Load() }
 
 func ignoreNotRunning(err error) error {

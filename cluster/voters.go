@@ -112,15 +112,25 @@ func (l *Leader) probeVoters(ctx context.Context) error {
 	return nil
 }
 
-// transferLeadership hands the leadership to another voter, if this node leads and another voter exists.
+// transferLeadership hands the leadership to another voter, if this node leads and another voter exists. Raft chooses the
+// voter, unless it could choose a draining one.
 func (l *Leader) transferLeadership(ctx context.Context) error {
 	if !l.isLeader() || len(l.otherVoters()) == 0 {
 		return nil
 	}
+	start := l.cfg.Now()
 	if err := l.probeVoters(ctx); err != nil {
 		return err
 	}
-	return l.replica().TransferLeadership(ctx, "")
+	voters, to := l.otherVoters(), ""
+	if slices.ContainsFunc(voters, func(s consensus.Server) bool { return l.node.isPeerDraining(nodeOf(s.ID)) }) {
+		for _, s := range voters {
+			if !l.node.isPeerDraining(nodeOf(s.ID)) && l.replica().AckedSince(s.ID, start) {
+				to = s.ID
+			}
+		}
+	}
+	return l.replica().TransferLeadership(ctx, to)
 }
 
 // promoteSuccessor promotes another node if this leader is the only voter.

@@ -36,7 +36,7 @@ import (
 )
 
 var (
-	errDraining     = errors.New("the node is stopping")
+	errDraining     = errors.New("the node is draining")
 	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
 )
 
@@ -160,9 +160,11 @@ func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen w
 	return t != nil && t.Gen == gen && t.Conn.Probe(ctx) == nil
 }
 
-// Drain rejects new clients and tunnels, and asks clients and native backends to reconnect elsewhere.
+// Drain is the last step of a shutdown. It rejects new clients and tunnels, and sends all remaining clients and native
+// backends elsewhere at once.
 func (r *Router) Drain() {
 	r.env.Draining.Store(true)
+	r.env.Stopping.Store(true)
 	r.sendAllElsewhere()
 }
 

@@ -44,6 +44,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/rooms/{room}/move": n.withRoom(n.moveRoom),
 		"POST /v1/drain":             n.requireJoined(n.drainBackend),
 
+		// This handler is in drain.go.
+		"POST /v1/members/{node}/drain": n.requireJoined(n.drainNode),
+
 		// These handlers are in admin_apps.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),
@@ -135,7 +138,7 @@ func (n *node) getStatus(*http.Request) (any, error) {
 	table := n.cluster.Table()
 	out := admin.Status{
 		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Version: n.proc.Version,
-		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.draining.Load(),
+		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.isDraining(),
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()),

@@ -95,7 +95,7 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
-	extra := admin.NodeStatus{Draining: n.draining.Load()}
+	extra := admin.NodeStatus{Draining: n.isDraining()}
 	if n.joined.Load() {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}

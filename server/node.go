@@ -38,7 +38,6 @@ const (
 
 var (
 	errStarting = errors.New("the node is starting")
-	errDraining = errors.New("the node is stopping")
 	errNoLease  = errors.New("the node has no lease; check that it can reach the leader")
 )
 
@@ -48,7 +47,7 @@ type node struct {
 	started    time.Time
 	components *components
 	warnings   *loglimit.Logger // for mistakes that clients and backends repeat
-	draining   atomic.Bool
+	mark       drainMark
 	left       chan struct{} // closed when the node has left the cluster at an operator's request
 	leaveOnce  sync.Once
 
@@ -85,10 +84,10 @@ type node struct {
 
 // checkReady returns nil if the node accepts new clients and backends, and the reason otherwise.
 func (n *node) checkReady() error {
-	switch {
-	case n.draining.Load():
-		return errDraining
-	case !n.joined.Load():
+	if err := n.mark.reason(); err != nil {
+		return err
+	}
+	if !n.joined.Load() {
 		return errStarting
 	}
 	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
@@ -113,6 +112,7 @@ func (n *node) start(ctx context.Context) error {
 	if err := n.initAfterJoin(); err != nil {
 		return err
 	}
+	n.updateMark(func(*drainMark) {}) // applies a mark from before an in-process restart
 	// Publish the signing key before issuing tokens, so that every node can verify them.
 	if err := n.cluster.PutKey(ctx, n.keyID, n.publicKey); err != nil {
 		return fmt.Errorf("publish signing key: %w", err)
@@ -169,12 +169,12 @@ func (n *node) start(ctx context.Context) error {
 // nodes.
 func (n *node) shutdown(ctx, drain context.Context) error {
 	// Fail the readiness check first, so that load balancers and DNS send new clients elsewhere.
-	n.draining.Store(true)
+	n.updateMark(func(m *drainMark) { m.stopping = true })
 	if err := n.cluster.AnnounceStop(drain); err != nil {
 		n.log.Warn("failed to announce the shutdown to other nodes", "err", err)
 	}
 	if n.joined.Load() {
-		n.drain(drain)
+		n.drainForShutdown(drain)
 	}
 	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.
 	handOverCtx, cancel := context.WithTimeout(ctx, handOverTimeout)
@@ -190,17 +190,4 @@ func (n *node) shutdown(ctx, drain context.Context) error {
 	// Close the login store here, because logins.Run never starts on a node that fails to join. The store's file lock would
 	// otherwise block a restart.
 	return errors.Join(err, n.logins.Close())
-}
-
-// drain asks clients, and then backends, to reconnect to other nodes.
-func (n *node) drain(ctx context.Context) {
-	timeout := n.cfg.Drain.Duration()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
-	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
-		n.log.Warn("failed to drain clients", "err", err)
-	}
-	// Drain backends last, so that they keep serving the clients that have not moved yet.
-	n.router.Drain()
 }

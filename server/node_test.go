@@ -59,7 +59,7 @@ func startNode(t *testing.T) (*node, *admin.Client) {
 func TestDrainingNodeIsNotReady(t *testing.T) {
 	n, _ := startNode(t)
 	for _, draining := range []bool{false, true} {
-		n.draining.Store(draining)
+		n.updateMark(func(m *drainMark) { m.byOperator = draining })
 		r := httptest.NewRequest("GET", "/readyz?verbose", nil)
 		r.Host = "localhost"
 		w := httptest.NewRecorder()

@@ -50,6 +50,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodDisconnects.Handler(jsonHandler(n, n.listLocalDisconnects)),
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
 		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
+		methodDrain.Handler(jsonHandler(n, n.drainStep)),
 		methodRTTs.Handler(n.handleRTTs),
 	}
 }

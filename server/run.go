@@ -80,11 +80,14 @@ func newRunner(cfg *Config, proc Process) (runner, error) {
 
 func (r runner) run(ctx context.Context) error {
 	r.log = r.log.With("node", r.cfg.NodeID)
+	drained := false // an operator's drain lasts as long as the process
 	return r.restartLoop(ctx, func() (bool, error) {
 		n, err := newNode(ctx, r)
 		if err != nil {
 			return false, err
 		}
+		n.updateMark(func(m *drainMark) { m.byOperator = drained })
+		defer n.updateMark(func(m *drainMark) { drained = m.byOperator })
 		return n.runOnce(ctx)
 	})
 }

@@ -32,7 +32,7 @@ type commands struct {
 	Disconnect  disconnectCommand  `cmd:"" help:"Disconnect one session of a room." group:"Sessions:"`
 	CloseRoom   closeRoomCommand   `cmd:"" help:"Disconnect all sessions of a room." group:"Sessions:"`
 
-	Drain     drainCommand     `cmd:"" help:"Move all rooms off a backend, and place no new rooms on it." group:"Moves:"`
+	Drain     drainCommand     `cmd:"" help:"Move all rooms off a backend, or all clients and tunnels off a node." group:"Moves:"`
 	Rebalance rebalanceCommand `cmd:"" help:"Even out the rooms among the backends of each region and version." group:"Moves:"`
 
 	Raft        raftCommand        `cmd:"" help:"Inspect the Raft configuration." group:"A cluster:"`

@@ -145,8 +145,11 @@ func roomsByBackend(ctx context.Context, client *admin.Client, app appID) (map[u
 
 type drainCommand struct {
 	planFlags
-	Cancel  bool   `help:"Let the backend get new rooms again. Moved rooms do not return."`
-	Backend string `arg:"" help:"ID or name of the backend."`
+	Cancel     bool   `help:"Let the backend get new rooms, or the node new clients and tunnels. Nothing moves back."`
+	Kind       string `help:"What the name refers to: auto, backend or node." enum:"auto,backend,node" placeholder:"KIND" default:"auto"`
+	ClientRate int    `help:"Maximum number of a node's clients to redirect per second." placeholder:"N" default:"500"`
+	Force      bool   `help:"Close the clients and tunnels that remain on a node."`
+	Name       string `arg:"" help:"ID or name of a backend, or name of a node."`
 }
 
 func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
@@ -156,7 +159,19 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if c.Cancel && c.DryRun {
 		return usageErrorf("--cancel and --dry-run exclude each other; use only one")
 	}
-	backend, err := client.Drain(ctx, app, admin.DrainRequest{Backend: c.Backend, Cancel: c.Cancel, DryRun: c.DryRun})
+	switch isNode, err := c.namesNode(ctx, client, app); {
+	case err != nil:
+		return err
+	case isNode:
+		return c.drainNode(ctx, w, client)
+	case c.Force:
+		return usageErrorf("--force applies only to a node; stop the backend to move its remaining rooms")
+	}
+	return c.drainBackend(ctx, w, client, app)
+}
+
+func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	backend, err := client.Drain(ctx, app, admin.DrainRequest{Backend: c.Name, Cancel: c.Cancel, DryRun: c.DryRun})
 	if err != nil {
 		return err
 	}
@@ -182,7 +197,7 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	for i, p := range report.Left {
 		report.Left[i].Error = cmp.Or(failures[p.Room], "room "+p.Room+" arrived during the drain; repeat the command")
 	}
-	return c.printReport(w, "drain backend "+c.Backend, report)
+	return c.printReport(w, "drain backend "+c.Name, report)
 }
 
 func planDrain(ctx context.Context, client *admin.Client, backend admin.Backend) ([]plannedMove, error) {

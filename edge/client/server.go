@@ -147,34 +147,6 @@ func (s *Server) isStopping() bool {
 	return s.stopping
 }
 
-// Drain disconnects all clients, so that they reconnect to other nodes. It sends GoAway to native clients, and then closes
-// the connections in equal batches over the duration spread. Drain returns when all sessions have ended or ctx is done.
-func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
-	all := s.wheel.all()
-	for _, c := range all {
-		c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
-		c.Flush()
-	}
-	const steps = 20
-	for i := range steps {
-		for _, c := range all[len(all)*i/steps : len(all)*(i+1)/steps] {
-			c.Close(wire.CodeGoingAway, "")
-		}
-		if len(all) > 0 && spread > 0 && !s.sleep(ctx, spread/steps) {
-			return ctx.Err()
-		}
-	}
-	for s.wheel.len() > 0 {
-		if !s.sleep(ctx, 10*time.Millisecond) {
-			return ctx.Err()
-		}
-		for _, c := range s.wheel.all() {
-			c.Close(wire.CodeGoingAway, "")
-		}
-	}
-	return nil
-}
-
 // ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and then closes ln. Accepted connections stay open
 // until Run's context ends.
 func (s *Server) ServeHTTP(ctx context.Context, ln net.Listener) error {

@@ -215,6 +215,43 @@ func TestDrain(t *testing.T) {
 	ns.awaitLeave(t)
 }
 
+func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
+	w := newFixture(t)
+	w.joinD()
+	asked := make(chan wire.Type, 8)
+	for range 4 {
+		tcp := w.dialRaw(w.tcp)
+		_, _ = tcp.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
+		n := &nativeClient{t: t, r: tcp}
+		n.readHello()
+		n.readFrame()
+		w.awaitSession()
+		go func() {
+			var frame [5]byte // length and type
+			_, _ = io.ReadFull(n.r, frame[:])
+			asked <- wire.Type(frame[4])
+		}()
+	}
+	eventually(t, "all have joined", func() bool { return w.srv.wheel.len() == 5 })
+	canceled, cancel := context.WithCancel(t.Context())
+	cancel()
+	_ = w.srv.Redirect(canceled, 5, time.Hour, false) // the first batch is empty
+	_ = w.srv.Redirect(t.Context(), 2, 0, false)
+	for _, c := range w.srv.wheel.all() {
+		if c.closeCode.Load() != 0 {
+			t.Error("Redirect closed a client")
+		}
+	}
+	closeGoingAway(w.srv.wheel.all())
+	got := map[wire.Type]int{}
+	for range 4 {
+		got[<-asked]++
+	}
+	if got[wire.GoAway] != 2 || got[wire.Close] != 2 {
+		t.Errorf("the first frames were %v, want GoAway for two of four clients", got)
+	}
+}
+
 func TestStopEndsEveryKindOfConnection(t *testing.T) {
 	hold := make(chan struct{})
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {

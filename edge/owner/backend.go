@@ -93,7 +93,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	case e.Stopped() || !b.isCurrent(t.Gen):
 	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
 		b.markGone(ctx, t.Gen)
-	case !e.Draining.Load(): // a draining node keeps the rooms assigned, so the backend can resume them after the restart
+	case !e.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)
 	}
 }
@@ -166,7 +166,7 @@ func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
 // startMissingGraces ensures that every detached backend has a grace period running. A failed commit can leave a backend
 // without a grace period, and its rooms would then never move.
 func (o *Owner) startMissingGraces() {
-	if o.env.Draining.Load() {
+	if o.env.Stopping.Load() {
 		return
 	}
 	for _, id := range o.env.Table.BackendsAt(o.env.Node) {

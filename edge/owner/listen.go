@@ -62,7 +62,7 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 // admitConn starts serving a connection. When Config.MaxTunnels is reached, it evicts an unregistered connection, so that
 // idle connections cannot lock backends out. If it cannot evict one, it rejects nc.
 func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
-	if o.env.Draining.Load() {
+	if o.env.Stopping.Load() {
 		o.refuse(nc, refusedDraining)
 		return
 	}

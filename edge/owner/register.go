@@ -37,6 +37,9 @@ func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn 
 	app, refusal := o.authenticate(reg)
 	if refusal != "" {
 		conn.Close(wire.CodeUnknownApp.String()) // this code stops a native backend from retrying
+	} else if o.env.Draining.Load() {
+		refusal = refusedDraining
+		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
 	} else if refusal = o.registerAndRun(ctx, app, reg, conn, remote); refusal != "" {
 		conn.Close(refusal)
 	}

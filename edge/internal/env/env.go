@@ -35,8 +35,10 @@ type Env struct {
 	Lease  *lease.Deadline // the end of this node's lease; nil means never
 	Stats  Stats
 
-	// Draining is set when the node starts to drain. A draining node rejects new clients and tunnels.
+	// Draining is set while the node rejects new clients and tunnels.
 	Draining atomic.Bool
+	// Stopping is set in the last step of a shutdown. From then on, backends keep their rooms without a tunnel.
+	Stopping atomic.Bool
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
 

@@ -14,6 +14,8 @@ import WebSocket from "ws";
 import { issueToken, serve } from "../backend/backend.js";
 import { connect, createRoom } from "../client/client.js";
 
+export const BINARY = fileURLToPath(new URL("../../../bin/trunkline", import.meta.url));
+
 export async function until(condition) {
   for (const deadline = Date.now() + 60_000; !condition(); await sleep(2)) {
     if (Date.now() > deadline) throw new Error(`timed out waiting for ${condition}`);
@@ -24,8 +26,7 @@ export async function until(condition) {
 export async function startNode(...flags) {
   const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
   const addresses = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"].map((port) => `--${port}-addr=127.0.0.1:0`);
-  const binary = fileURLToPath(new URL("../../../bin/trunkline", import.meta.url));
-  const child = spawn(binary, ["dev", "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
+  const child = spawn(BINARY, ["dev", "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
   child.unref();
   process.on("exit", () => {
     child.kill("SIGKILL");
@@ -33,7 +34,7 @@ export async function startNode(...flags) {
   });
   await until(() => existsSync(file));
   const ports = JSON.parse(readFileSync(file, "utf8"));
-  return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], admin: ports.admin[0], ca: readFileSync(ports.caFile) };
+  return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], admin: ports.admin[0], peer: ports.node[0], ca: readFileSync(ports.caFile) };
 }
 
 /** A new app on a node. Its backends and clients stop when the test ends. */

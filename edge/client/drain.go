@@ -1,0 +1,76 @@
+package client
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// redirectBatches is the number of batches into which Redirect divides the clients.
+const redirectBatches = 20
+
+func (c *client) isNative() bool {
+	_, ok := c.transport.(*native)
+	return ok
+}
+
+// Clients returns the number of joined clients with and without an SDK.
+func (s *Server) Clients() (withSDK, withoutSDK int) {
+	for _, c := range s.wheel.all() {
+		if c.isNative() {
+			withSDK++
+		} else {
+			withoutSDK++
+		}
+	}
+	return withSDK, withoutSDK
+}
+
+// Redirect sends up to limit clients to other nodes, in equal batches over the duration spread. A native client gets GoAway.
+// If force is set, Redirect closes the other clients in their batch, and the remaining native clients at the end.
+func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
+	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.isNative() })
+	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
+	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	all = all[:min(limit, len(all))]
+	for i := range redirectBatches {
+		for _, c := range all[len(all)*i/redirectBatches : len(all)*(i+1)/redirectBatches] {
+			if c.isNative() {
+				c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
+				c.Flush()
+			} else {
+				c.Close(wire.CodeGoingAway, "")
+			}
+		}
+		if len(all) > 0 && spread > 0 && !s.sleep(ctx, spread/redirectBatches) {
+			return ctx.Err()
+		}
+	}
+	if force {
+		closeGoingAway(all)
+	}
+	return nil
+}
+
+// Drain redirects all clients by force. It returns when all sessions have ended or ctx is done.
+func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
+	if err := s.Redirect(ctx, s.wheel.len(), spread, true); err != nil {
+		return err
+	}
+	for s.wheel.len() > 0 {
+		if !s.sleep(ctx, 10*time.Millisecond) {
+			return ctx.Err()
+		}
+		closeGoingAway(s.wheel.all())
+	}
+	return nil
+}
+
+func closeGoingAway(clients []*client) {
+	for _, c := range clients {
+		c.Close(wire.CodeGoingAway, "")
+	}
+}

@@ -1,0 +1,35 @@
+package edge
+
+import (
+	"context"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// SetDraining makes the router reject or accept new clients, rooms and tunnels. Existing ones are unaffected.
+func (r *Router) SetDraining(draining bool) { r.env.Draining.Store(draining) }
+
+// AttachedBackend is a backend with a tunnel to this node.
+type AttachedBackend struct {
+	ID          wire.BackendID
+	CanRedirect bool // the backend keeps its tunnel until another node has accepted it
+}
+
+// AttachedBackends returns the backends with a tunnel to this node, oldest first.
+func (r *Router) AttachedBackends() (list []AttachedBackend) {
+	for _, id := range slices.Sorted(slices.Values(r.owner.Backends())) {
+		if t := r.owner.Tunnel(id); t != nil {
+			list = append(list, AttachedBackend{id, t.CanRedirect()})
+		}
+	}
+	return list
+}
+
+// RedirectTunnel sends a backend to another node, and waits until its tunnel has ended or ctx is done. If force is set, it
+// closes the tunnel. Otherwise it skips a backend without CanRedirect.
+func (r *Router) RedirectTunnel(ctx context.Context, id wire.BackendID, force bool) {
+	if t := r.owner.Tunnel(id); t != nil {
+		t.Redirect(ctx, force)
+	}
+}

@@ -1,0 +1,199 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file empties a node, for 'trunkline drain' and for the shutdown. Both set the same mark, and redirect the clients
+// before the tunnels. The command line paces its own drain with one request per step.
+
+const (
+	// redirectTimeout is how long a step waits for a tunnel to leave. It exceeds a backend's timeout for one dead address.
+	redirectTimeout = 5 * time.Second
+	// drainStepTimeout exceeds the sum of a step's timeouts.
+	drainStepTimeout = 15 * time.Second
+	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. It waits shutdownTunnelWait at most.
+	shutdownTunnelGap  = 20 * time.Millisecond
+	shutdownTunnelWait = 2 * time.Second
+)
+
+var (
+	methodDrain = rpc.Raw{Name: "drain", Bulk: true}
+
+	errStopping = errors.New("the node is stopping")
+	errDrained  = errors.New("the node is draining; restart it, or use 'trunkline drain --cancel'")
+	errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel that node's drain")
+)
+
+// drainMark holds the reasons for which a node is draining.
+type drainMark struct {
+	mu                   sync.Mutex
+	byOperator, stopping bool
+}
+
+// reason returns nil unless the node is draining.
+func (m *drainMark) reason() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.stopping:
+		return errStopping
+	case m.byOperator:
+		return errDrained
+	}
+	return nil
+}
+
+func (n *node) isDraining() bool { return n.mark.reason() != nil }
+
+// updateMark calls change under the mark's lock, and passes the result to the router and to the other nodes.
+func (n *node) updateMark(change func(m *drainMark)) {
+	m := &n.mark
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	change(m)
+	if n.joined.Load() {
+		n.router.SetDraining(m.byOperator || m.stopping)
+		n.cluster.AnnounceDraining(m.byOperator || m.stopping)
+	}
+}
+
+// drainForShutdown sends all clients and backends to other nodes, within --drain.
+func (n *node) drainForShutdown(ctx context.Context) {
+	timeout := n.cfg.Drain.Duration()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
+	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
+		n.log.Warn("failed to drain clients", "err", err)
+	}
+	// Drain backends last, so that they keep serving the clients that have not moved yet.
+	if slices.ContainsFunc(n.publicNodes(), func(other dns.Node) bool { return other.Ready }) {
+		n.redirectTunnels(ctx)
+	}
+	n.router.Drain()
+}
+
+// redirectTunnels overlaps its waits, so that a backend without another address delays no other backend.
+func (n *node) redirectTunnels(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, shutdownTunnelWait)
+	defer cancel()
+	var redirects sync.WaitGroup
+	defer redirects.Wait()
+	backends := n.router.AttachedBackends()
+	for _, b := range backends {
+		redirects.Go(func() { n.router.RedirectTunnel(ctx, b.ID, false) })
+		select {
+		case <-time.After(min(shutdownTunnelGap, shutdownTunnelWait/time.Duration(2*len(backends)))):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// drainResponse is the result of methodDrain.
+type drainResponse struct {
+	admin.NodeDrain
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// drainNode passes one step of a drain to the named node.
+func (n *node) drainNode(r *http.Request) (any, error) {
+	var req admin.NodeDrainRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout)
+	defer cancel()
+	var response drainResponse
+	name := r.PathValue("node")
+	switch lease, found := latestLeases(n.cluster.Table())[name]; {
+	case !found:
+		return nil, admin.NotFound.Errorf("no live node is named %.64q; see 'trunkline members'", name)
+	case name == n.cfg.NodeID:
+		response = n.drainStep(ctx, req)
+	default:
+		request, _ := json.Marshal(req) // cannot fail for these field types
+		body, err := n.cluster.Call(ctx, lease.ID, methodDrain, request)
+		if err = cmp.Or(err, json.Unmarshal(body, &response)); err != nil {
+			return nil, admin.Unreachable.Errorf("drain node %s: %v; check in 'trunkline members' that it is live and newer than 0.1.0", name, err)
+		}
+	}
+	if response.Refusal != "" {
+		return nil, admin.Refused.Errorf("drain node %s: %s", name, response.Refusal)
+	}
+	return response.NodeDrain, nil
+}
+
+func (n *node) drainStep(ctx context.Context, req admin.NodeDrainRequest) drainResponse {
+	switch {
+	case errors.Is(n.mark.reason(), errStopping):
+		return drainResponse{Refusal: errStopping.Error() + "; wait until it has restarted"}
+	case !req.Cancel && !n.isDraining() && !n.hasReadyPeer(ctx):
+		return drainResponse{Refusal: errLastNode.Error()}
+	case req.DryRun:
+		return n.describeDrain()
+	}
+	n.updateMark(func(m *drainMark) {
+		if m.byOperator == req.Cancel {
+			n.log.Info("an operator changed the node's draining mark", "draining", !req.Cancel)
+		}
+		m.byOperator = !req.Cancel
+	})
+	if !req.Cancel {
+		n.redirectSome(ctx, req)
+	}
+	return n.describeDrain()
+}
+
+// hasReadyPeer asks the other nodes, because gossip may not show a drain that has just begun.
+func (n *node) hasReadyPeer(ctx context.Context) bool {
+	return slices.ContainsFunc(n.cluster.Status(ctx), func(st cluster.NodeStatus) bool {
+		other := describeNode(st)
+		return other.NodeID != n.cfg.NodeID && other.LeaseHeld && !other.Draining
+	})
+}
+
+func (n *node) redirectSome(ctx context.Context, req admin.NodeDrainRequest) {
+	transferCtx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	defer cancel()
+	if err := n.cluster.TransferLeadership(transferCtx); err != nil {
+		n.log.Warn("failed to transfer leadership", "err", err)
+	}
+	if req.Clients > 0 {
+		count, others := n.client.Clients()
+		if req.Force {
+			count += others
+		}
+		count = min(count, req.Clients)
+		_ = n.client.Redirect(ctx, count, time.Second*time.Duration(count)/time.Duration(req.Clients), req.Force) // fails only if ctx ends
+	} else if req.Backend != 0 {
+		ctx, cancel := context.WithTimeout(ctx, redirectTimeout)
+		defer cancel()
+		n.router.RedirectTunnel(ctx, wire.BackendID(req.Backend), req.Force)
+	}
+}
+
+func (n *node) describeDrain() drainResponse {
+	leader, _ := n.cluster.Leader()
+	d := admin.NodeDrain{NodeID: n.cfg.NodeID, Draining: n.isDraining(), Leader: leader == n.cfg.NodeID, Tunnels: []admin.NodeTunnel{}}
+	d.SDKClients, d.OtherClients = n.client.Clients()
+	for _, b := range n.router.AttachedBackends() {
+		entry, _ := n.cluster.Table().Backend(b.ID)
+		d.Tunnels = append(d.Tunnels, admin.NodeTunnel{Backend: uint64(b.ID), BackendName: entry.BackendName, App: entry.App.String(), CanRedirect: b.CanRedirect})
+	}
+	return drainResponse{NodeDrain: d}
+}

@@ -1,0 +1,168 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// drainFixture has three nodes with one backend each, and SDK clients that send numbers. All of them know every node.
+type drainFixture struct {
+	movesFixture
+	clients []*harness.Client
+}
+
+// startingAt rotates a list, so that it starts at index i.
+func startingAt(list []string, i int) []string {
+	return slices.Concat(list[i%len(list):], list[:i%len(list)])
+}
+
+func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
+	t.Parallel()
+	f := new(drainFixture)
+	f.nodes, f.app = harness.NewCluster(t, 3, harness.NewServe, "--grace", "5s").Start(), harness.NewApp("drain")
+	f.nodes.WaitHealthy()
+	var urls []string
+	for i, n := range f.nodes {
+		f.app.StartBackend(t, f.handlers(), startingAt(f.nodes.TunnelAddrs(), i)...)
+		urls = append(urls, "ws://"+n.Client)
+	}
+	f.nodes.WaitAll("all backends", func(n *harness.Node) bool { return len(n.Backends(f.app)) == 3 })
+	rooms := createRooms(t, f.nodes[0], f.app, 8)
+	sent, stops := make([]int, 24), []func(){}
+	for i := range sent {
+		token := f.app.IssueToken(t, f.nodes[0], userName(i))
+		c := f.app.Connect(t, sdk.ClientConfig{Addrs: startingAt(urls, i), InOrder: true, Room: rooms[i%len(rooms)], Token: token})
+		harness.WaitNext(t, "the client to connect", &c.Connects)
+		f.clients = append(f.clients, c)
+		stops = append(stops, harness.RunEvery(t, 10*time.Millisecond, func(int) {
+			if c.Send(fmt.Append(nil, sent[i]+1)) == nil {
+				sent[i]++
+			}
+		}))
+	}
+	before := f.nodes[0].Rooms(f.app)
+	for _, n := range f.nodes {
+		f.measure(t, "drain node "+n.Name, n, func() { f.drainNode(t, n) })
+	}
+	checkRoomsUnchanged(t, f.nodes[0], f.app, before)
+	for _, b := range f.nodes[0].Backends(f.app) {
+		f.measure(t, fmt.Sprint("drain backend ", b.ID), nil, func() {
+			f.expect(t, "left: 0\n<nil>", "drain", b.BackendName, "--rate", "100")
+			f.expect(t, "gets new rooms again", "drain", b.BackendName, "--cancel")
+		})
+	}
+	f.stopAndRestart(t)
+	for i, stop := range stops {
+		stop()
+		f.checkHandledOnce(t, userName(i), sent[i])
+	}
+}
+
+func (f *drainFixture) drainNode(t *testing.T, n *harness.Node) {
+	f.expect(t, "clients: 0, tunnels: 0\n<nil>", "drain", n.Name)
+	if n.Ready() || f.nodes.WaitLeader() == n {
+		t.Errorf("%s is ready or leads after its drain", n.Name)
+	}
+	f.nodes.WaitAll("the mark to spread", func(other *harness.Node) bool { return other.Members()[n.Name].Draining })
+	f.expect(t, "accepts clients and tunnels again", "drain", n.Name, "--cancel")
+	f.nodes.WaitAll("the mark to vanish", func(other *harness.Node) bool { return other.Ready() && !other.Members()[n.Name].Draining })
+}
+
+// stopAndRestart stops a node with a tunnel. The node is marked as draining, and must be ready after its restart.
+func (f *drainFixture) stopAndRestart(t *testing.T) {
+	before := f.nodes[0].Rooms(f.app)
+	var n *harness.Node
+	for _, room := range before {
+		n = f.nodes.NodeByName(room.NodeID)
+	}
+	_, err := n.AdminAPI().DrainNode(t.Context(), n.Name, admin.NodeDrainRequest{})
+	harness.Check(t, err)
+	f.measure(t, "stop node "+n.Name, n, n.Stop)
+	n.Join = f.nodes.Running()[0]
+	checkRoomsUnchanged(t, n.Start(), f.app, before)
+}
+
+// measure runs an operation, and logs each client's longest pause. Only clients of the given node may reconnect.
+func (f *drainFixture) measure(t *testing.T, name string, node *harness.Node, operation func()) {
+	var connects [][]sdk.Connected
+	for _, c := range f.clients {
+		connects = append(connects, c.Connects.All())
+	}
+	from := len(f.handled.All())
+	operation()
+	end, pauses := time.Now(), map[string]time.Duration{}
+	harness.WaitFor(t, "all clients to continue", func() bool {
+		last, continued := map[string]time.Time{}, map[string]bool{}
+		for _, m := range f.handled.All()[from:] {
+			if at, ok := last[m.user]; ok && at.Before(end) {
+				pauses[m.user] = max(pauses[m.user], m.at.Sub(at))
+			}
+			if last[m.user] = m.at; m.at.After(end) {
+				continued[m.user] = true
+			}
+		}
+		return len(continued) == len(f.clients)
+	})
+	var sorted []time.Duration
+	for i, c := range f.clients {
+		sorted = append(sorted, pauses[userName(i)].Round(time.Millisecond))
+		if addr := connects[i][len(connects[i])-1].Addr; node != nil && addr == "ws://"+node.Client {
+			harness.WaitFor(t, "the client to reconnect", func() bool { return len(c.Connects.All()) > len(connects[i]) })
+		} else if len(c.Connects.All()) > len(connects[i]) {
+			t.Errorf("%s: a client of %s was disconnected", name, addr)
+		}
+	}
+	slices.Sort(sorted)
+	t.Logf("%s: longest pause per client: p50 %v, max %v", name, sorted[len(sorted)/2], slices.Max(sorted))
+}
+
+func (f *drainFixture) checkHandledOnce(t *testing.T, user string, sent int) {
+	var got []handledMessage
+	harness.WaitFor(t, "the last message", func() bool {
+		got = f.handled.Filter(func(m handledMessage) bool { return m.user == user })
+		return got[len(got)-1].number == sent
+	})
+	for i, m := range got {
+		if m.number != i+1 || m.ofUser != i+1 {
+			t.Fatalf("%s: message %d was handled as number %d, and as number %d of the saved room", user, m.number, i+1, m.ofUser)
+		}
+	}
+}
+
+func TestNodeDrainKeepsWhatCannotBeRedirected(t *testing.T) {
+	t.Parallel()
+	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev, "--grace", "5s"), app: harness.NewApp("stay")}
+	n, old := f.nodes[0].Start(), harness.NewApp("old")
+	f.expect(t, "no other node is ready", "drain", "n1")
+	f.expect(t, "no backend or node is named", "drain", "n3")
+	f.nodes[1].Start()
+	harness.Backend{App: f.app, Name: "n1"}.Attach(t, n) // knows only this node
+	harness.Backend{App: old, Name: "legacy", Kind: legacy}.Attach(t, n)
+	plain := join(t, n, f.app, legacy, "ann", createRooms(t, n, f.app, 1)[0])
+	f.expect(t, "both a node and a backend", "drain", "n1")
+
+	drain := []string{"drain", "n1", "--kind", "node"}
+	f.expect(t, `other clients: 1 +keep.*\nbackend n1 +redirect\nbackend legacy +keep`, append(drain, "--dry-run")...)
+	if !n.Ready() {
+		t.Error("a dry run made the node unready")
+	}
+	f.expect(t, `(?s)clients: 1, tunnels: 2.*without an SDK.*reached no other node.*legacy backend.*exit status 1.*--force`, drain...)
+	plain.checkServedBy(t, "n1")
+	plain.checkUndisturbed(t)
+	f.expect(t, "no other node is ready", "drain", "n2")
+	late := &player{app: f.app, user: "bob", room: plain.room, kind: legacy}
+	if err := late.connect(t, n, f.app.IssueToken(t, n, "bob")); err == nil {
+		t.Error("the draining node accepted a client")
+	}
+
+	f.expect(t, `(?s)"otherClients": 0.*"tunnels": \[\].*<nil>`, append(drain, "--force", "--json")...)
+	plain.checkClosed(t, wire.CodeGoingAway)
+	harness.WaitFor(t, "the grace period to end", func() bool { return len(n.Backends(old)) == 0 })
+}
