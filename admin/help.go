@@ -67,6 +67,7 @@ var metricHelp = map[string]string{
 	"edge_creates_unanswered_total":        "New rooms that a native backend did not accept in time.",
 	"edge_placements_total":                "Rooms that this node has assigned to a backend.",
 	"edge_rows_removed_total":              "Rooms that this node has removed from the table.",
+	"edge_moves_total":                     "Moves of rooms away from this node's live backends, by cause and result.",
 	"edge_rooms_released_total":            "Rooms released by native backends.",
 	"edge_proposals_failed_total":          "Failed proposals from this node.",
 	"edge_takeovers_total":                 "Backend connections that replaced an older connection from the same backend.",

@@ -7,8 +7,9 @@ import (
 
 // MoveRequest is the body of POST /v1/rooms/{room}/move.
 type MoveRequest struct {
-	To   string `json:"to,omitempty"`   // ID or name of the target backend; by default the node chooses
-	From uint64 `json:"from,omitempty"` // if set, the room moves only if this backend has it
+	To    string `json:"to,omitempty"`    // ID or name of the target backend; by default the node chooses
+	From  uint64 `json:"from,omitempty"`  // if set, the room moves only if this backend has it
+	Cause string `json:"cause,omitempty"` // "move" (the default), "drain" or "rebalance"
 }
 
 // Move describes a completed move of a room.

@@ -44,6 +44,8 @@ type Settings struct {
 	MaxMessage  int             `json:"maxMessage"`            // in bytes
 	Greeting    bool            `json:"greeting"`              // whether legacy backends get the greeting that server-sdk 0.5.0 expects
 	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"` // overrides the login configuration that backends register
+
+	FollowPlayers bool `json:"followPlayers"` // whether rooms move to the region of most of their users
 }
 
 // SettingsChange is a partial update of Settings. A nil field leaves its setting unchanged. Setting PinnedLogin to JSON null
@@ -54,6 +56,8 @@ type SettingsChange struct {
 	MaxMessage  *int            `json:"maxMessage,omitempty"`
 	Greeting    *bool           `json:"greeting,omitempty"`
 	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"`
+
+	FollowPlayers *bool `json:"followPlayers,omitempty"`
 }
 
 // Apply returns s with the change applied.
@@ -62,6 +66,7 @@ func (c SettingsChange) Apply(s Settings) Settings {
 	s.MaxRooms = *cmp.Or(c.MaxRooms, &s.MaxRooms)
 	s.MaxMessage = *cmp.Or(c.MaxMessage, &s.MaxMessage)
 	s.Greeting = *cmp.Or(c.Greeting, &s.Greeting)
+	s.FollowPlayers = *cmp.Or(c.FollowPlayers, &s.FollowPlayers)
 	if c.PinnedLogin != nil {
 		s.PinnedLogin = c.PinnedLogin
 	}

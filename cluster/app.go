@@ -20,7 +20,8 @@ import (
 func (p *Proposer) PutApp(ctx context.Context, app wire.AppID, secret placement.Secret, s placement.AppSettings) error {
 	err := checkSettings(&s)
 	if err == nil {
-		err = outcomeError(p.commitOnce(ctx, &placement.SetApp{App: app, Secrets: []placement.Secret{secret}, Settings: s}))
+		set := placement.SetApp{App: app, Secrets: []placement.Secret{secret}, Settings: s}
+		err = outcomeError(p.commitOnce(ctx, set.Command()))
 	}
 	if errors.Is(err, placement.ErrStale) {
 		err = placement.ErrAppExists
@@ -76,7 +77,8 @@ func (p *Proposer) changeApp(ctx context.Context, app wire.AppID, change func(*p
 		if err := change(&a); err != nil {
 			return err
 		}
-		return outcomeError(p.commitOnce(ctx, &placement.SetApp{App: app, Expect: a.Version, Secrets: a.Secrets, Settings: a.Settings}))
+		set := placement.SetApp{App: app, Expect: a.Version, Secrets: a.Secrets, Settings: a.Settings}
+		return outcomeError(p.commitOnce(ctx, set.Command()))
 	})
 	return wrapf(err, "change app %s", app)
 }

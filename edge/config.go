@@ -24,6 +24,7 @@ func Default() Config {
 		Grace:        time.Second,
 		LegacyGrace:  3 * time.Second,
 		TunnelStall:  10 * time.Second,
+		FollowAfter:  time.Minute,
 		AcceptWait:   5 * time.Second,
 		TentativeTTL: time.Minute,
 		DeniedTTL:    5 * time.Second,

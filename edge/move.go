@@ -11,7 +11,12 @@ type (
 	MoveRequest = owner.MoveRequest
 	// Handover carries the last handled message of each client to a room's next backend.
 	Handover = owner.Handover
+	// FollowRequest names a room, its current epoch and the region of most of its users.
+	FollowRequest = owner.FollowRequest
 )
+
+// ErrNoTarget is returned by Deps.Follow if the region has no backend for the room.
+var ErrNoTarget = owner.ErrNoTarget
 
 // MoveRoom moves a room away from a backend of this node. handOver must call AcceptHandover on the target's owner node.
 func (r *Router) MoveRoom(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) error {
@@ -20,3 +25,13 @@ func (r *Router) MoveRoom(ctx context.Context, q MoveRequest, handOver func(cont
 
 // AcceptHandover prepares a room's move to a backend of this node.
 func (r *Router) AcceptHandover(q Handover) error { return r.owner.AcceptHandover(q) }
+
+func (r *Router) collectMoves(emit func(name string, value float64, labels ...string)) {
+	withResult := func(result string) func(string, float64, ...string) {
+		return func(name string, value float64, labels ...string) {
+			emit(name, value, append(labels, "result", result)...)
+		}
+	}
+	r.env.Stats.MovesDone.Collect(withResult("moved"), "edge_moves_total", "cause")
+	r.env.Stats.MovesFailed.Collect(withResult("failed"), "edge_moves_total", "cause")
+}

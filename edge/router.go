@@ -54,6 +54,8 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
+	// Follow, if set, calls MoveRoom with a backend in the region of the room's users, or returns ErrNoTarget.
+	Follow func(context.Context, FollowRequest) error
 	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
 	Links *link.Config
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
@@ -98,7 +100,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	if r.bridge, err = bridge.New(e, r.rooms, r.owner, peers); err != nil {
 		return nil, fmt.Errorf("set up links to peers: %w", err)
 	}
-	r.owner.Remote, r.owner.OnAttached = r.bridge, deps.OnAttached
+	r.owner.Remote, r.owner.OnAttached, r.owner.Follow = r.bridge, deps.OnAttached, deps.Follow
 	return r, nil
 }
 

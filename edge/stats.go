@@ -141,6 +141,7 @@ func (r *Router) Collect(emit func(name string, value float64, labels ...string)
 	}
 	s.TunnelsRefused.Collect(emit, "edge_tunnels_refused_total", "reason")
 	s.TunnelsEnded.Collect(emit, "edge_tunnels_ended_total", "reason")
+	r.collectMoves(emit)
 	emit("edge_room_holds_total", float64(s.Holds.Load()))
 	emit("edge_room_hold_seconds_total", time.Duration(s.HoldTotal.Load()).Seconds())
 	emit("edge_room_hold_longest_seconds", time.Duration(s.HoldLongest.Load()).Seconds())

@@ -30,6 +30,9 @@ func (c *Candidate) utilization() uint64 {
 	return max(uint64(c.ReportedLoad), uint64(c.Rows+c.Pending)*1000/capacity)
 }
 
+// HasCapacity reports whether the backend is below its capacity.
+func (c *Candidate) HasCapacity() bool { return c.utilization() < 1000 }
+
 // betterThan reports whether c has a lower utilization than d. Ties go to the lower ratio of rooms to capacity, and then to
 // the older backend.
 func (c *Candidate) betterThan(d *Candidate) bool {
@@ -69,7 +72,7 @@ func Choose(in Inputs) (wire.BackendID, error) {
 	if in.Avoid != 0 {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.ID != in.Avoid })
 	}
-	left = filterOrAll(left, func(c *Candidate) bool { return c.utilization() < 1000 })
+	left = filterOrAll(left, (*Candidate).HasCapacity)
 	if in.Region != "" {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.Region == in.Region })
 	}

@@ -45,6 +45,7 @@ const (
 	KindRegisterVersioned Kind = 19
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
+	KindSetFollowingApp   Kind = 50
 
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65

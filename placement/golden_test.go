@@ -56,6 +56,7 @@ func sampleCommands() []Command {
 				PinnedLogin: []byte(`{"nickname":{}}`),
 			},
 		},
+		&SetFollowingApp{SetApp{App: app, Expect: 12, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{Name: "game"}}},
 		&DeleteApp{App: app, Expect: 12},
 		&PutRecord{Name: "certificates/edge.key", Expect: 22, Data: []byte{23}},
 		&DeleteRecords{Name: "certificates"},

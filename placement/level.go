@@ -9,7 +9,7 @@ import (
 // snapshot format. CONTRIBUTING.md describes how to add a level.
 //
 //	1: version 0.1.0
-//	2: backend versions, bans, moves on command, and revocations that wait for the lease
+//	2: backend versions, bans, moves on command, rooms that follow their players, and revocations that wait for the lease
 const MaxLevel = 2
 
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.

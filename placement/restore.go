@@ -217,6 +217,9 @@ func (s *restorer) readApp(in *reader) error {
 	id := in.app()
 	st := appData{listed: in.bool(), deleting: in.bool(), version: in.u64(), secrets: in.secrets(), settings: in.settings()}
 	st.lastLogin, st.idleSince = in.bytes(MaxLogin), in.u64()
+	if s.c.level >= FollowLevel {
+		st.settings.FollowPlayers = in.bool()
+	}
 	if in.failed {
 		return snapshotError("malformed app %s", id)
 	}

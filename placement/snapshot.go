@@ -197,6 +197,9 @@ func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 			b = appendBool(appendBool(append(b, e.id[:]...), e.listed), e.deleting)
 			b = appendSettings(appendSecrets(appendU64(b, e.version), e.secrets), &e.settings)
 			b = appendU64(appendText(b, e.lastLogin), e.idleSince)
+			if s.level >= FollowLevel {
+				b = appendBool(b, e.settings.FollowPlayers)
+			}
 		}
 		o.writeSection(sectionApps, b)
 	}

@@ -267,6 +267,8 @@ func newCommand(k Kind) Command {
 		return new(Claim)
 	case KindSetApp:
 		return new(SetApp)
+	case KindSetFollowingApp:
+		return new(SetFollowingApp)
 	case KindDeleteApp:
 		return new(DeleteApp)
 	case KindForm:

@@ -116,6 +116,8 @@ type AppSettings struct {
 	Greeting    bool   // send a CONNECTED frame to each legacy backend that registers
 	URLTokens   Switch // whether legacy clients may pass their token in the URL
 	PinnedLogin json.RawMessage
+	// FollowPlayers lets rooms move to the region of their users. Only SetFollowingApp stores it.
+	FollowPlayers bool
 }
 
 // Secret holds the public values derived from an app secret.

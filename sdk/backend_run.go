@@ -99,7 +99,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: cfg.Secret, BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
-		Capacity: uint32(cfg.Capacity), Login: login,
+		Capacity: uint32(cfg.Capacity), Login: login, SavesRooms: h.Save != nil,
 	}
 	rand.Read(b.reg.Incarnation[:])
 	if b.reg.BackendName == "" {

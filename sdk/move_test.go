@@ -35,3 +35,13 @@ func TestMovedRoomSkipsHandledMessagesAndPassesThemOn(t *testing.T) {
 		c.awaitLine(t, line)
 	}
 }
+
+func TestOnlyABackendWithSaveOffersToSaveRooms(t *testing.T) {
+	for _, h := range []Handlers{{}, {Save: func(*Room) ([]byte, error) { return nil, nil }}} {
+		c := newTunnelNode(t)
+		runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, h)
+		if got := tunnel.SavesRooms(c.nextTunnel(t).Tunnel); got != (h.Save != nil) {
+			t.Errorf("SavesRooms = %v, with a Save handler: %v", got, !got)
+		}
+	}
+}

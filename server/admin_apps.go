@@ -62,17 +62,26 @@ func describeApp(a placement.App) admin.App {
 }
 
 func apiSettings(s placement.AppSettings) admin.Settings {
-	return admin.Settings{Name: s.Name, MaxRooms: int(s.MaxRooms), MaxMessage: int(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin}
+	return admin.Settings{
+		Name: s.Name, MaxRooms: int(s.MaxRooms), MaxMessage: int(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
+		FollowPlayers: s.FollowPlayers,
+	}
 }
 
 func tableSettings(s admin.Settings) placement.AppSettings {
 	if string(s.PinnedLogin) == "null" {
 		s.PinnedLogin = nil
 	}
-	return placement.AppSettings{Name: s.Name, MaxRooms: uint64(s.MaxRooms), MaxMessage: uint32(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin}
+	return placement.AppSettings{
+		Name: s.Name, MaxRooms: uint64(s.MaxRooms), MaxMessage: uint32(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
+		FollowPlayers: s.FollowPlayers,
+	}
 }
 
 func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
+	if s.FollowPlayers && n.cluster.Table().Level() < placement.FollowLevel {
+		return fmt.Errorf("--follow-players needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.FollowLevel)
+	}
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 

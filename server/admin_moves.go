@@ -35,6 +35,9 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err := cmp.Or(admin.Decode(r, &req), n.checkMoveLevel()); err != nil {
 		return nil, err
 	}
+	if req.Cause = cmp.Or(req.Cause, "move"); !slices.Contains([]string{"move", "drain", "rebalance"}, req.Cause) {
+		return nil, admin.BadRequest.Errorf("invalid cause %.64q: must be move, drain or rebalance", req.Cause)
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), moveTimeout)
 	defer cancel()
 	if err := n.cluster.Barrier(r.Context()); err != nil { // without a leader, the room would pause in vain
@@ -55,7 +58,7 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err != nil {
 		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
 	}
-	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID}
+	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause}
 	q.App, q.ID = f.App, id
 	if err := callOwnerNode(ctx, n, from.ID, methodMove, n.moveLocalRoom, q); err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)

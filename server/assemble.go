@@ -172,13 +172,13 @@ func (n *node) initEdge() (err error) {
 	cfg.BackendWait, cfg.Hold = s.BackendWait.Duration(), s.Hold.Duration()
 	cfg.Grace, cfg.LegacyGrace = s.Grace.Duration(), s.LegacyGrace.Duration()
 	cfg.TunnelStall, cfg.PlainFrom = s.TunnelStall.Duration(), plainFrom
-	cfg.ExemptLoopback = n.dev != nil
+	cfg.FollowAfter, cfg.ExemptLoopback = s.FollowAfter.Duration(), n.dev != nil
 	tunnels := tunnel.Default()
 	n.tunnels = &tunnel.Counters{}
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
-	deps.Lease, deps.OnAttached = n.cluster.Deadline(), n.warnOfBackendMistakes
+	deps.Lease, deps.OnAttached, deps.Follow = n.cluster.Deadline(), n.warnOfBackendMistakes, n.followPlayers
 	n.router, err = edge.New(cfg, deps)
 	if err != nil {
 		return err

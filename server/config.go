@@ -89,10 +89,11 @@ type Config struct {
 	TunnelStall Duration `help:"Time to wait before disconnecting a backend that has stopped reading from its tunnel." placeholder:"TIME" default:"10s" group:"Failure"`
 	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
 
-	AdminTokenFile string `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
-	Pprof          bool   `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
-	LogFormat      string `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
-	LogLevel       string `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" dev:"warn" group:"Operating"`
+	FollowAfter    Duration `help:"Time for which most users of a room must be in another region before the room moves there. Applies to apps with --follow-players." placeholder:"TIME" default:"1m" group:"Operating"`
+	AdminTokenFile string   `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
+	Pprof          bool     `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
+	LogFormat      string   `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
+	LogLevel       string   `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" dev:"warn" group:"Operating"`
 }
 
 // zone returns --dns-zone in lower case, without a trailing dot.

@@ -74,7 +74,9 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	c := newConn(Native, nc, r, cfg)
-	hello, err := wire.OurHello().Negotiate(theirs)
+	ours := wire.OurHello()
+	ours.Features |= wire.FeatureSave
+	hello, err := ours.Negotiate(theirs)
 	if err != nil {
 		t := newNative(c, wire.OurHello(), window)
 		t.sendClose(wire.CodeVersion.String())

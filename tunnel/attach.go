@@ -98,6 +98,9 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*Attachment, error) {
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
+	if reg.SavesRooms {
+		ours.Features |= wire.FeatureSave
+	}
 	if err := sendRegister(c, ours, reg); err != nil {
 		return nil, err
 	}

@@ -35,9 +35,14 @@ type HandledReceiver interface {
 }
 
 // SupportsMoves reports whether a tunnel's backend has offered wire.FeatureMoves.
-func SupportsMoves(t Tunnel) bool {
+func SupportsMoves(t Tunnel) bool { return hasFeatures(t, wire.FeatureMoves) }
+
+// SavesRooms reports whether a room keeps its content when it moves away from a tunnel's backend.
+func SavesRooms(t Tunnel) bool { return hasFeatures(t, wire.FeatureMoves|wire.FeatureSave) }
+
+func hasFeatures(t Tunnel, want wire.Features) bool {
 	n, ok := t.(interface{ Features() wire.Features })
-	return ok && n.Features()&wire.FeatureMoves != 0
+	return ok && n.Features()&want == want
 }
 
 // Features returns the features that both ends have offered.

@@ -56,6 +56,8 @@ type Registration struct {
 	// MaxMessage is the backend's message size limit in bytes, or 0 if unspecified. Attach ignores this field and sends
 	// Config.MaxMessage.
 	MaxMessage int
+	// SavesRooms makes Attach offer wire.FeatureSave. The node reads it with [SavesRooms].
+	SavesRooms bool
 	// Login is the login configuration in the legacy JSON form, or nil.
 	Login json.RawMessage
 	// Holds lists the rooms that a reconnecting native backend still has in memory.

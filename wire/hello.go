@@ -32,6 +32,9 @@ const FeatureLease Features = 4
 // FeatureMoves allows the frames RoomStore and Handled on a tunnel.
 const FeatureMoves Features = 8
 
+// FeatureSave states that a backend saves a room's content before a move. Only the two ends of a tunnel add it to OurHello.
+const FeatureSave Features = 32
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {

@@ -41,10 +41,12 @@ type appSettings struct {
 	MaxMessage *server.Size `help:"Maximum size of a message from a client, or 0 to use the node's --max-message." placeholder:"SIZE"`
 	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`
 	Login      string       `help:"JSON file with login settings that override those of the app's backends. Use 'none' to remove the override." placeholder:"FILE"`
+
+	FollowPlayers *bool `help:"Whether rooms move to the region of most of their users." negatable:""`
 }
 
 func (s *appSettings) toChange() (admin.SettingsChange, error) {
-	out := admin.SettingsChange{Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting}
+	out := admin.SettingsChange{Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting, FollowPlayers: s.FollowPlayers}
 	switch s.Login {
 	case "":
 		return out, nil
@@ -109,13 +111,14 @@ func (c *appListCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 		return err
 	}
 	return c.print(w, admin.AppList{Apps: apps}, func(t io.Writer) {
-		writeRow(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "LOGIN")
+		writeRow(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "FOLLOW PLAYERS", "LOGIN")
 		for _, a := range apps {
 			login := "as registered"
 			if len(a.Settings.PinnedLogin) > 0 {
 				login = "pinned"
 			}
-			writeRow(t, a.ID, orDash(a.Settings.Name), yesNo(a.Listed), len(a.Secrets), formatLimit(a.Settings.MaxRooms), formatLimit(a.Settings.MaxMessage), yesNo(a.Settings.Greeting), login)
+			writeRow(t, a.ID, orDash(a.Settings.Name), yesNo(a.Listed), len(a.Secrets), formatLimit(a.Settings.MaxRooms), formatLimit(a.Settings.MaxMessage),
+				yesNo(a.Settings.Greeting), yesNo(a.Settings.FollowPlayers), login)
 		}
 	})
 }
@@ -147,8 +150,9 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 	if err != nil {
 		return err
 	}
-	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil {
-		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting or --login")
+	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil &&
+		change.FollowPlayers == nil {
+		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players or --login")
 	}
 	app, err := client.SetApp(ctx, id, change)
 	if err != nil {
@@ -160,6 +164,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		writeRow(t, "max rooms", formatLimit(app.Settings.MaxRooms))
 		writeRow(t, "max message", formatLimit(app.Settings.MaxMessage))
 		writeRow(t, "greeting", yesNo(app.Settings.Greeting))
+		writeRow(t, "follow players", yesNo(app.Settings.FollowPlayers))
 		var login bytes.Buffer
 		_ = json.Compact(&login, app.Settings.PinnedLogin) // fails only if no login is pinned
 		writeRow(t, "pinned login", cmp.Or(login.String(), "none"))

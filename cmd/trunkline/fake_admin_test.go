@@ -42,7 +42,7 @@ var fakeRooms = []admin.Room{
 
 var fakeApps = []admin.App{
 	{ID: gameApp, Secrets: []string{gameApp}},
-	{ID: shopApp, Listed: true, Secrets: []string{shopApp, gameApp}, Settings: admin.Settings{Name: "shop", MaxRooms: 5, MaxMessage: 1024, Greeting: true, PinnedLogin: []byte(`{"anonymous":{}}`)}},
+	{ID: shopApp, Listed: true, Secrets: []string{shopApp, gameApp}, Settings: admin.Settings{Name: "shop", MaxRooms: 5, MaxMessage: 1024, Greeting: true, FollowPlayers: true, PinnedLogin: []byte(`{"anonymous":{}}`)}},
 }
 
 var fakeMembers = []admin.Member{

@@ -93,7 +93,7 @@ func (f *planFlags) printPlan(w *cli, plan []plannedMove) error {
 }
 
 // runPlan starts at most f.Rate moves per second. It writes its progress to stderr, so that stdout holds only the report.
-func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, plan []plannedMove) moveReport {
+func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, cause string, plan []plannedMove) moveReport {
 	report := moveReport{Moved: []admin.Move{}, Left: []plannedMove{}}
 	var mu sync.Mutex
 	var moves errgroup.Group
@@ -103,7 +103,7 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, p
 			time.Sleep(time.Second / time.Duration(f.Rate))
 		}
 		moves.Go(func() error {
-			move, err := client.MoveRoom(ctx, p.App, p.Room, admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, "")})
+			move, err := client.MoveRoom(ctx, p.App, p.Room, admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, ""), Cause: cause})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
@@ -185,7 +185,7 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	if c.DryRun {
 		return c.printPlan(w, plan)
 	}
-	report := c.runPlan(ctx, w, client, plan)
+	report := c.runPlan(ctx, w, client, "drain", plan)
 	failures := map[string]string{}
 	for _, p := range report.Left {
 		failures[p.Room] = p.Error
@@ -227,7 +227,7 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if c.DryRun {
 		return c.printPlan(w, plan)
 	}
-	return c.printReport(w, "rebalance", c.runPlan(ctx, w, client, plan))
+	return c.printReport(w, "rebalance", c.runPlan(ctx, w, client, "rebalance", plan))
 }
 
 // planRebalance evens out the rooms among the native backends that share an app, a region and a version.

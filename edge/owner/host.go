@@ -30,6 +30,7 @@ type Host struct {
 	move        *move   // not nil while the room moves on command
 	storeSentOn *Tunnel // the tunnel that carried an unanswered RoomStore frame
 	handedOver  bool    // sendHandover has run
+	majority    majority
 }
 
 func hostOf(r *room.Room) *Host {

@@ -36,6 +36,7 @@ type MoveRequest struct {
 	room.Key
 	Epoch wire.Epoch
 	To    wire.BackendID
+	Cause string // "move", "drain", "rebalance" or "follow"
 }
 
 // move is the state of a Host while its room moves. New members wait during the whole move. The room's lock guards the fields.
@@ -52,7 +53,14 @@ type move struct {
 
 // Move makes a room's backend save and release the room, and then assigns the room to q.To. handOver must call
 // AcceptHandover on the target's owner node. The caller must not hold the room's lock.
-func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) error {
+func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) (err error) {
+	defer func() {
+		if err == nil {
+			o.env.Stats.MovesDone.Add(q.Cause, 1)
+		} else {
+			o.env.Stats.MovesFailed.Add(q.Cause, 1)
+		}
+	}()
 	handover := Handover{Key: q.Key, To: q.To}
 	if err := handOver(ctx, handover); err != nil { // an empty handover checks the target before any client waits
 		return err

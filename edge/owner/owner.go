@@ -2,7 +2,8 @@
 //
 // It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
-// [Accounts] ensures that a backend is notified whenever a user leaves. [Owner.Move] moves a room to another backend on command.
+// [Accounts] ensures that a backend is notified whenever a user leaves. [Owner.Move] moves a room to another backend.
+// For apps that allow it, the package also finds the rooms that should follow their players to another region.
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
@@ -76,7 +77,9 @@ type Owner struct {
 	Remote Remote
 	// OnAttached, if set, is called with the ID of each backend that attaches.
 	OnAttached func(wire.BackendID)
-	Accounts   Accounts
+	// Follow, if set, moves a room to a backend in another region. It returns ErrNoTarget if the region has none.
+	Follow   func(context.Context, FollowRequest) error
+	Accounts Accounts
 
 	env            *env.Env
 	rooms          *room.Registry
@@ -91,8 +94,9 @@ type Owner struct {
 	appTunnels    ratelimit.Quota[wire.AppID]
 	addrTunnels   ratelimit.Quota[netip.Prefix]
 	registrations *ratelimit.Buckets[wire.AppID]
-	registering   ratelimit.Quota[Process]  // registrations being committed
-	proposing     ratelimit.Quota[proposal] // row changes being committed
+	registering   ratelimit.Quota[Process]    // registrations being committed
+	proposing     ratelimit.Quota[proposal]   // row changes being committed
+	following     ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
 
 	mu        sync.Mutex
 	backends  map[wire.BackendID]*backend
@@ -115,14 +119,15 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 	return o
 }
 
-// Sweep expires unused tentative rows, retries pending leave notifications and starts missing grace periods. The router
-// calls it once per second.
+// Sweep expires unused tentative rows, retries pending leave notifications and starts missing grace periods. It also
+// lets rooms follow their players. The router calls it once per second.
 func (o *Owner) Sweep() {
 	if !o.env.Lease.Held() {
 		o.withoutLeaseAt.Store(new(time.Now()))
 	}
 	o.expireTentativeRows()
 	o.startMissingGraces()
+	o.followPlayers()
 	o.Accounts.sweep()
 	o.handovers.sweep()
 	o.crashes.Sweep()

@@ -123,7 +123,7 @@ func (f *drainFixture) measure(t *testing.T, name string, node *harness.Node, op
 	t.Logf("%s: longest pause per client: p50 %v, max %v", name, sorted[len(sorted)/2], slices.Max(sorted))
 }
 
-func (f *drainFixture) checkHandledOnce(t *testing.T, user string, sent int) {
+func (f *movesFixture) checkHandledOnce(t *testing.T, user string, sent int) {
 	var got []handledMessage
 	harness.WaitFor(t, "the last message", func() bool {
 		got = f.handled.Filter(func(m handledMessage) bool { return m.user == user })

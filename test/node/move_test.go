@@ -149,4 +149,10 @@ func (f *movesFixture) drainAndRebalance(t *testing.T, room string) {
 	f.expect(t, `(.* firm +\w+ +`+second+` .*\n){4}`, "rooms")
 	f.expect(t, "gets new rooms again", "drain", first, "--cancel")
 	f.expect(t, "moved room "+room, "rooms", "move", room, "--to", first)
+	for labels, want := range map[string]float64{`"drain",result="failed"`: 2, `"drain",result="moved"`: 2, `"rebalance",result="moved"`: 1} {
+		name := "trunkline_edge_moves_total{cause=" + labels + "}"
+		if got := f.nodes[0].Metric(name) + f.nodes[1].Metric(name); got != want {
+			t.Errorf("%s is %v, want %v", name, got, want)
+		}
+	}
 }

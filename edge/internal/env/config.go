@@ -22,6 +22,8 @@ type Config struct {
 	LegacyGrace time.Duration
 	// TunnelStall is how long the node waits for a backend that has stopped reading before it closes the tunnel.
 	TunnelStall time.Duration
+	// FollowAfter is how long most of a room's users must be in another region before the room follows them.
+	FollowAfter time.Duration
 	// AcceptWait is how long the node waits for a native backend to accept a new room.
 	AcceptWait time.Duration
 	// TentativeTTL is how long a tentative row stays in the table after the room's last session ends.
@@ -74,6 +76,7 @@ func (c *Config) Validate() error {
 		{"--grace", c.Grace},
 		{"--legacy-grace", c.LegacyGrace},
 		{"--tunnel-stall", c.TunnelStall},
+		{"--follow-after", c.FollowAfter},
 		{"Config.AcceptWait", c.AcceptWait},
 		{"Config.TentativeTTL", c.TentativeTTL},
 		{"Config.DeniedTTL", c.DeniedTTL},

@@ -26,6 +26,7 @@ type Stats struct {
 	Placements, RowsRemoved, RoomsReleased, ProposalsFailed atomic.Uint64
 	Takeovers, BackendsGone, AcceptsFailed, Panics          atomic.Uint64
 	TunnelsRefused, TunnelsEnded                            ratelimit.Tally
+	MovesDone, MovesFailed                                  ratelimit.Tally // by cause
 
 	BatchesFromOwner, BatchesToOwner, FlowsBroken, FlowsCut    atomic.Uint64
 	NotOwnerSent, NotOwnerReceived, StaleEpochs, WaitsForTable atomic.Uint64

@@ -102,7 +102,7 @@ export class Backend {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, log = console } = options;
     const targets = [nodes ?? []].flat().map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
-    this.#registration = makeRegistration(options);
+    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save) };
     this.#tls = plain ? undefined : tls;
     this.#rejoinWait = checkInteger("rejoinWait", rejoinWait, 1, 3_600_000);
     this.#router = new Router(handlers, log, this.#registration.maxMessage, options.store);

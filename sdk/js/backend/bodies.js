@@ -10,12 +10,15 @@ export const WINDOW = 1 << 20;
 
 /** The protocol features that the backend offers: leases (4) and moves on command (8). */
 const FEATURES = 4 | 8;
+/** The feature of a backend with a `save` handler. */
+const FEATURE_SAVE = 32;
 
 /**
  * @typedef {object} Registration
  * @property {Buffer} incarnation 16 random bytes that identify this backend process
  * @property {number} capacity
  * @property {number} maxMessage
+ * @property {boolean} savesRooms
  * @property {Buffer[]} texts the secret, name, region, login configuration and version
  */
 
@@ -24,11 +27,12 @@ const FEATURES = 4 | 8;
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export function encodeRegistration({ incarnation, capacity, maxMessage, texts }, rooms) {
+export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, texts }, rooms) {
   const numbers = Buffer.alloc(16);
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
-  const parts = [HELLO.with(-1, FEATURES), encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
+  const hello = HELLO.with(-1, FEATURES | (savesRooms ? FEATURE_SAVE : 0));
+  const parts = [hello, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
   const holds = Buffer.alloc(16 * rooms.length);
   rooms.forEach(({ id, epoch }, i) => {

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import net from "node:net";
 import { test } from "node:test";
 import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
 import { now } from "../backend/lease.js";
@@ -76,4 +78,16 @@ test("a moved room skips handled messages, and passes the numbers on", async () 
   assert.deepEqual(calls, ["new", "save"]);
   const handled = frames.filter(({ type }) => type === HANDLED);
   assert.deepEqual(handled.map(({ user, client, index }) => `${user} ${client[15]} ${index}`), ["absent 7 9", "Zoë 7 2"]);
+});
+
+test("only a backend with a save handler tells the node that it saves rooms", async (t) => {
+  const server = net.createServer().listen(0, "127.0.0.1").unref();
+  await once(server, "listening");
+  for (const handlers of [{}, { save() {} }]) {
+    const backend = new App(t, node).serve(handlers, { nodes: `127.0.0.1:${server.address().port}` });
+    const [socket] = await once(server, "connection"), [hello] = await once(socket, "data");
+    assert.equal(hello[9] & 32, handlers.save ? 32 : 0);
+    await backend.close();
+    socket.destroy();
+  }
 });

@@ -1,0 +1,123 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file moves rooms to the region of their users, for apps with AppSettings.FollowPlayers.
+
+// failedFollowDelay multiplies Config.FollowAfter after a failed move, because each attempt may pause the room.
+const failedFollowDelay = 10
+
+// ErrNoTarget is returned by Owner.Follow if the region has no backend for the room.
+var ErrNoTarget = errors.New("the region has no fitting backend with capacity")
+
+// FollowRequest names a room, its current epoch and the region of most of its users.
+type FollowRequest struct {
+	room.Key
+	Epoch  wire.Epoch
+	Region string
+}
+
+// majority records in which other region most of a room's users are. The room's lock guards the fields.
+type majority struct {
+	region  string    // empty if no other region has a clear majority
+	due     time.Time // when the majority will have lasted for Config.FollowAfter
+	retryAt time.Time // the earliest attempt after a failed move
+}
+
+// followPlayers starts one check for each app that allows it, unless the app's last check is still moving a room. Sweep calls
+// it, so a node starts at most one such move per app and second.
+func (o *Owner) followPlayers() {
+	if o.Follow == nil {
+		return
+	}
+	backends := map[wire.AppID][]*backend{}
+	for _, id := range o.Backends() {
+		if b := o.find(id); b != nil {
+			if app, _ := o.env.Table.App(b.App); app.Settings.FollowPlayers {
+				backends[b.App] = append(backends[b.App], b)
+			}
+		}
+	}
+	for app, list := range backends {
+		if o.following.Acquire(app, 1) {
+			o.env.Go(func(ctx context.Context) {
+				defer o.following.Release(app)
+				o.moveOneRoom(ctx, o.roomsToFollow(list))
+			})
+		}
+	}
+}
+
+// roomsToFollow updates the majority of each room, and returns the rooms that are due to move.
+func (o *Owner) roomsToFollow(backends []*backend) map[*Host]string {
+	due := map[*Host]string{}
+	for _, b := range backends {
+		entry, _ := o.env.LiveBackend(b.id)
+		t := b.tunnel.Load()
+		canMove := t != nil && tunnel.SavesRooms(t.Conn)
+		for _, h := range b.allHosts() {
+			h.room.Lock()
+			region, now := h.majorityRegion(), time.Now()
+			if region == entry.Region || !canMove || h.tentative.Load() {
+				region = ""
+			}
+			if m := &h.majority; m.region != region {
+				m.region, m.due = region, now.Add(o.env.Config.FollowAfter)
+			} else if region != "" && !now.Before(m.due) && !now.Before(m.retryAt) {
+				due[h] = region
+			}
+			h.room.Unlock()
+		}
+	}
+	return due
+}
+
+// majorityRegion returns the region of at least two thirds of the room's users, or "". A user counts once, with the newest
+// session.
+func (h *Host) majorityRegion() string {
+	newest := make(map[string]*Member, len(h.members))
+	for _, m := range h.members {
+		if other := newest[m.info.User]; other == nil || other.serial < m.serial {
+			newest[m.info.User] = m
+		}
+	}
+	counts := map[string]int{}
+	for _, m := range newest {
+		if counts[m.info.Region]++; 3*counts[m.info.Region] >= 2*len(newest) {
+			return m.info.Region
+		}
+	}
+	return ""
+}
+
+// moveOneRoom tries to move the first room that has a target. The other rooms stay due.
+func (o *Owner) moveOneRoom(ctx context.Context, due map[*Host]string) {
+	for h, region := range due {
+		err := o.Follow(ctx, FollowRequest{h.room.Key, h.epoch, region})
+		if err == nil {
+			return
+		}
+		noTarget, delay := errors.Is(err, ErrNoTarget), o.env.Config.FollowAfter
+		if !noTarget {
+			delay *= failedFollowDelay
+		}
+		h.room.Lock()
+		h.majority.retryAt = time.Now().Add(delay)
+		h.room.Unlock()
+		if noTarget {
+			continue
+		}
+		if app := h.room.App.String(); ctx.Err() == nil && o.env.MayLog("follow", app) {
+			o.env.Log.Warn("a room failed to follow its players", "app", app, "room", h.room.ID.String(), "region", region, "err", err)
+		}
+		return
+	}
+}
