@@ -36,7 +36,7 @@ import (
 )
 
 var (
-	errDraining     = errors.New("the node is stopping")
+	errDraining     = errors.New("the node is draining")
 	refusalDraining = &client.Refusal{Code: wire.CodeRestart, Reason: "node is going away, reconnect"}
 )
 
@@ -57,6 +57,8 @@ type Deps struct {
 	// OnPause, if set, is called with the time for which a room's sessions on this node waited after an epoch had ended. It
 	// runs under the room's lock, and must not block.
 	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
+	// Follow, if set, calls MoveRoom with a backend in the region of the room's users, or returns ErrNoTarget.
+	Follow func(context.Context, FollowRequest) error
 	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
 	Links *link.Config
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
@@ -103,7 +105,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	if r.bridge, err = bridge.New(e, r.rooms, r.owner, peers); err != nil {
 		return nil, fmt.Errorf("set up links to peers: %w", err)
 	}
-	r.owner.Remote, r.owner.OnAttached = r.bridge, deps.OnAttached
+	r.owner.Remote, r.owner.OnAttached, r.owner.Follow = r.bridge, deps.OnAttached, deps.Follow
 	return r, nil
 }
 
@@ -165,9 +167,11 @@ func (r *Router) ProbeBackend(ctx context.Context, backend wire.BackendID, gen w
 	return t != nil && t.Gen == gen && t.Conn.Probe(ctx) == nil
 }
 
-// Drain rejects new clients and tunnels, and asks clients and native backends to reconnect elsewhere.
+// Drain is the last step of a shutdown. It rejects new clients and tunnels, and sends all remaining clients and native
+// backends elsewhere at once.
 func (r *Router) Drain() {
 	r.env.Draining.Store(true)
+	r.env.Stopping.Store(true)
 	r.sendAllElsewhere()
 }
 

@@ -46,6 +46,7 @@ const (
 	KindEndBackend        Kind = 23
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
+	KindSetFollowingApp   Kind = 50
 
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65

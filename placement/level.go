@@ -9,7 +9,8 @@ import (
 // snapshot format. CONTRIBUTING.md describes how to add a level.
 //
 //	1: version 0.1.0
-//	2: backend versions, bans, moves on command, resending to clients, and revocations that wait for the lease
+//	2: backend versions, bans, moves, rooms that follow their players, resending to clients, reasons for a backend's end,
+//	   and revocations that wait for the lease
 const MaxLevel = 2
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.

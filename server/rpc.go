@@ -51,6 +51,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodRoomReport.Handler(jsonHandler(n, n.reportRoom)),
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
 		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
+		methodDrain.Handler(jsonHandler(n, n.drainStep)),
 		methodRTTs.Handler(n.handleRTTs),
 	}
 }

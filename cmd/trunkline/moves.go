@@ -100,7 +100,7 @@ func (f *planFlags) printPlan(w *cli, plan []plannedMove) error {
 }
 
 // runPlan starts at most f.Rate moves per second. It writes its progress to stderr, so that stdout holds only the report.
-func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, plan []plannedMove) moveReport {
+func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, cause string, plan []plannedMove) moveReport {
 	report := moveReport{Moved: []admin.Move{}, Left: []plannedMove{}}
 	var mu sync.Mutex
 	var moves errgroup.Group
@@ -110,7 +110,7 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, p
 			time.Sleep(time.Second / time.Duration(f.Rate))
 		}
 		moves.Go(func() error {
-			request := admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, ""), DiscardState: f.DiscardState}
+			request := admin.MoveRequest{From: p.From, To: formatOr("%d", p.To, ""), Cause: cause, DiscardState: f.DiscardState}
 			move, err := client.MoveRoom(ctx, p.App, p.Room, request)
 			mu.Lock()
 			defer mu.Unlock()
@@ -153,8 +153,11 @@ func roomsByBackend(ctx context.Context, client *admin.Client, app appID) (map[u
 
 type drainCommand struct {
 	planFlags
-	Cancel  bool   `help:"Let the backend get new rooms again. Moved rooms do not return."`
-	Backend string `arg:"" help:"ID or name of the backend."`
+	Cancel     bool   `help:"Let the backend get new rooms, or the node new clients and tunnels. Nothing moves back."`
+	Kind       string `help:"What the name refers to: auto, backend or node." enum:"auto,backend,node" placeholder:"KIND" default:"auto"`
+	ClientRate int    `help:"Maximum number of a node's clients to redirect per second." placeholder:"N" default:"500"`
+	Force      bool   `help:"Close the clients and tunnels that remain on a node."`
+	Name       string `arg:"" help:"ID or name of a backend, or name of a node."`
 }
 
 func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
@@ -164,7 +167,19 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if c.Cancel && c.DryRun {
 		return usageErrorf("--cancel and --dry-run exclude each other; use only one")
 	}
-	backend, err := client.Drain(ctx, app, admin.DrainRequest{Backend: c.Backend, Cancel: c.Cancel, DryRun: c.DryRun})
+	switch isNode, err := c.namesNode(ctx, client, app); {
+	case err != nil:
+		return err
+	case isNode:
+		return c.drainNode(ctx, w, client)
+	case c.Force:
+		return usageErrorf("--force applies only to a node; stop the backend to move its remaining rooms")
+	}
+	return c.drainBackend(ctx, w, client, app)
+}
+
+func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	backend, err := client.Drain(ctx, app, admin.DrainRequest{Backend: c.Name, Cancel: c.Cancel, DryRun: c.DryRun})
 	if err != nil {
 		return err
 	}
@@ -178,7 +193,7 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if c.DryRun {
 		return c.printPlan(w, plan)
 	}
-	report := c.runPlan(ctx, w, client, plan)
+	report := c.runPlan(ctx, w, client, "drain", plan)
 	failures := map[string]string{}
 	for _, p := range report.Left {
 		failures[p.Room] = p.Error
@@ -190,7 +205,7 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	for i, p := range report.Left {
 		report.Left[i].Error = cmp.Or(failures[p.Room], "room "+p.Room+" arrived during the drain; repeat the command")
 	}
-	return c.printReport(w, "drain backend "+c.Backend, report)
+	return c.printReport(w, "drain backend "+c.Name, report)
 }
 
 func planDrain(ctx context.Context, client *admin.Client, backend admin.Backend) ([]plannedMove, error) {
@@ -220,7 +235,7 @@ func (c *rebalanceCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if c.DryRun {
 		return c.printPlan(w, plan)
 	}
-	return c.printReport(w, "rebalance", c.runPlan(ctx, w, client, plan))
+	return c.printReport(w, "rebalance", c.runPlan(ctx, w, client, "rebalance", plan))
 }
 
 // planRebalance evens out the rooms among the native backends that share an app, a region and a version.

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import net from "node:net";
 import { test } from "node:test";
 import { openStore } from "../backend/backend.js";
 import { HANDLED, ROOM_STORE } from "../backend/bodies.js";
@@ -92,4 +94,16 @@ test("a stopping backend completes no move", async () => {
   receive(open, { type: DATA, seq: 1, payload: Buffer.from("dropped") }, { type: ROOM_STORE });
   for (let i = 0; i < 2; i++) await router.rooms.get(2n).idle();
   assert(!frames.some(({ type }) => type === ROOM_RELEASE));
+});
+
+test("only a backend with a save handler tells the node that it saves rooms", async (t) => {
+  const server = net.createServer().listen(0, "127.0.0.1").unref();
+  await once(server, "listening");
+  for (const handlers of [{}, { save() {} }]) {
+    const backend = new App(t, node).serve(handlers, { nodes: `127.0.0.1:${server.address().port}` });
+    const [socket] = await once(server, "connection"), [hello] = await once(socket, "data");
+    assert.equal(hello[9] & 32, handlers.save ? 32 : 0);
+    await backend.close();
+    socket.destroy();
+  }
 });
