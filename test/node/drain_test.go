@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,8 +30,14 @@ func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 	f.nodes, f.app = harness.NewCluster(t, 3, harness.NewServe, "--grace", "5s").Start(), harness.NewApp("drain")
 	f.nodes.WaitHealthy()
 	var urls []string
+	handlers := f.handlers()
+	record := handlers.Message
+	handlers.Message = func(r *sdk.Room, s *sdk.Session, data []byte) {
+		record(r, s, data)
+		_ = s.Send(data) // checkReplies reports a missing reply
+	}
 	for i, n := range f.nodes {
-		f.app.StartBackend(t, f.handlers(), startingAt(f.nodes.TunnelAddrs(), i)...)
+		f.app.StartBackend(t, handlers, startingAt(f.nodes.TunnelAddrs(), i)...)
 		urls = append(urls, "ws://"+n.Client)
 	}
 	f.nodes.WaitAll("all backends", func(n *harness.Node) bool { return len(n.Backends(f.app)) == 3 })
@@ -48,8 +55,13 @@ func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 		}))
 	}
 	before := f.nodes[0].Rooms(f.app)
-	for _, n := range f.nodes {
+	for i, n := range f.nodes {
+		checkPlain := f.startPlainClients(t, f.nodes[(i+1)%3], rooms)
 		f.measure(t, "drain node "+n.Name, n, func() { f.drainNode(t, n) })
+		checkPlain()
+	}
+	for i, c := range f.clients {
+		checkReplies(t, userName(i), c.Messages.All())
 	}
 	checkRoomsUnchanged(t, f.nodes[0], f.app, before)
 	for _, b := range f.nodes[0].Backends(f.app) {
@@ -62,6 +74,38 @@ func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 	for i, stop := range stops {
 		stop()
 		f.checkHandledOnce(t, userName(i), sent[i])
+	}
+}
+
+// startPlainClients joins one client without an SDK to each room. check stops them, and checks that they have lost nothing.
+func (f *drainFixture) startPlainClients(t *testing.T, n *harness.Node, rooms []string) (check func()) {
+	var checks []func()
+	for _, room := range rooms {
+		p, sent := join(t, n, f.app, legacy, "plain-"+n.Name+room, room), 0
+		stop := harness.RunEvery(t, 5*time.Millisecond, func(int) {
+			sent++
+			_ = p.send(fmt.Append(nil, sent)) // a closed connection shows in p.replies
+		})
+		checks = append(checks, func() {
+			stop()
+			harness.WaitFor(t, "all replies", func() bool { return p.replies.Err() != nil || len(p.replies.All()) >= sent })
+			harness.Check(t, p.replies.Err())
+			f.checkHandledOnce(t, p.user, sent)
+			p.leave()
+		})
+	}
+	return func() {
+		for _, check := range checks {
+			check()
+		}
+	}
+}
+
+func checkReplies(t *testing.T, user string, replies []string) {
+	for i, reply := range replies {
+		if reply != fmt.Sprint(i+1) {
+			t.Fatalf("%s: reply %d is %q", user, i+1, reply)
+		}
 	}
 }
 
@@ -104,7 +148,7 @@ func (f *drainFixture) measure(t *testing.T, name string, node *harness.Node, op
 			if at, ok := last[m.user]; ok && at.Before(end) {
 				pauses[m.user] = max(pauses[m.user], m.at.Sub(at))
 			}
-			if last[m.user] = m.at; m.at.After(end) {
+			if last[m.user] = m.at; m.at.After(end) && strings.HasPrefix(m.user, "user-") {
 				continued[m.user] = true
 			}
 		}
