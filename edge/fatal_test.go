@@ -105,7 +105,7 @@ func (c *resendingClient) run(session client.Session, messages []string, stop <-
 	}
 }
 
-// After a message has crashed two backends, the node drops the message and notifies its sender. All other messages are
+// After a message has crashed three backends, the node drops the message and notifies its sender. All other messages are
 // handled.
 func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
@@ -127,8 +127,8 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 			edge.r.env.Go(func(context.Context) { c.run(session, texts, stop) })
 		}
 		time.Sleep(20 * time.Second)
-		if n := f.deaths.Load(); n != 2 {
-			t.Errorf("%d backends have crashed, want 2", n)
+		if n := f.deaths.Load(); n != 3 {
+			t.Errorf("%d backends have crashed, want 3", n)
 		}
 		for user, texts := range messages {
 			received := clients[user].takeFrames()
@@ -146,6 +146,26 @@ func TestMessageThatCrashesItsBackendIsDropped(t *testing.T) {
 		}
 		close(stop)
 		synctest.Wait()
+	})
+}
+
+// A backend with a slow store has many unacknowledged messages. Its successor must get them without waiting for each commit.
+func TestFirstFailoverResendsAllMessagesAtOnce(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "first")
+		ann, bob := w.join(secret, 7, "ann"), w.join(secret, 8, "bob")
+		for range 3 {
+			ann.send("uncommitted")
+			bob.send("uncommitted")
+		}
+		next := w.attachBackend(tunnel.Native, secret, "second")
+		w.breakTunnel(b)
+		awaitTimers()
+		if frames := next.takeFrames(); strings.Count(frames, "uncommitted") != 6 {
+			t.Errorf("at the end of the grace period, the next backend has received %s", frames)
+		}
+		ann.leave()
+		bob.leave()
 	})
 }
 

@@ -240,19 +240,19 @@ func TestNodeKeepsALimitedNumberOfBytesPerClient(t *testing.T) {
 	})
 }
 
-// A message of a client without an SDK crashes two backends. The node then closes the client, which it cannot notify otherwise.
-func TestMessageOfAClientWithoutSDKCrashesTwoBackendsAtMost(t *testing.T) {
+// A message of a client without an SDK crashes three backends. The node then closes the client, which it cannot notify otherwise.
+func TestMessageOfAClientWithoutSDKCrashesThreeBackendsAtMost(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "s1")
 		bob := w.join(secret, 7, "bob")
 		bob.send("poison")
-		for _, name := range []string{"s2", "s3"} {
+		for _, name := range []string{"s2", "s3", "s4"} {
 			w.breakTunnel(b)
 			b = w.attachBackend(tunnel.Native, secret, name)
 			time.Sleep(5 * time.Second)
 		}
 		if frames := b.takeFrames(); strings.Contains(frames, "poison") {
-			t.Errorf("the third backend received %s", frames)
+			t.Errorf("the fourth backend received %s", frames)
 		}
 		checkReceived(t, "client", withoutFrames(bob.takeFrames(), "lost"), "registered; closed 4409 Messages may be lost")
 		bob.leave()

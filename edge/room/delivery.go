@@ -17,17 +17,19 @@ import (
 // if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy backend
 // also resends it after each SUBSCRIBE.
 
-// IsolationTimeout is the longest time that a caller waits for, or holds, a backend's isolation semaphore. After a backend
-// crashes, the semaphore makes the node retry messages and rooms one at a time, to identify the cause.
+// IsolationTimeout is the longest time that a caller waits for, or holds, a backend's isolation semaphore. After backends
+// crash, the semaphore makes the node retry messages and rooms one at a time, to identify the cause.
 const IsolationTimeout = 3 * time.Second
 
 // delivery tracks which of a session's messages the backend has acknowledged.
 //
-// A message is suspect if its backend died before acknowledging it. The next backend receives suspect messages one at a time.
-// If that backend dies too, the node drops the message in flight, so that one message cannot crash every backend.
+// A message is suspect if two backends have died before acknowledging it. The next backend receives suspect messages one at a
+// time. If that backend dies too, the node drops the message in flight, so that one message cannot crash every backend. The
+// first crash makes no message suspect, because waiting for each acknowledgement would slow down every failover.
 type delivery struct {
 	progress    Progress
-	lastSuspect uint64                 // messages up to this sequence number may have crashed a backend
+	lastInCrash uint64                 // messages up to this sequence number were unacknowledged when a backend died
+	lastSuspect uint64                 // messages up to this sequence number are suspect
 	isolation   atomic.Pointer[func()] // releases the backend's isolation semaphore; nil if not held
 	kept        *keptMessages          // nil for an SDK client
 	gapOnReopen bool                   // the previous route may have lost messages to the client
@@ -108,8 +110,8 @@ func (s *Session) RouteLost(gap bool) {
 	s.Pause()
 }
 
-// markSuspects marks unacknowledged messages as possible causes of a backend crash. If the oldest of them was already
-// suspect after the previous crash, markSuspects drops that message.
+// markSuspects records a crash for the unacknowledged messages. They become suspect if the oldest of them has seen an earlier
+// crash. If that message was already suspect, markSuspects drops it.
 func (s *Session) markSuspects() {
 	first, count := s.progress.Unacked()
 	if count == 0 {
@@ -122,11 +124,14 @@ func (s *Session) markSuspects() {
 		}
 		if r.env.MayLog("dropped", r.App.String()) {
 			r.AfterUnlock(func() {
-				r.env.Log.Warn("dropping a message: two backends died while handling it", "app", r.App.String(), "room", r.ID.String())
+				r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
 			})
 		}
 	}
-	s.lastSuspect = max(s.lastSuspect, s.progress.Sent)
+	if first <= s.lastInCrash {
+		s.lastSuspect = max(s.lastSuspect, s.progress.Sent)
+	}
+	s.lastInCrash = max(s.lastInCrash, s.progress.Sent)
 }
 
 // beginIsolation records that the session has acquired the isolation semaphore. The session releases the semaphore at the

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// The node drops a message that has crashed two backends. The sender is notified through OnGap, and its later messages are
+// The node drops a message that has crashed three backends. The sender is notified through OnGap, and its later messages are
 // delivered.
 func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	t.Parallel()
@@ -25,7 +25,7 @@ func TestMessageThatCrashesProcessesIsDropped(t *testing.T) {
 	if gaps := client.Gaps.Filter(func(g sdk.Gap) bool { return g.Lost > 0 }); len(gaps) != 1 || gaps[0].Lost != 1 {
 		t.Errorf("gaps = %+v, want one lost message", gaps)
 	}
-	if crashed := len(slices.DeleteFunc(backends, (*harness.Process).Running)); crashed != 2 {
-		t.Errorf("%d backends crashed, want 2", crashed)
+	if crashed := len(slices.DeleteFunc(backends, (*harness.Process).Running)); crashed != 3 {
+		t.Errorf("%d backends crashed, want 3", crashed)
 	}
 }

@@ -76,7 +76,7 @@ func TestKilledBackendsStoreEveryMessageOnce(t *testing.T) {
 		harness.WaitNext(t, "the client to connect", &clients[i].Connects)
 	}
 	for i, point := range []string{"after", "before", "anywhere", "after"} {
-		// The node drops a message that two crashes have interrupted. The first round waits for the room to move, and the second
+		// The node drops a message that three crashes have interrupted. The first round waits for the room to move, and the second
 		// for all messages that were sent until then.
 		for _, client := range slices.Concat(clients, clients) {
 			harness.Check(t, client.Flush(harness.Context(t)))

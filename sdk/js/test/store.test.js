@@ -228,7 +228,7 @@ test("killed backends store every message once", async (t) => {
   const acknowledged = () => until(() => clients.every((client) => client.buffered === 0));
   for (const point of ["after", "before", "after"]) {
     send();
-    await acknowledged(); // the node drops a message that two crashes have interrupted
+    await acknowledged(); // the node drops a message that three crashes have interrupted
     const exited = once(backend, "exit");
     writeFileSync(join(dir, point), "");
     send();
