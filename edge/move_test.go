@@ -82,7 +82,7 @@ func (m *moveFixture) release(from int, seq uint64) {
 	epoch := m.row().Epoch
 	m.nodes[from].fromBackend(m.backends[from], func(s tunnel.Sink) {
 		if seq > 0 {
-			s.(tunnel.HandledReceiver).RoomHandled(7, epoch, tunnel.Handled{User: "ann", Seq: seq})
+			s.RoomHandled(7, epoch, tunnel.Handled{User: "ann", Seq: seq})
 		}
 		s.RoomReleased(7, epoch)
 	})
@@ -163,7 +163,7 @@ func TestRoomContinuesAfterAFailedMove(t *testing.T) {
 			m.join(plainJoin, "bob")
 			m.expect(0, "open 7 ann; store 7")
 			if failure == "could not save" {
-				m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.(tunnel.StoreReceiver).RoomStore(7, before.Epoch) })
+				m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.RoomStore(7, before.Epoch) })
 			}
 			m.expectResult(result, failure)
 			m.expect(0, `open 7 bob; data 7 ann 1 "held"`)
@@ -197,7 +197,7 @@ func TestRetryWaitsForTheAnswerToAnEarlierMove(t *testing.T) {
 		m.expectResult(m.start(0), "within 10s")
 		m.join(plainJoin, "ann")
 		m.expectResult(m.start(0), "still saving")
-		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.(tunnel.StoreReceiver).RoomStore(7, m.row().Epoch) })
+		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.RoomStore(7, m.row().Epoch) })
 		result := m.start(0)
 		m.release(0, 0)
 		m.expectResult(result, "<nil>")

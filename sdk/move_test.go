@@ -21,7 +21,7 @@ func TestMovedRoomSkipsHandledMessagesAndPassesThemOn(t *testing.T) {
 	})
 	a := c.nextTunnel(t)
 	downlink := a.Downlink(2, 1)
-	move := downlink.(tunnel.MoveDownlink)
+	move := downlink
 	move.Handled(tunnel.Handled{User: "absent", Client: clientID(2), Seq: 9})
 	move.Handled(tunnel.Handled{User: "u", Client: clientID(1), Seq: 1})
 	u := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}

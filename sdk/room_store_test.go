@@ -129,7 +129,7 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 	dir := t.TempDir()
 	f := startStored(t, dir, 1)
 	move := func() {
-		f.tun.Downlink(2, 1).(tunnel.MoveDownlink).Store()
+		f.tun.Downlink(2, 1).Store()
 		f.tun.Flush()
 	}
 	f.dir.failing.Store(true)
@@ -148,7 +148,7 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
 	f := startStored(t, t.TempDir(), 1)
 	f.savePanics.Store(true)
-	f.tun.Downlink(2, 1).(tunnel.MoveDownlink).Store()
+	f.tun.Downlink(2, 1).Store()
 	f.tun.Flush()
 	f.expect(t, "not saved 2", "released 2 1")
 }

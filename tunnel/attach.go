@@ -16,6 +16,7 @@ import (
 // Handler handles frames from a node. [Attachment.Run] calls it from one goroutine, in frame order. Its methods must not
 // block or retain slices.
 type Handler interface {
+	MoveReceiver
 	// NewRoom is called when the node asks the backend to create a room. Reply with Uplink.Accept or Uplink.Refuse.
 	NewRoom(room wire.RoomID, epoch wire.Epoch, user, data []byte)
 	// Open is called when a client wants to join a room. Reply with Uplink.Join or Uplink.CloseSession.

@@ -29,6 +29,8 @@ func (t *legacy) Confirm(wire.BackendID, wire.Gen) {}
 
 func (t *legacy) GoAway() {}
 
+func (t *legacy) Features() wire.Features { return 0 }
+
 func (t *legacy) SendConnected(appID string) {
 	b := t.w.Acquire()
 	t.w.Release(t.appendFrame(b, func(b []byte) []byte { return hathora.AppendConnected(b, appID) }))
@@ -303,6 +305,10 @@ func (r *legacyRoom) wake() {
 func (r *legacyRoom) Ack(*Session, uint64) {}
 
 func (r *legacyRoom) Repeat(*Session, uint64) {}
+
+func (r *legacyRoom) Store() {}
+
+func (r *legacyRoom) Handled(Handled) {}
 
 func (r *legacyRoom) Released() {}
 

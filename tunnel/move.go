@@ -1,10 +1,6 @@
 package tunnel
 
-import (
-	"fmt"
-
-	"github.com/trunkline-edge/trunkline/wire"
-)
+import "github.com/trunkline-edge/trunkline/wire"
 
 // This file carries the frames that move a room on command.
 
@@ -15,37 +11,20 @@ type Handled struct {
 	Seq    uint64
 }
 
-// MoveDownlink is implemented by the Downlinks of a Near and of a native tunnel. On a tunnel, its methods require
-// [SupportsMoves].
-type MoveDownlink interface {
-	// Store sends RoomStore after the room's queued messages.
-	Store()
-	// Handled passes on what the room's previous backend has handled. Call it before the room's first Open.
-	Handled(h Handled)
-}
-
-// StoreReceiver is a Sink or Handler that accepts RoomStore frames. For any other receiver, the frame is a protocol error.
-type StoreReceiver interface {
+// MoveReceiver is the part of a Sink or Handler that handles the frames of a move.
+type MoveReceiver interface {
+	// RoomStore is called for a RoomStore frame. Package wire describes its meaning in each direction.
 	RoomStore(room wire.RoomID, epoch wire.Epoch)
-}
-
-// HandledReceiver is a Sink or Handler that accepts Handled frames. For any other receiver, the frame is a protocol error.
-type HandledReceiver interface {
+	// RoomHandled is called with a client's last message that the room has handled before its move.
 	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 }
 
 // SupportsMoves reports whether a tunnel's backend has offered wire.FeatureMoves.
-func SupportsMoves(t Tunnel) bool { return hasFeatures(t, wire.FeatureMoves) }
+func SupportsMoves(t Tunnel) bool { return t.Features()&wire.FeatureMoves != 0 }
 
 // SavesRooms reports whether a room keeps its content when it moves away from a tunnel's backend.
-func SavesRooms(t Tunnel) bool { return hasFeatures(t, wire.FeatureMoves|wire.FeatureSave) }
+func SavesRooms(t Tunnel) bool { return SupportsMoves(t) && t.Features()&wire.FeatureSave != 0 }
 
-func hasFeatures(t Tunnel, want wire.Features) bool {
-	n, ok := t.(interface{ Features() wire.Features })
-	return ok && n.Features()&want == want
-}
-
-// Features returns the features that both ends have offered.
 func (t *native) Features() wire.Features { return t.hello.Features }
 
 func (r *muxRoom) Store() {
@@ -74,15 +53,10 @@ func (a *Far) ResumeRoom(room wire.RoomID, epoch wire.Epoch) {
 	a.sendControl(&wire.Frame{Type: wire.RoomAccept, Room: room, Epoch: epoch})
 }
 
-// handleMoveFrame passes a RoomStore or Handled frame to a Sink or Handler.
-func handleMoveFrame(f *wire.Frame, receiver any) error {
-	if r, ok := receiver.(StoreReceiver); ok && f.Type == wire.RoomStore {
+func handleMoveFrame(f *wire.Frame, r MoveReceiver) {
+	if f.Type == wire.RoomStore {
 		r.RoomStore(f.Room, f.Epoch)
-		return nil
-	}
-	if r, ok := receiver.(HandledReceiver); ok && f.Type == wire.Handled {
+	} else {
 		r.RoomHandled(f.Room, f.Epoch, Handled{User: string(f.User), Client: f.Client, Seq: f.Index})
-		return nil
 	}
-	return newError(ReasonType, fmt.Errorf("peer sent an unexpected %v frame", f.Type))
 }

@@ -145,6 +145,12 @@ func (n *recorder) Sequence(ch uint32, next, first uint64) {
 	n.record("sequence %d %d from %d", ch, next, first)
 }
 
+func (n *recorder) RoomStore(s wire.RoomID, e wire.Epoch) { n.record("store %v %d", s, e) }
+
+func (n *recorder) RoomHandled(s wire.RoomID, e wire.Epoch, h Handled) {
+	n.record("handled %v %d %d", s, e, h.Seq)
+}
+
 func (n *recorder) Flush() {
 	if f := n.onFlush.Load(); f != nil {
 		(*f)()

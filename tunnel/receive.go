@@ -117,7 +117,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
 	case wire.RoomRelease:
 		sink.RoomReleased(f.Room, f.Epoch)
 	case wire.RoomStore, wire.Handled:
-		return handleMoveFrame(f, sink)
+		handleMoveFrame(f, sink)
 	default:
 		return m.handleCredit(f)
 	}
@@ -228,7 +228,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
 	case wire.RoomStore, wire.Handled:
-		return handleMoveFrame(f, h)
+		handleMoveFrame(f, h)
 	case wire.Ack:
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:

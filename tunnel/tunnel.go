@@ -87,6 +87,8 @@ type Tunnel interface {
 	// SendConnected sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but other versions may crash
 	// on receiving it. SendConnected does nothing on a native tunnel.
 	SendConnected(appID string)
+	// Features returns the features that both ends have offered. A legacy tunnel has none.
+	Features() wire.Features
 	// RTT returns the latest round-trip time, or 0 if it is unknown.
 	RTT() time.Duration
 	// Probe waits for a heartbeat reply or a TCP acknowledgement that shows the backend is alive. It works only while Run is
@@ -118,6 +120,10 @@ type Downlink interface {
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})
+	// Store sends RoomStore after the room's queued messages. On a tunnel, it requires [SupportsMoves].
+	Store()
+	// Handled passes on what the room's previous backend has handled. It requires [SupportsMoves], and precedes the first Open.
+	Handled(h Handled)
 	// Released confirms to a native backend that the room was released, and removes the room from the tunnel.
 	Released()
 	// NotOwner notifies a native backend that the room has moved, and drops the room's queued frames.
@@ -157,6 +163,7 @@ type Load struct {
 // Sink handles frames from a backend. [Tunnel.Run] calls it from one goroutine, in frame order. Its methods must not block
 // or retain slices. On a legacy tunnel the epoch is always 0.
 type Sink interface {
+	MoveReceiver
 	// ToSession delivers a message to one session (native only).
 	ToSession(channel uint32, seq uint64, payload []byte, unreliable bool)
 	// ToUser delivers a message to all sessions of a user in a room.

@@ -1,9 +1,6 @@
 package bridge
 
-import (
-	"github.com/trunkline-edge/trunkline/tunnel"
-	"github.com/trunkline-edge/trunkline/wire"
-)
+import "github.com/trunkline-edge/trunkline/wire"
 
 // This file holds a room's messages on the clients' nodes while the room moves. Pause cannot do that, because the backend's
 // next acknowledgement ends a pause.
@@ -53,7 +50,7 @@ func (rr *remoteRoom) confirmHolds() {
 func (out *Outbound) RoomStore(id wire.RoomID, epoch wire.Epoch) {
 	out.updateRoute(id, epoch, func(rt *route) {
 		rt.held = true
-		rt.downlink.Downlink.(tunnel.MoveDownlink).Store()
+		rt.downlink.Store()
 	})
 }
 

@@ -298,6 +298,7 @@ func (out *Outbound) Leaving() { out.shuttingDown.Store(true) }
 
 // The methods below do nothing, because the owner node handles these frames and never forwards them.
 
-func (*Outbound) CloseUser(wire.RoomID, []byte)        {}
-func (*Outbound) RoomReleased(wire.RoomID, wire.Epoch) {}
-func (*Outbound) Load(tunnel.Load)                     {}
+func (*Outbound) CloseUser(wire.RoomID, []byte)                       {}
+func (*Outbound) RoomReleased(wire.RoomID, wire.Epoch)                {}
+func (*Outbound) Load(tunnel.Load)                                    {}
+func (*Outbound) RoomHandled(wire.RoomID, wire.Epoch, tunnel.Handled) {}

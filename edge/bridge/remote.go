@@ -122,6 +122,9 @@ func (*Inbound) Resumed() {}
 // GoAway does nothing, because a peer never sends a GoAway frame on a flow.
 func (*Inbound) GoAway() {}
 
+// RoomHandled does nothing, because the list of a move travels in a call between the owner nodes.
+func (*Inbound) RoomHandled(wire.RoomID, wire.Epoch, tunnel.Handled) {}
+
 // findOrAddRoom returns the flow's state for a room, creating it if necessary. It returns nil if the epoch is stale.
 func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
 	in.mu.Lock()

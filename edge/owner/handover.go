@@ -65,7 +65,7 @@ func (h *Host) sendHandover() {
 	h.handedOver = true
 	if list := h.owner.handovers.take(h.room.Key, h.backend.id); tunnel.SupportsMoves(h.tunnel.Conn) {
 		for _, handled := range list {
-			h.downlink.Downlink.(tunnel.MoveDownlink).Handled(handled)
+			h.downlink.Handled(handled)
 		}
 	}
 }

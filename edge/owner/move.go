@@ -79,7 +79,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	h.room.Update(func() {
 		if m.storing = h.move == m; m.storing {
 			h.storeSentOn = m.tunnel
-			h.downlink.Downlink.(tunnel.MoveDownlink).Store()
+			h.downlink.Store()
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	})
