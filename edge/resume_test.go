@@ -258,3 +258,42 @@ func TestMessageOfAClientWithoutSDKCrashesTwoBackendsAtMost(t *testing.T) {
 		bob.leave()
 	})
 }
+
+// The room moves, and the next backend's tunnel loses the first Sequence frame and the message from Join.
+func TestNodeAsksForTheFirstMessagesOfANewSession(t *testing.T) {
+	const start = 1 << 41
+	for _, tc := range []struct {
+		name, backend, plain string
+		first                uint64
+	}{
+		{"kept", "repeat ann 2199023255552; repeat bob 2199023255552", "state", start},
+		{"partly dropped", "repeat ann 2199023255553", "closed 4409 Messages may be lost", start + 1},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+				b, ann, bob := joinNumbered(owner, edge)
+				for range 2 {
+					owner.breakTunnel(b)
+					b = owner.attachBackend(tunnel.Native, secret, "s2")
+					time.Sleep(5 * time.Second)
+				}
+				b.takeFrames()
+				owner.fromBackend(b, func(s tunnel.Sink) {
+					startChannel(s, 1, tc.first+1, tc.first)
+					startChannel(s, 2, tc.first+1, tc.first)
+				})
+				checkReceived(t, "backend", withoutFrames(b.takeFrames(), "close"), tc.backend)
+				owner.fromBackend(b, func(s tunnel.Sink) {
+					for _, channel := range []uint32{1, 2} {
+						s.Sequence(channel, tc.first, tc.first)
+						s.ToSession(channel, tc.first, []byte("state"), false)
+					}
+				})
+				checkReceived(t, "the SDK client", ann.takeFrames(), "gap; state")
+				checkReceived(t, "the other client", bob.takeFrames(), tc.plain)
+				ann.leave()
+				bob.leave()
+			})
+		})
+	}
+}

@@ -114,7 +114,7 @@ func TestSessionEndsIfItsClientDoesNotReturn(t *testing.T) {
 
 	f.open("ann", 2, true)
 	var next uint64
-	if _, err := fmt.Sscanf(f.await(t, 1)[0], "sequence 2 %d", &next); err != nil || next < 1<<40 {
+	if _, err := fmt.Sscanf(f.await(t, 1)[0], "sequence 2 %d", &next); err != nil || next < 1<<40 || next%(1<<24) != 0 {
 		t.Errorf("the new session starts at %d (%v), which a client could mistake for its old session", next, err)
 	}
 }

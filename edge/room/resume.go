@@ -17,7 +17,7 @@ const (
 	ackInterval = 32 << 10
 	// messageOverhead is what each kept message counts in addition to its payload, in bytes.
 	messageOverhead = 64
-	// maxDistance separates the numberings of two sessions of one client, which start at random numbers.
+	// maxDistance separates the numberings of two sessions of one client, which start at random multiples of it.
 	maxDistance = 1 << 24
 )
 
@@ -92,7 +92,12 @@ func (s *Session) Sequence(next, first uint64) {
 	s.numbered.Store(true)
 	s.mayHaveGap.Store(false)
 	s.skip.Store(0)
+	if !related && s.mayResend { // a new session may already have messages, such as the room's state
+		s.skipTo(first, false)
+		related, want = true, first
+	}
 	switch {
+	case s.closeReason != nil:
 	case related && next <= want:
 		s.skip.Store(int64(want - next))
 	case related && first <= want && s.mayResend:
@@ -120,7 +125,7 @@ func (s *Session) skipTo(next uint64, certain bool) {
 		}
 		s.out.Gap(from, next)
 		s.room.FlushLater(s.out)
-	case certain || s.joined:
+	case certain || s.joined || next%maxDistance != 0: // the new session has dropped its first messages
 		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 	}
 }

@@ -22,7 +22,7 @@ export class SentMessages {
   /** Drops all messages and continues at a random number. A client's count from before then fits no message, so the node reports a gap. */
   renumber() {
     this.ack(this.last);
-    this.last = this.acked = 2 ** 40 + randomInt(2 ** 47);
+    this.last = this.acked = 2 ** 40 + randomInt(2 ** 28) * 2 ** 24 - 1; // the node recognizes a first number as a multiple of 2 ** 24
   }
 
   /** Adds a message, and drops the oldest ones while the size exceeds `limit`. @param {Uint8Array} payload @param {number} limit */
