@@ -10,8 +10,10 @@ import (
 // This file keeps a backend's messages until their clients have received them, and resends them after a broken connection.
 
 const (
-	// maxKeep is the upper bound for BackendConfig.Keep. One resend must fit into the tunnel's queue.
+	// maxKeep is the upper bound for BackendConfig.Keep. The tunnel queues a whole resend at once.
 	maxKeep = 32 << 20
+	// maxChannels limits the channels of one session, because each gets a copy of every message.
+	maxChannels = 4
 	// maxChunk is the size up to which several messages of a session share one allocation.
 	maxChunk = 4 << 10
 )

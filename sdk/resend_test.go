@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -140,5 +141,33 @@ func TestBothChannelsOfASessionGetTheSameMessages(t *testing.T) {
 	_ = room.BroadcastExcept(f.ann, []byte("b"))
 	if got := strings.Join(f.await(t, 3), "; "); got != "session 1 1 a; session 2 1 a; session 9 1 b" {
 		t.Errorf("the node received %s", got)
+	}
+}
+
+func TestResendMayExceedTheLimitOfTheTunnelQueue(t *testing.T) {
+	const count, size = 500, 32 << 10
+	f := newResumeFixture(t, BackendConfig{Keep: maxKeep, MaxMessage: size})
+	for range count {
+		_ = f.ann.Send(make([]byte, size))
+	}
+	f.expect(t, f.await(t, count)...)
+	f.repeat(1, 1)
+	f.awaitLine(t, "sequence 1 1 from 1")
+	_ = f.ann.Send([]byte("last"))
+	f.awaitLine(t, "session 1 501 last")
+	if got := len(f.await(t, 0)) - 2; got != count {
+		t.Errorf("the node received %d of %d resent messages", got, count)
+	}
+}
+
+// Each channel gets a copy of every message, so a client must not multiply the backend's output.
+func TestSessionHasAtMostFourChannels(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	for channel := range uint32(4) {
+		f.open("ann", channel+2, true)
+	}
+	f.awaitLine(t, "joined 5")
+	if lines := f.await(t, 0); !slices.Contains(lines, "close 1 1001 ") {
+		t.Errorf("the oldest channel is still open: %q", lines)
 	}
 }

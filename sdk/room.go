@@ -180,13 +180,18 @@ func (s *Session) isPresent() bool { return (s.joined || s == s.room.joining) &&
 
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
-	return r.send(nil, len(data), false, func(tunnel.Uplink) {
+	var sessions []*Session
+	err := r.send(nil, len(data), false, func(tunnel.Uplink) {
 		for _, s := range r.sessions {
 			if s.client.user == user && s.isPresent() {
-				s.sendLocked(data, false)
+				sessions = append(sessions, s)
 			}
 		}
 	})
+	for _, s := range sessions { // each copy waits for space in the tunnel
+		_ = s.Send(data) // fails only if the session has ended
+	}
+	return err
 }
 
 // Flush writes all messages sent so far, without waiting for the handler to return.

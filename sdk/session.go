@@ -82,6 +82,10 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
 	}
 	if r.uplinkAtt == att {
+		if len(s.channels) > maxChannels {
+			r.up.CloseSession(s.channels[0], s.sent.last+1, wire.CodeGoingAway, "")
+			s.channels = s.channels[1:]
+		}
 		if s.startChannel(att, o.Channel); s.joined {
 			r.up.Join(o.Channel)
 		}

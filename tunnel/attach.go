@@ -157,8 +157,10 @@ func newAttachment(c *conn, features wire.Features, f *wire.Frame) (*Attachment,
 		beats := (c.cfg.NativeIdle + c.cfg.Heartbeat - 1) / c.cfg.Heartbeat
 		c.cfg.Heartbeat, c.cfg.NativeIdle = beat, beats*beat
 	}
+	m := newConnMux(c, int(min(body.Credit, 64<<20)))
+	m.isBackend = true
 	return &Attachment{
-		connMux: newConnMux(c, int(min(body.Credit, 64<<20))), backend: body.Backend, gen: body.Gen, features: features,
+		connMux: m, backend: body.Backend, gen: body.Gen, features: features,
 		longestLease: time.Duration(body.LeaseMs) * time.Millisecond,
 	}, nil
 }

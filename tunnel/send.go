@@ -90,7 +90,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		b = r.appendUnreliable(b, f)
 		return
 	}
-	if len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores Admit and Queued
+	if !r.m.isBackend && len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores Admit and Queued
 		r.m.cfg.Counters.countDropped(dropOverrun)
 		return
 	}

@@ -8,6 +8,9 @@ import { SentMessages } from "./sent.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Uplink } from "./uplink.js" */
 
+/** The limit for the channels of one session, because each gets a copy of every message. */
+const MAX_CHANNELS = 4;
+
 /** The delivery state of one session. It outlives the client's connections and the backend's tunnels. */
 export class SessionState {
   /** The open channels, oldest first. A client has two while it switches nodes. @type {Channel[]} */
@@ -42,7 +45,7 @@ export class SessionState {
   addChannel(channel) {
     clearTimeout(this.resumeTimer);
     this.resumeTimer = undefined;
-    this.channels.push(channel);
+    if (this.channels.push(channel) > MAX_CHANNELS) this.channels.shift()?.close(1001);
     // A lower first number marks a late Open from the client's previous node.
     if (!this.channel || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
   }

@@ -1,0 +1,53 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SEQUENCE } from "../backend/bodies.js";
+import { Router } from "../backend/router.js";
+import { ACCEPT, BROADCAST, CLOSE, DATA, GAP, OPEN, RESUMED, decode } from "../codec.js";
+
+const NAMES = { [SEQUENCE]: "sequence", [ACCEPT]: "accept", [BROADCAST]: "broadcast", [CLOSE]: "close", [DATA]: "data", [GAP]: "gap" };
+
+/** A backend with one room, on a fake tunnel that records the frames for sessions. */
+class Fixture {
+  router = new Router({}, console, { maxMessage: 1 << 20, keep: 1 << 20, rejoinWait: 60_000 });
+  #frames = [];
+
+  constructor(resumes = true) {
+    this.router.lease = { held: true };
+    this.resumes = resumes;
+    this.reconnect();
+  }
+
+  get room() {
+    return this.router.rooms.get(5n);
+  }
+
+  reconnect() {
+    const send = ({ type, channel, seq }) => NAMES[type] && this.#frames.push(`${NAMES[type]} ${channel}${type === SEQUENCE ? ` ${seq}` : ""}`);
+    this.room?.suspend();
+    this.#frames = [];
+    this.tunnel = {
+      resumes: this.resumes, window: 1 << 20, unsentBytes: 0, channels: new Map(), waiting: new Set(), unacknowledged: new Set(),
+      send, write: (bytes) => send(decode(bytes.subarray(4))), scheduleFlush() {},
+    };
+    this.router.resume(this.tunnel);
+  }
+
+  /** Opens a channel for a user, and returns the user's session. */
+  async open(user, channel, flags = 0) {
+    this.router.handle(this.tunnel, { type: OPEN, flags, channel, seq: 1, room: 5n, epoch: 9n, client: Buffer.alloc(16), user, payload: Buffer.alloc(32) });
+    await this.room.idle();
+    return this.room.api.sessions.find((session) => session.user === user);
+  }
+
+  takeFrames() {
+    return this.#frames.splice(0).join("; ");
+  }
+}
+
+test("a session has at most four channels", async () => {
+  const f = new Fixture(), ann = await f.open("ann", 1);
+  for (const channel of [2, 3, 4, 5]) await f.open("ann", channel, RESUMED);
+  assert.match(f.takeFrames(), /close 1/);
+  ann.send("a");
+  assert.equal(f.takeFrames(), "data 2; data 3; data 4; data 5");
+});
