@@ -297,3 +297,19 @@ func TestNodeAsksForTheFirstMessagesOfANewSession(t *testing.T) {
 		})
 	}
 }
+
+func TestBackendExcludesASecondChannelFromABroadcast(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, bob := joinNumbered(owner, edge)
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			s.Sequence(1, 0, 0)
+			broadcastText(owner, s, "m2")
+			s.SessionAccepted(1)
+			broadcastText(owner, s, "m3")
+		})
+		checkReceived(t, "the excluded client", ann.takeFrames(), "m3")
+		checkReceived(t, "the other client", bob.takeFrames(), "m2; m3")
+		ann.leave()
+		bob.leave()
+	})
+}

@@ -143,18 +143,9 @@ func (r *Room) BroadcastExcept(except *Session, data []byte) error {
 func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, data, true) }
 
 func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
-	return r.send(nil, len(data), unreliable, func(up tunnel.Uplink) {
-		var excluded []uint32
-		if except != nil {
-			excluded = except.openChannels()
-		}
-		oneFrame := r.att != nil && len(excluded) <= 1 // a frame can exclude only one channel
-		if oneFrame {
-			channel := uint32(0)
-			if len(excluded) > 0 {
-				channel = excluded[0]
-			}
-			up.ToAll(channel, data, unreliable)
+	return r.send(nil, len(data), unreliable, func(tunnel.Uplink) {
+		if r.att != nil {
+			r.sendToAll(except, data, unreliable)
 		}
 		if unreliable {
 			if s := r.joining; s != nil && s != except && !s.joined && s.isPresent() {
@@ -166,13 +157,33 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 		for _, s := range r.sessions {
 			switch {
 			case s == except || !s.isPresent():
-			case s.joined && oneFrame: // the node broadcasts only to sessions that have joined
+			case s.joined: // the node broadcasts only to sessions that have joined
 				s.sent.add(shared, limit)
 			default:
 				s.sendReliable(shared)
 			}
 		}
 	})
+}
+
+// sendToAll sends one Broadcast frame. The frame can exclude one channel, so the session's other channels leave the room's
+// broadcasts for that frame. The caller holds r.mu.
+func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
+	var newest uint32
+	var older []uint32
+	if except != nil && len(except.openChannels()) > 0 {
+		last := len(except.channels) - 1
+		if newest = except.channels[last]; except.joined && r.att.tun.Resumes() {
+			older = except.channels[:last]
+		}
+	}
+	for _, channel := range older {
+		r.up.Sequence(channel, 0, 0)
+	}
+	r.up.ToAll(newest, data, unreliable)
+	for _, channel := range older {
+		r.up.Join(channel)
+	}
 }
 
 // isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.

@@ -103,7 +103,7 @@
 //	                  RoomRelease. O sends it to the next B before the first Open.
 //	31 Sequence       │ channel u32 │ seq u64 │ index u64 │
 //	                  B to O to E, with FeatureResume. Starts each channel. The channel's next reliable Data or Broadcast has the
-//	                  number seq, and B can resend from index. From O, seq 0 excludes the session from broadcasts until Accept.
+//	                  number seq, and B can resend from index. Seq 0 excludes the session from broadcasts until Accept.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

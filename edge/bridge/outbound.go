@@ -252,14 +252,10 @@ func (out *Outbound) Gap(number uint32) {
 	out.updateChannel(number, func(c *channel) { c.session.Gap() })
 }
 
-// Sequence passes the backend's count to a session. The number 0 means that the backend's tunnel has ended.
+// Sequence passes the backend's count to a session. The number 0 only excludes the session from broadcasts.
 func (out *Outbound) Sequence(number uint32, next, first uint64) {
 	out.updateChannel(number, func(c *channel) {
-		if next == 0 {
-			c.session.Pause()
-			return
-		}
-		c.unreportedGap = false
+		c.unreportedGap = c.unreportedGap && next == 0
 		c.session.Sequence(next, first)
 	})
 }

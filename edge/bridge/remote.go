@@ -333,7 +333,9 @@ func (s *remoteSession) Gap() {
 
 // Sequence implements owner.Client.
 func (s *remoteSession) Sequence(next, first uint64) {
-	s.numbered = true
+	if s.numbered = true; next == 0 {
+		s.setAccepted(false)
+	}
 	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }

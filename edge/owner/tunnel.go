@@ -121,9 +121,7 @@ func (t *Tunnel) Gap(channel uint32) {
 
 // Sequence passes the backend's count of a session's messages to the client's node.
 func (t *Tunnel) Sequence(channel uint32, next, first uint64) {
-	if next > 0 { // 0 is reserved for flows
-		t.updateMember(channel, func(m *Member) { m.client.Sequence(next, first) })
-	}
+	t.updateMember(channel, func(m *Member) { m.client.Sequence(next, first) })
 }
 
 // Repeat handles a backend's request to resend messages by closing the session. A working tunnel loses no messages, so the

@@ -86,7 +86,12 @@ func (s *Session) Received(seq uint64) {
 }
 
 // Sequence handles the backend's count. The channel's next message has the number next, and the backend can resend from first.
+// If next is 0, the session is excluded from broadcasts until the backend accepts it again.
 func (s *Session) Sequence(next, first uint64) {
+	if next == 0 {
+		s.Pause()
+		return
+	}
 	want := s.delivered.Load() + 1
 	related := max(next, want)-min(next, want) < maxDistance
 	s.numbered.Store(true)

@@ -1,7 +1,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "../codec.js";
 import { Room } from "./api.js";
-import { HANDLED, ROOM_STORE, decodeJoin } from "./bodies.js";
+import { HANDLED, ROOM_STORE, SEQUENCE, decodeJoin } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
 import { Queue } from "./queue.js";
 import { Channel, SessionState } from "./session.js";
@@ -331,19 +331,23 @@ export class RoomState {
   /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
   broadcast(payload, except, unreliable) {
     if (!this.canSend) return false;
-    const excluded = (except && this.present.get(except)?.channels) ?? [], channel = excluded[0]?.id ?? 0;
-    const oneFrame = !this.uplink.ended && excluded.length <= 1; // a frame can exclude only one channel
+    const excluded = except && this.present.get(except), channel = excluded?.channels.at(-1)?.id ?? 0;
     if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
     if (!unreliable) {
       for (const [api, session] of this.present) {
         if (api === except) continue;
-        if (session.joined && oneFrame) session.sent.add(payload, this.keepLimit); // the node broadcasts only to accepted sessions
+        if (session.joined) session.sent.add(payload, this.keepLimit); // the node broadcasts only to accepted sessions
         else session.send(payload, false);
       }
     }
-    if (!oneFrame) return !unreliable;
+    if (this.uplink.ended) return !unreliable;
     const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : ++this.#lastBroadcast;
-    return this.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.id, epoch: this.epoch, payload });
+    // A frame can exclude one channel, so the session's other channels leave the room's broadcasts for that frame.
+    const older = !unreliable && excluded?.joined && this.uplink.tunnel.resumes ? excluded.channels.slice(0, -1) : [];
+    for (const each of older) this.uplink.send({ type: SEQUENCE, channel: each.id, seq: 0, index: 0 });
+    const sent = this.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.id, epoch: this.epoch, payload });
+    for (const each of older) each.accept();
+    return sent;
   }
 
   /** @param {Task} action @returns {Promise<boolean>} */

@@ -51,3 +51,14 @@ test("a session has at most four channels", async () => {
   ann.send("a");
   assert.equal(f.takeFrames(), "data 2; data 3; data 4; data 5");
 });
+
+test("a broadcast that skips a session with two channels is one frame", async () => {
+  const f = new Fixture(), except = await f.open("ann", 1);
+  await f.open("ann", 2, RESUMED);
+  await f.open("bob", 3);
+  f.takeFrames();
+  f.room.api.broadcast("a", { except, unreliable: true });
+  assert.equal(f.takeFrames(), "broadcast 2");
+  f.room.api.broadcast("b", { except });
+  assert.equal(f.takeFrames(), "sequence 1 0; broadcast 2; accept 1");
+});
