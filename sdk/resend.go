@@ -25,6 +25,8 @@ type sentMessages struct {
 	last  uint64   // sequence number of the last message
 	acked uint64   // sequence number of the last acknowledged message
 	chunk []byte   // backs the copies of small messages
+
+	beforeChannel uint64 // sequence number of the last message before the newest channel started
 }
 
 // renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
@@ -103,6 +105,7 @@ func (s *Session) startChannel(att *attachment, channel uint32) {
 	switch up := s.room.up; {
 	case att.tun.Resumes():
 		up.Sequence(channel, s.sent.last+1, s.sent.first())
+		s.sent.beforeChannel = s.sent.last
 	case s.sent.acked != s.sent.last:
 		up.Gap(channel, s.sent.last+1)
 		s.sent.renumber()
@@ -129,16 +132,20 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 // resend sends a session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
 func (r *Room) resend(e *event) {
 	s := e.session
-	_ = r.send(s, 0, false, func(up tunnel.Uplink) { // fails only if the session has ended
-		if r.att != e.att {
-			return
-		}
-		seq := min(max(e.seq, s.sent.first()), s.sent.last+1)
-		up.Sequence(e.channel, seq, seq)
-		for i, data := range s.sent.kept[seq-s.sent.first():] {
-			up.ToSession(e.channel, seq+uint64(i), data, false)
+	_ = r.send(s, 0, false, func(tunnel.Uplink) { // fails only if the session has ended
+		if r.att == e.att {
+			s.resendFrom(e.channel, e.seq)
 		}
 	})
+}
+
+// resendFrom sends the kept messages from seq on. The caller holds s.room.mu.
+func (s *Session) resendFrom(channel uint32, seq uint64) {
+	seq = min(max(seq, s.sent.first()), s.sent.last+1)
+	s.room.up.Sequence(channel, seq, seq)
+	for i, data := range s.sent.kept[seq-s.sent.first():] {
+		s.room.up.ToSession(channel, seq+uint64(i), data, false)
+	}
 }
 
 // awaitResume keeps a session without a channel for RejoinWait. The caller holds r.mu.

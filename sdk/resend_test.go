@@ -171,3 +171,16 @@ func TestSessionHasAtMostFourChannels(t *testing.T) {
 		t.Errorf("the oldest channel is still open: %q", lines)
 	}
 }
+
+// The node may still wait for a resend, and drops all messages until then.
+func TestClosingAResumedSessionResendsItsMessagesFirst(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
+	f.close(1, wire.CodeAbnormal)
+	f.joinBob()
+	_ = f.ann.Send([]byte("a"))
+	f.open("ann", 2, true)
+	f.expect(t, "sequence 2 2 from 1", "joined 2")
+	_ = f.ann.Close(4600, "bye")
+	f.awaitLine(t, "close 2 4600 bye")
+	f.expect(t, "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
+}

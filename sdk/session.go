@@ -248,6 +248,9 @@ func (s *Session) Close(code wire.Code, reason string) error {
 	s.kicked = true
 	att, channel := r.att, s.channel
 	for _, channel := range s.openChannels() {
+		if s.sent.acked < s.sent.beforeChannel && att.tun.Resumes() { // the node's Repeat would arrive too late
+			s.resendFrom(channel, 0)
+		}
 		r.up.CloseSession(channel, s.sent.last+1, code, reason)
 	}
 	running := r.running

@@ -62,6 +62,8 @@ export class RoomState {
   #suspended = new Set();
   /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
   #pendingCloses = new Map();
+  /** The messages of the sessions in `#pendingCloses`, for `rejoinWait`. @type {Map<string, SessionState["sent"]>} */
+  #lastMessages = new Map();
   /** Past sessions, oldest first. A returning client may resend handled messages. @type {Map<string, { connection: string, lastHandled: number }>} */
   #ended = new Map();
 
@@ -191,7 +193,14 @@ export class RoomState {
     session.addChannel(channel);
     this.#suspended.delete(session);
     this.#pendingCloses.delete(key);
-    if (pendingClose) return this.closeSession(session, pendingClose);
+    if (pendingClose) {
+      const sent = this.#lastMessages.get(key);
+      if (sent) {
+        session.sent = sent;
+        channel.start();
+      }
+      return this.closeSession(session, pendingClose);
+    }
     channel.start();
     if (session.joined) channel.accept();
     else this.enqueue(channel.joinTask = () => this.#join(channel, resumed));
@@ -298,9 +307,19 @@ export class RoomState {
   closeSession(session, error) {
     if (session.closed || this.phase === "gone") return;
     session.closed = true;
-    if (session.channels.length || session.resumeTimer || this.#suspended.has(session)) remember(this.#pendingCloses, session.key, error);
-    for (const channel of session.channels) channel.close(error.code, error.message);
+    if (session.channels.length || session.resumeTimer || this.#suspended.has(session)) this.#rememberClose(session, error);
+    for (const channel of session.channels) {
+      channel.resendUnconfirmed();
+      channel.close(error.code, error.message);
+    }
     this.enqueue(() => this.#endSession(session));
+  }
+
+  /** @param {SessionState} session @param {CloseError} error */
+  #rememberClose({ key, sent }, error) {
+    remember(this.#pendingCloses, key, error);
+    this.#lastMessages.set(key, sent);
+    setTimeout(() => this.#lastMessages.get(key) === sent && this.#lastMessages.delete(key), this.#router.limits.rejoinWait).unref();
   }
 
   /** @param {SessionState} session */

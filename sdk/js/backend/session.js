@@ -86,6 +86,8 @@ export class Channel {
 
   #nextSeq;
   #repeatSent = false;
+  /** The number of the session's last message before this channel started. */
+  #lastBeforeStart = 0;
 
   /** @param {Uplink} uplink @param {SessionState} session @param {Required<Frame>} open */
   constructor(uplink, session, open) {
@@ -144,7 +146,10 @@ export class Channel {
   /** Tells the node how many messages the session has been sent. An older node is sent a gap instead, if a message may be missing. */
   start() {
     const { sent } = this.session;
-    if (this.uplink.tunnel.resumes) return this.uplink.send({ type: SEQUENCE, channel: this.id, seq: sent.last + 1, index: sent.first });
+    if (this.uplink.tunnel.resumes) {
+      this.#lastBeforeStart = sent.last;
+      return this.uplink.send({ type: SEQUENCE, channel: this.id, seq: sent.last + 1, index: sent.first });
+    }
     if (sent.acked === sent.last) return;
     this.reportGap();
     sent.renumber();
@@ -156,6 +161,11 @@ export class Channel {
     if (this.closeSent) return;
     this.uplink.send({ type: SEQUENCE, channel: this.id, seq, index: seq });
     sent.kept.toArray().slice(seq - sent.first).forEach((payload, i) => this.send(seq + i, payload));
+  }
+
+  /** Resends the messages that the node may lack. Call it before `close`, because the node's Repeat would arrive too late. */
+  resendUnconfirmed() {
+    if (this.session.sent.acked < this.#lastBeforeStart) this.resend(0);
   }
 
   reportGap() {

@@ -62,3 +62,23 @@ test("a broadcast that skips a session with two channels is one frame", async ()
   f.room.api.broadcast("b", { except });
   assert.equal(f.takeFrames(), "sequence 1 0; broadcast 2; accept 1");
 });
+
+test("closing a resumed session resends its messages first", async () => {
+  const f = new Fixture(), ann = await f.open("ann", 1);
+  ann.send("a");
+  f.reconnect();
+  await f.open("ann", 2, RESUMED);
+  ann.close(4600);
+  assert.equal(f.takeFrames(), "sequence 2 2; accept 2; sequence 2 1; data 2; close 2");
+});
+
+test("a session that was closed without a tunnel gets its last messages", async () => {
+  const f = new Fixture(), ann = await f.open("ann", 1);
+  f.room.suspend();
+  ann.send("a");
+  ann.close(4600);
+  await f.room.idle();
+  f.reconnect();
+  await f.open("ann", 2, RESUMED);
+  assert.equal(f.takeFrames(), "sequence 2 2; sequence 2 1; data 2; close 2");
+});
