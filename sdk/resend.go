@@ -109,6 +109,7 @@ func (s *Session) startChannel(att *attachment, channel uint32) {
 	case s.sent.acked != s.sent.last:
 		up.Gap(channel, s.sent.last+1)
 		s.sent.renumber()
+		s.sent.last++ // the gap counts as an unacknowledged message, because this tunnel may lose it too
 	}
 }
 

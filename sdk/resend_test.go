@@ -184,3 +184,20 @@ func TestClosingAResumedSessionResendsItsMessagesFirst(t *testing.T) {
 	f.awaitLine(t, "close 2 4600 bye")
 	f.expect(t, "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
 }
+
+func TestGapIsRepeatedIfAnOlderNodeMayHaveLostIt(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	f.resumes.Store(false)
+	_ = f.ann.Send([]byte("a"))
+	f.expect(t, "session 1 1 a")
+	for range 2 {
+		f.tun.resetConn()
+		f.tun = f.nextTunnel(t)
+		f.open("ann", 1, true)
+		f.awaitLine(t, "joined 1")
+		if lines := f.await(t, 0); lines[0] != "gap 1" {
+			t.Fatalf("the node received %q, want a gap first", lines)
+		}
+		f.expect(t, "gap 1", "joined 1")
+	}
+}

@@ -153,6 +153,7 @@ export class Channel {
     if (sent.acked === sent.last) return;
     this.reportGap();
     sent.renumber();
+    sent.last++; // the gap counts as an unacknowledged message, because this tunnel may lose it too
   }
 
   /** Sends the session's messages again. If the oldest ones were dropped, the node reports a gap. @param {number} from */

@@ -82,3 +82,13 @@ test("a session that was closed without a tunnel gets its last messages", async 
   await f.open("ann", 2, RESUMED);
   assert.equal(f.takeFrames(), "sequence 2 2; sequence 2 1; data 2; close 2");
 });
+
+test("a gap is repeated if an older node may have lost it", async () => {
+  const f = new Fixture(false);
+  (await f.open("ann", 1)).send("a");
+  for (const channel of [2, 3]) {
+    f.reconnect();
+    await f.open("ann", channel, RESUMED);
+    assert.equal(f.takeFrames(), `gap ${channel}; accept ${channel}`);
+  }
+});
