@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -309,6 +310,28 @@ func TestBackendExcludesASecondChannelFromABroadcast(t *testing.T) {
 		})
 		checkReceived(t, "the excluded client", ann.takeFrames(), "m3")
 		checkReceived(t, "the other client", bob.takeFrames(), "m2; m3")
+		ann.leave()
+		bob.leave()
+	})
+}
+
+// The first tunnel predates the feature level, and loses m2. Ann resumes first, so m3 reaches the node before bob has resumed.
+func TestCountsSurviveAnUpgradeOfTheFeatureLevel(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
+		ann, bob := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			s.SessionAccepted(1)
+			s.SessionAccepted(2)
+			broadcastText(owner, s, "m1")
+		})
+		owner.placer.apply(&placement.RaiseLevel{Level: placement.ResumeLevel})
+		owner.fromBackend(owner.reconnect(b), func(s tunnel.Sink) {
+			startChannel(s, 1, 3, 3)
+			broadcastText(owner, s, "m3")
+			startChannel(s, 2, 4, 3)
+		})
+		checkReceived(t, "client", bob.takeFrames(), "registered; m1; closed 4409 Messages may be lost")
 		ann.leave()
 		bob.leave()
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -306,10 +307,17 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 func (s *remoteSession) Pause() {
 	s.setAccepted(false)
 	s.parent.uplink.Pause(s.channel)
-	if s.numbered { // the peer must not count the broadcasts that other sessions receive before this one resumes
+	if s.mayBeNumbered() { // the peer must not count the broadcasts that other sessions receive before this one resumes
 		s.parent.uplink.Sequence(s.channel, 0, 0)
 	}
 	s.parent.in.flushSoon()
+}
+
+// mayBeNumbered reports whether the backend's next tunnel may start with a Sequence frame.
+func (s *remoteSession) mayBeNumbered() bool {
+	in := s.parent.in
+	entry, _ := in.env.LiveBackend(in.target.Backend)
+	return s.numbered || entry.Native && in.env.Table.Level() >= placement.ResumeLevel
 }
 
 // Resume implements owner.Client.
