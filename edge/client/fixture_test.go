@@ -59,6 +59,8 @@ type fakeSession struct {
 	got  chan string
 	gone chan struct{}
 	once sync.Once
+
+	received atomic.Uint64 // the client's last acknowledgement
 }
 
 func (s *fakeSession) Down(payload []byte) error {
@@ -73,8 +75,10 @@ func (s *fakeSession) Datagram(payload []byte) { s.got <- "datagram " + string(p
 
 func (s *fakeSession) Flush() { s.rt.flushes.Add(1) }
 
-func (*fakeSession) Received(uint64) {}
-func (*fakeSession) Sweep()          {}
+func (s *fakeSession) Received(seq uint64) { s.received.Store(seq) }
+
+func (*fakeSession) Sweep() {}
+
 func (s *fakeSession) Leave(bool) {
 	left := true
 	s.once.Do(func() { close(s.gone); left = false })

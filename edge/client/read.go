@@ -238,7 +238,9 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Heartbeat:
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 	case wire.HeartbeatAck:
-		c.session.Received(f.Seq)
+		if !c.sentGoAway.Load() { // the client's next node may still ask for these messages
+			c.session.Received(f.Seq)
+		}
 	case wire.Ack, wire.Repeat, wire.GoAway: // these frames only keep the connection alive
 	case wire.Token:
 		return c.refreshToken(f.Payload)

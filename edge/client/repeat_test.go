@@ -120,3 +120,20 @@ func TestUnreliableMessagesCauseNoGaps(t *testing.T) {
 		}
 	}
 }
+
+// After GoAway, the client's next node continues from the count in Connect. The backend must keep all later messages.
+func TestAcknowledgementsEndWithGoAway(t *testing.T) {
+	w := newFixture(t)
+	nc := w.dialRaw(w.tcp)
+	_, _ = nc.Write(connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)}))
+	s := w.awaitSession()
+	for _, seq := range []uint64{1, 2} {
+		b := wire.AppendFrame(nil, &wire.Frame{Type: wire.HeartbeatAck, Seq: seq})
+		_, _ = nc.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Data, Seq: seq, Payload: []byte("x")}))
+		s.nextMessage(t)
+		if got := s.received.Load(); got != 1 {
+			t.Errorf("the session's last acknowledgement is %d, want 1", got)
+		}
+		s.out.(*client).queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
+	}
+}
