@@ -263,7 +263,12 @@ func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 	}
 	if f.Flags&(wire.More|wire.Cont) != 0 {
 		var err error
-		if payload, err = m.add(f, c.cfg.MaxMessage); err != nil || payload == nil {
+		payload, err = m.add(f, c.cfg.MaxMessage)
+		if errors.Is(err, ErrTooBig) && f.Seq > c.lastReceived { // otherwise the backend resends it after each reconnect
+			c.reportGap(Gap{From: c.lastReceived + 1, To: f.Seq, Certain: true})
+			c.lastReceived = f.Seq
+		}
+		if err != nil || payload == nil {
 			return err
 		}
 	}

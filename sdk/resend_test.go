@@ -201,3 +201,15 @@ func TestGapIsRepeatedIfAnOlderNodeMayHaveLostIt(t *testing.T) {
 		f.expect(t, "gap 1", "joined 1")
 	}
 }
+
+func TestClientDoesNotAskAgainForAMessageAboveItsLimit(t *testing.T) {
+	n, j := newFakeNode(t, false), newEventLog()
+	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, MaxMessage: wire.MaxFragment})
+	peer := n.nextClient(t)
+	peer.accept(1, 1)
+	peer.send(wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 1, Size: 2 * wire.MaxFragment, Payload: make([]byte, wire.MaxFragment)})
+	if seen := n.nextClient(t).body.Seen; seen != 1 {
+		t.Fatalf("the client resumes after message %d, so the backend resends message 1", seen)
+	}
+	j.awaitLine(t, "gap 1-1 lost 0 certain true")
+}
