@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file keeps a backend's messages until their clients have received them, and resends them after a broken connection.
@@ -156,6 +157,29 @@ func (r *Room) awaitResume(s *Session) {
 	time.AfterFunc(r.b.cfg.RejoinWait, func() {
 		if first, _ := r.push(event{kind: evExpireSession, session: s, seq: binds}, nil); first {
 			r.startWorker()
+		}
+	})
+}
+
+// pendingClose holds the last messages and the close code of a session that was closed while its client had no connection.
+type pendingClose struct {
+	sent   sentMessages
+	code   wire.Code
+	reason string
+}
+
+// closeOnResume closes the session's client if it returns within RejoinWait. The caller holds r.mu.
+func (r *Room) closeOnResume(s *Session, code wire.Code, reason string) {
+	if r.pendingCloses == nil {
+		r.pendingCloses = make(map[clientKey]*pendingClose)
+	}
+	pending := &pendingClose{s.sent, code, reason}
+	r.pendingCloses[s.client], s.sent = pending, sentMessages{}
+	time.AfterFunc(r.b.cfg.RejoinWait, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.pendingCloses[s.client] == pending {
+			delete(r.pendingCloses, s.client)
 		}
 	})
 }

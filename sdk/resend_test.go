@@ -124,10 +124,17 @@ func TestSessionWithoutAConnectionCanBeClosed(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
 	f.close(1, wire.CodeAbnormal)
 	f.joinBob()
+	_ = f.ann.Send([]byte("a"))
 	if err := f.ann.Close(4600, "bye"); err != nil {
 		t.Fatal(err)
 	}
 	f.handlers.expect(t, "leave ann")
+
+	f.open("ann", 2, true)
+	if first := f.await(t, 1)[0]; first != "sequence 2 2 from 1" {
+		t.Fatalf("the closed client starts a new session: %s", first)
+	}
+	f.expect(t, "sequence 2 2 from 1", "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
 }
 
 // While a client switches nodes, both nodes must count the same messages.

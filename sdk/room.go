@@ -49,6 +49,7 @@ type Room struct {
 	up             tunnel.Uplink // the room's uplink on uplinkAtt
 	uplinkAtt      *attachment   // the most recent non-nil att
 	sessions       map[clientKey]*Session
+	pendingCloses  map[clientKey]*pendingClose
 	ended          []endedSession // recently ended sessions, oldest first
 	endedTruncated bool           // recordEnded has discarded at least one old entry
 	joining        *Session       // set while the Join handler runs

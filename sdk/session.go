@@ -86,7 +86,12 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 			r.up.CloseSession(s.channels[0], s.sent.last+1, wire.CodeGoingAway, "")
 			s.channels = s.channels[1:]
 		}
-		if s.startChannel(att, o.Channel); s.joined {
+		if pending := r.pendingCloses[client]; pending != nil {
+			delete(r.pendingCloses, client)
+			s.sent = pending.sent
+			s.startChannel(att, o.Channel)
+			s.closeChannels(pending.code, pending.reason)
+		} else if s.startChannel(att, o.Channel); s.joined {
 			r.up.Join(o.Channel)
 		}
 	}
@@ -245,13 +250,9 @@ func (s *Session) Close(code wire.Code, reason string) error {
 		r.mu.Unlock()
 		return ErrDetached
 	}
-	s.kicked = true
 	att, channel := r.att, s.channel
-	for _, channel := range s.openChannels() {
-		if s.sent.acked < s.sent.beforeChannel && att.tun.Resumes() { // the node's Repeat would arrive too late
-			s.resendFrom(channel, 0)
-		}
-		r.up.CloseSession(channel, s.sent.last+1, code, reason)
+	if s.closeChannels(code, reason); s.att == nil {
+		r.closeOnResume(s, code, reason)
 	}
 	running := r.running
 	r.mu.Unlock()
@@ -261,4 +262,15 @@ func (s *Session) Close(code wire.Code, reason string) error {
 		att.flushOutput(false)
 	}
 	return nil
+}
+
+// closeChannels marks the session as closed, and closes its channels. The caller holds s.room.mu.
+func (s *Session) closeChannels(code wire.Code, reason string) {
+	s.kicked = true
+	for _, channel := range s.openChannels() {
+		if s.sent.acked < s.sent.beforeChannel && s.att.tun.Resumes() { // the node's Repeat would arrive too late
+			s.resendFrom(channel, 0)
+		}
+		s.room.up.CloseSession(channel, s.sent.last+1, code, reason)
+	}
 }
