@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -288,4 +289,81 @@ func TestLegacyBackendGetsNoMessageTwice(t *testing.T) {
 			second.leave()
 		})
 	}
+}
+
+// The room moves, and the next backend's tunnel loses the first Sequence frame and the message from Join.
+func TestNodeAsksForTheFirstMessagesOfANewSession(t *testing.T) {
+	const start = 1 << 41
+	for _, tc := range []struct {
+		name, backend, plain string
+		first                uint64
+	}{
+		{"kept", "repeat ann 2199023255552; repeat bob 2199023255552", "state", start},
+		{"partly dropped", "repeat ann 2199023255553", "closed 4409 Messages may be lost", start + 1},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+				b, ann, bob := joinNumbered(owner, edge)
+				for range 2 {
+					owner.breakTunnel(b)
+					b = owner.attachBackend(tunnel.Native, secret, "s2")
+					time.Sleep(5 * time.Second)
+				}
+				b.takeFrames()
+				owner.fromBackend(b, func(s tunnel.Sink) {
+					startChannel(s, 1, tc.first+1, tc.first)
+					startChannel(s, 2, tc.first+1, tc.first)
+				})
+				checkReceived(t, "backend", withoutFrames(b.takeFrames(), "close"), tc.backend)
+				owner.fromBackend(b, func(s tunnel.Sink) {
+					for _, channel := range []uint32{1, 2} {
+						s.Sequence(channel, tc.first, tc.first)
+						s.ToSession(channel, tc.first, []byte("state"), false)
+					}
+				})
+				checkReceived(t, "the SDK client", ann.takeFrames(), "gap; state")
+				checkReceived(t, "the other client", bob.takeFrames(), tc.plain)
+				ann.leave()
+				bob.leave()
+			})
+		})
+	}
+}
+
+func TestBackendExcludesASecondChannelFromABroadcast(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b, ann, bob := joinNumbered(owner, edge)
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			s.Sequence(1, 0, 0)
+			broadcastText(owner, s, "m2")
+			s.SessionAccepted(1)
+			broadcastText(owner, s, "m3")
+		})
+		checkReceived(t, "the excluded client", ann.takeFrames(), "m3")
+		checkReceived(t, "the other client", bob.takeFrames(), "m2; m3")
+		ann.leave()
+		bob.leave()
+	})
+}
+
+// The first tunnel predates the feature level, and loses m2. Ann resumes first, so m3 reaches the node before bob has resumed.
+func TestCountsSurviveAnUpgradeOfTheFeatureLevel(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "s1")
+		ann, bob := edge.joinSDK(secret, 7, "ann"), edge.join(secret, 7, "bob")
+		owner.fromBackend(b, func(s tunnel.Sink) {
+			s.SessionAccepted(1)
+			s.SessionAccepted(2)
+			broadcastText(owner, s, "m1")
+		})
+		owner.placer.apply(&placement.RaiseLevel{Level: placement.ResumeLevel})
+		owner.fromBackend(owner.reconnect(b), func(s tunnel.Sink) {
+			startChannel(s, 1, 3, 3)
+			broadcastText(owner, s, "m3")
+			startChannel(s, 2, 4, 3)
+		})
+		checkReceived(t, "client", bob.takeFrames(), "registered; m1; closed 4409 Messages may be lost")
+		ann.leave()
+		bob.leave()
+	})
 }

@@ -5,13 +5,16 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file keeps a backend's messages until their clients have received them, and resends them after a broken connection.
 
 const (
-	// maxKeep is the upper bound for BackendConfig.Keep. One resend must fit into the tunnel's queue.
+	// maxKeep is the upper bound for BackendConfig.Keep. The tunnel queues a whole resend at once.
 	maxKeep = 32 << 20
+	// maxChannels limits the channels of one session, because each gets a copy of every message.
+	maxChannels = 4
 	// maxChunk is the size up to which several messages of a session share one allocation.
 	maxChunk = 4 << 10
 )
@@ -23,12 +26,14 @@ type sentMessages struct {
 	last  uint64   // sequence number of the last message
 	acked uint64   // sequence number of the last acknowledged message
 	chunk []byte   // backs the copies of small messages
+
+	beforeChannel uint64 // sequence number of the last message before the newest channel started
 }
 
 // renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
-// reports a gap. The numbers stay exact in JavaScript.
+// reports a gap. The first number is a multiple of 1<<24, so that the node recognizes it. The numbers stay exact in JavaScript.
 func (m *sentMessages) renumber() {
-	start := 1<<40 + rand.Uint64N(1<<52)
+	start := 1<<40 + rand.Uint64N(1<<28)<<24 - 1
 	*m = sentMessages{last: start, acked: start}
 }
 
@@ -101,9 +106,11 @@ func (s *Session) startChannel(att *attachment, channel uint32) {
 	switch up := s.room.up; {
 	case att.tun.Resumes():
 		up.Sequence(channel, s.sent.last+1, s.sent.first())
+		s.sent.beforeChannel = s.sent.last
 	case s.sent.acked != s.sent.last:
 		up.Gap(channel, s.sent.last+1)
 		s.sent.renumber()
+		s.sent.last++ // the gap counts as an unacknowledged message, because this tunnel may lose it too
 	}
 }
 
@@ -127,16 +134,20 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 // resend sends a session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
 func (r *Room) resend(e *event) {
 	s := e.session
-	_ = r.send(s, 0, false, func(up tunnel.Uplink) { // fails only if the session has ended
-		if r.att != e.att {
-			return
-		}
-		seq := min(max(e.seq, s.sent.first()), s.sent.last+1)
-		up.Sequence(e.channel, seq, seq)
-		for i, data := range s.sent.kept[seq-s.sent.first():] {
-			up.ToSession(e.channel, seq+uint64(i), data, false)
+	_ = r.send(s, 0, false, func(tunnel.Uplink) { // fails only if the session has ended
+		if r.att == e.att {
+			s.resendFrom(e.channel, e.seq)
 		}
 	})
+}
+
+// resendFrom sends the kept messages from seq on. The caller holds s.room.mu.
+func (s *Session) resendFrom(channel uint32, seq uint64) {
+	seq = min(max(seq, s.sent.first()), s.sent.last+1)
+	s.room.up.Sequence(channel, seq, seq)
+	for i, data := range s.sent.kept[seq-s.sent.first():] {
+		s.room.up.ToSession(channel, seq+uint64(i), data, false)
+	}
 }
 
 // awaitResume keeps a session without a channel for RejoinWait. The caller holds r.mu.
@@ -146,6 +157,29 @@ func (r *Room) awaitResume(s *Session) {
 	time.AfterFunc(r.b.cfg.RejoinWait, func() {
 		if first, _ := r.push(event{kind: evExpireSession, session: s, seq: binds}, nil); first {
 			r.startWorker()
+		}
+	})
+}
+
+// pendingClose holds the last messages and the close code of a session that was closed while its client had no connection.
+type pendingClose struct {
+	sent   sentMessages
+	code   wire.Code
+	reason string
+}
+
+// closeOnResume closes the session's client if it returns within RejoinWait. The caller holds r.mu.
+func (r *Room) closeOnResume(s *Session, code wire.Code, reason string) {
+	if r.pendingCloses == nil {
+		r.pendingCloses = make(map[clientKey]*pendingClose)
+	}
+	pending := &pendingClose{s.sent, code, reason}
+	r.pendingCloses[s.client], s.sent = pending, sentMessages{}
+	time.AfterFunc(r.b.cfg.RejoinWait, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.pendingCloses[s.client] == pending {
+			delete(r.pendingCloses, s.client)
 		}
 	})
 }

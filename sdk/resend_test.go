@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -114,7 +115,7 @@ func TestSessionEndsIfItsClientDoesNotReturn(t *testing.T) {
 
 	f.open("ann", 2, true)
 	var next uint64
-	if _, err := fmt.Sscanf(f.await(t, 1)[0], "sequence 2 %d", &next); err != nil || next < 1<<40 {
+	if _, err := fmt.Sscanf(f.await(t, 1)[0], "sequence 2 %d", &next); err != nil || next < 1<<40 || next%(1<<24) != 0 {
 		t.Errorf("the new session starts at %d (%v), which a client could mistake for its old session", next, err)
 	}
 }
@@ -123,10 +124,17 @@ func TestSessionWithoutAConnectionCanBeClosed(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
 	f.close(1, wire.CodeAbnormal)
 	f.joinBob()
+	_ = f.ann.Send([]byte("a"))
 	if err := f.ann.Close(4600, "bye"); err != nil {
 		t.Fatal(err)
 	}
 	f.handlers.expect(t, "leave ann")
+
+	f.open("ann", 2, true)
+	if first := f.await(t, 1)[0]; first != "sequence 2 2 from 1" {
+		t.Fatalf("the closed client starts a new session: %s", first)
+	}
+	f.expect(t, "sequence 2 2 from 1", "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
 }
 
 // While a client switches nodes, both nodes must count the same messages.
@@ -138,7 +146,77 @@ func TestBothChannelsOfASessionGetTheSameMessages(t *testing.T) {
 	f.expect(t, "sequence 2 1 from 1", "joined 2")
 	_ = f.ann.Send([]byte("a"))
 	_ = room.BroadcastExcept(f.ann, []byte("b"))
-	if got := strings.Join(f.await(t, 3), "; "); got != "session 1 1 a; session 2 1 a; session 9 1 b" {
+	if got := strings.Join(f.await(t, 5), "; "); got != "session 1 1 a; session 2 1 a; sequence 1 0 from 0; all 5 9 but 2 b; joined 1" {
 		t.Errorf("the node received %s", got)
 	}
+}
+
+func TestResendMayExceedTheLimitOfTheTunnelQueue(t *testing.T) {
+	const count, size = 500, 32 << 10
+	f := newResumeFixture(t, BackendConfig{Keep: maxKeep, MaxMessage: size})
+	for range count {
+		_ = f.ann.Send(make([]byte, size))
+	}
+	f.expect(t, f.await(t, count)...)
+	f.repeat(1, 1)
+	f.awaitLine(t, "sequence 1 1 from 1")
+	_ = f.ann.Send([]byte("last"))
+	f.awaitLine(t, "session 1 501 last")
+	if got := len(f.await(t, 0)) - 2; got != count {
+		t.Errorf("the node received %d of %d resent messages", got, count)
+	}
+}
+
+// Each channel gets a copy of every message, so a client must not multiply the backend's output.
+func TestSessionHasAtMostFourChannels(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	for channel := range uint32(4) {
+		f.open("ann", channel+2, true)
+	}
+	f.awaitLine(t, "joined 5")
+	if lines := f.await(t, 0); !slices.Contains(lines, "close 1 1001 ") {
+		t.Errorf("the oldest channel is still open: %q", lines)
+	}
+}
+
+// The node may still wait for a resend, and drops all messages until then.
+func TestClosingAResumedSessionResendsItsMessagesFirst(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
+	f.close(1, wire.CodeAbnormal)
+	f.joinBob()
+	_ = f.ann.Send([]byte("a"))
+	f.open("ann", 2, true)
+	f.expect(t, "sequence 2 2 from 1", "joined 2")
+	_ = f.ann.Close(4600, "bye")
+	f.awaitLine(t, "close 2 4600 bye")
+	f.expect(t, "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
+}
+
+func TestGapIsRepeatedIfAnOlderNodeMayHaveLostIt(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	f.resumes.Store(false)
+	_ = f.ann.Send([]byte("a"))
+	f.expect(t, "session 1 1 a")
+	for range 2 {
+		f.tun.resetConn()
+		f.tun = f.nextTunnel(t)
+		f.open("ann", 1, true)
+		f.awaitLine(t, "joined 1")
+		if lines := f.await(t, 0); lines[0] != "gap 1" {
+			t.Fatalf("the node received %q, want a gap first", lines)
+		}
+		f.expect(t, "gap 1", "joined 1")
+	}
+}
+
+func TestClientDoesNotAskAgainForAMessageAboveItsLimit(t *testing.T) {
+	n, j := newFakeNode(t, false), newEventLog()
+	runClient(t, j, ClientConfig{Addrs: []string{n.addr()}, MaxMessage: wire.MaxFragment})
+	peer := n.nextClient(t)
+	peer.accept(1, 1)
+	peer.send(wire.Frame{Type: wire.Data, Flags: wire.More, Seq: 1, Size: 2 * wire.MaxFragment, Payload: make([]byte, wire.MaxFragment)})
+	if seen := n.nextClient(t).body.Seen; seen != 1 {
+		t.Fatalf("the client resumes after message %d, so the backend resends message 1", seen)
+	}
+	j.awaitLine(t, "gap 1-1 lost 0 certain true")
 }

@@ -49,6 +49,7 @@ type Room struct {
 	up             tunnel.Uplink // the room's uplink on uplinkAtt
 	uplinkAtt      *attachment   // the most recent non-nil att
 	sessions       map[clientKey]*Session
+	pendingCloses  map[clientKey]*pendingClose
 	ended          []endedSession // recently ended sessions, oldest first
 	endedTruncated bool           // recordEnded has discarded at least one old entry
 	joining        *Session       // set while the Join handler runs
@@ -143,18 +144,9 @@ func (r *Room) BroadcastExcept(except *Session, data []byte) error {
 func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, data, true) }
 
 func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
-	return r.send(nil, len(data), unreliable, func(up tunnel.Uplink) {
-		var excluded []uint32
-		if except != nil {
-			excluded = except.openChannels()
-		}
-		oneFrame := r.att != nil && len(excluded) <= 1 // a frame can exclude only one channel
-		if oneFrame {
-			channel := uint32(0)
-			if len(excluded) > 0 {
-				channel = excluded[0]
-			}
-			up.ToAll(channel, data, unreliable)
+	return r.send(nil, len(data), unreliable, func(tunnel.Uplink) {
+		if r.att != nil {
+			r.sendToAll(except, data, unreliable)
 		}
 		if unreliable {
 			if s := r.joining; s != nil && s != except && !s.joined && s.isPresent() {
@@ -166,7 +158,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 		for _, s := range r.sessions {
 			switch {
 			case s == except || !s.isPresent():
-			case s.joined && oneFrame: // the node broadcasts only to sessions that have joined
+			case s.joined: // the node broadcasts only to sessions that have joined
 				s.sent.add(shared, limit)
 			default:
 				s.sendReliable(shared)
@@ -175,18 +167,43 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 	})
 }
 
+// sendToAll sends one Broadcast frame. The frame can exclude one channel, so the session's other channels leave the room's
+// broadcasts for that frame. The caller holds r.mu.
+func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
+	var newest uint32
+	var older []uint32
+	if except != nil && len(except.openChannels()) > 0 {
+		last := len(except.channels) - 1
+		if newest = except.channels[last]; except.joined && r.att.tun.Resumes() {
+			older = except.channels[:last]
+		}
+	}
+	for _, channel := range older {
+		r.up.Sequence(channel, 0, 0)
+	}
+	r.up.ToAll(newest, data, unreliable)
+	for _, channel := range older {
+		r.up.Join(channel)
+	}
+}
+
 // isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
 func (s *Session) isPresent() bool { return (s.joined || s == s.room.joining) && !s.kicked && !s.left }
 
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
-	return r.send(nil, len(data), false, func(tunnel.Uplink) {
+	var sessions []*Session
+	err := r.send(nil, len(data), false, func(tunnel.Uplink) {
 		for _, s := range r.sessions {
 			if s.client.user == user && s.isPresent() {
-				s.sendLocked(data, false)
+				sessions = append(sessions, s)
 			}
 		}
 	})
+	for _, s := range sessions { // each copy waits for space in the tunnel
+		_ = s.Send(data) // fails only if the session has ended
+	}
+	return err
 }
 
 // Flush writes all messages sent so far, without waiting for the handler to return.

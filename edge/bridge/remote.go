@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -309,10 +310,17 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 func (s *remoteSession) Pause() {
 	s.setAccepted(false)
 	s.parent.uplink.Pause(s.channel)
-	if s.numbered { // the peer must not count the broadcasts that other sessions receive before this one resumes
+	if s.mayBeNumbered() { // the peer must not count the broadcasts that other sessions receive before this one resumes
 		s.parent.uplink.Sequence(s.channel, 0, 0)
 	}
 	s.parent.in.flushSoon()
+}
+
+// mayBeNumbered reports whether the backend's next tunnel may start with a Sequence frame.
+func (s *remoteSession) mayBeNumbered() bool {
+	in := s.parent.in
+	entry, _ := in.env.LiveBackend(in.target.Backend)
+	return s.numbered || entry.Native && in.env.Table.Level() >= placement.ResumeLevel
 }
 
 // Resume implements owner.Client.
@@ -336,7 +344,9 @@ func (s *remoteSession) Gap() {
 
 // Sequence implements owner.Client.
 func (s *remoteSession) Sequence(next, first uint64) {
-	s.numbered = true
+	if s.numbered = true; next == 0 {
+		s.setAccepted(false)
+	}
 	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }

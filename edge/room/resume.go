@@ -17,7 +17,7 @@ const (
 	ackInterval = 32 << 10
 	// messageOverhead is what each kept message counts in addition to its payload, in bytes.
 	messageOverhead = 64
-	// maxDistance separates the numberings of two sessions of one client, which start at random numbers.
+	// maxDistance separates the numberings of two sessions of one client, which start at random multiples of it.
 	maxDistance = 1 << 24
 )
 
@@ -86,13 +86,23 @@ func (s *Session) Received(seq uint64) {
 }
 
 // Sequence handles the backend's count. The channel's next message has the number next, and the backend can resend from first.
+// If next is 0, the session is excluded from broadcasts until the backend accepts it again.
 func (s *Session) Sequence(next, first uint64) {
+	if next == 0 {
+		s.Pause()
+		return
+	}
 	want := s.delivered.Load() + 1
 	related := max(next, want)-min(next, want) < maxDistance
 	s.numbered.Store(true)
 	s.mayHaveGap.Store(false)
 	s.skip.Store(0)
+	if !related && s.mayResend { // a new session may already have messages, such as the room's state
+		s.skipTo(first, false)
+		related, want = true, first
+	}
 	switch {
+	case s.closeReason != nil:
 	case related && next <= want:
 		s.skip.Store(int64(want - next))
 	case related && first <= want && s.mayResend:
@@ -120,7 +130,7 @@ func (s *Session) skipTo(next uint64, certain bool) {
 		}
 		s.out.Gap(from, next)
 		s.room.FlushLater(s.out)
-	case certain || s.joined:
+	case certain || s.joined || next%maxDistance != 0: // the new session has dropped its first messages
 		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 	}
 }

@@ -8,6 +8,9 @@ import { SentMessages } from "./sent.js";
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Uplink } from "./uplink.js" */
 
+/** The limit for the channels of one session, because each gets a copy of every message. */
+const MAX_CHANNELS = 4;
+
 /** The delivery state of one session. It outlives the client's connections and the backend's tunnels. */
 export class SessionState {
   /** The open channels, oldest first. A client has two while it switches nodes. @type {Channel[]} */
@@ -42,7 +45,7 @@ export class SessionState {
   addChannel(channel) {
     clearTimeout(this.resumeTimer);
     this.resumeTimer = undefined;
-    this.channels.push(channel);
+    if (this.channels.push(channel) > MAX_CHANNELS) this.channels.shift()?.close(1001);
     // A lower first number marks a late Open from the client's previous node.
     if (!this.channel || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
   }
@@ -83,6 +86,8 @@ export class Channel {
 
   #nextSeq;
   #repeatSent = false;
+  /** The number of the session's last message before this channel started. */
+  #lastBeforeStart = 0;
 
   /** @param {Uplink} uplink @param {SessionState} session @param {Required<Frame>} open */
   constructor(uplink, session, open) {
@@ -141,10 +146,14 @@ export class Channel {
   /** Tells the node how many messages the session has been sent. An older node is sent a gap instead, if a message may be missing. */
   start() {
     const { sent } = this.session;
-    if (this.uplink.tunnel.resumes) return this.uplink.send({ type: SEQUENCE, channel: this.id, seq: sent.last + 1, index: sent.first });
+    if (this.uplink.tunnel.resumes) {
+      this.#lastBeforeStart = sent.last;
+      return this.uplink.send({ type: SEQUENCE, channel: this.id, seq: sent.last + 1, index: sent.first });
+    }
     if (sent.acked === sent.last) return;
     this.reportGap();
     sent.renumber();
+    sent.last++; // the gap counts as an unacknowledged message, because this tunnel may lose it too
   }
 
   /** Sends the session's messages again. If the oldest ones were dropped, the node reports a gap. @param {number} from */
@@ -153,6 +162,11 @@ export class Channel {
     if (this.closeSent) return;
     this.uplink.send({ type: SEQUENCE, channel: this.id, seq, index: seq });
     sent.kept.toArray().slice(seq - sent.first).forEach((payload, i) => this.send(seq + i, payload));
+  }
+
+  /** Resends the messages that the node may lack. Call it before `close`, because the node's Repeat would arrive too late. */
+  resendUnconfirmed() {
+    if (this.session.sent.acked < this.#lastBeforeStart) this.resend(0);
   }
 
   reportGap() {
