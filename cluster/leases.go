@@ -82,18 +82,50 @@ type renewRequest struct {
 	Server  string       `json:"server"`
 }
 
-// renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease.
+// renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease, or when the
+// node gives the lease up because its table is stuck.
 func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(4) // allow concurrent renewals, so that a stuck call cannot delay later renewals
+	var stall tableStall
 	for tick := time.Tick(n.times().Renew); ; {
-		g.TryGo(func() error { return n.renewOnce(ctx, id) })
+		renewals := stall.observe(n.table.Index(), &n.holder)
+		stuck := n.LeaseID() == id && time.Duration(renewals)*n.times().Renew >= n.times().Lease
+		g.TryGo(func() error {
+			if stuck {
+				n.log.Error("the table receives no changes, so this node gives up its lease; check its disk")
+				n.holder.resign()
+				return ErrLeaseOver
+			}
+			return n.renewOnce(ctx, id)
+		})
 		select {
 		case <-tick:
 		case <-ctx.Done():
 			return cmp.Or(g.Wait(), ctx.Err())
 		}
 	}
+}
+
+// tableStall detects a node that reaches the leader but cannot apply its log, for example because its disk is full. Such a
+// node would keep its backends, and never tell them about new rooms.
+type tableStall struct {
+	applied  uint64
+	sentAt   time.Time
+	renewals int
+}
+
+// observe returns the number of granted renewals during which the table was behind the leader's and did not change.
+func (s *tableStall) observe(applied uint64, h *leaseHolder) (renewals int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if applied != s.applied || applied >= h.index {
+		s.renewals = 0
+	} else if h.sentAt.After(s.sentAt) {
+		s.renewals++
+	}
+	s.applied, s.sentAt = applied, h.sentAt
+	return s.renewals
 }
 
 // renewOnce sends one renewal. It returns an error only if the lease has ended.

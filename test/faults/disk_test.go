@@ -67,8 +67,8 @@ func TestFailingSyncAtTheLeader(t *testing.T) {
 	})
 }
 
-// When the leader's disk is full, the other nodes keep serving requests. The old leader rejoins the cluster once disk space
-// is freed.
+// When the leader's disk is full, the other nodes keep serving requests. The old leader gives up its lease, because its
+// table is stuck. It rejoins the cluster once disk space is freed.
 func TestFullDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -81,6 +81,10 @@ func TestFullDiskAtTheLeader(t *testing.T) {
 		})
 		w.waitForLeader(w.nodesExcept(leader)...)
 		w.waitAcks(20)
+		w.WaitUntil("the lease of the node with the full disk ends", func() bool {
+			_, open := w.nodesExcept(leader)[0].Get().Table().Lease(before[leader.Name])
+			return !open
+		})
 		leader.Disk.Heal()
 		if leader.TryGet() == nil {
 			w.t.Logf("the node ended: %v", leader.Err())
