@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/netsim"
 )
@@ -23,6 +24,26 @@ type Network struct {
 type link struct {
 	*netsim.Link
 	reset atomic.Bool
+
+	maxPacket, bytesPerSecond atomic.Int64 // 0 means unlimited
+	busyUntil                 time.Time    // owned by the sender's forward loop
+	overLimit                 atomic.Int64 // packets that the two limits have dropped
+}
+
+// maxBacklog is the longest time that a packet waits for a link with a limited rate.
+const maxBacklog = 100 * time.Millisecond
+
+// admit applies the link's limits to a packet. It returns the time at which the packet has passed, or false to drop it.
+func (l *link) admit(size int64) (passed time.Time, ok bool) {
+	limit, rate := l.maxPacket.Load(), l.bytesPerSecond.Load()
+	if limit > 0 && size > limit || time.Until(l.busyUntil) > maxBacklog {
+		l.overLimit.Add(1)
+		return passed, false
+	}
+	if rate > 0 {
+		l.busyUntil = time.Now().Add(max(0, time.Until(l.busyUntil)) + time.Duration(size*int64(time.Second)/rate))
+	}
+	return l.busyUntil, true
 }
 
 // New creates a network of hosts, each given as "name" or "name:region". The seed determines which packets are lost.
@@ -70,7 +91,12 @@ func (n *Network) forward(from *Host) {
 			_, _ = to.tun.Write(toReceiver)
 			continue
 		}
-		link.Send(func() { _, _ = to.tun.Write(packet) })
+		if passed, ok := link.admit(int64(size)); ok {
+			link.Send(func() {
+				time.Sleep(time.Until(passed))
+				_, _ = to.tun.Write(packet)
+			})
+		}
 	}
 }
 
@@ -100,24 +126,40 @@ func (n *Network) Cut(h *Host, others ...*Host) {
 	}
 }
 
+// CutOneWay drops all packets from one host to another, until Heal is called.
+func (n *Network) CutOneWay(from, to *Host) { n.links[[2]*Host{from, to}].SetCut(true) }
+
+// LimitPacketSize silently drops larger packets between a and b, until Heal is called.
+func (n *Network) LimitPacketSize(a, b *Host, size int64) {
+	n.links[[2]*Host{a, b}].maxPacket.Store(size)
+	n.links[[2]*Host{b, a}].maxPacket.Store(size)
+}
+
+// LimitRate limits the bandwidth from one host to another, until Heal is called.
+func (n *Network) LimitRate(from, to *Host, bytesPerSecond int64) {
+	n.links[[2]*Host{from, to}].bytesPerSecond.Store(bytesPerSecond)
+}
+
 // Reset aborts active TCP connections between a and b. Until Heal is called, each TCP packet triggers an RST to both hosts.
 func (n *Network) Reset(a, b *Host) {
 	n.links[[2]*Host{a, b}].reset.Store(true)
 	n.links[[2]*Host{b, a}].reset.Store(true)
 }
 
-// Heal undoes all calls to Cut and Reset. The delay and loss from SetPaths stay in effect.
+// Heal undoes all cuts, resets and limits. The delay and loss from SetPaths stay in effect.
 func (n *Network) Heal() {
 	for _, l := range n.links {
 		l.SetCut(false)
 		l.reset.Store(false)
+		l.maxPacket.Store(0)
+		l.bytesPerSecond.Store(0)
 	}
 }
 
 // Dropped returns the total number of packets dropped on all links.
 func (n *Network) Dropped() (packets int) {
 	for _, l := range n.links {
-		packets += l.Dropped()
+		packets += l.Dropped() + int(l.overLimit.Load())
 	}
 	return packets
 }
