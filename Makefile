@@ -194,6 +194,19 @@ SOAK_TIME ?= 60m
 soak-messages: ## account for every message of 2,000 clients under random faults, for SOAK_TIME (60m; needs root)
 	TRUNKLINE_SOAK=1 TRUNKLINE_SOAK_TIME=$(SOAK_TIME) go test -count=1 -timeout 0 -v -run TestNoMessageIsLostWhileEverythingBreaks ./test/cluster
 
+ONLY     ?= F
+PARALLEL ?= 1
+LIMITS   ?= 1
+SCENARIOS = $(WITH_BINARY) TRUNKLINE_SOAK=1 TRUNKLINE_ALL_SCENARIOS=1 TRUNKLINE_LIMITS=$(LIMITS) TRUNKLINE_RUNS=$(RUNS) \
+  TRUNKLINE_CLIENTS=$(CLIENTS) TRUNKLINE_SEED=$(SEED) TRUNKLINE_LOGS=$(BUILD)/scenarios/$$$$
+TEST_SCENARIOS := go test -count=1 -timeout 0 -v -parallel $(PARALLEL) ./test/cluster -run
+
+scenarios: build ## run the faults of docs/failover.md: make scenarios ONLY='F01|F05' RUNS=100 CLIENTS=200 (needs root)
+	$(SCENARIOS) $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
+
+soak-faults: build ## run scenario F33, up to three random faults at once, for SOAK_TIME (60m; needs root)
+	$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) TestScenarios/F33
+
 # ---------------------------------------------------------------- releases
 
 PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 windows_arm64

@@ -2,34 +2,11 @@ package cluster
 
 import (
 	"net/netip"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-// The current leader is repeatedly killed and restarted. Players must be unaffected unless their messages pass through the
-// killed node.
-func TestLeadersDieInARow(t *testing.T) {
-	w := startScenario(t)
-	l := w.startWorkload(workloadConfig{backends: 3, players: 9, killsNodes: true})
-	for round, checked := 0, 0; round < testenv.Scale(3, 20) || checked == 0; round++ {
-		leader := w.nodes.WaitLeader()
-		unaffected := l.playersAvoiding(leader)
-		checked += len(unaffected)
-		at := leader.Kill()
-		l.waitCreate(w.randomNode())
-		t.Logf("creates succeeded again after %v", time.Since(at))
-		w.nodes.WaitLeader()
-		l.checkNoPause(at, unaffected)
-		leader.Start()
-		w.nodes.WaitHealthy()
-		l.waitForReplies()
-	}
-	l.verify()
-}
 
 // An election finishes before the nodes' leases expire, so the nodes keep passing the load balancer's health check.
 func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
@@ -42,39 +19,6 @@ func TestNodesStayReadyWhileALeaderIsElected(t *testing.T) {
 		}
 		return hasNewLeader(w.randomNode(), leader)
 	})
-}
-
-// A follower that serves only clients is killed. Its clients reconnect to other nodes.
-func TestClientsFailOverToAnotherNode(t *testing.T) {
-	w := startScenario(t)
-	l := w.startWorkload(workloadConfig{backends: 2, players: 12, tunnels: w.nodes[:2].TunnelAddrs(), killsNodes: true})
-	victim := w.nodes[2]
-	for range testenv.Scale(1, 5) {
-		unaffected, lease := l.playersAvoiding(victim), victim.Status().LeaseID
-		at := victim.Kill()
-		l.waitForReplies()
-		l.checkNoPause(at, unaffected)
-		if now := victim.Start().Status().LeaseID; now <= lease {
-			t.Errorf("lease after the restart = %d, want more than %d", now, lease)
-		}
-	}
-	l.verify()
-}
-
-// An owner node is killed. Its native backends reconnect to another node and keep their rooms.
-func TestTunnelsFailOverToAnotherNode(t *testing.T) {
-	w := startScenario(t)
-	leader := w.nodes.WaitLeader()
-	l := w.startWorkload(workloadConfig{backends: 2, players: 9, tunnels: w.nodes.Running(leader).TunnelAddrs(), clientNodes: harness.Cluster{leader}, killsNodes: true})
-	for range testenv.Scale(1, 5) {
-		before, victim := leader.Rooms(l.app), w.nodes.NodeByName(leader.Backends(l.app)["backend-1"].NodeID)
-		at := victim.Kill()
-		l.waitForReplies()
-		l.checkNoMove(leader, before)
-		l.checkNoDisconnect(at)
-		victim.Start()
-	}
-	l.verify()
 }
 
 // A legacy backend dials a single address. It must keep its rooms when that address moves from a dead node to a live node.
@@ -107,34 +51,6 @@ func TestBackendsDieUnderLoss(t *testing.T) {
 	l.waitForReplies()
 	w.heal()
 	l.verify()
-}
-
-// A node keeps its lease through a short pause. After a long pause it rejoins with a new lease.
-func TestPausedNode(t *testing.T) {
-	w := startScenario(t)
-	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
-	paused := w.randomNode()
-	lease := paused.Status().LeaseID
-	paused.Signal(syscall.SIGSTOP)
-	time.Sleep(3 * time.Second)
-	paused.Signal(syscall.SIGCONT)
-	l.waitForReplies()
-	if now := paused.Status().LeaseID; now != lease {
-		t.Errorf("a pause of 3s changed the lease from %d to %d", lease, now)
-	}
-	paused.Signal(syscall.SIGSTOP)
-	w.waitExpired(paused)
-	paused.Signal(syscall.SIGCONT)
-	w.waitRejoined(paused, lease)
-	l.verify()
-}
-
-// waitExpired waits until the other nodes report that n's lease has expired. It then sleeps, so that the fault outlasts the
-// lease.
-func (w *scenario) waitExpired(n *harness.Node) {
-	w.t.Helper()
-	w.nodes.Running(n).WaitAll("the lease to expire", func(other *harness.Node) bool { return other.Members()[n.Name].Status == "gone" })
-	time.Sleep(testenv.Scale(2*time.Second, 30*time.Second))
 }
 
 func (w *scenario) waitRejoined(n *harness.Node, oldLease uint64) {

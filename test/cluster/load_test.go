@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 type workloadConfig struct {
@@ -29,6 +30,7 @@ type workloadConfig struct {
 	hosts        harness.Cluster // nodes whose hosts run the backends and players; defaults to all running nodes
 	sendInterval time.Duration   // interval between a player's messages; defaults to 100 ms
 	localTunnels bool            // each backend dials only the node on its own host
+	fewRequests  bool            // a tenth of the usual requests to the control plane
 	gameLoops    bool
 	roomsMayMove bool
 	killsNodes   bool
@@ -43,8 +45,9 @@ type workload struct {
 	backends []*harness.Process
 	players  map[string]player // keyed by user ID
 
-	lastKey      atomic.Uint32
-	stopRequests func()
+	playerProcesses []*harness.Process
+	lastKey         atomic.Uint32
+	stopRequests    func()
 }
 
 // startWorkload starts the workload that p describes, and waits until every player has received a reply.
@@ -104,22 +107,27 @@ func (l *workload) startPlayers(hosts harness.Cluster, rooms []string) {
 		groups[host], l.players[p.User] = append(groups[host], p), p
 	}
 	for i, players := range groups {
-		harness.StartRole(l.t, hosts[i].Host, "players", &playerGroup{l.app.ID, l.plan.sendInterval, players}, l.history.Add)
+		p := harness.StartRole(l.t, hosts[i].Host, "players", &playerGroup{l.app.ID, l.plan.sendInterval, players}, l.history.Add)
+		l.playerProcesses = append(l.playerProcesses, p)
 	}
 }
 
 // startRequests sends control-plane requests to random nodes until stopRequests is called.
 func (l *workload) startRequests() {
 	create := func(at *harness.Node, _ *rand.Rand) { l.createRoom(at) }
+	unit := time.Millisecond
+	if l.plan.fewRequests {
+		unit *= 10
+	}
 	l.stopRequests = harness.Go(l.t, func(ctx context.Context) {
 		var workers sync.WaitGroup
 		for i, worker := range []struct {
-			millis  time.Duration
+			pause   time.Duration
 			request func(*harness.Node, *rand.Rand)
 		}{{60, create}, {60, create}, {150, l.toggleApp}, {150, l.toggleApp}, {20, l.lookUpRoom}} {
 			random := rand.New(rand.NewPCG(l.seed, uint64(100+i)))
 			workers.Go(func() {
-				harness.Repeat(ctx, worker.millis*time.Millisecond, func(int) { worker.request(l.nodes[random.IntN(len(l.nodes))], random) })
+				harness.Repeat(ctx, worker.pause*unit, func(int) { worker.request(l.nodes[random.IntN(len(l.nodes))], random) })
 			})
 		}
 		workers.Wait()
@@ -188,11 +196,11 @@ func (l *workload) lookUpRoom(at *harness.Node, random *rand.Rand) {
 	l.record(e, err)
 }
 
-// toggledApps are created and deleted at random, and the history of each is checked for linearizability.
-var toggledApps = []harness.App{harness.NewApp("app-1"), harness.NewApp("app-2"), harness.NewApp("app-3")}
-
+// toggleApp creates or deletes one of three apps. The apps change every 30 s, because each unknown result in an app's history
+// slows the check for linearizability.
 func (l *workload) toggleApp(at *harness.Node, random *rand.Rand) {
-	app := toggledApps[random.IntN(len(toggledApps))]
+	name := fmt.Sprintf("app-%d-%d", time.Now().Unix()/30, random.IntN(3))
+	app := harness.App{Name: name, Secret: l.app.Secret + name, ID: wire.AppIDOf(l.app.Secret + name).String()}
 	e := event{At: time.Now().UnixNano(), Op: "list", Node: at.Name, Key: app.Name}
 	var err error
 	if random.IntN(2) == 0 {

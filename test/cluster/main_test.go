@@ -16,7 +16,9 @@ const legacy, native = harness.Legacy, harness.Native
 
 type event = harness.Event
 
-func TestMain(m *testing.M) { harness.Main(m, new(playerGroup), new(soakBackend), new(soakClients)) }
+func TestMain(m *testing.M) {
+	harness.Main(m, new(playerGroup), new(soakBackend), new(soakClients), new(storedBackend), new(steadyClients))
+}
 
 // scenario is a cluster of three nodes on a simulated network.
 type scenario struct {

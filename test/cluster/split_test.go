@@ -10,43 +10,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// The majority keeps serving requests while one node is isolated for longer than its lease. The isolated node fails its
-// health check, and rejoins the cluster when the partition heals.
-func TestIsolatedNodeRejoins(t *testing.T) {
-	w := startScenario(t)
-	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
-	alone := w.randomNode()
-	lease := alone.Status().LeaseID
-	w.net.Cut(alone.Host, w.net.Hosts...)
-	l.waitCreate(w.nodes.Running(alone)[0])
-	w.waitExpired(alone)
-	if alone.Ready() {
-		t.Error("the isolated node is still ready")
-	}
-	w.heal()
-	w.waitRejoined(alone, lease)
-	harness.WaitWithin(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
-	l.verify()
-}
-
-// All links are cut until the leases expire, so every node fails its health check. Once the links are restored, all players
-// receive replies again.
-func TestServiceResumesAfterAllLinksWereCut(t *testing.T) {
-	w := startScenario(t)
-	l := w.startWorkload(workloadConfig{backends: 3, players: 9, roomsMayMove: true})
-	for _, n := range w.nodes {
-		w.net.Cut(n.Host, w.net.Hosts...)
-	}
-	harness.WaitWithin(t, 20*time.Second, "all health checks to fail", func() bool { return !slices.ContainsFunc(w.nodes, (*harness.Node).Ready) })
-	time.Sleep(testenv.Scale(3*time.Second, time.Minute))
-	w.heal()
-	harness.WaitWithin(t, 30*time.Second, "all nodes to be live", w.nodes.AllLive)
-	for _, n := range w.nodes {
-		n.WaitReady()
-	}
-	l.verify()
-}
-
 // The link between two followers is cut. The leader must relay it, and the cluster status must report that. Sessions that use
 // the link must get replies during the cut, and the link must return to the direct path afterwards.
 func TestSessionsSurviveACutLink(t *testing.T) {

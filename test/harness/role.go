@@ -22,6 +22,7 @@ const roleVariable = "HARNESS_ROLE"
 type Event struct {
 	At                              int64 // Unix time in nanoseconds; all hosts share one clock
 	Op                              string
+	Began                           int64  `json:",omitempty"` // Unix time in nanoseconds at which an operation began that ended at At
 	Ret                             int64  `json:",omitempty"` // Unix time in nanoseconds at which the request returned
 	User, Room, Backend, Node, Addr string `json:",omitempty"`
 	N                               int    `json:",omitempty"` // a message number or a count

@@ -1,0 +1,272 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// losslessAnswers makes I3 reject every gap of a client that stays with one backend.
+const losslessAnswers = false
+
+// A group says how the current fault affects a client. A client belongs to the highest group that applies.
+type group int
+
+const (
+	bystander    group = iota
+	inRoom             // the victim is the room's backend or owner node, or the fault affects the whole cluster
+	atVictim           // the victim is the client's node
+	atSilentNode       // the client's node is paused or cut off, so the client may wait until the repair
+)
+
+var groupNames = [...]string{"other clients", "clients of affected rooms", "clients of the node", "clients of the silent node"}
+
+// checker applies the checks of docs/failover.md to a history, except for I4. It keeps only a summary, so a history may be of
+// any length. Each process's events must arrive in order, but those of different processes may overtake each other.
+type checker struct {
+	lossless bool // see losslessAnswers
+	mayDrop  bool // whether the node may drop and report a message, because two backends failed in a row
+	cloned   bool // whether two processes have one identity, and may therefore share an epoch
+
+	clients  map[string]*clientSummary
+	owners   map[string]string // the owner node of each attached backend
+	epochs   map[string]map[uint64]*epochSummary
+	leases   map[uint64]*leaseSummary
+	victims  map[string]bool // nodes
+	longest  map[group]time.Duration
+	timings  map[string][]time.Duration // one entry for each run
+	counts   map[string]int             // by Op
+	problems []string
+}
+
+type clientSummary struct {
+	room, node, backend string
+	group               group
+	epoch               uint64
+	moves               int     // changes of the epoch
+	last, answered      int     // number of the last answer, and of the highest
+	waiting             []int64 // send times of the messages after answered
+	answeredSentAt      int64
+	gap                 bool // whether a gap was reported since the last new answer
+	lost, acknowledged  int
+}
+
+type epochSummary struct {
+	process             string
+	first, last         int // numbers of the first and the last commit
+	since, lastCommitAt int64
+}
+
+type leaseSummary struct {
+	readyAt, expiredAt int64
+}
+
+func newChecker() *checker {
+	return &checker{
+		clients: map[string]*clientSummary{}, owners: map[string]string{}, epochs: map[string]map[uint64]*epochSummary{},
+		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, longest: map[group]time.Duration{},
+		timings: map[string][]time.Duration{}, counts: map[string]int{},
+	}
+}
+
+func entry[K comparable, V any](m map[K]*V, key K) *V {
+	if m[key] == nil {
+		m[key] = new(V)
+	}
+	return m[key]
+}
+
+func (k *checker) fail(check string, e event, format string, args ...any) {
+	k.problems = append(k.problems, fmt.Sprintf("%s at %s: ", check, e.Time().Format("15:04:05.000"))+fmt.Sprintf(format, args...))
+}
+
+func (k *checker) record(e event) {
+	k.counts[e.Op]++
+	if e.User != "" {
+		k.recordClient(entry(k.clients, e.User), e)
+		return
+	}
+	switch e.Op {
+	case "attached":
+		k.owners[e.Backend] = e.Node
+	case "detached", "killed":
+		delete(k.owners, e.Backend)
+	case "loaded", "commit":
+		k.recordEpoch(e)
+	case "ready", "expired":
+		k.checkLease(e)
+	case "victim":
+		k.recordVictim(e)
+	case "recovered":
+		for g, wait := range k.longest {
+			k.timings[groupNames[g]] = append(k.timings[groupNames[g]], wait)
+		}
+		fallthrough
+	case "prepared":
+		clear(k.longest)
+		clear(k.victims)
+		for _, c := range k.clients {
+			c.group = bystander
+		}
+	case "timed":
+		k.timings[e.Text] = append(k.timings[e.Text], time.Duration(e.At-e.Began))
+	}
+}
+
+// recordVictim sorts the clients into groups. A victim without a node and a backend is the whole cluster.
+func (k *checker) recordVictim(e event) {
+	if e.Node != "" {
+		k.victims[e.Node] = true
+	}
+	for _, c := range k.clients {
+		switch {
+		case e.Node != "" && c.node == e.Node:
+			c.group = max(c.group, group(e.N))
+		case e.Node != "" && k.owners[c.backend] == e.Node, e.Node == "" && cmp.Or(e.Backend, c.backend) == c.backend:
+			c.group = max(c.group, inRoom)
+		}
+	}
+}
+
+func (k *checker) recordClient(c *clientSummary, e event) {
+	c.room = e.Room
+	switch e.Op {
+	case "connected":
+		c.node = e.Node
+	case "disconnected":
+		if !k.victims[c.node] {
+			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
+		}
+		c.node = ""
+	case "sent":
+		c.waiting = append(c.waiting, e.At)
+	case "answer":
+		k.checkAnswer(c, e)
+	case "gap":
+		c.gap, c.lost = true, c.lost+e.Lost
+		if e.Lost > 0 && !k.mayDrop {
+			k.fail("I3", e, "%s has lost %d of its messages", e.User, e.Lost)
+		}
+	case "acknowledged":
+		c.acknowledged = e.N
+	case "failed":
+		k.fail("I3", e, "%s has failed: %s", e.User, e.Text)
+	}
+}
+
+func (k *checker) checkAnswer(c *clientSummary, e event) {
+	switch {
+	case e.Epoch < c.epoch:
+		k.fail("I1", e, "%s received an answer of epoch %d after one of epoch %d", e.User, e.Epoch, c.epoch)
+	case e.N > c.answered+len(c.waiting):
+		k.fail("I3", e, "%s received answer %d before it sent that message", e.User, e.N)
+		return
+	case k.cloned:
+	case e.Epoch == c.epoch && e.N <= c.last:
+		k.fail("I3", e, "%s received answer %d after answer %d of the same epoch", e.User, e.N, c.last)
+	case e.N > c.answered+1 && !c.gap:
+		k.fail("I3", e, "%s received answer %d after answer %d without a gap", e.User, e.N, c.answered)
+	case e.Epoch == c.epoch && c.gap && k.lossless && c.group != atSilentNode:
+		k.fail("I3", e, "%s had a gap before answer %d, although its room stayed on %s", e.User, e.N, e.Backend)
+	}
+	if e.Epoch != c.epoch {
+		c.moves++
+	}
+	if fresh := e.N - c.answered; fresh > 0 {
+		k.longest[c.group] = max(k.longest[c.group], time.Duration(e.At-c.waiting[0]))
+		c.answered, c.answeredSentAt, c.waiting = e.N, c.waiting[fresh-1], c.waiting[fresh:]
+	}
+	c.epoch, c.backend, c.last, c.gap = e.Epoch, e.Backend, e.N, false
+}
+
+func (k *checker) recordEpoch(e event) {
+	if k.epochs[e.Room] == nil {
+		k.epochs[e.Room] = map[uint64]*epochSummary{}
+	}
+	s := entry(k.epochs[e.Room], e.Epoch)
+	if s.process = cmp.Or(s.process, e.Key); s.process != e.Key && !k.cloned {
+		k.fail("I2", e, "two processes had room %s in epoch %d", e.Room, e.Epoch)
+	}
+	s.since = cmp.Or(s.since, e.At)
+	if e.Op == "commit" {
+		s.first, s.last, s.lastCommitAt = cmp.Or(s.first, e.N), e.N, e.Began
+	}
+}
+
+// checkCommits compares each epoch of a room with all later ones, by the numbers of the commits and by the clock.
+func (k *checker) checkCommits() {
+	for room, epochs := range k.epochs {
+		var before epochSummary
+		for _, epoch := range slices.Sorted(maps.Keys(epochs)) {
+			s := epochs[epoch]
+			if s.first != 0 && s.first <= before.last || s.since < before.lastCommitAt {
+				k.fail("I2", event{At: s.since}, "room %s has accepted a commit of an older epoch after epoch %d began", room, epoch)
+			}
+			before.last, before.lastCommitAt = max(before.last, s.last), max(before.lastCommitAt, s.lastCommitAt)
+		}
+	}
+}
+
+// checkStored compares the final content of a room with the acknowledged messages.
+func (k *checker) checkStored(room string, content roomContent) {
+	now := event{At: time.Now().UnixNano()}
+	for user, c := range k.clients {
+		if c.room != room {
+			continue
+		}
+		stored, last := 0, 0
+		for _, run := range content[user] {
+			if run[0] <= last {
+				k.fail("I3", now, "room %s has applied message %d of %s after message %d", room, run[0], user, last)
+			}
+			stored, last = stored+run[1]-run[0]+1, run[1]
+		}
+		if c.acknowledged == 0 || stored+c.lost < c.acknowledged || last > c.acknowledged {
+			k.fail("I3", now, "room %s has the messages %v of %s, but %d were acknowledged and %d reported as lost", room, content[user], user, c.acknowledged, c.lost)
+		}
+	}
+}
+
+// checkLease rejects a node that is ready under a lease after another node has seen the end of that lease.
+func (k *checker) checkLease(e event) {
+	s := entry(k.leases, e.Epoch)
+	if e.Op == "ready" {
+		s.readyAt = e.Began
+	} else {
+		s.expiredAt = cmp.Or(s.expiredAt, e.At)
+	}
+	if s.expiredAt != 0 && s.readyAt > s.expiredAt {
+		k.fail("I6", e, "%s was ready %v after its lease %d had expired", e.Node, time.Duration(s.readyAt-s.expiredAt), e.Epoch)
+	}
+}
+
+// percentile returns the smallest value that is at least as large as p percent of the values.
+func percentile(values []time.Duration, p int) time.Duration {
+	return slices.Sorted(slices.Values(values))[(len(values)*p+99)/100-1]
+}
+
+// checkTimes compares the 99th percentile of each timing with its limit, if it has one.
+func (k *checker) checkTimes(limits map[string]time.Duration) {
+	for name, values := range k.timings {
+		if limit, p99 := limits[name], percentile(values, 99); limit != 0 && p99 > limit {
+			k.fail("I5", event{At: time.Now().UnixNano()}, "%s: p99 is %v, want at most %v", name, p99.Round(time.Millisecond), limit)
+		}
+	}
+}
+
+// resources are summed over all nodes, because a leader needs more than a follower.
+type resources struct {
+	goroutines, files int
+	serving           int // goroutines of clients, rooms and tunnels
+}
+
+// checkReleased allows for the links and pooled connections between nodes, which stay open after their first use.
+func (now resources) checkReleased(before resources, nodes int) error {
+	pairs := nodes * (nodes - 1)
+	if now.serving > before.serving || now.goroutines > before.goroutines+20*pairs || now.files > before.files+10*pairs {
+		return fmt.Errorf("I7: the idle nodes had %+v before the load, and have %+v after it", before, now)
+	}
+	return nil
+}

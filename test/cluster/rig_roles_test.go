@@ -1,0 +1,189 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	cryptorand "crypto/rand"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+// roomContent lists the numbers that a room has applied, for each user and in order. Each entry is the first and the last of
+// consecutive numbers, so a user without a missing or repeated message has one entry.
+type roomContent map[string][][2]int
+
+func (c roomContent) apply(user string, n int) {
+	if runs := c[user]; len(runs) > 0 && runs[len(runs)-1][1] == n-1 {
+		runs[len(runs)-1][1] = n
+	} else {
+		c[user] = append(runs, [2]int{n, n})
+	}
+}
+
+// storedBackend is a backend process that keeps a roomContent for each room in a shared directory. It answers each message
+// with the message's number, the room's epoch and its own name. After SIGUSR1, it stops itself in the middle of its next commit.
+type storedBackend struct {
+	Name, Secret, Dir string
+	Addrs             []string
+	Identity          [16]byte // the random value by which nodes recognize a backend process
+}
+
+func (b *storedBackend) emit(e event) {
+	e.Backend, e.Key = b.Name, strconv.Itoa(os.Getpid())
+	harness.Emit(e)
+}
+
+func (b *storedBackend) Run() error {
+	dir := recordingDir{store.Dir(b.Dir), b, make(chan os.Signal, 1)}
+	signal.Notify(dir.pause, syscall.SIGUSR1)
+	system := cryptorand.Reader
+	cryptorand.Reader = bytes.NewReader(b.Identity[:]) // NewBackend reads its identity from here
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: b.Addrs, InOrder: true, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Store: dir,
+		OnAttached: func(addr string) { b.emit(event{Op: "attached", Addr: addr}) },
+		OnDetached: func(err error) { b.emit(event{Op: "detached", Text: fmt.Sprint(err)}) },
+	}, sdk.Handlers{
+		NewRoom: func(r *sdk.Room, _ string, _ []byte) error { r.Data = roomContent{}; return nil },
+		Load: func(r *sdk.Room) error {
+			b.emit(event{Op: "loaded", Room: r.ID().String(), Epoch: uint64(r.Epoch())})
+			content := roomContent{}
+			r.Data = content
+			return json.Unmarshal(r.Saved(), &content)
+		},
+		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
+			number, padding, _ := strings.Cut(string(data), " ")
+			n, _ := strconv.Atoi(number)
+			r.Data.(roomContent).apply(from.User(), n)
+			from.Send(fmt.Appendf(nil, "%d %d %s %s", n, uint64(r.Epoch()), b.Name, padding))
+		},
+		Save: func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
+		Gone: func(r *sdk.Room) { b.emit(event{Op: "gone", Room: r.ID().String()}) },
+	})
+	cryptorand.Reader = system
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	return backend.Run(ctx)
+}
+
+// recordingDir emits an event for each commit. docs/adr/0014-fenced-store.md has the format of the records.
+type recordingDir struct {
+	store.Dir
+	backend *storedBackend
+	pause   chan os.Signal
+}
+
+func (d recordingDir) Create(ctx context.Context, folder, name string, data []byte) error {
+	const kindState = 2
+	if data[4] != kindState {
+		return d.Dir.Create(ctx, folder, name, data)
+	}
+	select {
+	case <-d.pause:
+		resumed := make(chan os.Signal, 1)
+		signal.Notify(resumed, syscall.SIGCONT)
+		d.backend.emit(event{Op: "paused"})
+		syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+		<-resumed
+	default:
+	}
+	e := event{Op: "commit", Room: strings.TrimPrefix(folder, "room-"), Epoch: binary.BigEndian.Uint64(data[5:]), Began: time.Now().UnixNano()}
+	e.N, _ = strconv.Atoi(name)
+	err := d.Dir.Create(ctx, folder, name, data)
+	if errors.Is(err, fs.ErrExist) {
+		e.Op = "fenced"
+	} else if err != nil {
+		return err
+	}
+	d.backend.emit(e)
+	return err
+}
+
+// steadyClients is a process with SDK clients that send numbered messages. After SIGUSR1, each client waits until all its
+// messages are acknowledged, and leaves.
+type steadyClients struct {
+	App, Secret string
+	Clients     int
+	Rooms       []string
+	Hosts       []string // IP addresses of the nodes
+	Pace        time.Duration
+}
+
+func (g *steadyClients) Run() error {
+	sending, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
+	defer stop()
+	var all sync.WaitGroup
+	for i := range g.Clients {
+		p := player{User: fmt.Sprint("client-", i+1), Room: g.Rooms[i%len(g.Rooms)]}
+		for k := range g.Hosts { // the clients of a room start at different nodes
+			host := g.Hosts[(i%len(g.Rooms)+i/len(g.Rooms)+k)%len(g.Hosts)]
+			p.Addrs = append(p.Addrs, []string{"ws://" + host + ":8080", "tcp://" + host + ":7148"}[i%2])
+		}
+		all.Go(func() {
+			time.Sleep(g.Pace * time.Duration(i) / time.Duration(g.Clients))
+			if err := g.runClient(sending, p); err != nil {
+				p.emit(event{Op: "failed", Text: err.Error()})
+			}
+		})
+	}
+	all.Wait()
+	return nil
+}
+
+func (g *steadyClients) runClient(sending context.Context, p player) error {
+	token, err := sdk.IssueToken(sdk.Secret(g.Secret), sdk.UserToken{User: p.User, Lifetime: 23 * time.Hour})
+	if err != nil {
+		return err
+	}
+	client, err := sdk.NewClient(sdk.ClientConfig{
+		Addrs: p.Addrs, InOrder: true, App: g.App, Room: p.Room, Token: token,
+		OnConnected:    func(c sdk.Connected) { p.emit(event{Op: "connected", Addr: c.Addr}) },
+		OnDisconnected: func(err error) { p.emit(event{Op: "disconnected", Text: fmt.Sprint(err)}) },
+		OnGap:          func(gap sdk.Gap) { p.emit(event{Op: "gap", Lost: gap.Lost}) },
+		OnMessage: func(data []byte) {
+			e := event{Op: "answer"}
+			if _, err := fmt.Sscan(string(data), &e.N, &e.Epoch, &e.Backend); err != nil {
+				e = event{Op: "failed", Text: fmt.Sprintf("unexpected message %.80q", data)}
+			}
+			p.emit(e)
+		},
+	})
+	if err != nil {
+		return err
+	}
+	running, leave := context.WithCancel(context.Background())
+	ended := make(chan error)
+	go func() { ended <- client.Run(running) }()
+	sent := 0
+	for tick := time.Tick(g.Pace); err == nil && sending.Err() == nil; <-tick {
+		sent++
+		padding := 50
+		if rand.IntN(20) == 0 {
+			padding = 4000 // several packets
+		}
+		p.emit(event{Op: "sent", N: sent})
+		err = client.Send(fmt.Appendf(nil, "%d %*s", sent, padding, ""))
+	}
+	if err = errors.Join(err, client.Flush(running)); err == nil {
+		p.emit(event{Op: "acknowledged", N: sent})
+	}
+	leave()
+	return errors.Join(err, <-ended)
+}

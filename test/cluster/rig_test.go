@@ -1,0 +1,369 @@
+package cluster
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// rig runs one entry of the table of scenarios. It has three storedBackends and one process of steadyClients, each on its own
+// host. A small workload of another app provides the history of the control plane.
+type rig struct {
+	*scenario
+	spec    faultScenario
+	control *workload
+	app     harness.App
+	dir     string // the store
+	rooms   []string
+	size    int // number of clients
+
+	backends map[string]backendProcess
+	clients  *harness.Process
+	idle     resources
+	limits   map[string]time.Duration
+
+	run       int // counts from 0
+	began     time.Time
+	before    map[string]clientSummary // the clients when the run began
+	hadEffect bool
+
+	mu      sync.Mutex
+	checker *checker
+	history *bufio.Writer
+}
+
+type backendProcess struct {
+	*harness.Process
+	role *storedBackend
+}
+
+var backendNames = []string{"b1", "b2", "b3"}
+
+func runScenario(t *testing.T, spec faultScenario) {
+	hosts := oneRegion
+	if spec.nonVoter {
+		hosts = append(slices.Clone(hosts), "n4:us")
+	}
+	r := &rig{
+		scenario: newScenario(t, hosts, "b1", "b2", "b3", "clients", "spare:us"), spec: spec, app: harness.NewApp("stored"),
+		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
+	}
+	r.checker.lossless, r.checker.mayDrop, r.checker.cloned = losslessAnswers && !spec.mayGap, spec.mayDrop, spec.cloned
+	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
+	r.start()
+	runs := setting(t, "TRUNKLINE_RUNS", testenv.Scale(cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
+	var until time.Time
+	if spec.timed {
+		runs, until = 1, time.Now().Add(setting(t, "TRUNKLINE_SOAK_TIME", 2*time.Minute, time.ParseDuration))
+	} else if spec.once {
+		runs = 1
+	}
+	for ; (r.run < runs || time.Now().Before(until)) && !t.Failed(); r.run++ {
+		r.runOnce()
+	}
+	r.finish()
+}
+
+// setting returns the value of an environment variable, or fallback if it is empty.
+func setting[T any](t *testing.T, name string, fallback T, parse func(string) (T, error)) T {
+	if os.Getenv(name) == "" {
+		return fallback
+	}
+	value, err := parse(os.Getenv(name))
+	if err != nil {
+		t.Fatalf("invalid %s: %v", name, err)
+	}
+	return value
+}
+
+func (r *rig) start() {
+	t := r.t
+	r.openHistory()
+	// A store in memory keeps the backends' commits from delaying the disks of the nodes.
+	var err error
+	r.dir, err = os.MkdirTemp("/dev/shm", "trunkline-store-")
+	harness.Check(t, err)
+	t.Cleanup(func() { os.RemoveAll(r.dir) })
+	if r.spec.prepare != nil {
+		r.spec.prepare(r)
+	}
+	r.nodes.AddFlags("--pprof", "--drain", "10s")
+	if r.spec.keepsEpochs { // CI may be too busy for a backend to reconnect within the default grace period
+		r.nodes.AddFlags("--grace", testenv.Scale("5s", "1s"))
+	}
+	r.nodes.Start()
+	r.waitHealthy()
+	r.idle = r.resources()
+	for _, name := range backendNames {
+		r.startBackend(name)
+	}
+	r.nodes.WaitAll("all backends to register", func(n *harness.Node) bool { return len(n.Backends(r.app)) == len(backendNames) })
+	for token := r.app.IssueToken(t, r.nodes[0], "creator"); len(r.rooms) < max(6, r.size/4); {
+		r.rooms = append(r.rooms, r.app.CreateRoom(t, r.nodes[0], token, nil))
+	}
+	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms}
+	g.Pace = max(100*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
+	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
+		g.Hosts = append(g.Hosts, n.IP)
+	}
+	r.clients = harness.StartRole(t, r.net.Host("clients"), "clients", g, r.record)
+	r.control = r.startWorkload(workloadConfig{
+		backends: 1, players: 3, hosts: harness.Cluster{{Host: r.net.Host("clients")}},
+		sendInterval: 250 * time.Millisecond, fewRequests: true, roomsMayMove: true,
+	})
+	for _, n := range r.nodes {
+		r.watchLeases(n)
+	}
+	r.waitRecovered()
+	r.record(event{Op: "prepared"})
+}
+
+// nodesFor returns all nodes, or all but the first leader.
+func (r *rig) nodesFor(followers bool) harness.Cluster {
+	if followers {
+		return r.nodes[1:]
+	}
+	return r.nodes
+}
+
+func (r *rig) openHistory() {
+	path := harness.LogPath(r.t, "messages.jsonl")
+	file, err := os.Create(path)
+	harness.Check(r.t, err)
+	r.history = bufio.NewWriter(file)
+	r.t.Cleanup(func() { // runs after the processes have ended
+		r.reportProblems()
+		r.history.Flush()
+		file.Close()
+		if r.t.Failed() {
+			r.t.Logf("the history is in %s, if TRUNKLINE_LOGS is set", path)
+		} else {
+			os.Remove(path)
+		}
+	})
+}
+
+func (r *rig) record(e event) {
+	e.At = cmp.Or(e.At, time.Now().UnixNano())
+	if _, rest, ok := strings.Cut(e.Addr, "10.77."); ok { // the last byte of a node's address is its number
+		e.Node = "n" + rest[strings.Index(rest, ".")+1:strings.Index(rest, ":")]
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_ = json.NewEncoder(r.history).Encode(e)
+	r.checker.record(e)
+}
+
+// query calls f with the checker locked.
+func query[T any](r *rig, f func(*checker) T) T {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return f(r.checker)
+}
+
+func (r *rig) count(op string) int { return query(r, func(k *checker) int { return k.counts[op] }) }
+
+func (r *rig) clientSummaries() map[string]clientSummary {
+	return query(r, func(k *checker) map[string]clientSummary {
+		all := map[string]clientSummary{}
+		for user, c := range k.clients {
+			all[user] = *c
+		}
+		return all
+	})
+}
+
+func (r *rig) reportProblems() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, problem := range r.checker.problems[:min(len(r.checker.problems), 20)] {
+		r.t.Error(problem)
+	}
+	r.checker.problems = nil
+}
+
+func (r *rig) startBackend(name string) {
+	addrs := r.nodesFor(r.spec.tunnelsAtFollowers).TunnelAddrs()
+	first := slices.Index(backendNames, name) % len(addrs)
+	b := &storedBackend{Name: name, Secret: r.app.Secret, Dir: r.dir, Addrs: slices.Concat(addrs[first:], addrs[:first])}
+	rand.Read(b.Identity[:])
+	r.backends[name] = backendProcess{harness.StartRole(r.t, r.net.Host(name), name, b, r.record), b}
+}
+
+// watchLeases records under which lease a node is ready, and which leases it has seen end.
+func (r *rig) watchLeases(n *harness.Node) {
+	api, open := n.AdminAPI(), map[uint64]string{}
+	harness.RunEvery(r.t, 500*time.Millisecond, func(int) {
+		ctx, cancel := context.WithTimeout(r.t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		status, err := api.Status(ctx)
+		if err != nil || !status.Ready {
+			clear(open) // a starting node may list an old table
+			return
+		}
+		r.record(event{Op: "ready", Node: n.Name, Epoch: status.LeaseID, Began: began.UnixNano()})
+		members, err := api.Members(ctx)
+		if err != nil {
+			return
+		}
+		before := open
+		open = map[uint64]string{}
+		for _, m := range members {
+			if m.LeaseID != 0 && (m.Status == "live" || m.Status == "suspect") {
+				open[m.LeaseID] = m.NodeID
+			}
+		}
+		for lease, node := range before {
+			if open[lease] == "" {
+				r.record(event{Op: "expired", Node: node, Epoch: lease})
+			}
+		}
+	})
+}
+
+func (r *rig) runOnce() {
+	time.Sleep(r.between(0, 500*time.Millisecond)) // vary the fault's position among heartbeats and renewals
+	r.before, r.began, r.hadEffect = r.clientSummaries(), time.Now(), false
+	r.record(event{Op: "run", N: r.run})
+	r.spec.run(r)
+	r.waitRecovered()
+	r.record(event{Op: "recovered"})
+	if !r.hadEffect {
+		r.t.Error("the scenario did not check that its fault had an effect")
+	}
+	if r.spec.keepsEpochs && r.mostMoves() > 0 {
+		r.t.Errorf("a room has moved in run %d", r.run)
+	}
+	r.reportProblems()
+}
+
+// waitHealthy waits until all nodes are ready and live, and three are voters.
+func (r *rig) waitHealthy() {
+	r.t.Helper()
+	for _, n := range r.nodes {
+		n.WaitReady()
+	}
+	harness.WaitFor(r.t, "all nodes to be live", r.nodes.AllLive)
+	r.nodes.WaitAll("three voters", func(n *harness.Node) bool {
+		return len(slices.DeleteFunc(n.Peers().Peers, func(p admin.Peer) bool { return !p.Voter })) == 3
+	})
+}
+
+func (r *rig) waitRecovered() {
+	r.t.Helper()
+	r.waitHealthy()
+	harness.WaitFor(r.t, "all backends to attach", func() bool {
+		return query(r, func(k *checker) int { return len(k.owners) }) == len(backendNames)
+	})
+	r.waitAnswersUpTo(atSilentNode)
+}
+
+// waitAnswers waits until each client has an answer to a new message, except for the clients of silent nodes.
+func (r *rig) waitAnswers() {
+	r.t.Helper()
+	r.waitAnswersUpTo(atVictim)
+}
+
+func (r *rig) waitAnswersUpTo(last group) {
+	r.t.Helper()
+	since := time.Now().UnixNano()
+	harness.Retry(r.t, harness.Timeout, func() error {
+		return query(r, func(k *checker) error {
+			for user, c := range k.clients {
+				if c.group <= last && c.answeredSentAt < since {
+					return fmt.Errorf("%s in room %s at node %q waits for answer %d in run %d", user, c.room, c.node, c.answered+1, r.run)
+				}
+			}
+			if len(k.clients) < r.size {
+				return fmt.Errorf("only %d clients have started", len(k.clients))
+			}
+			return nil
+		})
+	})
+}
+
+var servingPackages = regexp.MustCompile(`trunkline/(tunnel|edge/(client|room|owner))\.`)
+
+func (r *rig) resources() (sum resources) {
+	for _, n := range r.nodes {
+		sum.goroutines += int(n.Metric("go_goroutines"))
+		sum.files += int(n.Metric("process_open_fds"))
+		status, dump := n.Do(http.MethodGet, "http://"+n.Admin+"/debug/pprof/goroutine?debug=2", nil, "")
+		if status != http.StatusOK {
+			r.t.Fatalf("list the goroutines of %s: status %d", n.Name, status)
+		}
+		for stack := range strings.SplitSeq(dump, "\n\n") {
+			if servingPackages.MatchString(stack) {
+				sum.serving++
+			}
+		}
+	}
+	return sum
+}
+
+// finish stops the load and runs the checks that need the whole history.
+func (r *rig) finish() {
+	t := r.t
+	r.control.verify()
+	r.clients.Signal(syscall.SIGUSR1)
+	harness.Check(t, r.clients.Wait())
+	for _, b := range r.backends {
+		b.Kill() // a last commit could hide a message that was acknowledged too early
+	}
+	for _, p := range slices.Concat(r.control.backends, r.control.playerProcesses) {
+		p.Kill()
+	}
+	r.checkHistory()
+	harness.Retry(t, harness.Timeout, func() error { return r.resources().checkReleased(r.idle, len(r.nodes)) })
+	t.Logf("%d runs, %d clients, %d messages, %d commits, %d gaps, %d disconnects; idle nodes before and after: %+v, %+v",
+		r.run, r.size, r.count("sent"), r.count("commit"), r.count("gap"), r.count("disconnected"), r.idle, r.resources())
+}
+
+func (r *rig) checkHistory() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	k := r.checker
+	for _, room := range r.rooms {
+		id, err := strconv.ParseUint(room, 36, 64)
+		harness.Check(r.t, err)
+		_, state, err := store.Open(r.t.Context(), store.Dir(r.dir), wire.RoomID(id), math.MaxUint64)
+		harness.Check(r.t, err)
+		var content roomContent
+		harness.Check(r.t, json.Unmarshal(state.Content, &content))
+		k.checkStored(room, content)
+	}
+	k.checkCommits()
+	if os.Getenv("TRUNKLINE_LIMITS") != "" {
+		k.checkTimes(r.limits)
+	}
+	for _, name := range slices.Sorted(maps.Keys(k.timings)) {
+		v, limit := k.timings[name], "none"
+		if r.limits[name] != 0 {
+			limit = r.limits[name].String()
+		}
+		r.t.Logf("time: %s | %s | %d runs | p50 %.2f s | p99 %.2f s | max %.2f s | limit %s",
+			r.spec.name, name, len(v), percentile(v, 50).Seconds(), percentile(v, 99).Seconds(), slices.Max(v).Seconds(), limit)
+	}
+}

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+// faultScenario is one fault under load. docs/failover.md lists all of them, and explains the checks.
+type faultScenario struct {
+	name    string
+	run     func(*rig)    // injects the fault, proves its effect and repairs it
+	prepare func(*rig)    // if set, runs before the nodes start
+	limit   time.Duration // longest wait of an affected client for an answer, if there is a target
+
+	short           bool // whether CI runs the scenario
+	runs, shortRuns int  // default number of runs in one cluster, if not 1
+	once            bool // the fault cannot be repeated
+	timed           bool // the runs continue for TRUNKLINE_SOAK_TIME
+
+	keepsEpochs bool // no room may move
+	mayGap      bool // a client may be away for so long that its backend ends the session
+	mayDrop     bool // see checker.mayDrop
+	cloned      bool // see checker.cloned
+
+	nonVoter                               bool // the cluster has a fourth node
+	tunnelsAtFollowers, clientsAtFollowers bool // they avoid the first leader, so that the victim is a follower
+}
+
+// The limits of I5, for voters in one region and the default flags.
+const (
+	bystanderLimit     = 500 * time.Millisecond
+	drainLimit         = 500 * time.Millisecond
+	reconnectLimit     = 1500 * time.Millisecond
+	crashLimit         = time.Second + 600*time.Millisecond // the grace period comes first
+	electionLimit      = 3 * time.Second
+	silentOwnerLimit   = 3500 * time.Millisecond
+	silentBackendLimit = 5500 * time.Millisecond
+	partitionLimit     = 8500 * time.Millisecond
+)
+
+var scenarios = []faultScenario{
+	{name: "F01_KilledBackendLosesNothing", run: killBackend, limit: crashLimit, short: true},
+	{name: "F02_BackendKeepsItsRoomsThroughAShortPause", run: pauseBackendBriefly, limit: time.Second + bystanderLimit, keepsEpochs: true},
+	{name: "F03_PausedBackendLosesItsRooms", run: pauseBackendForLong, limit: silentBackendLimit},
+	{name: "F04_CommitOfAPausedBackendIsRejected", run: pauseBackendInACommit, limit: silentBackendLimit, short: true},
+	{name: "F05_RoomsOutliveTheirOwnerNode", run: killOwner, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true},
+	{name: "F06_NodeKeepsItsLeaseThroughAShortPause", run: pauseOwnerBriefly, limit: silentOwnerLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true},
+	{name: "F06_BackendsLeaveAPausedNode", run: pauseOwnerForLong, limit: silentOwnerLimit, keepsEpochs: true, tunnelsAtFollowers: true, short: true},
+	{name: "F07_LeadersDieInARow", run: killLeader, limit: electionLimit + reconnectLimit, keepsEpochs: true, runs: 20, shortRuns: 3, short: true},
+	{name: "F08_LeaderWithoutVotersRenewsNoLease", run: cutLeaderFromVoters, limit: electionLimit + partitionLimit, nonVoter: true},
+	{name: "F09_RoomsLeaveTheMinority", run: partitionFollower, limit: partitionLimit, short: true},
+	{name: "F09_RoomsLeaveAMinorityWithTheLeader", run: partitionLeader, limit: electionLimit + partitionLimit},
+	{name: "F10_ServiceResumesAfterAllLinksWereCut", run: cutAllLinks, mayGap: true, short: true},
+	{name: "F11_NodeThatCannotSendLosesItsLease", run: cutOneWay(true), limit: partitionLimit, tunnelsAtFollowers: true},
+	{name: "F11_NodeThatCannotReceiveLosesItsLease", run: cutOneWay(false), limit: partitionLimit, tunnelsAtFollowers: true},
+	{name: "F12_FlappingLinksMoveFewRooms", run: flapLinks},
+	{name: "F13_PacketLossExpiresNoLease", run: losePackets},
+	{name: "F14_RemovedVoterRejoinsAsANewServer", run: removeIsolatedVoter, limit: partitionLimit},
+	{name: "F15_OutdatedNonVoterReachesNoOldBackend", run: outdateNonVoter, nonVoter: true, once: true},
+	{name: "F16_SlowSnapshotCausesNoElection", run: installSnapshotSlowly, keepsEpochs: true, once: true},
+	{name: "F17_LeaderWithAHangingDiskIsReplaced", run: hangLeadersDisk},
+	{name: "F17_LeaderExitsAfterADiskError", run: failLeadersDisk, limit: electionLimit + reconnectLimit},
+	{name: "F17_SlowDiskExpiresNoLease", run: slowLeadersDisk, keepsEpochs: true},
+	{name: "F18_LeaderWithAFullDiskIsReplaced", run: fillLeadersDisk, prepare: mountSmallDisk, once: true, short: true},
+	{name: "F19_TunnelResetsMoveNoRoom", run: resetTunnel, limit: reconnectLimit, keepsEpochs: true, runs: 200, shortRuns: 5, short: true},
+	{name: "F20_ClonedBackendLosesNoStoredMessage", run: cloneBackend, mayDrop: true, cloned: true},
+	{name: "F21_NodeWithOtherClocksStopsInTime", run: partitionWithOtherClocks, prepare: offsetClocks, limit: partitionLimit},
+	{name: "F22_StarvedNodesKeepTheirLeases", run: starveNodes, tunnelsAtFollowers: true},
+	{name: "F23_NodesDrainInTurn", run: drainNode, limit: drainLimit, keepsEpochs: true, runs: 3},
+	{name: "F23_BackendsDrainInTurn", run: drainBackend, limit: drainLimit, runs: 3, shortRuns: 3, short: true},
+	// F24 is TestUpgradeAndBackLosesNoMessage.
+	{name: "F25_VoterRejoinsAtANewAddress", run: changeAddress, once: true, short: true},
+	{name: "F26_AllNodesDieAtOnce", run: killAllNodes, mayGap: true, runs: 5, short: true},
+	{name: "F27_RecoveredClusterContinuesWithHigherEpochs", run: recoverCluster, mayGap: true, once: true, short: true},
+	{name: "F28_SlowPeersDelayNoOtherClient", run: stallPeers, keepsEpochs: true, once: true},
+	{name: "F29_ClientsOutliveTheirNode", run: killClientNode, limit: reconnectLimit, keepsEpochs: true, clientsAtFollowers: true, short: true},
+	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
+	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
+	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
+	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, timed: true},
+}
+
+func TestScenarios(t *testing.T) {
+	t.Parallel()
+	for _, spec := range scenarios {
+		if spec.short || os.Getenv("TRUNKLINE_ALL_SCENARIOS") != "" {
+			t.Run(spec.name, func(t *testing.T) { runScenario(t, spec) })
+		}
+	}
+}
+
+func TestEveryScenarioIsDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/failover.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, spec := range scenarios {
+		if !strings.Contains(string(page), "`"+spec.name+"`") {
+			t.Errorf("docs/failover.md does not list %s", spec.name)
+		}
+	}
+}
