@@ -43,16 +43,19 @@ func (r *rig) timed(name string, limit time.Duration, wait func()) {
 	r.record(event{Op: "timed", Text: name, Began: began.UnixNano()})
 }
 
-// busiest returns the name that most clients have.
+// busiest returns the name that most clients have. It waits while all names are empty.
 func (r *rig) busiest(nameOf func(*checker, *clientSummary) string) string {
-	return query(r, func(k *checker) string {
-		counts := map[string]int{}
-		for _, c := range k.clients {
-			counts[nameOf(k, c)]++
-		}
-		delete(counts, "")
-		return slices.MaxFunc(slices.Sorted(maps.Keys(counts)), func(a, b string) int { return counts[a] - counts[b] })
+	counts := map[string]int{}
+	harness.WaitFor(r.t, "a victim", func() bool {
+		return query(r, func(k *checker) bool {
+			for _, c := range k.clients {
+				counts[nameOf(k, c)]++
+			}
+			delete(counts, "")
+			return len(counts) > 0
+		})
 	})
+	return slices.MaxFunc(slices.Sorted(maps.Keys(counts)), func(a, b string) int { return counts[a] - counts[b] })
 }
 
 func (r *rig) busiestBackend() string {

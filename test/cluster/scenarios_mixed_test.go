@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -118,7 +119,8 @@ var randomFaults = map[string]func(r *rig, n *harness.Node, backend string) (rep
 		r.net.CutOneWay(n.Host, other.Host)
 		return r.net.Heal
 	},
-	"reset clients": func(r *rig, n *harness.Node, _ string) func() {
+	"reset clients": func(r *rig, _ *harness.Node, _ string) func() {
+		n := r.nodes.NodeByName(query(r, func(k *checker) string { return cmp.Or(k.clients["client-1"].node, "n1") }))
 		r.affectNode(n, atVictim)
 		r.net.Reset(r.net.Host("clients"), n.Host)
 		return r.net.Heal
@@ -148,5 +150,7 @@ func injectRandomFaults(r *rig) {
 		time.Sleep(r.between(0, time.Second))
 	}
 	r.waitRecovered()
-	r.hadEffect = activity() > before || r.longestWait() > 500*time.Millisecond
+	r.waitEffect("a dropped packet, a new connection, a move or a delay", func() bool {
+		return activity() > before || r.longestWait() > 500*time.Millisecond
+	})
 }

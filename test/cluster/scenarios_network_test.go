@@ -178,7 +178,7 @@ func (r *rig) resetTunnels(backend string, n *harness.Node) (repair func()) {
 
 func resetTunnel(r *rig) {
 	backend := r.busiestBackend()
-	owner := r.ownerOf(backend)
+	owner := r.nodes.NodeByName(r.busiest(func(k *checker, _ *clientSummary) string { return k.owners[backend] }))
 	heal := r.resetTunnels(backend, owner)
 	r.waitEffect("a tunnel to another node", func() bool { return !slices.Contains([]*harness.Node{nil, owner}, r.ownerOf(backend)) })
 	heal()
