@@ -124,13 +124,15 @@ func installSnapshotSlowly(r *rig) {
 	defer r.keepLeases(r.nodes...)()
 	leader, all := r.nodes.WaitLeader(), r.nodes[:3:3]
 	all.Add(harness.NewServeOn(r.t, r.net.Host("spare")))
-	late, term, waitDrops := all[3], leader.Peers().Term, r.expectDrops()
+	late, term, began := all[3], leader.Peers().Term, time.Now()
 	r.net.LimitRate(leader.Host, late.Host, 20e6/8)
 	late.Launch()
-	waitDrops()
+	r.waitEffect("a snapshot arrives", func() bool { return len(raftFiles(late, "snapshots/*/state.bin")) > 0 })
 	r.control.waitCreate(leader)
-	r.timed("join", 0, late.WaitReady)
-	r.waitEffect("the new node has a snapshot", func() bool { return len(raftFiles(late, "snapshots/*/state.bin")) > 0 })
+	late.WaitReady()
+	if took := time.Since(began); took < 5*time.Second {
+		r.t.Errorf("the node joined in %v, so the rate limit had no effect", took)
+	}
 	if now := leader.Peers().Term; now != term {
 		r.t.Errorf("term %d became %d", term, now)
 	}
