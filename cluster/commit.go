@@ -248,11 +248,11 @@ func (l *Leader) tickLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if pending := l.granter.takePending(); announce || len(pending) > 0 {
+		if pending := l.granter.TakePending(); announce || len(pending) > 0 {
 			ctx, cancel := context.WithTimeout(ctx, tickTimeout)
 			_, err := l.replica().CommitNoop(ctx)
 			cancel()
-			resolveRenewals(pending, err == nil)
+			ResolveRenewals(pending, err == nil)
 		}
 	}
 }

@@ -49,15 +49,15 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 	start := time.Unix(0, 0)
 	for _, late := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second} {
 		var h leaseHolder
-		var g leaseGranter
-		g.startTerm(leases(1), start)
+		var g LeaseGranter
+		g.StartTerm(leases(1), start)
 		sent := start.Add(10 * time.Second)
 		received := sent.Add(late)
 		r := g.recordRenewal(renewRequest{Lease: 1}, received)
 		if r == nil {
 			t.Fatal("the leader rejected a renewal")
 		}
-		resolveRenewals(g.takePending(), true)
+		ResolveRenewals(g.TakePending(), true)
 		if !<-r {
 			t.Fatal("the renewal was not granted")
 		}
@@ -69,10 +69,10 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 		}
 		// Assume the worst drift: the leader's clock runs 1% fast, and the holder's clock runs 1% slow.
 		end := sent.Add(until.Sub(sent) * 102 / 100)
-		if over := g.markOverdue(leases(1), end, times.ExpireAfter); len(over) > 0 {
+		if over := g.MarkOverdue(leases(1), end, times.ExpireAfter); len(over) > 0 {
 			t.Errorf("%v late: ended while the lease is held", late)
 		}
-		if over := g.markOverdue(leases(1), received.Add(times.ExpireAfter), times.ExpireAfter); len(over) != 1 {
+		if over := g.MarkOverdue(leases(1), received.Add(times.ExpireAfter), times.ExpireAfter); len(over) != 1 {
 			t.Errorf("%v late: a dead lease is not ended", late)
 		}
 	}
@@ -91,50 +91,50 @@ func TestLateResponseDoesNotShortenALease(t *testing.T) {
 
 // A new leader has no record of earlier renewals, so it must treat every lease as just renewed.
 func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
-	var g leaseGranter
+	var g LeaseGranter
 	start := time.Unix(0, 0)
 	if g.recordRenewal(renewRequest{Lease: 1}, start) != nil {
 		t.Error("a renewal was accepted before leading")
 	}
-	g.startTerm(leases(1, 2), start)
+	g.StartTerm(leases(1, 2), start)
 	g.recordRenewal(renewRequest{Lease: 1}, start.Add(5*time.Second))
-	if over := g.markOverdue(leases(1, 2), start.Add(7*time.Second), 7500*time.Millisecond); len(over) != 0 {
+	if over := g.MarkOverdue(leases(1, 2), start.Add(7*time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v", over)
 	}
-	if over := g.markOverdue(leases(1, 2), start.Add(7500*time.Millisecond), 7500*time.Millisecond); !slices.Equal(over, leases(2)) {
+	if over := g.MarkOverdue(leases(1, 2), start.Add(7500*time.Millisecond), 7500*time.Millisecond); !slices.Equal(over, leases(2)) {
 		t.Errorf("ended %v, not the one that is silent", over)
 	}
-	g.endTerm()
-	if over := g.markOverdue(leases(1, 2), start.Add(time.Hour), 7500*time.Millisecond); len(over) != 0 {
+	g.EndTerm()
+	if over := g.MarkOverdue(leases(1, 2), start.Add(time.Hour), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v without leading", over)
 	}
-	g.startTerm(leases(1, 2), start.Add(time.Hour))
-	if over := g.markOverdue(leases(1, 2), start.Add(time.Hour+time.Second), 7500*time.Millisecond); len(over) != 0 {
+	g.StartTerm(leases(1, 2), start.Add(time.Hour))
+	if over := g.MarkOverdue(leases(1, 2), start.Add(time.Hour+time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v at the begin of another leadership", over)
 	}
 }
 
 // The leader rejects a renewal that arrives while it is committing the end of the lease.
 func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
-	var g leaseGranter
+	var g LeaseGranter
 	start := time.Unix(0, 0)
-	g.startTerm(leases(1, 2), start)
+	g.StartTerm(leases(1, 2), start)
 	now := start.Add(time.Minute)
 	g.recordRenewal(renewRequest{Lease: 2}, now)
-	if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
+	if over := g.MarkOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 		t.Fatalf("ended %v, not the one that is silent", over)
 	}
 	for _, when := range []string{"once it is to be ended", "when the leader was paused"} {
 		if g.recordRenewal(renewRequest{Lease: 1}, now) != nil || g.recordRenewal(renewRequest{Lease: 2}, now) == nil {
 			t.Errorf("%s: a renewal was accepted for lease 1, or none for lease 2", when)
 		}
-		if over := g.markOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
+		if over := g.MarkOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 			t.Errorf("%s: ended %v", when, over)
 		}
 		now = now.Add(time.Minute)
-		g.renewAll(now)
+		g.AllowForPause(now)
 	}
-	g.startTerm(leases(1, 2), now) // the lease is still open, so a new term clears its overdue mark
+	g.StartTerm(leases(1, 2), now) // the lease is still open, so a new term clears its overdue mark
 	if g.recordRenewal(renewRequest{Lease: 1}, now) == nil {
 		t.Error("a lease that was not ended cannot be renewed")
 	}
@@ -172,14 +172,14 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 
 // The timeout of a new lease starts when the leader first checks that lease.
 func TestLeaseOpenedWhileLeading(t *testing.T) {
-	var g leaseGranter
+	var g LeaseGranter
 	start := time.Unix(0, 0)
-	g.startTerm(nil, start)
+	g.StartTerm(nil, start)
 	later := start.Add(time.Hour)
-	if over := g.markOverdue(leases(3), later, time.Second); len(over) != 0 {
+	if over := g.MarkOverdue(leases(3), later, time.Second); len(over) != 0 {
 		t.Errorf("ended %v at first sight", over)
 	}
-	if over := g.markOverdue(leases(3), later.Add(time.Second), time.Second); len(over) != 1 {
+	if over := g.MarkOverdue(leases(3), later.Add(time.Second), time.Second); len(over) != 1 {
 		t.Error("never ended")
 	}
 }
@@ -187,13 +187,13 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 // The leader grants a renewal only after committing an entry that was proposed after the renewal arrived. Renewals that are
 // still pending when the term ends are rejected.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
-	var g leaseGranter
+	var g LeaseGranter
 	start := time.Unix(0, 0)
-	g.startTerm(nil, start)
+	g.StartTerm(nil, start)
 	early := g.recordRenewal(renewRequest{Lease: 1}, start)
-	covered := g.takePending() // simulates the leader proposing a tick
+	covered := g.TakePending() // simulates the leader proposing a tick
 	late := g.recordRenewal(renewRequest{Lease: 2}, start)
-	resolveRenewals(covered, true)
+	ResolveRenewals(covered, true)
 	if !<-early {
 		t.Error("the renewal was not granted")
 	}
@@ -202,7 +202,7 @@ func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
 		t.Error("granted by a tick that was proposed before it came")
 	default:
 	}
-	g.endTerm()
+	g.EndTerm()
 	if <-late {
 		t.Error("granted after the term ended")
 	}

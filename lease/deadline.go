@@ -63,6 +63,9 @@ func (d *Deadline) Left() time.Duration {
 	return 0
 }
 
+// Grant returns the duration of a lease that d's holder may grant to another holder. That lease ends no later than d.
+func (d *Deadline) Grant(longest time.Duration) time.Duration { return min(longest, d.Left()) }
+
 // Held reports whether the lease is valid now.
 func (d *Deadline) Held() bool { return d == nil || d.HeldAt(d.Now()) }
 

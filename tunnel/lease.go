@@ -13,15 +13,15 @@ import (
 const (
 	// leaseTick is the longest time between two renewals, and the interval at which the node checks for silence.
 	leaseTick = 500 * time.Millisecond
-	// silentNodeTimeout is how long a backend with a lease waits for a silent node before it tries another one.
-	silentNodeTimeout = 2500 * time.Millisecond
-	// silentBackendTimeout is how long the node keeps the tunnel of a silent backend that should renew its lease.
-	silentBackendTimeout = 3500 * time.Millisecond
+	// SilentNodeTimeout is how long a backend with a lease waits for a silent node before it tries another one.
+	SilentNodeTimeout = 2500 * time.Millisecond
+	// SilentBackendTimeout is how long the node keeps the tunnel of a silent backend that should renew its lease.
+	SilentBackendTimeout = 3500 * time.Millisecond
 )
 
 // grantLeases makes the node's end grant leases.
 func (m *connMux) grantLeases() {
-	m.grantsLeases, m.tick, m.idleTimeout = true, leaseTick, silentBackendTimeout
+	m.grantsLeases, m.tick, m.idleTimeout = true, leaseTick, SilentBackendTimeout
 }
 
 // grant returns the lease for a heartbeat that has just arrived, in milliseconds. It ends no later than the node's own lease.
@@ -29,8 +29,11 @@ func (m *connMux) grant() uint32 {
 	if !m.grantsLeases {
 		return 0
 	}
-	return uint32(min(m.cfg.BackendLease, m.cfg.NodeLease.Left()).Milliseconds())
+	return uint32(m.cfg.NodeLease.Grant(m.cfg.BackendLease).Milliseconds())
 }
+
+// RenewInterval returns the time between two renewals of a backend, given the longest lease that its node grants.
+func RenewInterval(longest time.Duration) time.Duration { return min(longest/4, leaseTick) }
 
 // Renew makes Run keep the backend's lease valid, and end it when the tunnel ends. Call it before Run. If the node grants no
 // leases, the lease lasts as long as the tunnel.
@@ -40,7 +43,7 @@ func (a *Attachment) Renew(deadline *lease.Deadline) {
 		deadline.Extend(a.cfg.Now(), lease.Forever)
 		return
 	}
-	a.tick, a.idleTimeout = min(a.longestLease/4, leaseTick), silentNodeTimeout
+	a.tick, a.idleTimeout = RenewInterval(a.longestLease), SilentNodeTimeout
 	a.queueHeartbeat()
 	a.Flush()
 }

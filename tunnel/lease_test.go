@@ -103,7 +103,7 @@ func TestBackendLeaseEndsWithTheLeaseOfItsNode(t *testing.T) {
 		}
 		p.attachment.Uplink(7, 1).ToAll(0, []byte("late"), false)
 		p.attachment.Flush()
-		if time.Sleep(silentNodeTimeout + leaseTick); len(p.backendEnd) == 0 || ReasonOf(<-p.backendEnd) != ReasonIdle {
+		if time.Sleep(SilentNodeTimeout + leaseTick); len(p.backendEnd) == 0 || ReasonOf(<-p.backendEnd) != ReasonIdle {
 			t.Error("the backend has not left the silent node")
 		}
 		if slices.ContainsFunc(p.sink.all(), func(line string) bool { return line != "load 0 0" }) {
@@ -121,7 +121,7 @@ func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
 			t.Error("the backend has a lease without a renewal")
 		}
 		err := <-p.nodeEnd
-		if took := time.Since(began); ReasonOf(err) != ReasonIdle || took < silentBackendTimeout || took > silentBackendTimeout+leaseTick {
+		if took := time.Since(began); ReasonOf(err) != ReasonIdle || took < SilentBackendTimeout || took > SilentBackendTimeout+leaseTick {
 			t.Errorf("the node closed the tunnel after %v: %v", took, err)
 		}
 	})
@@ -130,7 +130,7 @@ func TestNodeClosesTheTunnelOfASilentBackend(t *testing.T) {
 // The node's reader blocks while a peer is slow. The backend then pauses, but both ends keep the tunnel.
 func TestBusyReaderKeepsTheTunnel(t *testing.T) {
 	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
-		p.sink.onFlush.Store(new(func() { time.Sleep(silentBackendTimeout + time.Second) }))
+		p.sink.onFlush.Store(new(func() { time.Sleep(SilentBackendTimeout + time.Second) }))
 		time.Sleep(4 * time.Second)
 		p.sink.onFlush.Store(nil)
 		time.Sleep(2 * time.Second)

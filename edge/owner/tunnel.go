@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -51,9 +52,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	}
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {
-		// After the cluster has lost its table, the backend can hold a newer epoch than the row. The backend would then
-		// ignore the node's frames as stale, so send NOT_OWNER to make it drop the room.
-		if row := t.row(h.Room); row.Backend != b.id || row.Epoch < h.Epoch {
+		if !KeepsRoom(placement.Row(t.row(h.Room)), b.id, h.Epoch) {
 			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
 	}
@@ -70,6 +69,14 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 		}
 	}
 	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
+}
+
+// KeepsRoom reports whether a returning backend may continue a room that it holds in the given epoch.
+//
+// After the cluster has lost its table, the backend can hold a newer epoch than the row. The backend would then ignore the
+// node's frames as stale, so it must drop the room.
+func KeepsRoom(row placement.Row, id wire.BackendID, held wire.Epoch) bool {
+	return row.Backend == id && row.Epoch >= held
 }
 
 func (t *Tunnel) closeSuperseded() {

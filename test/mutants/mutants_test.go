@@ -21,7 +21,7 @@ var mutants = []mutant{
 	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
 	{"a broadcast needs the room's epoch", "edge/owner/message.go", "epoch != h.epoch", "false", "edge", "OnAnotherNodeIsServed|Stray|Stale"},
 
-	{"a backend's lease ends with its node's", "tunnel/lease.go", "m.cfg.NodeLease.Left()", "lease.Forever", "tunnel", "Lease"},
+	{"a backend's lease ends with its node's", "lease/deadline.go", "min(longest, d.Left())", "longest", "tunnel", "Lease"},
 	{"a backend's lease counts from the request", "tunnel/lease.go", "a.c.start.Add(sent)", "a.cfg.Now()", "tunnel", "Lease"},
 	{"a backend's lease ends with its tunnel", "tunnel/attach.go", "defer a.deadline.End()", "", "tunnel", "Lease"},
 	{"a backend's lease is shorter than the grace", "edge/internal/env/config.go", "c.Grace*9/10", "c.Grace", "edge", "Lease"},
@@ -32,7 +32,7 @@ var mutants = []mutant{
 	{"a node's lease ends before the leader ends it", "cluster/leases.go", "t.ExpireAfter < minExpireAfter", "false", "cluster", "UnsafeTimes"},
 	{"a node's lease outlasts an election", "cluster/leases.go", "t.Lease < minLease", "false", "cluster", "UnsafeTimes"},
 	{"a node's lease outlasts three lost renewals", "cluster/leases.go", "t.Renew > t.Lease/4", "false", "cluster", "UnsafeTimes"},
-	{"a new leader expires no lease at once", "cluster/leader.go", "leaseState{renewedAt: now}", "leaseState{}", "cluster", "NewLeaderExpires"},
+	{"a new leader expires no lease at once", "cluster/granter.go", "leaseState{renewedAt: now}", "leaseState{}", "cluster", "NewLeaderExpires"},
 	{"revoke waits for the lease", "cluster/voters.go", "l.table.Level() < placement.ExcludeLevel", "true", "cluster", "RemovalFrees"},
 	{
 		"force-remove waits for the lease", "cluster/voters.go", "l.unbindAfterLeases(ctx, req.Node)",

@@ -1,0 +1,175 @@
+package cluster
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// pauseThreshold is the gap between two checks of the leases above which the process counts as paused.
+const pauseThreshold = 3 * time.Second
+
+// LeaseGranter tracks lease renewals on the leader during one term. A lease's timeout starts when the leader receives a renewal.
+// It uses no clock and no goroutine, so that test/simulation can run it.
+type LeaseGranter struct {
+	mu      sync.Mutex
+	leases  map[wire.LeaseID]leaseState // nil between terms
+	pending []PendingRenewal
+	checked time.Time // the last call of AllowForPause, or the start of the term
+}
+
+type leaseState struct {
+	renewedAt    time.Time
+	appliedIndex uint64 // the node's table index at its last renewal, or 0 if it has not renewed yet
+	overdue      bool   // the leader is ending the lease and rejects its renewals
+}
+
+// A PendingRenewal delivers the result of a lease renewal: true if granted, false if rejected.
+type PendingRenewal chan bool
+
+// ResolveRenewals grants or rejects pending renewals.
+func ResolveRenewals(pending []PendingRenewal, granted bool) {
+	for _, r := range pending {
+		r <- granted
+	}
+}
+
+// AnswerRenewal returns the response to a resolved renewal: the leader's table index, or an error.
+func AnswerRenewal(table *placement.Table, lease wire.LeaseID, granted bool) (index uint64, err error) {
+	if !granted {
+		return 0, ErrNoLeader
+	}
+	if _, ok := table.Lease(lease); !ok { // the lease ended between the renewal and the tick
+		return 0, ErrLeaseOver
+	}
+	return table.Index(), nil
+}
+
+// StartTerm treats every open lease as just renewed, because a new leader has no record of earlier renewals.
+func (g *LeaseGranter) StartTerm(open []placement.Lease, now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leases, g.checked = map[wire.LeaseID]leaseState{}, now
+	for _, lease := range open {
+		g.leases[lease.ID] = leaseState{renewedAt: now}
+	}
+}
+
+func (g *LeaseGranter) inTerm() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.leases != nil
+}
+
+// EndTerm rejects the pending renewals, and all further ones.
+func (g *LeaseGranter) EndTerm() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	ResolveRenewals(g.pending, false)
+	g.leases, g.pending = nil, nil
+}
+
+// AllowForPause must precede each check of the leases. A paused process may have missed renewals, so after a pause every lease
+// counts as just renewed. Overdue leases stay overdue, because their EndLease command may already be committed.
+// AllowForPause returns the length of the pause, or 0.
+func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	pause := now.Sub(g.checked)
+	if g.checked = now; pause <= pauseThreshold {
+		return 0
+	}
+	for id, state := range g.leases {
+		state.renewedAt = now
+		g.leases[id] = state
+	}
+	return pause
+}
+
+// Renew handles a renewal from a node that has applied the log up to the given index. hasReplica is false for a removed node.
+// Renew returns ErrLeaseOver if the node must give up its lease, and ErrNoLeader if the node should retry.
+func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied uint64, hasReplica bool, now time.Time) (PendingRenewal, error) {
+	if !g.inTerm() {
+		return nil, ErrNoLeader
+	}
+	// A term starts after catchUp, so the table is current here. A removed node keeps its lease until it expires, and must not
+	// postpone that by asking again.
+	lease, open := table.Lease(id)
+	if info, _ := table.NodeInfo(lease.Node); !open || info.Revoked || !hasReplica {
+		return nil, ErrLeaseOver
+	}
+	pending := g.recordRenewal(renewRequest{Lease: id, Applied: applied}, now)
+	if pending == nil {
+		return nil, ErrNoLeader
+	}
+	return pending, nil
+}
+
+// recordRenewal restarts the lease's timeout and queues the renewal until the next tick. It returns nil if this node is not
+// the leader or the lease is overdue.
+func (g *LeaseGranter) recordRenewal(req renewRequest, now time.Time) PendingRenewal {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leases == nil || g.leases[req.Lease].overdue {
+		return nil
+	}
+	g.leases[req.Lease] = leaseState{renewedAt: now, appliedIndex: req.Applied}
+	r := make(PendingRenewal, 1)
+	g.pending = append(g.pending, r)
+	return r
+}
+
+// TakePending removes and returns the pending renewals. The caller grants them once it has committed another log entry.
+func (g *LeaseGranter) TakePending() []PendingRenewal {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	pending := g.pending
+	g.pending = nil
+	return pending
+}
+
+// MarkOverdue marks and returns the open leases that were not renewed within limit. It drops the state of ended leases.
+func (g *LeaseGranter) MarkOverdue(open []placement.Lease, now time.Time, limit time.Duration) (overdue []placement.Lease) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.leases == nil {
+		return nil
+	}
+	states := make(map[wire.LeaseID]leaseState, len(open))
+	for _, lease := range open {
+		state, known := g.leases[lease.ID]
+		if !known {
+			state.renewedAt = now
+		}
+		if state.overdue || now.Sub(state.renewedAt) >= limit {
+			state.overdue = true
+			overdue = append(overdue, lease)
+		}
+		states[lease.ID] = state
+	}
+	g.leases = states
+	return overdue
+}
+
+// sinceRenewal returns the time since the last renewal of a lease. known reports whether g tracks the lease. Only the leader
+// tracks leases.
+func (g *LeaseGranter) sinceRenewal(lease wire.LeaseID, now time.Time) (_ time.Duration, known bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	state, known := g.leases[lease]
+	return now.Sub(state.renewedAt), known
+}
+
+// lag returns how many entries the lease's node is behind index, as of its last renewal. It returns -1 if the node has not
+// renewed in this term.
+func (g *LeaseGranter) lag(lease wire.LeaseID, index uint64) int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	applied := g.leases[lease].appliedIndex
+	if applied == 0 {
+		return -1
+	}
+	return int64(index - min(applied, index))
+}
