@@ -43,10 +43,20 @@ func (p *Proposer) Release(ctx context.Context, app wire.AppID, room wire.RoomID
 	return wrapf(outcomeError(p.commit(ctx, &placement.Release{App: app, Room: room, Epoch: epoch})), "release room %s", room)
 }
 
-// Transfer assigns a room to another backend, after its live backend has released the room. It returns placement.ErrStale if
-// the row has another epoch, or if the target cannot take the room.
-func (p *Proposer) Transfer(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, to wire.BackendID) error {
-	err := outcomeError(p.commit(ctx, &placement.Transfer{App: app, Room: room, Expect: epoch, To: to}))
+// ReleaseAttached is like Release, for a room that its backend has released on the tunnel of generation gen. From
+// placement.TransferLevel on, it also returns placement.ErrStale if the backend has reattached.
+func (p *Proposer) ReleaseAttached(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen) error {
+	if p.table.Level() < placement.TransferLevel {
+		return p.Release(ctx, app, room, epoch)
+	}
+	cmd := &placement.ReleaseAttached{Release: placement.Release{App: app, Room: room, Epoch: epoch}, Gen: gen}
+	return wrapf(outcomeError(p.commit(ctx, cmd)), "release room %s", room)
+}
+
+// Transfer assigns a room to another backend, after its live backend has released the room on the tunnel of generation gen. It
+// returns placement.ErrStale if the row has another epoch or generation, or if the target cannot take the room.
+func (p *Proposer) Transfer(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error {
+	err := outcomeError(p.commit(ctx, &placement.Transfer{App: app, Room: room, Expect: epoch, To: to, Gen: gen}))
 	if row, _ := p.table.Lookup(app, room); row.Backend == to && row.Epoch > epoch { // an earlier attempt may have lost its response
 		return nil
 	}

@@ -210,8 +210,15 @@ func (p *fakePlacer) RequireVersion(_ context.Context, app wire.AppID, id wire.R
 	return p.resultError(p.apply(&placement.RequireVersion{App: app, Room: id, Epoch: epoch}))
 }
 
-func (p *fakePlacer) Transfer(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, to wire.BackendID) error {
-	return p.resultError(p.apply(&placement.Transfer{App: app, Room: id, Expect: epoch, To: to}))
+func (p *fakePlacer) ReleaseAttached(ctx context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen) error {
+	if p.table.Level() < placement.TransferLevel {
+		return p.Release(ctx, app, id, epoch)
+	}
+	return p.resultError(p.apply(&placement.ReleaseAttached{Release: placement.Release{App: app, Room: id, Epoch: epoch}, Gen: gen}))
+}
+
+func (p *fakePlacer) Transfer(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error {
+	return p.resultError(p.apply(&placement.Transfer{App: app, Room: id, Expect: epoch, To: to, Gen: gen}))
 }
 
 func (p *fakePlacer) Untaint(_ context.Context, app wire.AppID, id wire.RoomID, name string) error {

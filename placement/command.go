@@ -46,6 +46,8 @@ const (
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
 
+	KindReleaseAttached Kind = 47
+
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65
 	KindTakeLock      Kind = 66

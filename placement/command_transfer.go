@@ -6,6 +6,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 const TransferLevel = 2
 
 // Transfer reassigns a firm row after its live backend has saved and released the room. The row's epoch must equal Expect.
+// Gen must be the backend's generation, because a backend that has reattached may have loaded the room again.
 // The old backend keeps no copy, so Row.Taint does not change. The outcome is NoBackend if the target is gone, belongs to
 // another app or lacks the room's required version.
 type Transfer struct {
@@ -13,15 +14,20 @@ type Transfer struct {
 	Room   wire.RoomID
 	Expect wire.Epoch
 	To     wire.BackendID
+	Gen    wire.Gen
 }
 
 func (*Transfer) Kind() Kind { return KindTransfer }
 
 func (*Transfer) NeedsLevel() uint16 { return TransferLevel }
 
-func (t *Transfer) append(dst []byte) []byte { return (*Move)(t).append(dst) }
+func (t *Transfer) append(dst []byte) []byte {
+	return appendU32(appendU64(appendKey(dst, t.App, t.Room, t.Expect), t.To), t.Gen)
+}
 
-func (t *Transfer) decode(r *reader) { (*Move)(t).decode(r) }
+func (t *Transfer) decode(r *reader) {
+	t.App, t.Room, t.Expect, t.To, t.Gen = r.app(), r.room(), r.epoch(), r.backend(), wire.Gen(r.u32())
+}
 
 func (t *Transfer) apply(c *tableState, index uint64) Result {
 	_, row, known := c.findRow(t.App, t.Room)
@@ -29,6 +35,8 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 	case c.level < TransferLevel:
 		return Result{Outcome: Refused}
 	case !known || row.epoch != t.Expect || row.flags&unconfirmedFlags != 0 || c.backends.get(row.backend).Gone:
+		return Result{Outcome: Stale}
+	case c.backends.get(row.backend).Gen != t.Gen:
 		return Result{Outcome: Stale}
 	case row.epoch == wire.MakeEpoch(c.cluster.Generation, index):
 		return Result{Outcome: Again}
@@ -42,4 +50,32 @@ func (t *Transfer) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: NoBackend}
 	}
 	return Result{Outcome: Done, Epoch: c.assignRow(t.App, row, slot, index)}
+}
+
+// ReleaseAttached is a Release that a backend has requested on its tunnel of generation Gen. The outcome is Stale if the backend
+// has reattached, because it may then have loaded the room again.
+type ReleaseAttached struct {
+	Release
+	Gen wire.Gen
+}
+
+func (*ReleaseAttached) Kind() Kind { return KindReleaseAttached }
+
+func (*ReleaseAttached) NeedsLevel() uint16 { return TransferLevel }
+
+func (l *ReleaseAttached) append(dst []byte) []byte { return appendU32(l.Release.append(dst), l.Gen) }
+
+func (l *ReleaseAttached) decode(r *reader) {
+	l.Release.decode(r)
+	l.Gen = wire.Gen(r.u32())
+}
+
+func (l *ReleaseAttached) apply(c *tableState, index uint64) Result {
+	if c.level < TransferLevel {
+		return Result{Outcome: Refused}
+	}
+	if _, row, known := c.findRow(l.App, l.Room); known && c.backends.get(row.backend).Gen != l.Gen {
+		return Result{Outcome: Stale}
+	}
+	return l.Release.apply(c, index)
 }

@@ -16,18 +16,35 @@ func TestTransferNeedsAFirmRowAndAFittingTarget(t *testing.T) {
 	}
 	from, to := register(appA, "a", "1"), register(appA, "b", "1")
 	epoch := w.mustApply(&Create{App: appA, Room: 1, Backend: from, Mode: TentativeRow}).Epoch
-	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: epoch, To: to})
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Gen: 1, Expect: epoch, To: to})
 	w.mustApply(&Confirm{App: appA, Room: 1, Epoch: epoch})
 	w.mustApply(&RequireVersion{App: appA, Room: 1, Epoch: epoch})
-	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: epoch + 1, To: to})
-	w.wantOutcome(NoBackend, &Transfer{App: appA, Room: 1, Expect: epoch, To: register(appB, "c", "1")})
-	w.wantOutcome(NoBackend, &Transfer{App: appA, Room: 1, Expect: epoch, To: register(appA, "d", "2")})
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Gen: 1, Expect: epoch + 1, To: to})
+	w.wantOutcome(NoBackend, &Transfer{App: appA, Room: 1, Gen: 1, Expect: epoch, To: register(appB, "c", "1")})
+	w.wantOutcome(NoBackend, &Transfer{App: appA, Room: 1, Gen: 1, Expect: epoch, To: register(appA, "d", "2")})
 
-	w.mustApply(&Transfer{App: appA, Room: 1, Expect: epoch, To: to})
+	w.mustApply(&Transfer{App: appA, Room: 1, Gen: 1, Expect: epoch, To: to})
 	row := w.row(appA, 1)
 	if row.Backend != to || row.Epoch <= epoch || row.Taint != "" || !row.VersionRequired {
 		t.Errorf("row after the transfer: %+v", row)
 	}
 	w.mustApply(&MarkGone{Backend: to, Gen: 1})
-	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: row.Epoch, To: from})
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Gen: 1, Expect: row.Epoch, To: from})
+}
+
+func TestReleaseOfAnEarlierTunnelChangesNoRow(t *testing.T) {
+	w := newFixture(t)
+	node := w.openLease()
+	w.wantOutcome(Refused, &ReleaseAttached{})
+	w.mustApply(&RaiseLevel{Level: TransferLevel})
+	register := &Register{App: appA, BackendName: "a", Native: true, Incarnation: [16]byte{1}, Node: node}
+	from, to := w.mustApply(register).Backend, w.mustApply(&Register{App: appA, BackendName: "b", Node: node}).Backend
+	release := Release{App: appA, Room: 1, Epoch: w.mustApply(&Create{App: appA, Room: 1, Backend: from}).Epoch}
+	w.mustApply(register)
+	w.wantOutcome(Stale, &Transfer{App: appA, Room: 1, Expect: release.Epoch, To: to, Gen: 1})
+	w.wantOutcome(Stale, &ReleaseAttached{Release: release, Gen: 1})
+	w.mustApply(&ReleaseAttached{Release: release, Gen: 2})
+	if row, known := w.table.Lookup(appA, 1); known {
+		t.Errorf("row after the release: %+v", row)
+	}
 }

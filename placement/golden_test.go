@@ -40,7 +40,7 @@ func sampleCommands() []Command {
 		},
 		&RegisterVersioned{Register: Register{App: app, BackendName: "store", Node: 3}, Version: "1.4"},
 		&RequireVersion{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
-		&Transfer{App: app, Room: 8, Expect: wire.MakeEpoch(9, 10), To: 11},
+		&Transfer{App: app, Room: 8, Expect: wire.MakeEpoch(9, 10), To: 11, Gen: 7},
 		&MarkGone{Backend: 6, Gen: 7},
 		&Drain{Backend: 6, Draining: true},
 		&Create{App: app, Room: 8, Backend: 6, Mode: TentativeRow},
@@ -48,6 +48,7 @@ func sampleCommands() []Command {
 		&Confirm{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Remove{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
+		&ReleaseAttached{Release: Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, Gen: 7},
 		&Untaint{App: app, Room: 8, BackendName: "store"},
 		&Claim{App: app, Room: 8, Held: wire.MakeEpoch(9, 10), Backend: 6},
 		&SetApp{

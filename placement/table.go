@@ -261,6 +261,8 @@ func newCommand(k Kind) Command {
 		return new(Remove)
 	case KindRelease:
 		return new(Release)
+	case KindReleaseAttached:
+		return new(ReleaseAttached)
 	case KindUntaint:
 		return new(Untaint)
 	case KindClaim:

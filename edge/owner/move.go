@@ -85,7 +85,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 		handover.Handled = o.handovers.take(q.Key, h.backend.id)
 	}
 	if err = handOver(ctx, handover); err == nil {
-		err = o.env.Placer.Transfer(ctx, q.App, q.ID, q.Epoch, q.To)
+		err = o.env.Placer.Transfer(ctx, q.App, q.ID, q.Epoch, m.tunnel.Gen, q.To)
 	}
 	if err != nil {
 		m.tunnel.release(ctx, q.ID, q.Epoch)

@@ -141,7 +141,7 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 
 // release commits the release of a room and sends the result to the backend.
 func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
-	if err := t.env.Placer.Release(ctx, t.backend.App, id, epoch); err != nil {
+	if err := t.env.Placer.ReleaseAttached(ctx, t.backend.App, id, epoch, t.Gen); err != nil {
 		t.env.LogFailedProposal("release", t.backend.App, id, err)
 		t.Disown(id, epoch)
 		return

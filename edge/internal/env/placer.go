@@ -28,8 +28,10 @@ type Placer interface {
 	Release(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// RequireVersion records that a client requires the version of the room's backend.
 	RequireVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
-	// Transfer assigns a room to another backend, after its live backend has released the room.
-	Transfer(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, to wire.BackendID) error
+	// ReleaseAttached is like Release, but fails if the room's backend has reattached since generation gen.
+	ReleaseAttached(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen) error
+	// Transfer assigns a room to another backend, after its live backend has released the room in generation gen.
+	Transfer(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error
 	// Untaint records that a backend has dropped its stale copy of a room.
 	Untaint(ctx context.Context, app wire.AppID, roomID wire.RoomID, backendName string) error
 
