@@ -21,7 +21,8 @@ const registerTimeout = 2500 * time.Millisecond
 // reclaims each room in r.Holds that has not been reassigned.
 //
 // Register returns a *placement.HeldError if a backend with the same name is already attached. Set r.Replace to replace that
-// backend's registration. Register can also return placement.ErrNoApp or placement.ErrFull.
+// backend's registration. Register returns placement.ErrStale if a later attempt is registered. It can also return
+// placement.ErrNoApp or placement.ErrFull.
 func (p *Proposer) Register(ctx context.Context, r placement.RegisterRequest) (placement.Attached, error) {
 	res, err := p.register(ctx, &r)
 	if err = outcomeError(res, err); err == nil && r.Native {
@@ -45,6 +46,10 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	cmd := placement.Register{
 		App: r.App, Key: r.Key, BackendName: r.BackendName, Native: r.Native, Incarnation: r.Incarnation, Region: r.Region,
 		Capacity: r.Capacity, Login: r.Login, Node: p.node.LeaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
+	}
+	if r.Attempt != 0 && p.table.Level() >= placement.AttemptsLevel {
+		versioned := placement.RegisterVersioned{Register: cmd, Version: r.Version}
+		return p.commitOnce(ctx, &placement.RegisterAttempt{RegisterVersioned: versioned, Attempt: r.Attempt})
 	}
 	if r.Version != "" && p.table.Level() >= placement.VersionsLevel {
 		return p.commitOnce(ctx, &placement.RegisterVersioned{Register: cmd, Version: r.Version})

@@ -282,7 +282,9 @@ type pendingResponse struct {
 // add appends cmds to the batch, all in the same entry. size is an upper bound for their encoded length.
 func (b *batch) add(resp *response, request placement.Request, size int, cmds ...placement.Command) {
 	usesIndex := slices.ContainsFunc(cmds, func(cmd placement.Command) bool {
-		return cmd.Kind() == placement.KindRegister || cmd.Kind() == placement.KindRegisterVersioned || cmd.Kind() == placement.KindOpenLease
+		kind := cmd.Kind()
+		return kind == placement.KindRegister || kind == placement.KindRegisterVersioned || kind == placement.KindRegisterAttempt ||
+			kind == placement.KindOpenLease
 	})
 	open := &b.plain
 	if request.Counter != 0 {

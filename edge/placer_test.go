@@ -235,6 +235,9 @@ func (p *fakePlacer) Register(_ context.Context, q placement.RegisterRequest) (p
 	if q.Version != "" {
 		cmd = &placement.RegisterVersioned{Register: register, Version: q.Version}
 	}
+	if q.Attempt != 0 && p.table.Level() >= placement.AttemptsLevel {
+		cmd = &placement.RegisterAttempt{RegisterVersioned: placement.RegisterVersioned{Register: register, Version: q.Version}, Attempt: q.Attempt}
+	}
 	res := p.apply(cmd)
 	if p.loseReplies.Load() {
 		return placement.Attached{}, placement.ErrUnknown

@@ -46,6 +46,7 @@ const (
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
 
+	KindRegisterAttempt Kind = 31
 	KindReleaseAttached Kind = 47
 
 	KindPutRecord     Kind = 64

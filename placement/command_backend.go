@@ -45,9 +45,10 @@ func (g *Register) decode(r *reader) {
 	g.Replace, g.ReplaceGen = r.backend(), wire.Gen(r.u32())
 }
 
-func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "") }
+func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "", 0) }
 
-func (g *Register) attach(c *tableState, index uint64, version string) Result {
+// attach uses attempt as the backend's next Gen, unless attempt is 0.
+func (g *Register) attach(c *tableState, index uint64, version string, attempt wire.Gen) Result {
 	switch {
 	case g.BackendName == "" || g.Native == (g.Incarnation == [16]byte{}):
 		return Result{Outcome: Refused}
@@ -56,7 +57,7 @@ func (g *Register) attach(c *tableState, index uint64, version string) Result {
 	}
 	name := backendKey{app: g.App, backendName: g.BackendName, native: g.Native, incarnation: g.Incarnation}
 	if slot, ok := c.byName[name]; ok {
-		return g.reattach(c, slot, version)
+		return g.reattach(c, slot, version, attempt)
 	}
 	e := c.appIndex.find(g.App)
 	switch {
@@ -75,14 +76,14 @@ func (g *Register) attach(c *tableState, index uint64, version string) Result {
 	c.clearIdle(e)
 	backend := &Backend{
 		ID: wire.BackendID(index), App: g.App, BackendName: g.BackendName, Native: g.Native, Incarnation: g.Incarnation,
-		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: 1, Login: g.Login, Version: version,
+		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: max(1, attempt), Login: g.Login, Version: version,
 	}
 	e.live = append(e.live, c.addBackend(backend))
 	c.recordChange(Change{Kind: BackendChanged, App: g.App, Backend: backend.ID})
-	return Result{Outcome: Done, Backend: backend.ID, Gen: 1, Node: g.Node}
+	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: g.Node}
 }
 
-func (g *Register) reattach(c *tableState, slot uint32, version string) Result {
+func (g *Register) reattach(c *tableState, slot uint32, version string, attempt wire.Gen) Result {
 	backend := *c.backends.get(slot)
 	held := Result{Outcome: Held, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node}
 	if !g.Native && (g.Replace != backend.ID || g.ReplaceGen != backend.Gen) {
@@ -91,7 +92,10 @@ func (g *Register) reattach(c *tableState, slot uint32, version string) Result {
 	if backend.Gen == ^wire.Gen(0) {
 		return Result{Outcome: Full}
 	}
-	backend.Gen++
+	if attempt != 0 && attempt <= backend.Gen {
+		return Result{Outcome: Stale}
+	}
+	backend.Gen = max(backend.Gen+1, attempt)
 	backend.Version = cmp.Or(backend.Version, version)
 	backend.Node, backend.Region, backend.Capacity, backend.Login = g.Node, g.Region, g.Capacity, g.Login
 	c.backends.set(slot, &backend)

@@ -29,7 +29,7 @@ func (g *RegisterVersioned) apply(c *tableState, index uint64) Result {
 	if c.level < VersionsLevel {
 		return Result{Outcome: Refused}
 	}
-	return g.attach(c, index, g.Version)
+	return g.attach(c, index, g.Version, 0)
 }
 
 // RequireVersion sets Row.VersionRequired. The outcome is Stale if the row is missing or has another epoch.

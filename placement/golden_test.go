@@ -48,6 +48,7 @@ func sampleCommands() []Command {
 		&Confirm{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Remove{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
 		&Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
+		&RegisterAttempt{RegisterVersioned{Register: Register{App: app, BackendName: "store", Node: 3}, Version: "1.4"}, 7},
 		&ReleaseAttached{Release: Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, Gen: 7},
 		&Untaint{App: app, Room: 8, BackendName: "store"},
 		&Claim{App: app, Room: 8, Held: wire.MakeEpoch(9, 10), Backend: 6},

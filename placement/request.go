@@ -69,6 +69,7 @@ type RegisterRequest struct {
 	BackendName string   // 1 to MaxBackendName bytes
 	Native      bool
 	Incarnation [16]byte // random for a native backend, zero for a legacy backend
+	Attempt     wire.Gen // the number of this registration within the process, or 0 if unknown
 	Region      string
 	Version     string          // version of the backend's program; ignored below VersionsLevel
 	Capacity    uint32          // preferred number of rooms, or 0

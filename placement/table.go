@@ -261,6 +261,8 @@ func newCommand(k Kind) Command {
 		return new(Remove)
 	case KindRelease:
 		return new(Release)
+	case KindRegisterAttempt:
+		return new(RegisterAttempt)
 	case KindReleaseAttached:
 		return new(ReleaseAttached)
 	case KindUntaint:

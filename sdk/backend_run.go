@@ -178,6 +178,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 		return false, err
 	}
 	took := time.Since(start)
+	b.reg.Attempt++
 	reg := b.reg
 	reg.Holds = b.heldRooms()
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)

@@ -129,7 +129,8 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	if cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
 		return reg, credit, nil
 	}
-	reg.Holds, err = readHolds(r, held)
+	holds, err := readHolds(r, held)
+	reg.Holds, reg.Attempt = wire.CutAttempt(holds)
 	return reg, credit, err
 }
 

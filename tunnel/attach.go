@@ -122,8 +122,9 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
+	holds := wire.WithAttempt(reg.Holds, reg.Attempt)
 	body := wire.RegisterBody{
-		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(reg.Holds)), Credit: window,
+		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(holds)), Credit: window,
 		MaxMessage: uint32(c.cfg.MaxMessage),
 		Secret:     []byte(reg.Secret), BackendName: []byte(reg.BackendName), Region: []byte(reg.Region), Login: reg.Login,
 		Version: []byte(reg.Version),
@@ -133,7 +134,7 @@ func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
 	}
 	b := wire.AppendHello(c.w.Acquire(), hello)
 	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)})
-	c.w.Release(wire.AppendHolds(b, reg.Holds))
+	c.w.Release(wire.AppendHolds(b, holds))
 	return c.w.Flush()
 }
 

@@ -46,6 +46,8 @@ type Registration struct {
 	Named bool
 	// Incarnation is the random ID of a native backend process. It is zero for legacy backends.
 	Incarnation [16]byte
+	// Attempt counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
+	Attempt wire.Gen
 	// Region is the region that the backend reported, if any.
 	Region string
 	// Version is the optional version of the backend program.

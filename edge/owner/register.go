@@ -122,7 +122,7 @@ func (o *Owner) trackConn(conn tunnel.Tunnel) (untrack func()) {
 func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Registration, t *Tunnel) (refusal string) {
 	p := Process{app, reg.BackendName, reg.Kind == tunnel.Native, reg.Incarnation}
 	q := placement.RegisterRequest{
-		App: app, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation,
+		App: app, BackendName: p.Name, Native: p.Native, Incarnation: p.Incarnation, Attempt: reg.Attempt,
 		Region: cmp.Or(reg.Region, o.env.Config.Region), Capacity: reg.Capacity, Login: reg.Login, Version: reg.Version,
 	}
 	for _, h := range reg.Holds {

@@ -19,6 +19,11 @@ const FEATURES = 4 | 8;
  * @property {Buffer[]} texts the secret, name, region, login configuration and version
  */
 
+/** The last Hold entry has this room ID, and numbers the registration. The cluster then rejects an abandoned registration. */
+const ATTEMPT_ROOM = 2n ** 64n - 1n;
+/** Backends can share this counter, because the numbers only need to increase. */
+let attempts = 0n;
+
 /**
  * Returns the first bytes of a tunnel: the hello, the Register frame, and the Hold frames for the rooms in memory.
  * @param {Registration} registration
@@ -26,6 +31,7 @@ const FEATURES = 4 | 8;
  */
 export function encodeRegistration({ incarnation, capacity, maxMessage, texts }, rooms) {
   const numbers = Buffer.alloc(16);
+  rooms = [...rooms, { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
   const parts = [HELLO.with(-1, FEATURES), encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
