@@ -183,7 +183,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 		t.Fatalf("a send on a broken tunnel: %v", err)
 	}
 	again := c.nextTunnel(t)
-	if again.reg.Incarnation != a.reg.Incarnation || again.reg.BackendName != a.reg.BackendName ||
+	if again.reg.Incarnation != a.reg.Incarnation || again.reg.BackendName != a.reg.BackendName || a.reg.Attempt != 1 || again.reg.Attempt != 2 ||
 		len(again.reg.Holds) != 1 || again.reg.Holds[0] != (tunnel.Held{Room: 2, Epoch: 1}) {
 		t.Fatalf("registered again as %+v", again.reg)
 	}
