@@ -30,6 +30,7 @@ HCLOUD      := $(PROVIDERS)/registry.opentofu.org/hetznercloud/hcloud/1.62.0/$(H
 FUZZTIME ?= 3s
 SOAK     ?= 20
 BENCH    ?= echo
+SCHEDULES ?= 100000
 
 # test/gate requires a minimum coverage for these packages.
 COVERED := wire placement auth
@@ -64,7 +65,7 @@ test-foreground:
 	MAKEFLAGS= $(MAKE) -s cluster browser transports
 
 test-background:
-	MAKEFLAGS= nice -n 19 $(MAKE) -s lint build-race compile-unit tools fuzz
+	MAKEFLAGS= nice -n 19 $(MAKE) -s lint build-race compile-unit tools fuzz simulation
 
 lint: $(GOFUMPT) $(STATICCHECK) ## check formatting, vet, staticcheck, the import rules, and the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
@@ -125,8 +126,11 @@ transports: build ## test every client on every transport
 examples: build npm ## test the programs in examples
 	@$(call logged,$@,$(WITH_BINARY) $(GO_TEST) ./test/examples)
 
+simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check the invariants
+	@$(call logged,$@,$(GO_TEST) ./test/simulation -schedules $(SCHEDULES))
+
 mutants: ## switch off each fencing rule in turn, and check that a test fails
-	go test -count=1 -v ./test/mutants
+	go test -count=1 -timeout 1h -v ./test/mutants
 
 cover: ## measure the coverage of the packages in COVERED
 	@mkdir -p $(BUILD)
@@ -186,7 +190,7 @@ bench-peers: build-bench ## compare with HAProxy and nginx (installs their Debia
 	bin/trunkline-bench $(BENCH) --peers
 
 soak: build npm ## run the randomized and process tests SOAK (20) times, longer and with random seeds
-	TRUNKLINE_SOAK=1 go test -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults
+	TRUNKLINE_SOAK=1 go test -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation
 	TRUNKLINE_SOAK=1 $(WITH_BINARY) go test -count=$(SOAK) -timeout 0 -p 1 -parallel 2 ./test/cluster ./test/node
 	CGO_ENABLED=1 TRUNKLINE_RACE=1 go test -count=$(SOAK) -timeout 0 ./test/compat
 

@@ -1,0 +1,304 @@
+package simulation
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	realtunnel "github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file stands for the backend SDK with a store. A room's content lists the handled messages, as pairs of client and number.
+
+const registerTimeout = 3 * time.Second
+
+var backendNames = [maxBackends]string{"x", "y", "z"}
+
+type backend struct {
+	*process
+	incarnation [16]byte
+	attempts    wire.Gen
+	tunnel      *tunnel
+	rooms       [roomCount]*hostedRoom
+	queued      []func() // the handlers that wait for the lease
+}
+
+type hostedRoom struct {
+	id       wire.RoomID
+	epoch    wire.Epoch
+	writer   *store.Writer // nil until the room is loaded
+	released bool
+	leaving  bool // the room is released after its next commit
+	content  []byte
+	handled  [clientCount]uint64
+	dirty    bool
+	unacked  [clientCount]*channel
+	outboxes [clientCount]*outbox
+}
+
+func (w *world) startBackend(i int) {
+	b := &backend{process: w.newProcess(nodeCount + i)}
+	if b.incarnation[0] = byte(i + 1); w.backends[i] != nil {
+		b.incarnation[1] = w.backends[i].incarnation[1] + 1
+	}
+	w.backends[i] = b
+	b.redial()
+}
+
+func (b *backend) redial() { b.after(b.w.between(10*ms, 400*ms), b.connect) }
+
+func (b *backend) connect() {
+	n := b.w.nodes[b.w.intn(nodeCount)]
+	t := &tunnel{backend: b, node: n}
+	b.tunnel = t
+	t.atBackend, t.atNode = b.dial(n.process)
+	t.atBackend.onClose, t.atNode.onClose = b.detached, func() { n.detach(t) }
+	var holds []wire.Held
+	for _, r := range b.rooms {
+		if r != nil {
+			holds = append(holds, wire.Held{Room: r.id, Epoch: r.epoch})
+		}
+	}
+	b.attempts++
+	request := placement.RegisterAttempt{Attempt: b.attempts}
+	request.Register = placement.Register{App: app, BackendName: backendNames[b.machine-nodeCount], Native: true, Incarnation: b.incarnation}
+	t.atBackend.send(func() { n.register(t, request, holds) })
+	b.after(registerTimeout, func() {
+		if !t.confirmed && !t.atBackend.closed {
+			b.reach("a backend abandons a registration")
+			t.atBackend.fail()
+		}
+	})
+}
+
+func (b *backend) attached(t *tunnel) {
+	t.confirmed = true
+	interval := realtunnel.RenewInterval(b.w.config.BackendLease())
+	beat := func() bool {
+		if t.atBackend.silence += interval; t.atBackend.silence > realtunnel.SilentNodeTimeout && !t.atBackend.closed {
+			b.reach("a backend leaves a silent node")
+			t.atBackend.fail()
+		}
+		sent := b.clock()
+		t.atBackend.send(func() { t.node.heartbeat(t, sent) })
+		return !t.atBackend.closed
+	}
+	beat()
+	b.every(interval, beat)
+}
+
+func (b *backend) detached() {
+	b.deadline.End()
+	b.queued = nil
+	for i, r := range b.rooms {
+		if r != nil && (r.writer == nil || r.released) {
+			b.rooms[i] = nil
+		} else if r != nil {
+			r.leaving = false
+		}
+	}
+	b.redial()
+}
+
+// saveWithoutLease commits a room that another backend is loading. The SDK does that only for unsaved changes, but the store
+// must be safe against any writer at any time.
+func (b *backend) saveWithoutLease(r *hostedRoom) {
+	b.every(b.w.between(20*ms, 300*ms), func() bool {
+		hosted := b.rooms[r.id] == r && !r.released
+		if hosted && !b.deadline.Held() {
+			b.reach("a backend commits without a lease")
+			r.dirty = true
+			b.save(r)
+		}
+		return hosted && b.w.now < b.w.calmAt
+	})
+}
+
+func (b *backend) renewed(t *tunnel, sent time.Time, granted time.Duration) {
+	held := b.deadline.Held()
+	b.deadline.Extend(sent, granted)
+	if !held {
+		if t.leased {
+			b.reach("a backend's expired lease is renewed")
+			b.w.checkLapse(b.process)
+		}
+		b.w.checkHandlers()
+	}
+	t.leased = true
+	b.runQueued()
+}
+
+// enqueue runs a handler of a room as soon as the backend has a lease.
+func (b *backend) enqueue(r *hostedRoom, handler func()) {
+	b.queued = append(b.queued, func() {
+		if b.rooms[r.id] == r && !r.released {
+			handler()
+		}
+	})
+	if b.runQueued(); len(b.queued) == 1 && b.tunnel.leased {
+		b.reach("a handler waits for the backend's lease")
+	}
+}
+
+func (b *backend) runQueued() {
+	for len(b.queued) > 0 && !b.dead && b.deadline.Held() {
+		next := b.queued[0]
+		b.queued = b.queued[1:]
+		next()
+	}
+}
+
+func (b *backend) find(room wire.RoomID, epoch wire.Epoch) *hostedRoom {
+	if r := b.rooms[room]; r != nil && r.epoch == epoch {
+		return r
+	}
+	return nil
+}
+
+func (b *backend) evict(room wire.RoomID, epoch wire.Epoch) {
+	if b.find(room, epoch) != nil {
+		b.rooms[room] = nil
+	}
+}
+
+func (b *backend) open(c *channel) {
+	b.checkEpoch(c)
+	r := b.find(c.room, c.epoch)
+	if r == nil {
+		r = &hostedRoom{id: c.room, epoch: c.epoch}
+		b.rooms[c.room] = r
+		b.enqueue(r, func() { b.load(r) })
+	}
+	b.enqueue(r, func() {
+		o := &r.outboxes[c.session.client.number]
+		if *o == nil {
+			*o = new(outbox)
+		} else if c.serial < (*o).channel.serial {
+			b.reach("a backend ignores a late Open")
+			return
+		}
+		(*o).reopen(c)
+	})
+}
+
+func (b *backend) load(r *hostedRoom) {
+	t, history := b.tunnel, &b.w.rooms[r.id]
+	history.ran = max(history.ran, r.epoch)
+	b.w.checkHandlers()
+	for _, other := range b.w.backends {
+		if old := other.rooms[r.id]; other != b && old != nil && old.writer != nil && b.w.bucketOneIn > 0 {
+			other.saveWithoutLease(old)
+		}
+	}
+	committed := len(history.content)
+	writer, state, err := store.Open(context.Background(), bucket{b.process, r.id}, r.id, r.epoch)
+	if err != nil {
+		b.reach("a room fails to load", uint64(r.id))
+		b.rooms[r.id] = nil
+		t.atBackend.send(func() { t.closeChannels(r.id) })
+		return
+	}
+	b.reach("a backend loads a room", uint64(r.id), r.epoch.Index())
+	b.w.checkOpened(r, state.Content, committed)
+	r.writer, r.content = writer, state.Content[:len(state.Content):len(state.Content)]
+	for _, m := range state.Handled {
+		r.handled[m.Client[0]] = m.Seq
+	}
+	t.atBackend.send(func() { t.node.roomLoaded(r.id, r.epoch) })
+}
+
+func (b *backend) receive(c *channel, seq uint64, received position) {
+	r, from := b.find(c.room, c.epoch), c.session.client.number
+	if r == nil {
+		return
+	}
+	b.enqueue(r, func() {
+		if r.outboxes[from] == nil { // the channel belongs to an earlier load of the room
+			return
+		}
+		r.outboxes[from].acknowledge(received)
+		if r.unacked[from] = r.outboxes[from].channel; seq <= r.handled[from] {
+			b.reach("a backend skips a duplicate", seq)
+		} else {
+			r.content, r.handled[from], r.dirty = append(r.content, byte(from), byte(seq)), seq, true
+			for i, o := range r.outboxes {
+				if o != nil {
+					o.send(b.w.clients[i])
+				}
+			}
+		}
+		b.save(r)
+	})
+}
+
+// save commits the room's changes, and then acknowledges its messages.
+func (b *backend) save(r *hostedRoom) {
+	if r.dirty {
+		switch err := b.commit(r); {
+		case errors.Is(err, store.ErrFenced):
+			b.reach("the store fences a backend", uint64(r.id), r.epoch.Index())
+			b.release(r)
+			return
+		case err != nil:
+			b.reach("a commit fails and is retried")
+			b.after(time.Second, func() {
+				if b.rooms[r.id] == r && !r.released {
+					b.save(r)
+				}
+			})
+			return
+		}
+	}
+	for i, c := range r.unacked {
+		if r.unacked[i] = nil; c != nil {
+			c.acknowledge(r.handled[i])
+		}
+	}
+	if r.leaving {
+		b.release(r)
+	}
+}
+
+func (b *backend) commit(r *hostedRoom) error {
+	state := store.State{Content: r.content, Handled: make([]store.Message, 0, clientCount)}
+	for i, seq := range r.handled {
+		if seq > 0 {
+			state.Handled = append(state.Handled, store.Message{Client: wire.ClientID{byte(i)}, Seq: seq})
+		}
+	}
+	opened := b.w.rooms[r.id].opened
+	err := r.writer.Commit(context.Background(), state)
+	if err == nil {
+		r.dirty = false
+		b.w.checkCommitted(r, opened)
+	}
+	return err
+}
+
+func (b *backend) release(r *hostedRoom) {
+	t := b.tunnel
+	if r.released = true; !t.confirmed || t.atBackend.closed {
+		b.rooms[r.id] = nil
+		return
+	}
+	t.atBackend.send(func() { t.node.roomReleased(t, r.id, r.epoch) })
+}
+
+func (b *backend) storeAndRelease(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
+	if r := b.find(room, epoch); r != nil {
+		b.saveAndRelease(r)
+	} else {
+		b.reach("a room moves without being loaded")
+		t.atBackend.send(func() { t.node.roomReleased(t, room, epoch) })
+	}
+}
+
+func (b *backend) saveAndRelease(r *hostedRoom) {
+	b.enqueue(r, func() {
+		r.leaving = true
+		b.save(r)
+	})
+}

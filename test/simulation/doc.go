@@ -1,0 +1,32 @@
+// Package simulation runs three nodes, their backends and their clients in one goroutine, in virtual time and without I/O.
+// A seed determines a schedule: its timing, its faults and the order of all events. `make simulation` runs 100,000 schedules.
+// To replay one schedule and print its trace:
+//
+//	TRUNKLINE_SEED=42 go test ./test/simulation -run TestSchedules -v
+//
+// # Real code
+//
+//   - placement: a table per node, its commands, Choose, snapshots and the detection of repeated requests
+//   - cluster: LeaseGranter, both timing profiles and Times.Validate
+//   - lease.Deadline, for nodes and backends
+//   - edge and tunnel: Config.Validate, the length and renewal interval of a backend's lease, and the timeouts for silence
+//   - edge/owner: the decision which rooms a returning backend keeps
+//   - edge/room: Progress, which decides what a client resends
+//   - sdk/store: Open and Commit, over a bucket in memory
+//
+// Schedules also draw random timings, and use those that the Validate methods accept. A missing inequality therefore admits a
+// timing that breaks an invariant.
+//
+// # Models
+//
+// The files of this package model the rest, so the simulation checks the design of these parts, and not their code:
+//
+//   - Raft is one log with terms, elections, lagging replicas and lost entries. All three nodes always vote.
+//   - The goroutines of nodes and SDKs are event handlers. They include the grace period, the steps of a move, the lease checks
+//     before frames and handlers, and the backend's check for duplicates.
+//   - Connections carry function calls instead of bytes, without flow control.
+//   - Clocks are computed, so the measurement of a suspension does not run.
+//   - replies_test.go models the delivery from backends to clients.
+//
+// All clients and backends use an SDK, and all rooms use a store. check_test.go has the invariants.
+package simulation

@@ -1,0 +1,186 @@
+package simulation
+
+import (
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file stands for the client SDK, and for edge/room and edge/bridge. A client's message is only its sequence number.
+
+type client struct {
+	*process
+	number      int
+	room        wire.RoomID
+	session     *session
+	connections int
+	sent, acked uint64
+	inbox
+}
+
+// session is a client's connection to a node. The client uses only atClient.
+type session struct {
+	client   *client
+	atClient *socket
+	atNode   *socket
+	node     *node
+	progress room.Progress
+	arrived  uint64   // the messages after progress.Sent wait for a channel
+	position position // the last reply that was forwarded to the client
+	serial   int      // orders the channels of all sessions of the client
+	channel  *channel
+}
+
+// channel is the path of a session through the owner node to a backend, for one epoch and one tunnel.
+type channel struct {
+	session  *session
+	room     wire.RoomID
+	epoch    wire.Epoch
+	owner    wire.LeaseID
+	serial   int
+	position position
+
+	atSession, atOwner *socket
+	tunnel             *tunnel
+}
+
+func (c *client) connect() {
+	n := c.w.nodes[c.w.intn(nodeCount)]
+	c.connections++
+	s := &session{client: c, node: n, arrived: c.acked, position: c.position, serial: c.connections << 16}
+	s.progress.Start(c.acked + 1)
+	c.session = s
+	s.atClient, s.atNode = c.dial(n.process)
+	s.atClient.onClose = func() { c.after(c.w.between(50*ms, 500*ms), c.connect) }
+	s.atNode.onClose = s.end
+	s.atClient.send(s.start)
+	c.sendFrom(c.acked + 1)
+}
+
+func (c *client) sendNext() {
+	c.sent++
+	c.sendFrom(c.sent)
+}
+
+func (c *client) sendFrom(first uint64) {
+	s, received := c.session, c.position
+	for seq := first; seq <= c.sent; seq++ {
+		s.atClient.send(func() { s.receive(seq, received) })
+	}
+}
+
+func (s *session) start() {
+	if !s.node.member {
+		s.atNode.close()
+		return
+	}
+	s.atNode.needsLease = true
+	s.node.sessions = append(s.node.sessions, s)
+	s.reconcile()
+}
+
+func (s *session) end() {
+	s.node.sessions = slices.DeleteFunc(s.node.sessions, func(other *session) bool { return other == s })
+	if s.channel != nil {
+		s.channel.atSession.close()
+	}
+}
+
+// receive handles a client's message, which also acknowledges the replies up to a position.
+func (s *session) receive(seq uint64, received position) {
+	if seq == s.arrived+1 { // any other message was sent before the client saw a request to resend
+		s.arrived = seq
+		s.forward(received)
+	}
+}
+
+func (s *session) forward(received position) {
+	for c := s.channel; c != nil && s.progress.Sent < s.arrived; {
+		s.progress.Sent++
+		seq := s.progress.Sent
+		c.atSession.send(func() {
+			if t := c.tunnel; t.movingTo[c.room] == 0 {
+				t.atNode.send(func() { t.backend.receive(c, seq, received) })
+			}
+		})
+	}
+}
+
+func (n *node) reconcileSessions() {
+	for _, s := range n.sessions {
+		s.reconcile()
+	}
+}
+
+func (s *session) reconcile() {
+	n, id := s.node, s.client.room
+	row, known := n.table.Lookup(app, id)
+	if c := s.channel; c != nil && (row.Free || row.Epoch != c.epoch || row.Node != c.owner) {
+		c.atSession.fail()
+	}
+	switch {
+	case s.channel != nil || !n.deadline.Held():
+	case known && !row.Free:
+		s.open(row)
+	case !n.placing[id]:
+		n.placing[id] = true
+		n.submit(&proposal{
+			commands: func(leader *node) []placement.Command { return leader.placeRoom(id) },
+			done: func(r placement.Result) {
+				if n.placing[id] = false; r.Outcome == placement.Done {
+					n.reach("a room is placed", uint64(id), r.Epoch.Index())
+				}
+			},
+		})
+	}
+}
+
+func (s *session) open(row placement.Row) {
+	n := s.node
+	i := slices.IndexFunc(n.w.nodes[:], func(peer *node) bool { return peer.lease == row.Node && !peer.dead })
+	if i < 0 {
+		return
+	}
+	owner := n.w.nodes[i]
+	s.serial++
+	c := &channel{session: s, room: s.client.room, epoch: row.Epoch, owner: row.Node, serial: s.serial, position: s.position}
+	s.channel = c
+	c.atSession, c.atOwner = n.dial(owner.process)
+	c.atSession.needsLease, c.atOwner.needsLease = true, true
+	c.atSession.onClose, c.atOwner.onClose = s.channelClosed, func() {}
+	c.atSession.send(func() { owner.openChannel(c) })
+	s.forward(position{})
+}
+
+func (s *session) channelClosed() {
+	s.channel = nil
+	if first, count := s.progress.Unacked(); count > 0 {
+		s.progress.Sent, s.arrived = first-1, first-1
+		s.atNode.send(func() {
+			s.client.reach("a client resends", first)
+			s.client.sendFrom(first)
+		})
+	}
+}
+
+// toClient carries a frame from the backend through both nodes. Each hop drops it if the channel has closed there.
+func (c *channel) toClient(atNode, atClient func()) {
+	s := c.session
+	c.tunnel.atBackend.send(func() {
+		c.atOwner.send(func() {
+			s.node.checkEpoch(c)
+			atNode()
+			s.atNode.send(atClient)
+		})
+	})
+}
+
+func (c *channel) acknowledge(seq uint64) {
+	s := c.session
+	c.toClient(func() { s.progress.Acked.Store(max(seq, s.progress.Acked.Load())) }, func() {
+		s.client.acked = max(s.client.acked, seq)
+		s.client.checkAcknowledged()
+	})
+}
