@@ -188,13 +188,15 @@ func (b *backend) load(r *hostedRoom) {
 	t, history := b.tunnel, &b.w.rooms[r.id]
 	history.ran = max(history.ran, r.epoch)
 	b.w.checkHandlers()
+	folder := bucket{process: b.process, room: r.id}
 	for _, other := range b.w.backends {
 		if old := other.rooms[r.id]; other != b && old != nil && old.writer != nil && b.w.bucketOneIn > 0 {
+			folder.contested = true
 			other.saveWithoutLease(old)
 		}
 	}
 	committed := len(history.content)
-	writer, state, err := store.Open(context.Background(), bucket{b.process, r.id}, r.id, r.epoch)
+	writer, state, err := store.Open(context.Background(), folder, r.id, r.epoch)
 	if err != nil {
 		b.reach("a room fails to load", uint64(r.id))
 		b.rooms[r.id] = nil

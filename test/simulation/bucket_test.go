@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -17,7 +18,8 @@ type file struct {
 // bucket is one backend's access to the folder of one room. It implements store.Bucket.
 type bucket struct {
 	*process
-	room wire.RoomID
+	room      wire.RoomID
+	contested bool // an earlier backend still had the room when this one opened it
 }
 
 var errBucket = errors.New("the bucket did not respond")
@@ -36,8 +38,11 @@ func (b bucket) access(operation func(files *[]file) error) error {
 }
 
 func (b bucket) interrupted() bool {
-	w := b.w
-	if w.bucketOneIn == 0 || b.dead || w.now >= w.lastFaultAt || !w.oneIn(w.bucketOneIn) {
+	w, oneIn, until := b.w, b.w.bucketOneIn, b.w.lastFaultAt
+	if b.contested { // failovers are the interesting moments, and often follow the last fault
+		oneIn, until = 6, until+5*time.Second
+	}
+	if oneIn == 0 || b.dead || w.now >= until || !w.oneIn(oneIn) {
 		return b.dead
 	}
 	switch w.intn(5) {

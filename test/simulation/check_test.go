@@ -185,7 +185,7 @@ func (w *world) unrecovered() *process {
 func (w *world) checkFinalState() {
 	for id := range wire.RoomID(roomCount) {
 		last := &hostedRoom{id: id, epoch: wire.MakeEpoch(2, 0)}
-		_, state, err := store.Open(context.Background(), bucket{w.clients[0].process, id}, id, last.epoch)
+		_, state, err := store.Open(context.Background(), bucket{process: w.clients[0].process, room: id}, id, last.epoch)
 		if err != nil {
 			w.failf("I3: open room %d at the end: %v", id, err)
 		}

@@ -27,7 +27,10 @@ func (w *world) clocksAreGood() bool { return w.maxDrift <= 10 }
 
 // chooseTiming takes a profile, or random values that the node would accept at its start.
 func (w *world) chooseTiming() {
-	w.times = cluster.TimesOf(pick(w, placement.OneRegion, placement.OneRegion, placement.OneRegion, placement.MultiRegion))
+	w.times = cluster.TimesOf(placement.OneRegion)
+	if w.oneIn(10) { // its long timeouts make schedules expensive
+		w.times = cluster.TimesOf(placement.MultiRegion)
+	}
 	for range pick(w, 0, 8) {
 		t := cluster.TimesOf(placement.OneRegion)
 		t.FailOver, t.Renew, t.Lease = w.between(600*ms, 5000*ms), w.between(500*ms, 2500*ms), w.between(2000*ms, 7000*ms)
@@ -64,7 +67,7 @@ func (w *world) planFaults() {
 // faultLength returns a time around the grace period, the timeouts for silence, or a node's lease.
 func (w *world) faultLength() time.Duration {
 	d := w.between(0, pick(w, time.Second, 2*time.Second, 6*time.Second))
-	if w.oneIn(5) {
+	if w.oneIn(6) {
 		d = w.times.ExpireAfter + w.between(-2*time.Second, 3*time.Second)
 	}
 	w.calmAt = max(w.calmAt, w.now+d)

@@ -104,12 +104,14 @@ func (n *node) expireLeases() {
 	}
 }
 
-// unbindRemovedNodes completes a force-remove once the node's leases have ended. The empty tail stands for the lock that keeps
-// the node from joining meanwhile.
+// unbindRemovedNodes completes a force-remove once the node's leases have ended. A lock keeps nodes from joining meanwhile.
 func (n *node) unbindRemovedNodes() {
 	w := n.w
+	if slices.ContainsFunc(w.tail, func(e *entry) bool { return e.joins }) {
+		return
+	}
 	for i, name := range nodeNames {
-		if !w.removing[i] || len(w.tail) > 0 || slices.ContainsFunc(n.table.Leases(), func(l placement.Lease) bool { return l.Node == name }) {
+		if !w.removing[i] || slices.ContainsFunc(n.table.Leases(), func(l placement.Lease) bool { return l.Node == name }) {
 			continue
 		}
 		n.commit([]placement.Command{&placement.Unbind{NodeID: name}}, func([]placement.Result) {

@@ -21,6 +21,7 @@ type raft struct {
 
 type entry struct {
 	data      []byte // nil for a tick, which only confirms the leadership
+	joins     bool   // the entry opens a lease
 	results   []placement.Result
 	committed func(results []placement.Result)
 }
@@ -92,7 +93,7 @@ func (n *node) commit(commands []placement.Command, committed func([]placement.R
 	}
 	e := &entry{committed: committed}
 	if commands != nil {
-		e.data = placement.AppendEntry(nil, commands...)
+		e.data, e.joins = placement.AppendEntry(nil, commands...), commands[0].Kind() == placement.KindOpenLease
 	}
 	w.tail = append(w.tail, e)
 	n.after(w.between(w.latency, 2*w.latency), func() {
