@@ -59,6 +59,9 @@ func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 			if r.Data = r.Data.(string) + string(data); string(data) == "!" {
 				panic("bad message")
 			}
+			if string(data) == "~" {
+				time.Sleep(2 * flushAfter)
+			}
 		},
 		Save: func(r *Room) ([]byte, error) {
 			if f.saves.Add(1); f.savePanics.Load() {
@@ -94,13 +97,13 @@ func TestMessageIsAcknowledgedOnlyAfterItsCommit(t *testing.T) {
 	dir := t.TempDir()
 	f := startStored(t, dir, 1)
 	f.dir.failing.Store(true)
-	f.send(1, "a")
+	f.send(1, "~") // after a slow handler, a room without a store would acknowledge at once
 	f.dir.failures.await(t, 2)
-	f.send(1, "a")
+	f.send(1, "~")
 	f.expect(t, "acked 1 0")
 	f.dir.failing.Store(false)
 	f.expect(t, "acked 1 1")
-	expectStored(t, dir, 2, "a")
+	expectStored(t, dir, 2, "~")
 }
 
 func TestNextBackendSkipsCommittedMessagesAndFencesTheFirst(t *testing.T) {
