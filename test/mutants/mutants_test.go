@@ -5,6 +5,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -31,7 +33,7 @@ var mutants = []mutant{
 
 	{"a node's lease ends before the leader ends it", "cluster/leases.go", "t.ExpireAfter < minExpireAfter", "false", "cluster", "UnsafeTimes"},
 	{"a node's lease outlasts an election", "cluster/leases.go", "t.Lease < minLease", "false", "cluster", "UnsafeTimes"},
-	{"a node's lease outlasts three lost renewals", "cluster/leases.go", "t.Renew > t.Lease/4", "false", "cluster", "UnsafeTimes"},
+	{"a node's lease outlasts two lost renewals", "cluster/leases.go", "t.Renew > t.Lease/4", "false", "cluster", "UnsafeTimes"},
 	{"a new leader expires no lease at once", "cluster/granter.go", "leaseState{renewedAt: now}", "leaseState{}", "cluster", "NewLeaderExpires"},
 	{"revoke waits for the lease", "cluster/voters.go", "l.table.Level() < placement.ExcludeLevel", "true", "cluster", "RemovalFrees"},
 	{
@@ -41,21 +43,47 @@ var mutants = []mutant{
 	{"a leaving node gives up its lease", "cluster/operate.go", "n.holder.resign()", "n.holder.Left()", "cluster", "RemovalFrees"},
 }
 
+var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants)
+
 func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
-	root, err := filepath.Abs("../..")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range mutants {
+	for _, m := range allMutants {
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			test := exec.Command("go", "test", "-overlay", m.writeOverlay(t, root), "-timeout", "1m", "-run", m.run, "./"+m.pkg)
-			test.Dir = root
-			if out, _ := test.CombinedOutput(); !strings.Contains(string(out), "--- FAIL") {
+			if out := m.goTest(t, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
 				t.Errorf("no test failed:\n%.2000s", out)
 			}
 		})
 	}
+}
+
+// The simulation uses every timing that the node would accept at its start. So without an inequality, it runs unsafe timings.
+func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
+	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|progress): .*`)
+	for _, rule := range simulated {
+		t.Run(rule, func(t *testing.T) {
+			t.Parallel()
+			i := slices.IndexFunc(allMutants, func(m mutant) bool { return m.rule == rule })
+			if i < 0 {
+				t.Fatal("no mutant has this rule; update the list")
+			}
+			out := allMutants[i].goTest(t, "./test/simulation", "-run", "TestSchedules", "-schedules", "100000")
+			if t.Log(violation.FindString(out)); !violation.MatchString(out) {
+				t.Errorf("no invariant was violated:\n%.2000s", out)
+			}
+		})
+	}
+}
+
+// goTest runs go test on the mutated module, and returns the output.
+func (m mutant) goTest(t *testing.T, args ...string) string {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	test := exec.Command("go", append([]string{"test", "-overlay", m.writeOverlay(t, root)}, args...)...)
+	test.Dir = root
+	out, _ := test.CombinedOutput()
+	return string(out)
 }
 
 // writeOverlay writes the mutated file, and returns the path of an overlay that makes the go command use it.

@@ -1,0 +1,73 @@
+package mutants
+
+var storeMutants = []mutant{
+	{"an opener seals the room", "sdk/store/store.go", "err := w.seal(ctx, last+1); err != nil ||", "w.next = last + 1;", "sdk/store", "100000"},
+	{"an opener stops at a higher epoch", "sdk/store/store.go", "newest.epoch > w.epoch", "false", "sdk/store", "100000"},
+	{"an opener's seal is the newest record", "sdk/store/store.go", "last != number", "last == 0", "sdk/store", "100000"},
+	{"a commit needs a free number", "sdk/store/store.go", "!bytes.Equal(found, w.pending)", "bytes.Equal(found, nil)", "sdk/store", "100000"},
+	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "100000"},
+	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
+	{"a bucket that overwrites is rejected", "sdk/store/store.go", "return errOverwrites", "", "sdk/store", "Overwrites"},
+	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored != nil && r.stored.dirty", "false", "sdk", "OnlyAfterItsCommit"},
+	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[s.client].seq", "false", "sdk", "SkipsCommitted"},
+}
+
+var moveMutants = []mutant{
+	{"the target receives the handled list", "edge/owner/member.go", "h.sendHandover()", "", "edge", "HandledList"},
+	{"the target skips the handled list", "sdk/move.go", "lastHandled: h.Seq", "lastHandled: 0", "sdk", "MovedRoomSkips"},
+	{"the owner node holds messages in a move", "edge/owner/message.go", "m.host.move.storing", "false", "edge", "MoveLosesNothing"},
+	{"other nodes hold messages in a move", "edge/bridge/move.go", "rt.held = true", "", "edge", "MoveLosesNothing"},
+	{"a returning backend drops a lost room", "edge/owner/tunnel.go", "row.Backend == id && row.Epoch == held", "true", "edge", "ReturningBackendDrops"},
+	{"a returning backend drops an earlier epoch", "edge/owner/tunnel.go", "row.Epoch == held", "row.Epoch >= held", "edge", "ReturningBackendDrops"},
+}
+
+var tableMutants = []mutant{
+	{"Create needs an unknown room", "placement/command_row.go", "if known {", "if false && known {", "placement", "TestRows$"},
+	{"Move needs the row that it saw", "placement/command_row.go", "row.epoch != m.Expect || !c.backends.get(row.backend).Gone", "false", "placement", "TestMove|TestRows$"},
+	{"Claim needs the row that it saw", "placement/command_row.go", "row.epoch != k.Held || !c.backends.get(row.backend).Gone", "false", "placement", "TestClaim"},
+	{"Release needs the row's epoch", "placement/command_row.go", "row.epoch != expect", "false", "placement", "TestRows$"},
+	{"Release needs the backend's generation", "placement/command_transfer.go", "Gen != l.Gen", "Gen == 0", "placement", "EarlierTunnel"},
+	{"Transfer needs the row's epoch", "placement/command_transfer.go", "row.epoch != t.Expect", "false", "placement", "TestTransfer"},
+	{"Transfer needs the backend's generation", "placement/command_transfer.go", "Gen != t.Gen", "Gen == 0", "placement", "EarlierTunnel"},
+	{"MarkGone needs the backend's generation", "placement/command_backend.go", "backend.Gen != g.Gen", "false", "placement", "TestGoneAndDrain"},
+	{"Register needs the latest attempt", "placement/command_backend.go", "attempt <= backend.Gen", "false", "placement", "AbandonedRegistration"},
+}
+
+var granterMutants = []mutant{
+	{"an overdue lease is not renewed", "cluster/granter.go", "g.leases[req.Lease].overdue", "false", "cluster", "BeingEnded"},
+	{"a renewal restarts the leader's timeout", "cluster/granter.go", "renewedAt: now, appliedIndex", "renewedAt: g.leases[req.Lease].renewedAt, appliedIndex", "cluster", "NewLeaderExpires"},
+	{"a deposed leader grants nothing", "cluster/granter.go", "ResolveRenewals(g.pending, false)", "ResolveRenewals(g.pending, true)", "cluster", "LostLeadership"},
+}
+
+// simulated lists the rules for which a schedule of test/simulation must fail too. The simulation only models the code of most
+// other rules.
+var simulated = []string{
+	"a backend's lease ends with its node's",
+	"a backend's lease is shorter than the grace",
+	"the grace is long enough for a lease",
+	"a node's lease ends before the leader ends it",
+	"a node's lease outlasts an election",
+	"a node's lease outlasts two lost renewals",
+	"a new leader expires no lease at once",
+	"an overdue lease is not renewed",
+	"a renewal restarts the leader's timeout",
+	"a deposed leader grants nothing",
+
+	"an opener seals the room",
+	"an opener stops at a higher epoch",
+	"an opener's seal is the newest record",
+	"a commit needs a free number",
+	"a number gets only one content",
+	"a returning backend drops a lost room",
+	"a returning backend drops an earlier epoch",
+
+	"Create needs an unknown room",
+	"Move needs the row that it saw",
+	"Claim needs the row that it saw",
+	"Release needs the row's epoch",
+	"Release needs the backend's generation",
+	"Transfer needs the row's epoch",
+	"Transfer needs the backend's generation",
+	"MarkGone needs the backend's generation",
+	"Register needs the latest attempt",
+}
