@@ -48,6 +48,9 @@ const (
 	KindTransfer          Kind = 40
 	KindSetFollowingApp   Kind = 50
 
+	KindRegisterAttempt Kind = 31
+	KindReleaseAttached Kind = 47
+
 	KindPutRecord     Kind = 64
 	KindDeleteRecords Kind = 65
 	KindTakeLock      Kind = 66

@@ -195,6 +195,7 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 	}
 	took := time.Since(start)
 	onConnected()
+	b.reg.Attempt++
 	reg := b.reg
 	reg.Holds = b.heldRooms()
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
