@@ -31,7 +31,7 @@ func withFollow(t *testing.T, allowed bool, features wire.Features, f func(*foll
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			if m.requests = append(m.requests, q.Region); m.result == nil {
-				return w[0].placer.Transfer(ctx, app, q.ID, q.Epoch, w[0].r.env.Table.Backends(app)[1].ID)
+				return w[0].placer.Transfer(ctx, app, q.ID, q.Epoch, w[0].r.rooms.Row(q.Key).Gen, w[0].r.env.Table.Backends(app)[1].ID)
 			}
 			return m.result
 		}

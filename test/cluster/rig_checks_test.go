@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// losslessAnswers makes I3 reject every gap of a client that stays with one backend.
-const losslessAnswers = false
-
 // A group says how the current fault affects a client. A client belongs to the highest group that applies.
 type group int
 
@@ -26,8 +23,8 @@ var groupNames = [...]string{"other clients", "clients of affected rooms", "clie
 // checker applies the checks of docs/failover.md to a history, except for I4. It keeps only a summary, so a history may be of
 // any length. Each process's events must arrive in order, but those of different processes may overtake each other.
 type checker struct {
-	lossless bool // see losslessAnswers
-	mayDrop  bool // whether the node may drop and report a message, because two backends failed in a row
+	lossless bool // whether I3 rejects every gap of a client that stays with one backend
+	mayDrop  bool // whether the node may drop and report a message, because three backends failed in a row
 	cloned   bool // whether two processes have one identity, and may therefore share an epoch
 
 	clients  map[string]*clientSummary

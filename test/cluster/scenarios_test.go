@@ -69,6 +69,7 @@ var scenarios = []faultScenario{
 	{name: "F21_NodeWithOtherClocksStopsInTime", run: partitionWithOtherClocks, prepare: offsetClocks, limit: partitionLimit},
 	{name: "F22_StarvedNodesKeepTheirLeases", run: starveNodes, tunnelsAtFollowers: true},
 	{name: "F23_NodesDrainInTurn", run: drainNode, limit: drainLimit, keepsEpochs: true, runs: 3},
+	{name: "F23_NodesStopInTurn", run: stopNode, limit: drainLimit, keepsEpochs: true, runs: 3},
 	{name: "F23_BackendsDrainInTurn", run: drainBackend, limit: drainLimit, runs: 3, shortRuns: 3, short: true},
 	// F24 is TestUpgradeAndBackLosesNoMessage.
 	{name: "F25_VoterRejoinsAtANewAddress", run: changeAddress, once: true, short: true},
