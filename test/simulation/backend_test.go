@@ -172,6 +172,7 @@ func (b *backend) open(c *channel) {
 		b.rooms[c.room] = r
 		b.enqueue(r, func() { b.load(r) })
 	}
+	c.hosted = r
 	b.enqueue(r, func() {
 		o := &r.outboxes[c.session.client.number]
 		if *o == nil {
@@ -213,14 +214,8 @@ func (b *backend) load(r *hostedRoom) {
 }
 
 func (b *backend) receive(c *channel, seq uint64, received position) {
-	r, from := b.find(c.room, c.epoch), c.session.client.number
-	if r == nil {
-		return
-	}
+	r, from := c.hosted, c.session.client.number
 	b.enqueue(r, func() {
-		if r.outboxes[from] == nil { // the channel belongs to an earlier load of the room
-			return
-		}
 		r.outboxes[from].acknowledge(received)
 		if r.unacked[from] = r.outboxes[from].channel; seq <= r.handled[from] {
 			b.reach("a backend skips a duplicate", seq)

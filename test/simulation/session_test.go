@@ -44,6 +44,7 @@ type channel struct {
 
 	atSession, atOwner *socket
 	tunnel             *tunnel
+	hosted             *hostedRoom // a channel never reaches a later load of its room
 }
 
 func (c *client) connect() {

@@ -95,7 +95,7 @@ func TestSchedulesKeepTheInvariants(t *testing.T) {
 		}
 		return
 	}
-	// Collecting garbage only between schedules saves a quarter of the processor time.
+	// Collecting garbage only between schedules avoids the cost of write barriers.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed := range uint64(*schedules) {
