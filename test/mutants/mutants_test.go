@@ -17,7 +17,7 @@ type mutant struct{ rule, file, code, replacement, pkg, run string }
 var mutants = []mutant{
 	{"a client's message waits for the node's lease", "edge/room/message.go", "s.mustWaitForLease(a)", "false", "edge", "Lease"},
 	{"an unreliable message needs the node's lease", "edge/room/message.go", "!r.env.Lease.Held()", "false", "edge", "Lease"},
-	{"a flush to clients waits for the node's lease", "edge/room/message.go", "!b.Env.AwaitLease()", "false", "edge", "Lease"},
+	{"a flush to clients waits for the node's lease", "edge/room/batch.go", "!b.Env.AwaitLease()", "false", "edge", "Lease"},
 	{"a flow to a backend waits for the node's lease", "edge/bridge/inbound.go", "!in.env.AwaitLease()", "false", "edge", "Lease"},
 	{"a flow from a backend waits for the node's lease", "edge/bridge/outbound.go", "!out.env.AwaitLease()", "false", "edge", "Lease"},
 	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
@@ -29,6 +29,7 @@ var mutants = []mutant{
 	{"a backend's lease is shorter than the grace", "edge/internal/env/config.go", "c.Grace*9/10", "c.Grace", "edge", "Lease"},
 	{"the grace is long enough for a lease", "edge/internal/env/config.go", "c.Grace < minGrace", "false", "edge", "Lease"},
 	{"a handler waits for the backend's lease", "sdk/room_events.go", "!r.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
+	{"a backend ignores the grants of a replaced tunnel", "tunnel/lease.go", "!a.ignoreGrants.Load()", "true", "sdk", "GoAway|Replace|Grant"},
 	{"the clock counts a suspension", "lease/clock.go", "next.suspended = suspended", "", "lease", "Clock"},
 
 	{"a node's lease ends before the leader ends it", "cluster/leases.go", "t.ExpireAfter < minExpireAfter", "false", "cluster", "UnsafeTimes"},
@@ -43,7 +44,14 @@ var mutants = []mutant{
 	{"a leaving node gives up its lease", "cluster/operate.go", "n.holder.resign()", "n.holder.Left()", "cluster", "RemovalFrees"},
 }
 
-var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants)
+var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants)
+
+// CI runs only this test, so that a change of a rule's code also updates its mutant.
+func TestEveryMutantMatchesItsFile(t *testing.T) {
+	for _, m := range allMutants {
+		m.writeOverlay(t, "../..")
+	}
+}
 
 func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 	for _, m := range allMutants {

@@ -71,3 +71,12 @@ var simulated = []string{
 	"MarkGone needs the backend's generation",
 	"Register needs the latest attempt",
 }
+
+var deliveryMutants = []mutant{
+	{"the node drops messages until the resend", "edge/room/resume.go", "s.skip.Store(math.MaxInt64)", "_ = math.MaxInt64", "edge", "NodeAsksFor"},
+	{"the node drops a second resend", "edge/room/resume.go", "s.skip.Store(int64(want - next))", "", "edge", "NodeAsksFor"},
+	{"a paused session of a peer counts no broadcast", "edge/bridge/remote.go", "if s.mayBeNumbered() {", "if false {", "edge", "NodeAsksFor"},
+	{"a client acknowledges only sent messages", "edge/room/resume.go", "seq <= s.delivered.Load()", "true", "edge", "BackendLearns"},
+	{"a new session starts at a random number", "sdk/session.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
+	{"a legacy backend gets no duplicate", "edge/owner/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
+}
