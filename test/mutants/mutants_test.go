@@ -29,7 +29,7 @@ var mutants = []mutant{
 	{"a backend's lease is shorter than the grace", "edge/internal/env/config.go", "c.Grace*9/10", "c.Grace", "edge", "Lease"},
 	{"the grace is long enough for a lease", "edge/internal/env/config.go", "c.Grace < minGrace", "false", "edge", "Lease"},
 	{"a handler waits for the backend's lease", "sdk/room_events.go", "!r.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
-	{"a backend ignores the grants of a replaced tunnel", "tunnel/lease.go", "!a.ignoreGrants.Load()", "true", "sdk", "GoAway|Replace|Grant"},
+	{"a backend ignores the grants of a replaced tunnel", "tunnel/lease.go", "!a.ignoreGrants.Load()", "true", "sdk", "UnansweredRegistration"},
 	{"the clock counts a suspension", "lease/clock.go", "next.suspended = suspended", "", "lease", "Clock"},
 
 	{"a node's lease ends before the leader ends it", "cluster/leases.go", "t.ExpireAfter < minExpireAfter", "false", "cluster", "UnsafeTimes"},
@@ -99,7 +99,7 @@ func (m mutant) writeOverlay(t *testing.T, root string) string {
 	original, dir := filepath.Join(root, m.file), t.TempDir()
 	source, err := os.ReadFile(original)
 	if err != nil || !strings.Contains(string(source), m.code) {
-		t.Fatalf("find %q in %s: %v; update this mutant", m.code, m.file, err)
+		t.Errorf("find %q in %s: %v; update this mutant", m.code, m.file, err)
 	}
 	mutated, overlay := filepath.Join(dir, "mutated.go"), filepath.Join(dir, "overlay.json")
 	replacements, _ := json.Marshal(map[string]any{"Replace": map[string]string{original: mutated}})

@@ -1,13 +1,14 @@
 package mutants
 
 var storeMutants = []mutant{
-	{"an opener seals the room", "sdk/store/store.go", "err := w.seal(ctx, last+1); err != nil ||", "w.next = last + 1;", "sdk/store", "100000"},
+	{"an opener seals the room", "sdk/store/store.go", "w.createSeal(ctx, last+1)", "w.createSeal(ctx, last+2)", "sdk/store", "100000"},
 	{"an opener stops at a higher epoch", "sdk/store/store.go", "newest.epoch > w.epoch", "false", "sdk/store", "100000"},
-	{"an opener's seal is the newest record", "sdk/store/store.go", "last != number", "last == 0", "sdk/store", "100000"},
-	{"a commit needs a free number", "sdk/store/store.go", "!bytes.Equal(found, w.pending)", "bytes.Equal(found, nil)", "sdk/store", "100000"},
+	{"an opener's seal is the newest record", "sdk/store/store.go", "slices.Max(numbers) != number", "false", "sdk/store", "100000"},
+	{"a commit needs a free number", "sdk/store/store.go", "err = w.expectFile(ctx, recordName(w.next), w.pending)", "err = nil", "sdk/store", "100000"},
+	{"a commit needs the writer's seal", "sdk/store/store.go", "err = w.expectFile(ctx, w.sealName, w.seal)", "", "sdk/store", "100000"},
 	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "100000"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
-	{"a bucket that overwrites is rejected", "sdk/store/store.go", "return errOverwrites", "", "sdk/store", "Overwrites"},
+	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
 	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored != nil && r.stored.dirty", "false", "sdk", "OnlyAfterItsCommit"},
 	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[s.client].seq", "false", "sdk", "SkipsCommitted"},
 }
@@ -57,6 +58,7 @@ var simulated = []string{
 	"an opener stops at a higher epoch",
 	"an opener's seal is the newest record",
 	"a commit needs a free number",
+	"a commit needs the writer's seal",
 	"a number gets only one content",
 	"a returning backend drops a lost room",
 	"a returning backend drops an earlier epoch",
