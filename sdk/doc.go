@@ -36,15 +36,15 @@
 // and save the last number with the room.
 //
 // A backend keeps each session's messages until the client has received them, and resends them after a broken connection.
-// A client calls OnGap if it has missed more than BackendConfig.Keep, or if its room has moved to another backend. The
-// application should then reload the room.
+// A client calls OnGap if it has missed more than BackendConfig.Keep, if it returns after BackendConfig.RejoinWait, or if
+// its room has moved. The application should then reload the room.
 //
 // Unreliable messages (SendUnreliable, BroadcastUnreliable) may be lost, but never arrive out of order. Sending them never
 // blocks. Use them for data that the next message replaces, such as positions.
 //
-// A legacy backend, which uses the Hathora protocol, has no acknowledgements or duplicate
-// detection. If its tunnel breaks, recent messages may be lost, and OnGap is called. The node
-// drops the duplicates instead, unless the room has changed its backend or owner node in the meantime.
+// A legacy backend, which uses the Hathora protocol, sends no acknowledgements. If its tunnel breaks, recent messages may
+// be lost, and OnGap is called. Its owner node drops the messages that a client sends twice, unless the room has changed
+// its backend or owner node in between.
 //
 // All cases and their tests are listed at
 // https://github.com/trunkline-edge/trunkline/blob/main/docs/guarantees.md#order-and-delivery

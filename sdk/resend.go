@@ -150,7 +150,8 @@ func (s *Session) resendFrom(channel uint32, seq uint64) {
 	}
 }
 
-// awaitResume keeps a session without a channel for RejoinWait. The caller holds r.mu.
+// awaitResume keeps a session without a channel for RejoinWait. The expiry event carries s.binds in its seq field, so a
+// session that has resumed since then stays. The caller holds r.mu.
 func (r *Room) awaitResume(s *Session) {
 	s.att, s.channels = nil, nil
 	binds := s.binds

@@ -17,7 +17,7 @@ func (n *node) followPlayers(ctx context.Context, q edge.FollowRequest) error {
 	for i, c := range candidates {
 		candidates[i].ReportedLoad, _, _ = n.cluster.Load(c.ID)
 	}
-	// Unlike an operator, the node accepts no compromise on region, version, protocol or capacity.
+	// The target must be a native backend in that region, with the same version and spare capacity.
 	candidates = slices.DeleteFunc(candidates, func(c placement.Candidate) bool {
 		backend, _ := table.Backend(c.ID)
 		return c.Region != q.Region || c.Version != row.Version || !backend.Native || !c.HasCapacity()
@@ -28,7 +28,7 @@ func (n *node) followPlayers(ctx context.Context, q edge.FollowRequest) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, moveTimeout)
 	defer cancel()
-	if err := n.cluster.Barrier(ctx); err != nil { // without a leader, the room would pause in vain
+	if err := n.cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
 		return err
 	}
 	return n.router.MoveRoom(ctx, edge.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, n.handOver)

@@ -14,7 +14,7 @@ import (
 type connMux struct {
 	*mux
 	c              *conn
-	lastHeartbeat  atomic.Int64 // sequence number of the last heartbeat sent, or 0
+	lastHeartbeat  atomic.Int64 // the connection's age when it sent the last heartbeat, or 0
 	ackedHeartbeat atomic.Int64 // sequence number of the last acknowledged heartbeat
 	rtt            atomic.Int64
 	load           func() Load // supplies the load report for heartbeats; nil at the node's end

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// clientPatience is how long a drain keeps asking clients after the last one has left.
+	// clientPatience is how long a drain keeps asking clients while none of them leaves.
 	clientPatience = 5 * time.Second
 	// clientPoll gives the clients of one step time to leave before the next step.
 	clientPoll = 100 * time.Millisecond

@@ -73,8 +73,8 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 
 // KeepsRoom reports whether a returning backend may continue a room that it holds in the given epoch.
 //
-// After the cluster has lost its table, the backend can hold a newer epoch than the row. It would then ignore the node's frames
-// as stale. After a claim, it holds an older epoch. That copy would keep running after a move, which names the row's epoch.
+// The backend has a newer epoch than the row if the cluster has lost its table. It would then ignore the node's frames as stale.
+// It has an older epoch if it has reclaimed a free row. That copy would ignore a later move, which names the row's epoch.
 func KeepsRoom(row placement.Row, id wire.BackendID, held wire.Epoch) bool {
 	return row.Backend == id && row.Epoch == held
 }

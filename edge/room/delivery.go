@@ -90,7 +90,7 @@ func (s *Session) reopen(previous Row) {
 	}
 }
 
-// Repeat resends the client's messages, starting at sequence number first.
+// Repeat resends the client's messages to the backend, starting at sequence number first. Channel.Repeat is the other direction.
 func (s *Session) Repeat(first uint64) {
 	s.progress.Sent = first - 1
 	if s.kept != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file keeps and resends the messages of a client without an SDK.
+// This file keeps the messages of a client without an SDK, and resends them to the backend. resume.go has the other direction.
 
 const (
 	// MaxKept is the number of unacknowledged bytes that the node keeps for one client. It keeps one larger message too.

@@ -17,7 +17,8 @@ const (
 	ackInterval = 32 << 10
 	// messageOverhead is what each kept message counts in addition to its payload, in bytes.
 	messageOverhead = 64
-	// maxDistance separates the numberings of two sessions of one client, which start at random multiples of it.
+	// maxDistance separates the numberings of two sessions of one client, which start at random multiples of it. Both backend
+	// SDKs use the same number when they renumber a session.
 	maxDistance = 1 << 24
 )
 
@@ -27,7 +28,7 @@ type numbering struct {
 	skip        atomic.Int64  // how many of the channel's next messages are duplicates, or await a resend
 	unconfirmed atomic.Int32  // bytes delivered since the last request for an acknowledgement
 	numbered    atomic.Bool   // the backend numbers and keeps its messages
-	mayHaveGap  atomic.Bool   // the client is due a gap, unless the backend's count shows that no message is missing
+	mayHaveGap  atomic.Bool   // the client must get a gap, unless the backend's count shows that no message is missing
 
 	confirmed uint64 // sequence number of the last acknowledgement to the backend
 	mayResend bool   // false until the first Sequence call, if the client could deliver a resent message twice
@@ -143,8 +144,8 @@ func (s *Session) restartNumbering() {
 	s.joined = false
 }
 
-// SuspectGap records that the client may have missed messages. A native backend's first frame on the channel settles the
-// question. Without a Sequence frame, the session reports a gap.
+// SuspectGap records that the client may have missed messages. The session reports a gap unless a native backend starts
+// the channel with a Sequence frame.
 func (s *Session) SuspectGap() {
 	if s.room.row.Native {
 		s.mayHaveGap.Store(true)

@@ -21,7 +21,7 @@ import (
 // limits count assignments.
 type limits struct {
 	room, app, node int
-	// Once the node has shared assignments, only apps with fewer than reserve may grow.
+	// Once the node's total reaches shared, an app may grow only while its count is below reserve.
 	shared, reserve int
 }
 
