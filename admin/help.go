@@ -61,7 +61,7 @@ var metricHelp = map[string]string{
 	"edge_reader_waits_total":              "Pauses in reading from a client, by reason.",
 	"edge_frames_dropped_total":            "Messages dropped, by reason.",
 	"edge_stream_holes_total":              "Sessions closed with 4409 because a native backend missed one of their messages.",
-	"edge_messages_resent_total":           "Messages that a broken connection had lost, by recipient: client, or backend of a client without an SDK.",
+	"edge_messages_resent_total":           "Messages resent after a broken connection, by recipient. Resends to a backend count only for clients without an SDK.",
 	"edge_frames_unacknowledged_total":     "Messages that a native backend had not acknowledged when its connection broke.",
 	"edge_rooms_created_total":             "Rooms created.",
 	"edge_creates_repeated_total":          "Create requests retried on another backend.",

@@ -34,8 +34,8 @@ var (
 	methodDrain = rpc.Raw{Name: "drain", Bulk: true}
 
 	errStopping = errors.New("the node is stopping")
-	errDrained  = errors.New("the node is draining; restart it, or use 'trunkline drain --cancel'")
-	errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel that node's drain")
+	errDrained  = errors.New("the node is draining; restart it, or use 'trunkline drain NODE --cancel'")
+	errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel another node's drain")
 )
 
 // drainMark holds the reasons for which a node is draining.

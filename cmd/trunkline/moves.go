@@ -28,7 +28,7 @@ type roomsCommand struct {
 }
 
 type discardFlag struct {
-	DiscardState bool `help:"Move rooms even if their backend has no save handler. The rooms lose their state."`
+	DiscardState bool `help:"Whether to move rooms whose backend has no save handler. Those rooms lose their state."`
 }
 
 type roomMoveCommand struct {
@@ -79,8 +79,8 @@ type planFlags struct {
 	outputFlags
 	appFilter
 	discardFlag
-	Rate   int  `help:"Maximum number of moves per second, from 1 to 1000." placeholder:"N" default:"10"`
-	DryRun bool `help:"List the planned moves and change nothing."`
+	Rate   int  `help:"Maximum number of rooms or tunnels to move per second, from 1 to 1000." placeholder:"N" default:"10"`
+	DryRun bool `help:"Whether to print the plan and change nothing."`
 }
 
 func (f *planFlags) checkRate() error {
@@ -153,10 +153,10 @@ func roomsByBackend(ctx context.Context, client *admin.Client, app appID) (map[u
 
 type drainCommand struct {
 	planFlags
-	Cancel     bool   `help:"Let the backend get new rooms, or the node new clients and tunnels. Nothing moves back."`
-	Kind       string `help:"What the name refers to: auto, backend or node." enum:"auto,backend,node" placeholder:"KIND" default:"auto"`
+	Cancel     bool   `help:"Whether to end the drain. Rooms, clients and tunnels that have left stay elsewhere."`
+	Kind       string `help:"Kind of the name: auto, backend or node." enum:"auto,backend,node" placeholder:"KIND" default:"auto"`
 	ClientRate int    `help:"Maximum number of a node's clients to redirect per second." placeholder:"N" default:"500"`
-	Force      bool   `help:"Close the clients and tunnels that remain on a node."`
+	Force      bool   `help:"Whether to close the clients and tunnels that remain on a node."`
 	Name       string `arg:"" help:"ID or name of a backend, or name of a node."`
 }
 

@@ -18,13 +18,13 @@ var causeSentences = map[admin.Cause]string{
 	admin.CauseShutdown:     "the backend shut down",
 	admin.CauseGone:         "the backend crashed, stopped responding or shut down",
 	admin.CauseNodeLost:     "the owner node lost its lease or was removed",
-	admin.CauseMoved:        "the room was moved on command",
+	admin.CauseMoved:        "the room was moved on command, or followed its players",
 	admin.CauseReleased:     "the backend released the room",
 	admin.CauseNotAccepted:  "the backend never accepted the room",
 	admin.CauseRemoved:      "the node removed the room, because backends crashed while loading it",
 	admin.CauseRecovered:    "the cluster was recovered or restored",
 	admin.CauseAppDeleted:   "the app was deleted",
-	admin.CauseUnknown:      "no node remembers the cause",
+	admin.CauseUnknown:      "no responding node has recorded the cause",
 }
 
 type roomWhyCommand struct {

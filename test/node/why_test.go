@@ -44,7 +44,7 @@ func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	expectWhy(`[\d.]+m?s +the backend shut down`)
 	attach("cut-off", owner)
 	expect("moved room", "rooms", "move", "lobby", "--to", "cut-off")
-	expectWhy(`moved +` + owner.Name + ` .* [\d.]+m?s +the room was moved on command\n\n.*\n\w+ +ann +websocket +` +
+	expectWhy(`moved +` + owner.Name + ` .* [\d.]+m?s +the room was moved on command, or followed its players\n\n.*\n\w+ +ann +websocket +` +
 		edge.Name + " > " + owner.Name + ` > cut-off +[\d.]+ms \(client`)
 
 	attach("last", asked)

@@ -87,7 +87,7 @@ func (cl *cluster) run(ctx context.Context, total *Result, victims ...string) er
 
 func explainInterrupt(ctx context.Context, err error) error {
 	if err != nil && ctx.Err() != nil {
-		return errors.New("interrupted before the end")
+		return errors.New("interrupted")
 	}
 	return err
 }
