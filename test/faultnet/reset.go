@@ -6,6 +6,7 @@ const (
 	ipHeader  = 20
 	tcpHeader = 20
 	flagRST   = 0x04
+	flagACK   = 0x10
 )
 
 // isResettableTCP reports whether packet is a TCP segment without the RST flag. It returns false for packets with IPv4
@@ -16,16 +17,16 @@ func isResettableTCP(packet []byte) bool {
 
 // resetPackets returns an RST packet for each endpoint of packet's TCP connection. An endpoint accepts a reset only if the
 // reset carries the next expected sequence number. The sender expects packet's acknowledgment number, and the receiver
-// expects packet's sequence number.
+// expects packet's sequence number. A dial is refused only by a reset that acknowledges its SYN.
 func resetPackets(packet []byte) (toSender, toReceiver []byte) {
 	src, dst, segment := packet[12:16], packet[16:20], packet[ipHeader:]
 	seq, ack := binary.BigEndian.Uint32(segment[4:]), binary.BigEndian.Uint32(segment[8:])
 	srcPort, dstPort := segment[0:2], segment[2:4]
-	return buildResetPacket(dst, src, dstPort, srcPort, ack), buildResetPacket(src, dst, srcPort, dstPort, seq)
+	return buildResetPacket(dst, src, dstPort, srcPort, ack, seq+1), buildResetPacket(src, dst, srcPort, dstPort, seq, ack)
 }
 
 // buildResetPacket returns a TCP RST segment, including its IPv4 header.
-func buildResetPacket(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
+func buildResetPacket(src, dst, srcPort, dstPort []byte, seq, ack uint32) []byte {
 	p := make([]byte, ipHeader+tcpHeader)
 	p[0] = 0x45
 	binary.BigEndian.PutUint16(p[2:], uint16(len(p)))
@@ -38,7 +39,8 @@ func buildResetPacket(src, dst, srcPort, dstPort []byte, seq uint32) []byte {
 	copy(segment[0:], srcPort)
 	copy(segment[2:], dstPort)
 	binary.BigEndian.PutUint32(segment[4:], seq)
-	segment[12], segment[13] = tcpHeader/4<<4, flagRST
+	binary.BigEndian.PutUint32(segment[8:], ack)
+	segment[12], segment[13] = tcpHeader/4<<4, flagRST|flagACK
 	// The checksum covers a pseudo header too: both addresses, the protocol and the length.
 	binary.BigEndian.PutUint16(segment[16:], checksum(p[12:], 6+tcpHeader))
 	return p
