@@ -119,7 +119,7 @@ func TestHistoryNamesWhyARoomLeftALiveBackend(t *testing.T) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
 		legacy := w.apply(&placement.Register{App: appA, BackendName: "legacy", Node: w.n1}).Backend
 		moved := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, a), To: b})
-		w.apply(&placement.Release{App: appA, Room: 7, Epoch: moved.Epoch})
+		w.apply(&placement.ReleaseAttached{Release: placement.Release{App: appA, Room: 7, Epoch: moved.Epoch}, Gen: 1})
 		tentative := w.apply(&placement.Create{App: appA, Room: 7, Backend: a, Mode: placement.TentativeRow})
 		w.apply(&placement.Remove{App: appA, Room: 7, Epoch: tentative.Epoch})
 		pending := w.apply(&placement.Create{App: appA, Room: 7, Backend: b, Mode: placement.PendingRow})
