@@ -170,6 +170,8 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	switch isNode, err := c.namesNode(ctx, client, app); {
 	case err != nil:
 		return err
+	case isNode && c.DiscardState:
+		return usageErrorf("--discard-state applies only to a backend; a node's drain moves no room")
 	case isNode:
 		return c.drainNode(ctx, w, client)
 	case c.Force:

@@ -218,10 +218,11 @@ func (s *Session) Leave(mayResume bool) {
 	}
 	s.endIsolation()
 	s.room.Update(func() {
+		code := wire.CodeNormal
 		if mayResume && s.usesSDK && s.room.row.Native {
-			s.remove(&client.Refusal{Code: wire.CodeAbnormal})
+			code = wire.CodeAbnormal
 		}
-		s.remove(Refusal(wire.CodeNormal))
+		s.remove(Refusal(code))
 	})
 	s.room.env.Stats.Sessions.Add(-1)
 }
