@@ -137,6 +137,25 @@ func TestSessionWithoutAConnectionCanBeClosed(t *testing.T) {
 	f.expect(t, "sequence 2 2 from 1", "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
 }
 
+// Each tunnel numbers its channels anew, so the session's last channel may belong to another client by now.
+func TestClosingASessionWithoutAConnectionClosesNoOtherClient(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
+	f.close(1, wire.CodeAbnormal)
+	f.joinBob()
+	f.tun.resetConn()
+	f.tun = f.nextTunnel(t)
+	f.open("eve", 1, false)
+	f.expect(t, "sequence 1 1 from 1", "joined 1")
+	f.handlers.expect(t, "join eve")
+
+	if err := f.ann.Close(4600, "bye"); err != nil {
+		t.Fatal(err)
+	}
+	f.handlers.expect(t, "leave ann")
+	_ = f.ann.Room().SendUser("eve", []byte("a"))
+	f.expect(t, "session 1 1 a")
+}
+
 // While a client switches nodes, both nodes must count the same messages.
 func TestBothChannelsOfASessionGetTheSameMessages(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{})

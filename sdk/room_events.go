@@ -21,7 +21,7 @@ const (
 	evUnreliable                      // an unreliable message arrived
 	evClose                           // a session ends
 	evExpireSessions                  // RejoinWait has expired
-	evExpireSession                   // RejoinWait has expired for a client that lost its connection
+	evExpireSession                   // a client that lost its connection was closed, or its RejoinWait has expired
 	evRepeat                          // a client lacks messages
 	evDo                              // Do was called
 	evMove                            // the node asks the backend to save and release the room

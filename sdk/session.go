@@ -250,13 +250,15 @@ func (s *Session) Close(code wire.Code, reason string) error {
 		r.mu.Unlock()
 		return ErrDetached
 	}
-	att, channel := r.att, s.channel
-	if s.closeChannels(code, reason); s.att == nil {
+	att := r.att
+	end := event{kind: evClose, att: att, session: s, channel: s.channel}
+	if s.closeChannels(code, reason); s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
 		r.closeOnResume(s, code, reason)
+		end = event{kind: evExpireSession, session: s, seq: s.binds}
 	}
 	running := r.running
 	r.mu.Unlock()
-	if first, _ := r.push(event{kind: evClose, att: att, session: s, channel: channel}, nil); first {
+	if first, _ := r.push(end, nil); first {
 		r.startWorker()
 	} else if !running {
 		att.flushOutput(false)
