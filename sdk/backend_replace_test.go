@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/lease"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -34,6 +35,22 @@ func TestBackendKeepsItsTunnelUntilAnotherNodeAcceptsIt(t *testing.T) {
 	}
 	<-old.ended
 	j.expect(t, "detached")
+}
+
+func TestBackendKeepsItsTunnelIfAnotherNodeIsFull(t *testing.T) {
+	for _, reason := range []string{tunnel.ReasonLimit, tunnel.ReasonQuota, tunnel.ReasonRate} {
+		first, second := newTunnelNode(t), newTunnelNode(t)
+		runBackend(t, BackendConfig{Addrs: []string{first.addr(), second.addr()}, InOrder: true, Plain: true}, Handlers{})
+		old := first.nextTunnel(t)
+		second.rejectReasons <- reason
+		first.rejectReasons <- wire.CodeRestart.String()
+		old.GoAway()
+		for len(first.rejectReasons) > 0 {
+			if err := old.Probe(t.Context()); err != nil {
+				t.Fatalf("the tunnel ended after a rejection with %q: %v", reason, err)
+			}
+		}
+	}
 }
 
 // The new node may have committed the registration, and may free the rooms while the old node still grants leases.

@@ -27,6 +27,9 @@ const (
 	ReasonStalled          = "stalled"           // the peer read too slowly
 	ReasonRefused          = "refused"           // the node closed the tunnel, and the cause is a *CodeError
 	ReasonPanic            = "panic"             // a local handler panicked
+	ReasonLimit            = "limit"             // the node has too many tunnels
+	ReasonQuota            = "share"             // the app or the address has too many tunnels
+	ReasonRate             = "registration_rate" // the app registers too often
 )
 
 // Error describes why a tunnel was rejected or ended.

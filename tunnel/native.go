@@ -71,6 +71,8 @@ func closeCodeFor(reason string) wire.Code {
 		return wire.CodeSlow
 	case ReasonPanic:
 		return wire.CodeInternal
+	case ReasonLimit, ReasonQuota, ReasonRate: // the registration had no effect, so the backend can keep its previous tunnel
+		return wire.CodeRestart
 	}
 	return wire.CodeGoingAway
 }

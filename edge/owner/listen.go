@@ -33,9 +33,9 @@ const (
 	refusedMismatch  = "app_mismatch"
 	refusedNameInUse = "name_in_use"
 	refusedTable     = "table"
-	refusedLimit     = "limit"
-	refusedQuota     = "share"
-	refusedRate      = "registration_rate"
+	refusedLimit     = tunnel.ReasonLimit
+	refusedQuota     = tunnel.ReasonQuota
+	refusedRate      = tunnel.ReasonRate
 	refusedDraining  = "draining"
 	refusedNoLease   = "no_lease"
 )

@@ -60,7 +60,7 @@ const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
 const FAILURE_LOG_INTERVAL_MS = 60_000;
 const DRAIN_MS = 5000, FINISH_MS = 2000;
-/** The close code with which a draining node rejects a registration before it has any effect. */
+/** The close code with which a draining or full node rejects a registration before it has any effect. */
 const NODE_IS_DRAINING = 1012;
 
 /** The close codes that reject a backend permanently, with the next step. @type {Record<number, string>} */
