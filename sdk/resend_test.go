@@ -108,6 +108,27 @@ func TestSessionWaitsForAClientThatLostItsConnection(t *testing.T) {
 	f.handlers.expect(t, "leave ann")
 }
 
+// A node reopens a channel after the last acknowledgement that it has seen. The client may have missed that acknowledgement.
+func TestClientResumesWithAnEarlierMessageThanItsLostChannel(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
+	f.tun.resetConn()
+	f.tun = f.nextTunnel(t)
+	f.toBackend(func(d tunnel.Downlink) {
+		d.Open(&tunnel.Session{Channel: 1, User: "ann", Client: clientID(1), Next: 3, Resumed: true})
+	})
+	f.expect(t, "sequence 1 1 from 1", "joined 1")
+	_ = f.ann.Room().Do(func() { // the room is busy while both frames arrive
+		f.close(1, wire.CodeAbnormal)
+		f.open("ann", 2, true)
+		f.expect(t, "sequence 2 1 from 1", "joined 2")
+	})
+	f.joinBob()
+	_ = f.ann.Send([]byte("a"))
+	_ = f.ann.Room().SendUser("bob", []byte("b"))
+	f.awaitLine(t, "session 9 1 b")
+	f.expect(t, "session 2 1 a", "session 9 1 b")
+}
+
 func TestSessionEndsIfItsClientDoesNotReturn(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{RejoinWait: 50 * time.Millisecond})
 	f.close(1, wire.CodeAbnormal)

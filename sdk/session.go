@@ -78,7 +78,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 		s.channels = nil
 	}
 	s.channels, s.binds = append(s.channels, o.Channel), s.binds+1
-	if s.att != att || o.Next >= s.firstSeq { // ignore a late Open from the client's previous node
+	// Ignore a late Open from the client's previous node, unless all other channels have closed.
+	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
 		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
 	}
 	if r.uplinkAtt == att {

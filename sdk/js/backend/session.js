@@ -46,8 +46,8 @@ export class SessionState {
     clearTimeout(this.resumeTimer);
     this.resumeTimer = undefined;
     if (this.channels.push(channel) > MAX_CHANNELS) this.channels.shift()?.close(1001);
-    // A lower first number marks a late Open from the client's previous node.
-    if (!this.channel || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
+    // A lower first number marks a late Open from the client's previous node, unless all other channels have closed.
+    if (!this.channel || this.channels.length === 1 || channel.firstSeq >= this.channel.firstSeq) this.#useChannel(channel);
   }
 
   /** Switches to the newest remaining channel, if any. @param {Channel} channel */

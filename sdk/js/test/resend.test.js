@@ -33,8 +33,8 @@ class Fixture {
   }
 
   /** Opens a channel for a user, and returns the user's session. */
-  async open(user, channel, flags = 0) {
-    this.router.handle(this.tunnel, { type: OPEN, flags, channel, seq: 1, room: 5n, epoch: 9n, client: Buffer.alloc(16), user, payload: Buffer.alloc(32) });
+  async open(user, channel, flags = 0, seq = 1) {
+    this.router.handle(this.tunnel, { type: OPEN, flags, channel, seq, room: 5n, epoch: 9n, client: Buffer.alloc(16), user, payload: Buffer.alloc(32) });
     await this.room.idle();
     return this.room.api.sessions.find((session) => session.user === user);
   }
@@ -81,6 +81,16 @@ test("a session that was closed without a tunnel gets its last messages", async 
   f.reconnect();
   await f.open("ann", 2, RESUMED);
   assert.equal(f.takeFrames(), "sequence 2 2; sequence 2 1; data 2; close 2");
+});
+
+test("a client resumes with an earlier message than its lost channel", async () => {
+  const f = new Fixture();
+  await f.open("ann", 1, RESUMED, 3);
+  f.router.handle(f.tunnel, { type: CLOSE, channel: 1, code: 1006 });
+  await f.open("ann", 2, RESUMED);
+  const [session] = f.room.sessions.values();
+  assert.equal(session.channel?.id, 2);
+  assert.equal(session.resumeTimer, undefined);
 });
 
 test("a gap is repeated if an older node may have lost it", async () => {
