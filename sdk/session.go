@@ -78,7 +78,8 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 		s.channels = nil
 	}
 	s.channels, s.binds = append(s.channels, o.Channel), s.binds+1
-	if s.att != att || o.Next >= s.firstSeq { // ignore a late Open from the client's previous node
+	// Ignore a late Open from the client's previous node, unless all other channels have closed.
+	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
 		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
 	}
 	if r.uplinkAtt == att {
@@ -250,13 +251,15 @@ func (s *Session) Close(code wire.Code, reason string) error {
 		r.mu.Unlock()
 		return ErrDetached
 	}
-	att, channel := r.att, s.channel
-	if s.closeChannels(code, reason); s.att == nil {
+	att := r.att
+	end := event{kind: evClose, att: att, session: s, channel: s.channel}
+	if s.closeChannels(code, reason); s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
 		r.closeOnResume(s, code, reason)
+		end = event{kind: evExpireSession, session: s, seq: s.binds}
 	}
 	running := r.running
 	r.mu.Unlock()
-	if first, _ := r.push(event{kind: evClose, att: att, session: s, channel: channel}, nil); first {
+	if first, _ := r.push(end, nil); first {
 		r.startWorker()
 	} else if !running {
 		att.flushOutput(false)
