@@ -118,7 +118,7 @@ func TestHistoryNamesWhyARoomLeftALiveBackend(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
 		legacy := w.apply(&placement.Register{App: appA, BackendName: "legacy", Node: w.n1}).Backend
-		moved := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, a), To: b})
+		moved := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, a), To: b, Gen: 1})
 		w.apply(&placement.ReleaseAttached{Release: placement.Release{App: appA, Room: 7, Epoch: moved.Epoch}, Gen: 1})
 		tentative := w.apply(&placement.Create{App: appA, Room: 7, Backend: a, Mode: placement.TentativeRow})
 		w.apply(&placement.Remove{App: appA, Room: 7, Epoch: tentative.Epoch})
@@ -136,7 +136,7 @@ func TestHistoryIsBoundedAndAppsKeepTheirOwn(t *testing.T) {
 		a1, a2, b := w.register(appA, "a1", w.n1), w.register(appA, "a2", w.n1), w.register(appB, "b", w.n1)
 		epoch := w.create(appA, 7, a1)
 		for _, to := range []wire.BackendID{a2, a1} {
-			epoch = w.apply(&placement.Transfer{App: appA, Room: 7, Expect: epoch, To: to}).Epoch
+			epoch = w.apply(&placement.Transfer{App: appA, Room: 7, Expect: epoch, To: to, Gen: 1}).Epoch
 		}
 		w.expect(w.Room(appA, 7), "a2@n1 moved, a1@n1, incomplete: limit")
 
@@ -169,7 +169,7 @@ func TestHistoryIsBoundedAndAppsKeepTheirOwn(t *testing.T) {
 func TestRestartedNodeAdmitsWhatItDoesNotKnow(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
-		epoch := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, b), To: a}).Epoch
+		epoch := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, b), To: a, Gen: 1}).Epoch
 		w.apply(endBackend(a, placement.EndShutdown))
 		restored, snapshotIndex := New(placement.New()), len(w.log)
 		w.copyTableTo(restored)
