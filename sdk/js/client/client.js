@@ -63,6 +63,7 @@ export class Room {
   /** Messages that the backend has not acknowledged. @type {{ seq: number, bytes: Uint8Array }[]} */
   #kept = [];
   #seq = 0; // sequence number of the last message sent
+  #written = 0; // sequence number of the last message that a connection has carried
   #seen = 0; // sequence number of the last message received
   /** @type {Connection | undefined} */
   #current;
@@ -94,7 +95,7 @@ export class Room {
   /** @param {App & RoomOptions} options */
   constructor(options) {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, start Node 20 with --experimental-websocket, or set the WebSocket option from the "ws" package');
+    if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
     if (!/^[0-9a-f]{64}$/.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
     this.#options = { ...options, nodes, WebSocket };
@@ -225,7 +226,7 @@ export class Room {
   /** Backs off exponentially before each pass through the nodes. @param {number} nodes */
   async #pause(nodes) {
     if (this.#tries % nodes || !this.#tries && !this.#joined) return;
-    const most = this.#tries ? Math.min(10_000, 250 * 2 ** (this.#tries / nodes)) : 100;
+    const most = this.#tries ? Math.min(5000, 250 * 2 ** (this.#tries / nodes)) : 100;
     let timer;
     await /** @type {Promise<void>} */ (new Promise((resolve) => {
       this.#wake = resolve;
@@ -274,7 +275,11 @@ export class Room {
     const { token } = this.#options;
     if (typeof token === "string") return token;
     if (token) return token(this.#renew);
-    if (!this.#token || this.#renew) this.#token = await login({ ...this.#options, nodes: node });
+    if (!this.#token || this.#renew) {
+      this.#token = await login({ ...this.#options, nodes: node });
+      // The login creates a new user, so the backend could not recognize a message that it has already handled.
+      if (this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
+    }
     return this.#token;
   }
 
@@ -307,10 +312,13 @@ export class Room {
     else if (type === REPEAT) this.#kept.forEach((message) => message.seq >= seq && this.#write(connection, message));
     else if (this.#next) return; // the pending connection still needs every message from the number it announced
     else if (type === ACK) this.#forget(seq);
-    else if (type === LOST) {
-      this.#forget(seq - 1);
-      this.#emit("lost", { from: index, to: seq - 1 });
-    }
+    else if (type === LOST) this.#lose(index, seq - 1);
+  }
+
+  /** Gives up the kept messages up to `to`, and reports those from `from` on. @param {number} from @param {number} to */
+  #lose(from, to) {
+    this.#forget(to);
+    this.#emit("lost", { from, to });
   }
 
   /**
@@ -373,6 +381,7 @@ export class Room {
   /** Sends a message, split into fragments if necessary. @param {Connection} connection @param {{ seq: number, bytes: Uint8Array }} message */
   #write(connection, { seq, bytes }) {
     const size = bytes.length;
+    this.#written = seq;
     for (let at = 0, flags = 0; !at || at < size; at += FRAGMENT, flags = CONT) {
       if (at + FRAGMENT < size) flags |= MORE;
       connection.send({ type: DATA, flags, seq, size, payload: bytes.subarray(at, at + FRAGMENT) });

@@ -301,7 +301,7 @@ test("WebTransport is avoided after two failures", async (t) => {
 
 test("the error for a missing WebSocket suggests a fix", () => {
   delete globalThis.WebSocket;
-  assert.throws(() => connect({ nodes: "http://one", app: APP, room: "lobby" }), /Node 22.*--experimental-websocket.*"ws"/);
+  assert.throws(() => connect({ nodes: "http://one", app: APP, room: "lobby" }), /Node 22.*"ws"/);
 });
 
 test("failures are logged if there is no status listener", async (t) => {
@@ -357,4 +357,32 @@ test("a permanently rejected login closes the client", async (t) => {
   const { room } = join(t, { token: undefined });
   await assert.rejects(room.ready, { name: "RoomError", code: 4002, message: "Not you" });
   assert.equal(asked.length, 2);
+});
+
+test("a client that logs in as a new user resends no message that may have been handled", async (t) => {
+  t.mock.method(globalThis, "fetch", async () => Response.json({ token: "t" }));
+  const { node, room, first, events } = join(t, { token: undefined });
+  const socket = await first, next = node.socket();
+  await socket.join();
+  room.send("maybe handled");
+  socket.end(4401);
+  room.send("never sent");
+  const again = await next, connect = await again.join();
+  assert.deepEqual([connect.next, text((await again.frame()).payload)], [2, "never sent"]);
+  assert.deepEqual(events.filter(([event]) => event === "lost"), [["lost", { from: 1, to: 1 }]]);
+});
+
+test("a client retries at least every five seconds, so that it can resume its session", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const { node, first } = join(t, { nodes: "http://one" });
+  let socket = await first;
+  for (let i = 0; i < 8; i++) {
+    const before = node.sockets.length;
+    await socket.refuse(1006);
+    await new Promise(setImmediate);
+    t.mock.timers.tick(5000);
+    await new Promise(setImmediate);
+    assert.equal(node.sockets.length, before + 1);
+    socket = node.sockets.at(-1);
+  }
 });
