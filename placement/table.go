@@ -241,85 +241,51 @@ var ErrEntry = errors.New("log entry rejected")
 
 // newCommand returns an empty command of kind k, or nil if the kind is unknown.
 func newCommand(k Kind) Command {
-	switch k {
-	case KindRegister:
-		return new(Register)
-	case KindRegisterVersioned:
-		return new(RegisterVersioned)
-	case KindRequireVersion:
-		return new(RequireVersion)
-	case KindTransfer:
-		return new(Transfer)
-	case KindMarkGone:
-		return new(MarkGone)
-	case KindEndBackend:
-		return new(EndBackend)
-	case KindDrain:
-		return new(Drain)
-	case KindCreate:
-		return new(Create)
-	case KindMove:
-		return new(Move)
-	case KindConfirm:
-		return new(Confirm)
-	case KindRemove:
-		return new(Remove)
-	case KindRelease:
-		return new(Release)
-	case KindRegisterAttempt:
-		return new(RegisterAttempt)
-	case KindReleaseAttached:
-		return new(ReleaseAttached)
-	case KindUntaint:
-		return new(Untaint)
-	case KindClaim:
-		return new(Claim)
-	case KindSetApp:
-		return new(SetApp)
-	case KindSetFollowingApp:
-		return new(SetFollowingApp)
-	case KindDeleteApp:
-		return new(DeleteApp)
-	case KindForm:
-		return new(Form)
-	case KindOpenLease:
-		return new(OpenLease)
-	case KindEndLease:
-		return new(EndLease)
-	case KindPutKey:
-		return new(PutKey)
-	case KindRemoveKey:
-		return new(RemoveKey)
-	case KindBindNode:
-		return new(BindNode)
-	case KindRevoke:
-		return new(Revoke)
-	case KindExclude:
-		return new(Exclude)
-	case KindUnbind:
-		return new(Unbind)
-	case KindRecover:
-		return new(Recover)
-	case KindRequest:
-		return new(Request)
-	case KindRaiseLevel:
-		return new(RaiseLevel)
-	case KindPutRecord:
-		return new(PutRecord)
-	case KindDeleteRecords:
-		return new(DeleteRecords)
-	case KindTakeLock:
-		return new(TakeLock)
-	case KindDropLock:
-		return new(DropLock)
-	case KindPutBan:
-		return new(PutBan)
-	case KindRemoveBan:
-		return new(RemoveBan)
-	case KindExpireBans:
-		return new(ExpireBans)
+	if create := commandsByKind[k]; create != nil {
+		return create()
 	}
 	return nil
+}
+
+var commandsByKind = map[Kind]func() Command{
+	KindRegister:          func() Command { return new(Register) },
+	KindRegisterVersioned: func() Command { return new(RegisterVersioned) },
+	KindRequireVersion:    func() Command { return new(RequireVersion) },
+	KindTransfer:          func() Command { return new(Transfer) },
+	KindMarkGone:          func() Command { return new(MarkGone) },
+	KindEndBackend:        func() Command { return new(EndBackend) },
+	KindDrain:             func() Command { return new(Drain) },
+	KindCreate:            func() Command { return new(Create) },
+	KindMove:              func() Command { return new(Move) },
+	KindConfirm:           func() Command { return new(Confirm) },
+	KindRemove:            func() Command { return new(Remove) },
+	KindRelease:           func() Command { return new(Release) },
+	KindRegisterAttempt:   func() Command { return new(RegisterAttempt) },
+	KindReleaseAttached:   func() Command { return new(ReleaseAttached) },
+	KindUntaint:           func() Command { return new(Untaint) },
+	KindClaim:             func() Command { return new(Claim) },
+	KindSetApp:            func() Command { return new(SetApp) },
+	KindSetFollowingApp:   func() Command { return new(SetFollowingApp) },
+	KindDeleteApp:         func() Command { return new(DeleteApp) },
+	KindForm:              func() Command { return new(Form) },
+	KindOpenLease:         func() Command { return new(OpenLease) },
+	KindEndLease:          func() Command { return new(EndLease) },
+	KindPutKey:            func() Command { return new(PutKey) },
+	KindRemoveKey:         func() Command { return new(RemoveKey) },
+	KindBindNode:          func() Command { return new(BindNode) },
+	KindRevoke:            func() Command { return new(Revoke) },
+	KindExclude:           func() Command { return new(Exclude) },
+	KindUnbind:            func() Command { return new(Unbind) },
+	KindRecover:           func() Command { return new(Recover) },
+	KindRequest:           func() Command { return new(Request) },
+	KindRaiseLevel:        func() Command { return new(RaiseLevel) },
+	KindPutRecord:         func() Command { return new(PutRecord) },
+	KindDeleteRecords:     func() Command { return new(DeleteRecords) },
+	KindTakeLock:          func() Command { return new(TakeLock) },
+	KindDropLock:          func() Command { return new(DropLock) },
+	KindPutBan:            func() Command { return new(PutBan) },
+	KindRemoveBan:         func() Command { return new(RemoveBan) },
+	KindExpireBans:        func() Command { return new(ExpireBans) },
 }
 
 // AppendEntry appends an encoded entry to dst. It does not check sizes, so the caller must enforce MaxEntry and the field
