@@ -78,7 +78,7 @@ func TestEachCheckRejectsADoctoredHistory(t *testing.T) {
 
 func TestLeakedResourcesAreRejected(t *testing.T) {
 	before := resources{goroutines: 260, files: 96, serving: 3}
-	for after, want := range map[resources]bool{{300, 110, 3}: true, {300, 110, 4}: false, {400, 110, 3}: false, {300, 200, 3}: false} {
+	for after, want := range map[resources]bool{{300, 110, 3}: true, {300, 110, 4}: false, {500, 110, 3}: false, {300, 200, 3}: false} {
 		if err := after.checkReleased(before, 3); (err == nil) != want {
 			t.Errorf("%+v: error = %v, want success = %v", after, err, want)
 		}

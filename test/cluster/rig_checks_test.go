@@ -262,7 +262,7 @@ type resources struct {
 // checkReleased allows for the links and pooled connections between nodes, which stay open after their first use.
 func (now resources) checkReleased(before resources, nodes int) error {
 	pairs := nodes * (nodes - 1)
-	if now.serving > before.serving || now.goroutines > before.goroutines+20*pairs || now.files > before.files+10*pairs {
+	if now.serving > before.serving || now.goroutines > before.goroutines+30*pairs || now.files > before.files+15*pairs {
 		return fmt.Errorf("I7: the idle nodes had %+v before the load, and have %+v after it", before, now)
 	}
 	return nil

@@ -75,7 +75,7 @@ func (r *rig) ownerOf(backend string) *harness.Node {
 	return r.nodes.NodeByName(query(r, func(k *checker) string { return k.owners[backend] }))
 }
 
-// moveTunnel resets the backend's tunnel until the backend has attached to n. The pauses belong to no run.
+// moveTunnel resets the backend's tunnel until the backend has attached to n.
 func (r *rig) moveTunnel(backend string, n *harness.Node) {
 	r.affectBackend(backend)
 	for _, other := range r.nodes.Running(n) {
@@ -83,9 +83,18 @@ func (r *rig) moveTunnel(backend string, n *harness.Node) {
 	}
 	harness.WaitFor(r.t, backend+" to attach to "+n.Name, func() bool { return r.ownerOf(backend) == n })
 	r.net.Heal()
+	r.endPreparation()
+}
+
+// endPreparation starts the run again, so that its times omit what has happened so far.
+func (r *rig) endPreparation() {
 	r.waitAnswers()
 	r.record(event{Op: "prepared"})
 	r.before, r.began = r.clientSummaries(), time.Now()
+}
+
+func (r *rig) anyClient(match func(clientSummary) bool) bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(r.clientSummaries())), match)
 }
 
 // mostMoves returns the highest number of moves that a client has seen in this run.

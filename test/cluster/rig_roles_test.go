@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -132,10 +133,13 @@ func (g *steadyClients) Run() error {
 	var all sync.WaitGroup
 	for i := range g.Clients {
 		p := player{User: fmt.Sprint("client-", i+1), Room: g.Rooms[i%len(g.Rooms)]}
-		for k := range g.Hosts { // the clients of a room start at different nodes
+		// The clients of a room start at different nodes. With equal lists, repeated failovers would gather all at one node.
+		random := rand.New(rand.NewPCG(uint64(i), 0))
+		for _, k := range slices.Concat([]int{0}, random.Perm(len(g.Hosts)), random.Perm(len(g.Hosts))) {
 			host := g.Hosts[(i%len(g.Rooms)+i/len(g.Rooms)+k)%len(g.Hosts)]
 			p.Addrs = append(p.Addrs, []string{"ws://" + host + ":8080", "tcp://" + host + ":7148"}[i%2])
 		}
+		p.Addrs = slices.Compact(p.Addrs)
 		all.Go(func() {
 			time.Sleep(g.Pace * time.Duration(i) / time.Duration(g.Clients))
 			if err := g.runClient(sending, p); err != nil {

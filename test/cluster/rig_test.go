@@ -120,7 +120,13 @@ func (r *rig) start() {
 	}
 	r.nodes.WaitAll("all backends to register", func(n *harness.Node) bool { return len(n.Backends(r.app)) == len(backendNames) })
 	for token := r.app.IssueToken(t, r.nodes[0], "creator"); len(r.rooms) < max(6, r.size/4); {
-		r.rooms = append(r.rooms, r.app.CreateRoom(t, r.nodes[0], token, nil))
+		harness.Retry(t, harness.Timeout, func() error {
+			room, err := r.nodes[0].API(r.app).Create(t.Context(), token, nil)
+			if err == nil {
+				r.rooms = append(r.rooms, room)
+			}
+			return err
+		})
 	}
 	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms}
 	g.Pace = max(100*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all

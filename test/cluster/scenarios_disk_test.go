@@ -120,7 +120,7 @@ func installSnapshotSlowly(r *rig) {
 		r.writeFiller(leader, apps, round)
 	}
 	r.waitRecovered()
-	r.record(event{Op: "prepared"})
+	r.endPreparation()
 	defer r.keepLeases(r.nodes...)()
 	leader, all := r.nodes.WaitLeader(), r.nodes[:3:3]
 	all.Add(harness.NewServeOn(r.t, r.net.Host("spare")))

@@ -120,10 +120,7 @@ var randomFaults = map[string]func(r *rig, n *harness.Node, backend string) (rep
 		return r.net.Heal
 	},
 	"reset clients": func(r *rig, _ *harness.Node, _ string) func() {
-		n := r.nodes.NodeByName(query(r, func(k *checker) string { return cmp.Or(k.clients["client-1"].node, "n1") }))
-		r.affectNode(n, atVictim)
-		r.net.Reset(r.net.Host("clients"), n.Host)
-		return r.net.Heal
+		return r.resetClients(r.nodes.NodeByName(cmp.Or(r.before["client-1"].node, "n1")))
 	},
 }
 

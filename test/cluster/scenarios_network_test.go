@@ -26,6 +26,11 @@ func partitionLeader(r *rig) { r.partition(r.nodes.WaitLeader()) }
 // partition cuts a node off for 30 s, together with the busiest backend.
 func (r *rig) partition(n *harness.Node) {
 	backend := r.busiestBackend()
+	if !r.anyClient(func(c clientSummary) bool { return c.backend == backend && c.node != n.Name }) {
+		heal := r.resetClients(n) // the majority needs a client of the backend
+		r.waitAnswers()
+		heal()
+	}
 	r.moveTunnel(backend, n)
 	minority := slices.DeleteFunc(slices.Clone(backendNames), func(name string) bool { return r.ownerOf(name) != n })
 	if len(minority) == len(backendNames) { // the majority needs a backend
@@ -173,6 +178,12 @@ func outdateNonVoter(r *rig) {
 func (r *rig) resetTunnels(backend string, n *harness.Node) (repair func()) {
 	r.affectBackend(backend)
 	r.net.Reset(r.net.Host(backend), n.Host)
+	return r.net.Heal
+}
+
+func (r *rig) resetClients(n *harness.Node) (repair func()) {
+	r.affectNode(n, atVictim)
+	r.net.Reset(r.net.Host("clients"), n.Host)
 	return r.net.Heal
 }
 

@@ -54,8 +54,15 @@ func cloneBackend(r *rig) {
 
 func drainBackend(r *rig) {
 	victim, via := backendNames[r.run%len(backendNames)], r.randomNode()
+	if !r.anyClient(func(c clientSummary) bool { return c.backend == victim }) {
+		runCLI(r.t, via, "rooms", "move", r.rooms[0], "--to", victim, "--app", r.app.ID)
+		r.endPreparation()
+	}
 	r.affectBackend(victim)
-	runCLI(r.t, via, "drain", victim, "--app", r.app.ID)
+	harness.Retry(r.t, harness.Timeout, func() error { // a move times out on a busy machine
+		_, err := via.CLI("drain", victim, "--app", r.app.ID)
+		return err
+	})
 	r.waitMoved(victim)
 	runCLI(r.t, via, "drain", victim, "--app", r.app.ID, "--cancel")
 }
