@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -80,12 +82,18 @@ func (r *rig) writeFiller(via *harness.Node, apps []string, round int) {
 	batch.Wait()
 }
 
-func (r *rig) createApps(count int) (ids []string) {
-	for range count {
-		app, err := r.nodes[0].AdminAPI().CreateApp(r.t.Context(), admin.CreateAppRequest{})
-		harness.Check(r.t, err)
-		ids = append(ids, app.ID)
+func (r *rig) createApps(count int) []string {
+	ids := make([]string, count)
+	var g errgroup.Group
+	g.SetLimit(32)
+	for i := range ids {
+		g.Go(func() error {
+			app, err := r.nodes[0].AdminAPI().CreateApp(r.t.Context(), admin.CreateAppRequest{})
+			ids[i] = app.ID
+			return err
+		})
 	}
+	harness.Check(r.t, g.Wait())
 	return ids
 }
 
