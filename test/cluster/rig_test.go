@@ -71,6 +71,7 @@ func runScenario(t *testing.T, spec faultScenario) {
 	}
 	r.checker.lossless, r.checker.mayDrop, r.checker.cloned = !spec.mayGap, spec.mayDrop, spec.cloned
 	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
+	defer r.reportProblems() // before the cleanup, which disconnects the clients
 	r.start()
 	runs := setting(t, "TRUNKLINE_RUNS", testenv.Scale(cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
 	var until time.Time
@@ -159,7 +160,6 @@ func (r *rig) openHistory() {
 	harness.Check(r.t, err)
 	r.history = bufio.NewWriter(file)
 	r.t.Cleanup(func() { // runs after the processes have ended
-		r.reportProblems()
 		r.history.Flush()
 		file.Close()
 		if r.t.Failed() {
