@@ -71,6 +71,7 @@ func runScenario(t *testing.T, spec faultScenario) {
 	}
 	r.checker.lossless, r.checker.mayDrop, r.checker.cloned = !spec.mayGap, spec.mayDrop, spec.cloned
 	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
+	defer r.reportProblems() // before the cleanup, which disconnects the clients
 	r.start()
 	runs := setting(t, "TRUNKLINE_RUNS", testenv.Scale(cmp.Or(spec.shortRuns, 1), cmp.Or(spec.runs, 1)), strconv.Atoi)
 	var until time.Time
@@ -120,7 +121,13 @@ func (r *rig) start() {
 	}
 	r.nodes.WaitAll("all backends to register", func(n *harness.Node) bool { return len(n.Backends(r.app)) == len(backendNames) })
 	for token := r.app.IssueToken(t, r.nodes[0], "creator"); len(r.rooms) < max(6, r.size/4); {
-		r.rooms = append(r.rooms, r.app.CreateRoom(t, r.nodes[0], token, nil))
+		harness.Retry(t, harness.Timeout, func() error {
+			room, err := r.nodes[0].API(r.app).Create(t.Context(), token, nil)
+			if err == nil {
+				r.rooms = append(r.rooms, room)
+			}
+			return err
+		})
 	}
 	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms}
 	g.Pace = max(100*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
@@ -153,7 +160,6 @@ func (r *rig) openHistory() {
 	harness.Check(r.t, err)
 	r.history = bufio.NewWriter(file)
 	r.t.Cleanup(func() { // runs after the processes have ended
-		r.reportProblems()
 		r.history.Flush()
 		file.Close()
 		if r.t.Failed() {
