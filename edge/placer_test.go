@@ -157,6 +157,9 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 	if p.beforePlace != nil {
 		p.beforePlace()
 	}
+	if p.failedPlacements.Add(-1) >= 0 {
+		return placement.Row{}, placement.ErrUnknown
+	}
 	row, known := p.table.Lookup(q.App, q.Room)
 	if known && !row.Free {
 		return row, nil

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -124,23 +125,23 @@ func (r *Room) startPlacement(version string) {
 	r.placing, r.placeTried, r.placeVersion = true, true, version
 	slots := r.registry.placementSlots(r.App)
 	r.env.Go(func(ctx context.Context) {
-		placed, refusal := false, Refusal(wire.CodeInternal) // these values apply if r.place panics
+		again, refusal := false, Refusal(wire.CodeInternal) // these values apply if r.place panics
 		defer r.Update(func() {
 			r.placing = false
-			if placed {
-				r.placeTried = false // allow another placement, because the chosen backend may already be gone
+			if again {
+				r.placeTried = false
 			}
 			if refusal != nil && r.route == nil {
 				r.CloseAll(refusal)
 			}
 		})
-		r.env.CallWithRecover(func() { placed, refusal = r.place(ctx, slots, version) })
+		r.env.CallWithRecover(func() { again, refusal = r.place(ctx, slots, version) })
 	})
 }
 
-// place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. A result of (false, nil)
-// means that the clients keep waiting for a backend.
-func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (placed bool, refusal *client.Refusal) {
+// place asks the cluster to assign the room to a backend. The caller must not hold the room's lock. If again is true, the
+// room may ask again at once. A result of (false, nil) means that the clients keep waiting for a backend.
+func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (again bool, refusal *client.Refusal) {
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
@@ -151,7 +152,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 	switch {
 	case err == nil:
 		r.env.Stats.Placements.Add(1)
-		return true, nil
+		return true, nil // the chosen backend may already be gone
 	case errors.Is(err, placement.ErrNoBackend) || ctx.Err() != nil:
 		return false, nil
 	case errors.Is(err, placement.ErrTooManyRooms):
@@ -160,6 +161,9 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 	r.env.Stats.ProposalsFailed.Add(1)
 	if r.env.MayLog("place", r.App.String()) {
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
+	}
+	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
+		return env.Sleep(ctx, maxBackoff), nil
 	}
 	return false, Refusal(wire.CodeInternal)
 }
