@@ -260,3 +260,13 @@ func TestClientDoesNotAskAgainForAMessageAboveItsLimit(t *testing.T) {
 	}
 	j.awaitLine(t, "gap 1-1 lost 0 certain true")
 }
+
+// A node can reopen a dead connection after the client has resumed elsewhere, so the newest channel may lead nowhere.
+func TestEveryChannelOfASessionGetsTheAcknowledgement(t *testing.T) {
+	f := newResumeFixture(t, BackendConfig{})
+	f.open("ann", 2, true)
+	f.expect(t, "sequence 2 1 from 1", "joined 2")
+	f.toBackend(func(d tunnel.Downlink) { d.Data(&tunnel.Session{Channel: 1}, 1, nil, false) })
+	f.awaitLine(t, "acked 2 1")
+	f.expect(t, "acked 1 1", "acked 2 1")
+}

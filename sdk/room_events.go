@@ -350,8 +350,10 @@ func (r *Room) sendAcks() {
 	r.mu.Lock()
 	for i, s := range r.pendingAcks {
 		if s.unacked = false; s.att == r.att && r.att != nil && !s.left {
-			s.lastAcked.Store(s.lastHandled) // store first, so that a duplicate never gets an older acknowledgement
-			r.up.Ack(s.channel, s.lastHandled)
+			s.lastAcked.Store(s.lastHandled)     // store first, so that a duplicate never gets an older acknowledgement
+			for _, channel := range s.channels { // any of them may belong to a dead connection
+				r.up.Ack(channel, s.lastHandled)
+			}
 			r.att.scheduleFlush()
 		}
 		r.pendingAcks[i] = nil

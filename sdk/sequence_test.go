@@ -35,7 +35,7 @@ func TestBackendTracksClientSequenceNumbers(t *testing.T) {
 	l.Open(again)
 	l.Data(again, 2, []byte("two"), false)
 	a.Flush()
-	c.expect(t, "joined 2", "acked 2 2")
+	c.expect(t, "joined 2", "acked 1 2", "acked 2 2")
 	l.Data(again, 3, []byte("three"), false)
 	l.Close(s, 3, wire.CodeNormal)
 	a.Flush()

@@ -275,7 +275,7 @@ export class RoomState {
     }
     if (seq) { // the message counts as handled even after an exception, because a resend would throw again
       session.lastHandled = Math.max(session.lastHandled, seq);
-      if (!this.stored) session.channel?.scheduleAck();
+      if (!this.stored) session.scheduleAck();
     }
     // A skipped message is committed at once. Otherwise further exceptions could push it out of the list of failed messages.
     if ((closeError || !isNew) && this.stored) await this.stored.saveWithRetries();
@@ -388,7 +388,7 @@ export class RoomState {
     this.enqueue(async () => {
       if (this.stored) await this.stored.saveForRelease();
       if (this.uplink.ended) return this.evict();
-      for (const session of this.sessions.values()) session.channel?.acknowledge();
+      for (const session of this.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
       this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
     });
   }

@@ -70,6 +70,11 @@ export class SessionState {
     return true;
   }
 
+  /** Acknowledges on all channels, because any of them may belong to a dead connection. */
+  scheduleAck() {
+    for (const channel of this.channels) channel.scheduleAck();
+  }
+
   /** @param {Channel} channel */
   #useChannel(channel) {
     this.channel = channel;

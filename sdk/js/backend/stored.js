@@ -109,7 +109,7 @@ export class StoredRoom {
     }
     for (const session of this.#unacknowledged) {
       session.lastSaved = session.lastHandled;
-      if (!this.#room.uplink.ended) session.channel?.scheduleAck();
+      if (!this.#room.uplink.ended) session.scheduleAck();
     }
     this.#unacknowledged.clear();
   }

@@ -102,3 +102,12 @@ test("a gap is repeated if an older node may have lost it", async () => {
     assert.equal(f.takeFrames(), `gap ${channel}; accept ${channel}`);
   }
 });
+
+test("every channel of a session gets the acknowledgement", async () => {
+  const f = new Fixture();
+  await f.open("ann", 1, RESUMED);
+  await f.open("ann", 2, RESUMED); // the client's previous node reopens a dead connection
+  f.router.handle(f.tunnel, { type: DATA, flags: 0, channel: 1, seq: 1, payload: Buffer.alloc(1) });
+  await f.room.idle();
+  assert.deepEqual([...f.tunnel.unacknowledged].map(({ id }) => id), [1, 2]);
+});
