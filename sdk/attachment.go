@@ -188,6 +188,7 @@ func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code) {
 	r := in.session.room
 	delete(att.inputs, channel)
 	delete(r.channels, channel)
+	r.confirmClose(in.session, code)
 	if other := in.unlink(); other != nil {
 		r.rebindSession(in.session, att, channel, other)
 	}

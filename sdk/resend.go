@@ -162,11 +162,12 @@ func (r *Room) awaitResume(s *Session) {
 	})
 }
 
-// pendingClose holds the last messages and the close code of a session that was closed while its client had no connection.
+// pendingClose holds the last messages and the close code of a closed session, until a node confirms the close.
 type pendingClose struct {
-	sent   sentMessages
-	code   wire.Code
-	reason string
+	session *Session
+	sent    sentMessages
+	code    wire.Code
+	reason  string
 }
 
 // closeOnResume closes the session's client if it returns within RejoinWait. The caller holds r.mu.
@@ -174,13 +175,15 @@ func (r *Room) closeOnResume(s *Session, code wire.Code, reason string) {
 	if r.pendingCloses == nil {
 		r.pendingCloses = make(map[clientKey]*pendingClose)
 	}
-	pending := &pendingClose{s.sent, code, reason}
-	r.pendingCloses[s.client], s.sent = pending, sentMessages{}
-	time.AfterFunc(r.b.cfg.RejoinWait, func() {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if r.pendingCloses[s.client] == pending {
-			delete(r.pendingCloses, s.client)
-		}
-	})
+	r.pendingCloses[s.client], s.sent = &pendingClose{s, s.sent, code, reason}, sentMessages{}
+	time.AfterFunc(r.b.cfg.RejoinWait, func() { r.confirmClose(s, code) })
+}
+
+// confirmClose drops the session's pending close, unless code shows that the client lost its connection first.
+func (r *Room) confirmClose(s *Session, code wire.Code) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if pending := r.pendingCloses[s.client]; pending != nil && pending.session == s && (code != wire.CodeAbnormal || code == pending.code) {
+		delete(r.pendingCloses, s.client)
+	}
 }

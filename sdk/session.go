@@ -88,10 +88,10 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 			s.channels = s.channels[1:]
 		}
 		if pending := r.pendingCloses[client]; pending != nil {
-			delete(r.pendingCloses, client)
 			s.sent = pending.sent
 			s.startChannel(att, o.Channel)
 			s.closeChannels(pending.code, pending.reason)
+			r.closeOnResume(s, pending.code, pending.reason)
 		} else if s.startChannel(att, o.Channel); s.joined {
 			r.up.Join(o.Channel)
 		}
@@ -253,8 +253,10 @@ func (s *Session) Close(code wire.Code, reason string) error {
 	}
 	att := r.att
 	end := event{kind: evClose, att: att, session: s, channel: s.channel}
-	if s.closeChannels(code, reason); s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
+	if s.closeChannels(code, reason); s.joined { // otherwise Join runs again for a returning client
 		r.closeOnResume(s, code, reason)
+	}
+	if s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
 		end = event{kind: evExpireSession, session: s, seq: s.binds}
 	}
 	running := r.running

@@ -297,7 +297,8 @@ export class RoomState {
         this.enqueue(() => session.resumeTimer === timer && this.#endSession(session));
       }, this.#router.limits.rejoinWait).unref();
     };
-    if (channel.closeSent) this.#pendingCloses.delete(session.key);
+    const missedClose = mayResume && this.#pendingCloses.get(session.key)?.code !== 1006; // the node's reply repeats the code
+    if (channel.closeSent && !missedClose) this.#pendingCloses.delete(session.key);
     channel.unregister();
     session.removeChannel(channel);
     // Skipping unused sessions bounds the room's memory while a handler hangs.
@@ -310,7 +311,7 @@ export class RoomState {
   closeSession(session, error) {
     if (session.closed || this.phase === "gone") return;
     session.closed = true;
-    if (session.channels.length || session.resumeTimer || this.#suspended.has(session)) this.#rememberClose(session, error);
+    if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
     for (const channel of session.channels) {
       channel.resendUnconfirmed();
       channel.close(error.code, error.message);

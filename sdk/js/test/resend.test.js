@@ -111,3 +111,19 @@ test("every channel of a session gets the acknowledgement", async () => {
   await f.room.idle();
   assert.deepEqual([...f.tunnel.unacknowledged].map(({ id }) => id), [1, 2]);
 });
+
+for (const closesFirst of [true, false]) {
+  test(`a close ${closesFirst ? "before" : "after"} a lost connection is repeated until the node confirms it`, async () => {
+    const f = new Fixture(), ann = await f.open("ann", 1);
+    ann.send("a");
+    if (closesFirst) ann.close(4600);
+    f.router.handle(f.tunnel, { type: CLOSE, channel: 1, code: 1006 });
+    ann.close(4600);
+    await f.room.idle();
+    f.takeFrames();
+    await f.open("ann", 2, RESUMED);
+    assert.equal(f.takeFrames(), "sequence 2 2; sequence 2 1; data 2; close 2");
+    f.router.handle(f.tunnel, { type: CLOSE, channel: 2, code: 4600 });
+    assert.ok(await f.open("ann", 3, RESUMED));
+  });
+}
