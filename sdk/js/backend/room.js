@@ -358,7 +358,7 @@ export class RoomState {
     if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
     if (!unreliable) {
       for (const [api, session] of this.present) {
-        if (api === except) continue;
+        if (api === except || session.closed) continue;
         if (session.joined) session.sent.add(payload, this.keepLimit); // the node broadcasts only to accepted sessions
         else session.send(payload, false);
       }

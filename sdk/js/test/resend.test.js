@@ -127,3 +127,14 @@ for (const closesFirst of [true, false]) {
     assert.ok(await f.open("ann", 3, RESUMED));
   });
 }
+
+test("a closed session gets no later broadcast when its client returns", async () => {
+  const f = new Fixture(), ann = await f.open("ann", 1);
+  f.reconnect();
+  ann.close(4600);
+  f.room.api.broadcast("secret");
+  await f.room.idle();
+  f.takeFrames();
+  await f.open("ann", 2, RESUMED);
+  assert.equal(f.takeFrames(), "sequence 2 1; close 2");
+});
