@@ -275,7 +275,7 @@ export class RoomState {
     }
     if (seq) { // the message counts as handled even after an exception, because a resend would throw again
       session.lastHandled = Math.max(session.lastHandled, seq);
-      if (!this.stored) session.channel?.scheduleAck();
+      if (!this.stored) session.scheduleAck();
     }
     // A skipped message is committed at once. Otherwise further exceptions could push it out of the list of failed messages.
     if ((closeError || !isNew) && this.stored) await this.stored.saveWithRetries();
@@ -297,7 +297,8 @@ export class RoomState {
         this.enqueue(() => session.resumeTimer === timer && this.#endSession(session));
       }, this.#router.limits.rejoinWait).unref();
     };
-    if (channel.closeSent) this.#pendingCloses.delete(session.key);
+    const missedClose = mayResume && this.#pendingCloses.get(session.key)?.code !== 1006; // the node's reply repeats the code
+    if (channel.closeSent && !missedClose) this.#pendingCloses.delete(session.key);
     channel.unregister();
     session.removeChannel(channel);
     // Skipping unused sessions bounds the room's memory while a handler hangs.
@@ -310,7 +311,7 @@ export class RoomState {
   closeSession(session, error) {
     if (session.closed || this.phase === "gone") return;
     session.closed = true;
-    if (session.channels.length || session.resumeTimer || this.#suspended.has(session)) this.#rememberClose(session, error);
+    if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
     for (const channel of session.channels) {
       channel.resendUnconfirmed();
       channel.close(error.code, error.message);
@@ -357,7 +358,7 @@ export class RoomState {
     if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
     if (!unreliable) {
       for (const [api, session] of this.present) {
-        if (api === except) continue;
+        if (api === except || session.closed) continue;
         if (session.joined) session.sent.add(payload, this.keepLimit); // the node broadcasts only to accepted sessions
         else session.send(payload, false);
       }
@@ -388,7 +389,7 @@ export class RoomState {
     this.enqueue(async () => {
       if (this.stored) await this.stored.saveForRelease();
       if (this.uplink.ended) return this.evict();
-      for (const session of this.sessions.values()) session.channel?.acknowledge();
+      for (const session of this.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
       this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
     });
   }

@@ -102,3 +102,39 @@ test("a gap is repeated if an older node may have lost it", async () => {
     assert.equal(f.takeFrames(), `gap ${channel}; accept ${channel}`);
   }
 });
+
+test("every channel of a session gets the acknowledgement", async () => {
+  const f = new Fixture();
+  await f.open("ann", 1, RESUMED);
+  await f.open("ann", 2, RESUMED); // the client's previous node reopens a dead connection
+  f.router.handle(f.tunnel, { type: DATA, flags: 0, channel: 1, seq: 1, payload: Buffer.alloc(1) });
+  await f.room.idle();
+  assert.deepEqual([...f.tunnel.unacknowledged].map(({ id }) => id), [1, 2]);
+});
+
+for (const closesFirst of [true, false]) {
+  test(`a close ${closesFirst ? "before" : "after"} a lost connection is repeated until the node confirms it`, async () => {
+    const f = new Fixture(), ann = await f.open("ann", 1);
+    ann.send("a");
+    if (closesFirst) ann.close(4600);
+    f.router.handle(f.tunnel, { type: CLOSE, channel: 1, code: 1006 });
+    ann.close(4600);
+    await f.room.idle();
+    f.takeFrames();
+    await f.open("ann", 2, RESUMED);
+    assert.equal(f.takeFrames(), "sequence 2 2; sequence 2 1; data 2; close 2");
+    f.router.handle(f.tunnel, { type: CLOSE, channel: 2, code: 4600 });
+    assert.ok(await f.open("ann", 3, RESUMED));
+  });
+}
+
+test("a closed session gets no later broadcast when its client returns", async () => {
+  const f = new Fixture(), ann = await f.open("ann", 1);
+  f.reconnect();
+  ann.close(4600);
+  f.room.api.broadcast("secret");
+  await f.room.idle();
+  f.takeFrames();
+  await f.open("ann", 2, RESUMED);
+  assert.equal(f.takeFrames(), "sequence 2 1; close 2");
+});
