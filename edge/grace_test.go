@@ -69,3 +69,18 @@ func TestBackendKeepsItsRoomsAtAnotherNodeDuringAnElection(t *testing.T) {
 		ann.leave()
 	})
 }
+
+// A backend dies, and the cluster then has no leader for longer than a proposal waits.
+func TestSessionsOutlastFailedPlacements(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		first := w.attachBackend(tunnel.Native, secret, "s1")
+		ann := w.join(secret, 7, "ann")
+		next := w.attachBackend(tunnel.Native, secret, "s2")
+		w.placer.failedPlacements.Store(2)
+		w.breakTunnel(first)
+		time.Sleep(5 * time.Second)
+		checkReceived(t, "client", ann.takeFrames(), "registered")
+		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
+		ann.leave()
+	})
+}

@@ -101,9 +101,15 @@ func (m *moveFixture) expectResult(result <-chan error, want string) {
 	synctest.Wait()
 }
 
+// The node resends nothing for a client of the agent, so ann's second message must wait on her own node.
 func TestMoveLosesNothingOfAClientWithoutSDK(t *testing.T) {
+	agentJoin := func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+		q := plainJoin(secret, id, user, out)
+		q.Transport = wire.AgentTransport
+		return q
+	}
 	withMove(t, func(t *testing.T, m *moveFixture) {
-		ann := m.join(plainJoin, "ann")
+		ann := m.join(agentJoin, "ann")
 		ann.send("one")
 		result := m.start(0)
 		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) {

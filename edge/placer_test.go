@@ -38,6 +38,7 @@ type fakePlacer struct {
 	beforeConfirm    func()
 
 	beforePlace, afterPlace func()
+	failedPlacements        atomic.Int32 // how many further calls of Place fail
 
 	leaderless    atomic.Bool  // makes Barrier, EndBackend and Release fail
 	loseReplies   atomic.Bool  // Register and Confirm commit but return an error

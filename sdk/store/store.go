@@ -165,7 +165,7 @@ func (w *Writer) OpensSinceCommit() uint64 { return w.next - 1 - w.current }
 // may be stored too. After [ErrFenced], all further commits fail. After any other error, the caller can commit again.
 func (w *Writer) Commit(ctx context.Context, state State) error {
 	err := state.check()
-	// A number gets only one content. Otherwise a retry could succeed after a successor has loaded and deleted the first try.
+	// A number gets only one content. Otherwise a retry would mistake its first try for the record of another writer.
 	if err == nil && w.pending != nil {
 		err = w.createPending(ctx)
 	}

@@ -100,6 +100,33 @@ func TestOversizedStateLeavesTheWriterUsable(t *testing.T) {
 	check(t, w.Commit(t.Context(), sample))
 }
 
+// losingResponses reports an error after each write while lose is set.
+type losingResponses struct {
+	memory
+	lose *bool
+}
+
+func (l losingResponses) Create(ctx context.Context, folder, name string, data []byte) error {
+	if err := l.memory.Create(ctx, folder, name, data); err != nil || !*l.lose {
+		return err
+	}
+	return context.DeadlineExceeded
+}
+
+func TestWriterContinuesAfterALostResponse(t *testing.T) {
+	bucket := losingResponses{memory{}, new(false)}
+	w, _ := open(t, bucket, 1)
+	*bucket.lose = true
+	if w.Commit(t.Context(), State{Content: []byte("first")}) == nil {
+		t.Fatal("the commit succeeded")
+	}
+	*bucket.lose = false
+	check(t, w.Commit(t.Context(), State{Content: []byte("second")}))
+	if _, state := open(t, bucket, 2); string(state.Content) != "second" {
+		t.Errorf("the store has %q", state.Content)
+	}
+}
+
 type overwriting struct{ memory }
 
 func (o overwriting) Create(_ context.Context, _, name string, data []byte) error {

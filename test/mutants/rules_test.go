@@ -6,7 +6,7 @@ var storeMutants = []mutant{
 	{"an opener's seal is the newest record", "sdk/store/store.go", "slices.Max(numbers) != number", "false", "sdk/store", "100000"},
 	{"a commit needs a free number", "sdk/store/store.go", "err = w.expectFile(ctx, recordName(w.next), w.pending)", "err = nil", "sdk/store", "100000"},
 	{"a commit needs the writer's seal", "sdk/store/store.go", "err = w.expectFile(ctx, w.sealName, w.seal)", "", "sdk/store", "100000"},
-	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "100000"},
+	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "LostResponse"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
 	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored != nil && r.stored.dirty", "false", "sdk", "OnlyAfterItsCommit"},
@@ -59,7 +59,6 @@ var simulated = []string{
 	"an opener's seal is the newest record",
 	"a commit needs a free number",
 	"a commit needs the writer's seal",
-	"a number gets only one content",
 	"a returning backend drops a lost room",
 	"a returning backend drops an earlier epoch",
 
