@@ -125,6 +125,7 @@ func TestRenamedCommandsNameTheirSuccessors(t *testing.T) {
 		"states":           "'trunkline states' is now 'trunkline rooms'",
 		"states --app dev": "'trunkline states' is now 'trunkline rooms'",
 		"help states":      "'trunkline states' is now 'trunkline rooms'",
+		"why lobby":        "did you mean 'trunkline rooms why'?",
 		"instances --json": "'trunkline instances' is now 'trunkline backends'",
 	} {
 		term := newTestCLI("")

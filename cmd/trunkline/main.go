@@ -90,6 +90,9 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	if successor := renamedCommands[command[0]]; successor != "" {
 		return reportError(w, usageErrorf("'trunkline %s' is now 'trunkline %s'", command[0], successor))
 	}
+	if command[0] == "why" { // the parser would suggest "key"
+		return reportError(w, usageErrorf("unknown command 'why'; did you mean 'trunkline rooms why'?"))
+	}
 	kctx, err := parser.Parse(command)
 	sources.warnUnknownVariables(w.stderr)
 	if err != nil {
