@@ -92,7 +92,8 @@ type BackendConfig struct {
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
 	// Store, if set, holds the content of the app's rooms, and requires Handlers.Save. The backend then acknowledges a message
-	// only after it has committed the message's effect. All backends of the app must use the same store.
+	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
+	// the store before it attaches the backend.
 	Store store.Bucket
 	// Log receives connection events and handler panics. The default is slog.Default().
 	Log *slog.Logger

@@ -118,9 +118,12 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 }
 
 // Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run closes the tunnel,
-// calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an error if the node permanently
-// rejects the backend.
+// calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an error if BackendConfig.Store is
+// unusable at the start, or if the node permanently rejects the backend.
 func (b *Backend) Run(ctx context.Context) error {
+	if err := b.checkStore(ctx); err != nil && ctx.Err() == nil {
+		return err
+	}
 	b.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
 	defer b.wg.Wait()
 	defer b.evictAll()

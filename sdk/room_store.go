@@ -257,3 +257,14 @@ func (r *Room) handledMessages() []store.Message {
 	}
 	return list
 }
+
+// checkStore fails if the backend's store is unusable. Otherwise it adds the store's ID to the registration.
+func (b *Backend) checkStore(ctx context.Context) (err error) {
+	if b.cfg.Store == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	b.reg.Store, err = store.Check(ctx, b.cfg.Store)
+	return err
+}

@@ -175,11 +175,35 @@ func TestRejectedRoomLeavesNothingInTheStore(t *testing.T) {
 	dir := t.TempDir()
 	reject := func(*storedFixture) error { return errors.New("no such room") }
 	openStored(t, dir, 1, reject).expect(t, "refused 2 1 4000 ")
-	if files, err := os.ReadDir(dir); err != nil || len(files) > 0 {
+	if files, err := os.ReadDir(dir); err != nil || len(files) != 1 || files[0].Name() != "store" {
 		t.Errorf("the store has %v (error %v)", files, err)
 	}
-	// A missing mount must not make the room look unknown.
-	openStored(t, filepath.Join(dir, "unmounted"), 1, reject).expect(t, "refused 2 1 1011 the backend cannot use its store; try again")
+}
+
+func TestLostMountDoesNotMakeARoomLookUnknown(t *testing.T) {
+	dir := t.TempDir()
+	f := openStored(t, dir, 1, func(*storedFixture) error { return errors.New("no such room") })
+	f.expect(t, "refused 2 1 4000 ")
+	if err := os.RemoveAll(dir); err != nil {
+		t.Fatal(err)
+	}
+	f.tun.Downlink(3, 1).Open(&tunnel.Session{Channel: 2, User: "u", Client: clientID(2), Next: 1})
+	f.tun.Flush()
+	f.awaitLine(t, "refused 3 1 1011 the backend cannot use its store; try again")
+}
+
+func TestBackendWithAnUnusableStoreDoesNotAttach(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	dir := filepath.Join(t.TempDir(), "mistyped")
+	cfg := BackendConfig{Addrs: []string{newTunnelNode(t).addr()}, Plain: true, Secret: "s", Store: store.Dir(dir), OnAttached: func(string) { cancel() }}
+	b, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := fmt.Sprint(b.Run(ctx)); !strings.Contains(got, dir) || !strings.Contains(got, "make sure that the directory") {
+		t.Errorf("Run returned %s", got)
+	}
 }
 
 func TestRoomThatWasStoredDuringLoadIsNotOverwritten(t *testing.T) {

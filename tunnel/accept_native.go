@@ -135,7 +135,8 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 		return reg, credit, nil
 	}
 	holds, err := readHolds(r, held)
-	reg.Holds, reg.Attempt = wire.CutAttempt(holds)
+	holds, extras := wire.CutExtras(holds)
+	reg.Holds, reg.Store, reg.Attempt = holds, extras.Store, extras.Attempt
 	return reg, credit, err
 }
 

@@ -133,7 +133,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
-	holds := wire.WithAttempt(reg.Holds, reg.Attempt)
+	holds := wire.WithExtras(reg.Holds, wire.Extras{Store: reg.Store, Attempt: reg.Attempt})
 	body := wire.RegisterBody{
 		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(holds)), Credit: window,
 		MaxMessage: uint32(c.cfg.MaxMessage),

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"sync"
 	"time"
@@ -23,12 +24,16 @@ const (
 	handoverTTL = 10 * time.Minute
 )
 
-var errTargetDetached = errors.New("the target backend has no tunnel; check 'trunkline backends' and retry")
+var (
+	errTargetDetached = errors.New("the target backend has no tunnel; check 'trunkline backends' and retry")
+	errOtherStore     = errors.New("the room would lose its state; give all backends of the app the same store, or use --discard-state")
+)
 
 // Handover carries the last handled message of each client to a room's next backend.
 type Handover struct {
 	room.Key
 	To      wire.BackendID
+	Store   wire.StoreID // the store that the next backend must have, or 0
 	Handled []tunnel.Handled
 }
 
@@ -46,10 +51,15 @@ func (l *handledList) add(h tunnel.Handled) {
 }
 
 // AcceptHandover keeps a list until the room's first session opens on the backend q.To. It fails unless that backend has a
-// tunnel to this node.
+// tunnel to this node and the required store.
 func (o *Owner) AcceptHandover(q Handover) error {
-	if t := o.Tunnel(q.To); t == nil || t.backend.App != q.App {
+	switch t := o.Tunnel(q.To); {
+	case t == nil || t.backend.App != q.App:
 		return errTargetDetached
+	case q.Store != 0 && t.store == 0:
+		return fmt.Errorf("backend %d has no store, so %w", q.To, errOtherStore)
+	case q.Store != 0 && t.store != q.Store:
+		return fmt.Errorf("backend %d has another store, so %w", q.To, errOtherStore)
 	}
 	if len(q.Handled) > 0 {
 		o.handovers.put(q)

@@ -38,7 +38,7 @@ type MoveRequest struct {
 	Epoch wire.Epoch
 	To    wire.BackendID
 	Cause string // "move", "drain", "rebalance" or "follow"
-	// DiscardState allows the move even if the backend cannot save the room.
+	// DiscardState allows the move even if the backend cannot save the room, or if the target has another store.
 	DiscardState bool
 }
 
@@ -65,10 +65,13 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 		}
 	}()
 	handover := Handover{Key: q.Key, To: q.To}
+	if source := o.Tunnel(o.rooms.Row(q.Key).Backend); source != nil && !q.DiscardState {
+		handover.Store = source.store
+	}
 	if err := handOver(ctx, handover); err != nil { // an empty handover checks the target before any client waits
 		return err
 	}
-	h, m, held, err := o.startMove(q)
+	h, m, held, err := o.startMove(q, handover.Store)
 	if err != nil {
 		return err
 	}
@@ -109,7 +112,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 
 // startMove stops admitting members, and asks the room's peers to hold their messages. Each channel in held is closed when one
 // peer's last message has been forwarded.
-func (o *Owner) startMove(q MoveRequest) (h *Host, m *move, held []<-chan struct{}, err error) {
+func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *Host, m *move, held []<-chan struct{}, err error) {
 	err = errRowChanged
 	o.rooms.Update(q.Key, func(r *room.Room) {
 		if h = o.Host(r, o.rooms.Row(q.Key).Backend, q.Epoch); h == nil {
@@ -129,6 +132,8 @@ func (o *Owner) startMove(q MoveRequest) (h *Host, m *move, held []<-chan struct
 			err = errCannotStore
 		case !tunnel.SavesRooms(h.tunnel.Conn) && !q.DiscardState:
 			err = errNoSave
+		case h.tunnel.store != checkedStore && !q.DiscardState: // the backend had no tunnel when the target was checked
+			err = errDetached
 		default:
 			m, err = &move{tunnel: h.tunnel, decided: make(chan struct{})}, nil
 			h.move, m.audiences = m, append(m.audiences, h.audiences...)

@@ -26,6 +26,7 @@ type Tunnel struct {
 	backend    *backend
 	named      bool // the backend chose its own name, so it is recognized when it reconnects
 	maxMessage int  // 0 if the backend did not state a limit
+	store      wire.StoreID
 	channels   room.Channels[Member]
 	creates    PendingCreates
 	superseded atomic.Bool
@@ -68,6 +69,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 			t.Conn.Close(wire.CodeGoingAway.String())
 		}
 	}
+	t.warnOfOtherStore()
 	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
 }
 

@@ -21,7 +21,7 @@ func (d Dir) Create(_ context.Context, folder, name string, data []byte) error {
 	if err := os.Mkdir(dir, 0o770); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	if name == recordName(1) {
+	if name == recordName(1) || name == idName {
 		if err := syncDir(string(d)); err != nil {
 			return err
 		}

@@ -127,15 +127,19 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 	for range 3 {
 		check(t, first.Commit(t.Context(), sample))
 	}
+	id, err := Check(t.Context(), bucket)
+	check(t, err)
 	script := fmt.Sprintf(`
 		import assert from "node:assert/strict";
 		import { FencedError, directoryBucket, openStore, s3Bucket } from "../js/backend/backend.js";
+		import { checkStore } from "../js/backend/store.js";
 		const bucket = %s, room = (2n ** 64n - 1n).toString(36), epoch = 2n ** 63n + 1n;
+		assert.equal(await checkStore(bucket), %d);
 		await assert.rejects(openStore(bucket, room, epoch - 1n), FencedError);
 		const stale = await openStore(bucket, room, epoch), { writer, state } = await openStore(bucket, room, epoch + 1n);
 		assert.deepEqual(state.handled, [{ client: "01".padEnd(32, "0") + "Zoë", seq: 7 }]);
 		for (let i = 0; i < 3; i++) await writer.commit({ ...state, content: Buffer.from(state.content + " from JS") });
-		await assert.rejects(stale.writer.commit({}), FencedError);`, jsBucket)
+		await assert.rejects(stale.writer.commit({}), FencedError);`, jsBucket, id)
 	node := exec.Command("node", "--input-type=module")
 	node.Stdin = strings.NewReader(script)
 	if out, err := node.CombinedOutput(); err != nil {

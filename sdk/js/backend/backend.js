@@ -13,6 +13,7 @@ import { Room, Session } from "./api.js";
 import { encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { Router } from "./router.js";
+import { checkStore } from "./store.js";
 import { Tunnel } from "./tunnel.js";
 
 export { CloseError, Room, Session };
@@ -102,17 +103,22 @@ export class Backend {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
-    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save) };
+    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };
     this.#tls = plain ? undefined : tls;
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
     }, options.store);
-    /** Resolves when a node has first accepted the backend. @type {Promise<void>} */
-    this.ready = new Promise((resolve) => this.#onAttached = resolve);
-    /** Resolves after `close`, and rejects if a node rejects the backend permanently. */
-    this.closed = this.#run(targets).finally(() => waitAtMost(FINISH_MS, this.#router.evictAll()));
+    const running = this.#run(targets, options.store);
+    /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
+    this.ready = new Promise((resolve, reject) => {
+      this.#onAttached = resolve;
+      running.catch(reject);
+    });
+    this.ready.catch(() => {}); // `closed` also reports the error
+    /** Resolves after `close`. It rejects if the store is unusable at the start, or if a node rejects the backend permanently. */
+    this.closed = running.finally(() => waitAtMost(FINISH_MS, this.#router.evictAll()));
   }
 
   /** The rooms on this backend. */
@@ -133,9 +139,10 @@ export class Backend {
     await this.closed;
   }
 
-  /** @param {ReturnType<typeof parseAddress>[]} targets */
-  async #run(targets) {
+  /** @param {ReturnType<typeof parseAddress>[]} targets @param {Options["store"]} store */
+  async #run(targets, store) {
     const { signal } = this.#stop, { log } = this.#router;
+    if (store) this.#registration.storeID = await checkStore(store);
     /** @type {Map<string, number>} */
     const quietUntil = new Map();
     for (let failures = 0; !signal.aborted;) {

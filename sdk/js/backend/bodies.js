@@ -22,11 +22,14 @@ const FEATURE_SAVE = 32;
  * @property {number} capacity
  * @property {number} maxMessage
  * @property {boolean} savesRooms
+ * @property {number} storeID 0 without a store
  * @property {Buffer[]} texts the secret, name, region, login configuration and version
  */
 
 /** The last Hold entry has this room ID, and numbers the registration. The cluster then rejects an abandoned registration. */
 const ATTEMPT_ROOM = 2n ** 64n - 1n;
+/** The entry before it has this room ID if the backend has a store, and holds the store's ID. */
+const STORE_ROOM = ATTEMPT_ROOM - 1n;
 /** Backends can share this counter, because the numbers only need to increase. */
 let attempts = 0n;
 
@@ -35,9 +38,10 @@ let attempts = 0n;
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, texts }, rooms) {
+export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, texts }, rooms) {
   const numbers = Buffer.alloc(16);
-  rooms = [...rooms, { id: ATTEMPT_ROOM, epoch: ++attempts }];
+  const store = storeID ? [{ id: STORE_ROOM, epoch: BigInt(storeID) }] : [];
+  rooms = [...rooms, ...store, { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
   const hello = HELLO.with(-1, FEATURES | (savesRooms ? FEATURE_SAVE : 0));

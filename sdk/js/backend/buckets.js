@@ -3,7 +3,7 @@
 import { createHash, createHmac, randomUUID } from "node:crypto";
 import { link, mkdir, open, readFile, readdir, rm, stat } from "node:fs/promises";
 import { join, posix } from "node:path";
-import { MAX_RECORD, recordName } from "./store.js";
+import { ID_NAME, MAX_RECORD, recordName } from "./store.js";
 /** @import { Bucket } from "./store.js" */
 
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -32,10 +32,11 @@ async function sync(path, data) {
  */
 export function directoryBucket(root) {
   return {
+    location: root,
     async create(folder, name, data) {
       const dir = join(root, folder), temp = join(dir, `tmp-${randomUUID()}`);
       await mkdir(dir, 0o770).catch(ignore("EEXIST")); // the root is never created, so that a missing mount causes an error
-      if (name === recordName(1)) await sync(root);
+      if (name === recordName(1) || name === ID_NAME) await sync(root);
       try {
         await sync(temp, data);
         const created = await link(temp, join(dir, name)).then(() => true, ignore("EEXIST"));
@@ -78,6 +79,7 @@ export function s3Bucket(options) {
   const key = (/** @type {string[]} */ ...parts) => posix.join("/", options.prefix ?? "", ...parts).slice(1);
   const path = (/** @type {string[]} */ ...parts) => escape(key(...parts)).replaceAll("%2F", "/");
   return {
+    location: `${options.url?.replace(/\/$/, "")}/${options.prefix ?? ""}`,
     create: async (folder, name, data) => Boolean(await request(options, "PUT", path(folder, name), 412, data)),
     read: (folder, name) => request(options, "GET", path(folder, name), 404),
     delete: async (folder, name) => void await request(options, "DELETE", path(folder, name), 404),

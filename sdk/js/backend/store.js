@@ -1,11 +1,12 @@
 // Commits a room's content to a bucket that all backends share. The epoch fences earlier backends.
 // docs/adr/0014-fenced-store.md explains the rules and the format, which the Go package sdk/store shares.
 
-import { createHash, randomBytes } from "node:crypto";
+import { createHash, randomBytes, randomInt } from "node:crypto";
 
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
  * @typedef {object} Bucket
+ * @property {string} [location] the path or URL, for error messages
  * @property {(folder: string, name: string, data: Buffer) => Promise<boolean>} create writes a file atomically and durably, or returns false if it exists
  * @property {(folder: string, name: string) => Promise<Buffer | undefined>} read returns a file if it exists
  * @property {(folder: string) => Promise<string[]>} list returns the names of a folder's files
@@ -51,6 +52,30 @@ function folderName(room) {
 
 /** Returns the numbers of a folder's records in ascending order. @param {Bucket} bucket @param {string} folder */
 const listRecords = async (bucket, folder) => (await bucket.list(folder)).filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+
+/** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
+export const ID_FOLDER = "store", ID_NAME = "id";
+
+/** Verifies that a bucket can be read and written, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
+export async function checkStore(bucket) {
+  const operation = bucket.location === undefined ? "check the store" : `check the store ${JSON.stringify(bucket.location)}`;
+  let data, overwrites;
+  try {
+    if (!await bucket.read(ID_FOLDER, ID_NAME)) {
+      await bucket.create(ID_FOLDER, ID_NAME, Buffer.from(`${randomInt(1, 2 ** 32).toString(16).padStart(8, "0")}\n`));
+    }
+    data = await bucket.read(ID_FOLDER, ID_NAME); // another backend may have been faster
+    if (!data) throw new Error("the new file store/id is missing");
+    overwrites = await bucket.create(ID_FOLDER, ID_NAME, data); // proves the permission to write
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : cause;
+    throw new Error(`${operation}: ${reason}; make sure that the directory or bucket exists, and that this process may read and write it`, { cause });
+  }
+  if (overwrites) throw new Error(`${operation}: the bucket overwrites existing files; use a server that supports If-None-Match`);
+  const text = String(data).trim(), id = /^[0-9a-f]{1,8}$/i.test(text) && parseInt(text, 16);
+  if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and restart all backends of the app`);
+  return id;
+}
 
 /** Reports whether a room was ever opened. It writes nothing. @param {Bucket} bucket @param {string} room */
 export const isStored = async (bucket, room) => (await listRecords(bucket, folderName(room))).length > 0;

@@ -69,6 +69,18 @@ test("a room stays if its backend has no save handler", async (t) => {
   assert.match(await move(app, "lobby"), /no save handler/);
 });
 
+test("a room moves only to a backend with the same store", async (t) => {
+  const shared = memoryBucket(), handlers = { join: (_, session) => session.send("hello"), save: () => "" };
+  for (const [first, second, result] of [[memoryBucket(), memoryBucket(), /another store/], [memoryBucket(), undefined, /no store/], [shared, shared, /^moved$/]]) {
+    const app = new App(t, node);
+    app.serve(handlers, { store: first });
+    const client = app.connect("lobby");
+    await until(() => client.received.length);
+    await app.serve(handlers, { store: second }).ready;
+    assert.match(await move(app, "lobby") ?? "moved", result);
+  }
+});
+
 test("a moved room skips handled messages, and passes the numbers on", async () => {
   const calls = [], { frames, receive } = startRouter({ message: (_, __, message) => calls.push(String(message)), save: () => calls.push("save") });
   receive(

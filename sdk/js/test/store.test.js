@@ -151,15 +151,30 @@ test("a game loop commits once a second, and release and close save the room", a
 });
 
 test("a room that load rejects leaves nothing in the store", async (t) => {
-  const dir = mkdtempSync(join(root, "app-"));
-  for (const [path, code] of [[dir, 4000], [join(dir, "unmounted"), 1011]]) { // a missing mount must not make the room look unknown
-    const app = new App(t, node);
-    app.serve({ ...appending, load: () => Promise.reject(new CloseError(4000)) }, { store: directoryBucket(path) });
-    const client = app.connect("5");
+  const app = new App(t, node), dir = mkdtempSync(join(root, "app-"));
+  app.serve({ ...appending, load: () => Promise.reject(new CloseError(4000)) }, { store: directoryBucket(dir) });
+  async function closeCode(room) {
+    const client = app.connect(room);
     await until(() => client.why);
-    assert.equal(client.why.code, code);
+    return client.why.code;
   }
-  assert.deepEqual(readdirSync(dir), []);
+  assert.equal(await closeCode("5"), 4000);
+  assert.deepEqual(readdirSync(dir), ["store"]);
+  rmSync(dir, { recursive: true });
+  assert.equal(await closeCode("6"), 1011); // a lost mount must not make the room look unknown
+});
+
+test("a backend with an unusable store does not attach", async (t) => {
+  const used = () => memoryBucket(new Map([["id", Buffer.from("00000007\n")]]));
+  for (const [store, message] of [
+    [directoryBucket(join(root, "mistyped")), /check the store ".*mistyped": ENOENT.*make sure that the directory/],
+    [{ ...used(), create: () => Promise.reject(new Error("read-only")) }, /read-only; make sure/],
+    [{ ...used(), create: async () => true }, /If-None-Match/],
+    [memoryBucket(new Map([["id", Buffer.from("00000000\n")]])), /damaged/],
+  ]) {
+    const { ready, closed } = new App(t, node).serve(appending, { store });
+    await Promise.all([assert.rejects(ready, message), assert.rejects(closed, message)]);
+  }
 });
 
 test("a room that was stored during load is not overwritten", async (t) => {

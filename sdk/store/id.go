@@ -1,0 +1,60 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// The file store/id holds the store's ID as 8 hexadecimal digits and a newline.
+const idFolder, idName = "store", "id"
+
+// Check verifies that a bucket can be read and written, and returns its ID. The first check of a bucket creates a random ID.
+func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
+	id, err := readOrCreateID(ctx, bucket)
+	if err != nil {
+		return 0, fmt.Errorf("check the store %s: %w", describe(bucket), err)
+	}
+	return id, nil
+}
+
+func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
+	data, err := bucket.Read(ctx, idFolder, idName)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%08x\n", 1+rand.Uint32N(math.MaxUint32)))
+		if err == nil || errors.Is(err, fs.ErrExist) { // another backend may have been faster
+			data, err = bucket.Read(ctx, idFolder, idName)
+		}
+	}
+	if err == nil { // creating the file again proves the permission to write, and must fail
+		if err = bucket.Create(ctx, idFolder, idName, data); err == nil {
+			return 0, errOverwrites
+		}
+	}
+	if !errors.Is(err, fs.ErrExist) {
+		return 0, fmt.Errorf("%w; make sure that the directory or bucket exists, and that this process may read and write it", err)
+	}
+	id, err := strconv.ParseUint(strings.TrimSpace(string(data)), 16, 32)
+	if err != nil || id == 0 {
+		return 0, errors.New("the file store/id is damaged; delete it, and restart all backends of the app")
+	}
+	return wire.StoreID(id), nil
+}
+
+// describe names a bucket without its credentials.
+func describe(bucket Bucket) string {
+	switch b := bucket.(type) {
+	case Dir:
+		return strconv.Quote(string(b))
+	case S3:
+		return strconv.Quote(strings.TrimSuffix(b.URL, "/") + "/" + b.Prefix)
+	}
+	return fmt.Sprintf("of type %T", bucket)
+}

@@ -1,0 +1,46 @@
+package wire
+
+import (
+	"math"
+	"slices"
+)
+
+// These room IDs mark the Held entries that carry Extras. Nodes of version 0.1.0 reject a longer RegisterBody, but treat
+// such an entry as a room that the backend has lost. The entry's epoch has generation 0, so no room has it.
+const (
+	storeRoom   = RoomID(math.MaxUint64 - 1)
+	attemptRoom = RoomID(math.MaxUint64)
+)
+
+// StoreID identifies the store in which a backend saves its rooms. It is 0 for a backend without a store.
+type StoreID uint32
+
+// Extras are the values of a registration that follow its held rooms.
+type Extras struct {
+	Store   StoreID
+	Attempt Gen // the number of the registration
+}
+
+// WithExtras returns held and one entry for each value that is not 0.
+func WithExtras(held []Held, e Extras) []Held {
+	for _, entry := range []Held{{storeRoom, Epoch(e.Store)}, {attemptRoom, Epoch(e.Attempt)}} {
+		if entry.Epoch != 0 {
+			held = append(slices.Clip(held), entry)
+		}
+	}
+	return held
+}
+
+// CutExtras reverses WithExtras.
+func CutExtras(held []Held) ([]Held, Extras) {
+	held, attempt := cutExtra(held, attemptRoom)
+	held, store := cutExtra(held, storeRoom)
+	return held, Extras{StoreID(store), Gen(attempt)}
+}
+
+func cutExtra(held []Held, marker RoomID) (rest []Held, value Epoch) {
+	if last := len(held) - 1; last >= 0 && held[last].Room == marker && held[last].Epoch <= math.MaxUint32 {
+		return held[:last], held[last].Epoch
+	}
+	return held, 0
+}
