@@ -137,3 +137,23 @@ func TestAcknowledgementsEndWithGoAway(t *testing.T) {
 		s.out.(*client).queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	}
 }
+
+// A session outlives its connection while Down blocks. After Repeat, the session counts from an earlier number, so it would
+// forward the blocked message in place of an earlier one.
+func TestRepeatAlsoAppliesToAClosedClient(t *testing.T) {
+	w := newFixture(t)
+	pending := make(chan bool, 1)
+	w.router.onDown = func(s *fakeSession, _ []byte) error {
+		s.out.Close(wire.CodeGoingAway, "")
+		s.out.Repeat(1)
+		pending <- s.out.RepeatPending()
+		return nil
+	}
+	nc := w.dialRaw(w.tcp)
+	_, _ = nc.Write(connectFrame(0, wire.ConnectBody{Next: 5, Room: []byte("a"), Token: []byte(goodToken)}))
+	w.awaitSession()
+	_, _ = nc.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Data, Seq: 5, Payload: []byte("x")}))
+	if !<-pending {
+		t.Error("RepeatPending() = false, so the session would forward message 5 as message 1")
+	}
+}

@@ -134,7 +134,13 @@ func (c *client) RequestAck() { c.queueControl(wire.Frame{Type: wire.Heartbeat})
 
 func (c *client) Charge(n int) { c.pc.Charge(n) }
 
-func (c *client) Repeat(next uint64) { c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next}) }
+// Repeat rewinds the reader even if the client is closed, because the reader may still hold later messages.
+func (c *client) Repeat(next uint64) {
+	if n, ok := c.transport.(*native); ok {
+		n.repeatFrom.Store(next)
+	}
+	c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
+}
 
 func (c *client) RepeatPending() bool { return c.transport.repeatPending() }
 
@@ -166,8 +172,6 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 		n.acked.Store(f.Seq)
 	case wire.Lost:
 		n.acked.Store(f.Seq - 1)
-	case wire.Repeat:
-		n.repeatFrom.Store(f.Seq)
 	case wire.Gap:
 		n.sent = f.Seq - 1
 	case wire.Heartbeat: // the client echoes the number after it has read all earlier frames
