@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/anishathalye/porcupine"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
@@ -38,11 +39,20 @@ func (l *workload) checkTablesMatch() {
 	running := l.nodes.Running()
 	seen := map[uint64]map[string][32]byte{} // table hashes by index and node
 	harness.Retry(l.t, harness.Timeout, func() error {
-		for _, n := range running {
-			index, sum, err := tableHash(l.t.Context(), n)
-			if err != nil {
+		// A large table takes seconds to download, so ask all nodes at the same moment.
+		indexes, sums := make([]uint64, len(running)), make([][32]byte, len(running))
+		var downloads errgroup.Group
+		for i, n := range running {
+			downloads.Go(func() (err error) {
+				indexes[i], sums[i], err = tableHash(l.t.Context(), n)
 				return err
-			}
+			})
+		}
+		if err := downloads.Wait(); err != nil {
+			return err
+		}
+		for i, n := range running {
+			index, sum := indexes[i], sums[i]
 			for other, otherSum := range seen[index] {
 				if otherSum != sum {
 					l.t.Fatalf("the tables of %s and %s differ at index %d", n.Name, other, index)

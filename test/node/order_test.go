@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// Each native backend handles a client's messages in order and without duplicates. When a backend dies, only legacy clients
-// may lose messages, and the node's metrics must count every lost message.
+// Each native backend handles a client's messages in order and without duplicates. When a backend dies, the next one gets
+// all unacknowledged messages: from the SDK, or from the node for a client without an SDK.
 func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	t.Parallel()
 	const messages, killAfter, victim = 1000, 300, "backend-1"
@@ -42,7 +42,7 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 	backends[0].Kill()
 	harness.WaitFor(t, "the node to remove the backend", func() bool { return c.Metric("trunkline_edge_backends_gone_total") > 0 })
 	harness.Check(t, sending.Wait())
-	for _, p := range players { // send the last message after the failover, so that it cannot be lost
+	for _, p := range players { // the last message always reaches the next backend
 		harness.Check(t, p.send(fmt.Append(nil, messages)))
 	}
 	waitForReplies(messages)
@@ -50,7 +50,7 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 		return len(events.Filter(func(e harness.Event) bool { return e.N == messages })) >= len(players)
 	})
 
-	after, moved, missing := c.Rooms(a), 0, 0
+	after, moved := c.Rooms(a), 0
 	for _, p := range players {
 		p.checkUndisturbed(t)
 		p.checkRepliesAscend(t)
@@ -71,18 +71,13 @@ func TestMessagesKeepTheirOrderThroughAFailover(t *testing.T) {
 		}
 		checkSequence(t, p.user, first, 1, max(killAfter, len(first)))
 		checkSequence(t, p.user, second, second[0], messages)
-		lost := max(0, second[0]-len(first)-1)
-		if p.kind == native && lost > 0 {
-			t.Errorf("SDK client %s lost %d messages", p.user, lost)
+		if lost := second[0] - len(first) - 1; lost > 0 {
+			t.Errorf("%s client %s lost %d messages", p.kind, p.user, lost)
 		}
 		moved++
-		missing += lost
 	}
 	if moved == 0 || moved == len(players) {
 		t.Errorf("%d of %d clients moved, want some but not all", moved, len(players))
-	}
-	if counted := c.Metric("trunkline_edge_frames_unacknowledged_total"); counted < float64(missing) {
-		t.Errorf("%d messages are missing, but the node counted %v", missing, counted)
 	}
 }
 
@@ -91,7 +86,7 @@ func (p *player) checkRepliesAscend(t *testing.T) {
 	last, seen := 0, map[string]bool{}
 	for _, r := range p.replies.All() {
 		n, _ := strconv.Atoi(r.Text)
-		mayRepeat := p.kind == native && !seen[r.Backend] // SDK clients resend unacknowledged messages to a new backend
+		mayRepeat := !seen[r.Backend] // without a store, the next backend handles the unacknowledged messages again
 		if n <= last && !mayRepeat {
 			t.Fatalf("%s received reply %q after %d", p.user, r.Text, last)
 		}

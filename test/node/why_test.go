@@ -43,7 +43,7 @@ func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	stopping.Stop()
 	expectWhy(`[\d.]+m?s +the backend shut down`)
 	attach("cut-off", owner)
-	expect("moved room", "rooms", "move", "lobby", "--to", "cut-off")
+	expect("moved room", "rooms", "move", "lobby", "--to", "cut-off", "--discard-state")
 	expectWhy(`moved +` + owner.Name + ` .* [\d.]+m?s +the room was moved on command, or followed its players\n\n.*\n\w+ +ann +websocket +` +
 		edge.Name + " > " + owner.Name + ` > cut-off +[\d.]+ms \(client`)
 
