@@ -9,13 +9,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// redirectBatches is the number of batches into which Redirect divides the clients.
-const redirectBatches = 20
+const (
+	// redirectBatches is the number of batches into which Redirect divides the clients.
+	redirectBatches = 20
+	// maxRedirectGrace limits how long the last batch may take to connect elsewhere, before Redirect closes it by force.
+	maxRedirectGrace = 2 * time.Second
+	drainPoll        = 10 * time.Millisecond
+)
 
 func (c *client) isNative() bool {
 	_, ok := c.transport.(*native)
 	return ok
 }
+
+func (c *client) isOpen() bool { return c.closed.Load() == nil && c.pc.Err() == nil }
 
 // Clients returns the number of joined clients with and without an SDK.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
@@ -30,14 +37,15 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 }
 
 // Redirect sends up to limit clients to other nodes, in equal batches over the duration spread. A native client gets GoAway.
-// If force is set, Redirect closes the other clients in their batch, and the remaining native clients at the end.
+// If force is set, Redirect closes the other clients in their batch, and the remaining native clients after a grace period.
 func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
 	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.isNative() })
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	all = all[:min(limit, len(all))]
 	for i := range redirectBatches {
-		for _, c := range all[len(all)*i/redirectBatches : len(all)*(i+1)/redirectBatches] {
+		// Count from the end, so that the first batch is never empty.
+		for _, c := range all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches] {
 			if c.isNative() {
 				c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
 				c.Flush()
@@ -49,9 +57,15 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 			return ctx.Err()
 		}
 	}
-	if force {
-		closeGoingAway(all)
+	if !force {
+		return nil
 	}
+	for end := time.Now().Add(min(spread/2, maxRedirectGrace)); time.Now().Before(end) && slices.ContainsFunc(all, (*client).isOpen); {
+		if !s.sleep(ctx, drainPoll) {
+			return ctx.Err()
+		}
+	}
+	closeGoingAway(all)
 	return nil
 }
 
@@ -61,7 +75,7 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 		return err
 	}
 	for s.wheel.len() > 0 {
-		if !s.sleep(ctx, 10*time.Millisecond) {
+		if !s.sleep(ctx, drainPoll) {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())

@@ -235,8 +235,7 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 	eventually(t, "all have joined", func() bool { return w.srv.wheel.len() == 5 })
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_ = w.srv.Redirect(canceled, 5, time.Hour, false) // the first batch is empty
-	_ = w.srv.Redirect(t.Context(), 2, 0, false)
+	_ = w.srv.Redirect(canceled, 5, time.Hour, false) // the first batch has one client
 	for _, c := range w.srv.wheel.all() {
 		if c.closeCode.Load() != 0 {
 			t.Error("Redirect closed a client")
@@ -247,8 +246,8 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 	for range 4 {
 		got[<-asked]++
 	}
-	if got[wire.GoAway] != 2 || got[wire.Close] != 2 {
-		t.Errorf("the first frames were %v, want GoAway for two of four clients", got)
+	if got[wire.GoAway] != 1 || got[wire.Close] != 3 {
+		t.Errorf("the first frames were %v, want GoAway for one of four clients", got)
 	}
 }
 
