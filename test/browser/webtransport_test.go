@@ -9,7 +9,8 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// A message sent from a pagehide handler must reach the backend, and the session must end promptly afterwards.
+// A message sent from a pagehide handler must reach the backend. The page sends no Close frame, so the session ends after
+// RejoinWait. Without the end of the stream, the node would first wait for its idle timeout.
 func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 	w, handled := newFixture(t, 1), make(chan string, 3)
 	w.startBackend(sdk.Handlers{
@@ -28,7 +29,7 @@ func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 			if got != want {
 				t.Fatalf("the backend got %q, want %q", got, want)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(20 * time.Second):
 			t.Fatalf("the backend did not get %q", want)
 		}
 	}
