@@ -52,7 +52,7 @@ func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	owner.Kill()
 	expectWhy("Node " + owner.Name + " is silent")
 	expectWhy(`(?s)^Room lobby has been on backend last since \w+ .* Its owner node is ` + asked.Name + `\.\n\nFORMER` +
-		`.*crashed.*shut down.*on command\ncut-off +` + owner.Name + ` [^\n]* over [\d.]+m?s +the owner node lost its lease`)
+		`.*crashed.*shut down.*on command[^\n]*\ncut-off +` + owner.Name + ` [^\n]* over [\d.]+m?s +the owner node lost its lease`)
 }
 
 func TestRoomsWhyExplainsAReleasedRoom(t *testing.T) {
