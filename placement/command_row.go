@@ -93,14 +93,12 @@ func (m *Move) apply(c *tableState, index uint64) Result {
 // moveRow assigns row to the backend in slot and returns the new epoch. If the backend's name changes, the old name becomes
 // the row's taint.
 func (c *tableState) moveRow(app wire.AppID, row storedRow, slot uint32, index uint64) wire.Epoch {
-	was := row.taint
+	var replaced uint32
 	if left := c.backends.get(row.backend).BackendName; left != c.backends.get(slot).BackendName {
-		row.taint = c.retainTaint(left)
+		replaced, row.taint = row.taint, c.retainTaint(left)
 	}
 	epoch := c.assignRow(app, row, slot, index)
-	if row.taint != was {
-		c.releaseTaint(was)
-	}
+	c.releaseTaint(replaced)
 	return epoch
 }
 

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -46,5 +47,34 @@ func TestReleaseOfAnEarlierTunnelChangesNoRow(t *testing.T) {
 	w.mustApply(&ReleaseAttached{Release: release, Gen: 2})
 	if row, known := w.table.Lookup(appA, 1); known {
 		t.Errorf("row after the release: %+v", row)
+	}
+}
+
+// A transfer can return a room to the backend of its taint. If that backend dies again, the row keeps one reference to the name.
+func TestRepeatedTaintLeavesReplicasEqual(t *testing.T) {
+	w := newFixture(t)
+	node := w.openLease()
+	w.mustApply(&RaiseLevel{Level: TransferLevel})
+	register := func(name string) wire.BackendID {
+		return w.mustApply(&Register{App: appA, BackendName: name, Node: node}).Backend
+	}
+	crashing, stable := register("crashing"), register("stable")
+	epoch := w.mustApply(&Create{App: appA, Room: 1, Backend: crashing}).Epoch
+	crash := func() {
+		w.mustApply(&MarkGone{Backend: crashing, Gen: 1})
+		epoch = w.mustApply(&Move{App: appA, Room: 1, Expect: epoch, To: stable}).Epoch
+	}
+	crash()
+	crashing = register("crashing")
+	epoch = w.mustApply(&Transfer{App: appA, Room: 1, Gen: 1, Expect: epoch, To: crashing}).Epoch
+	crash()
+	w.mustApply(&Untaint{App: appA, Room: 1, BackendName: "crashing"})
+
+	restored := New()
+	if err := restored.Restore(bytes.NewReader(snapshotOf(t, w.table))); err != nil {
+		t.Fatal(err)
+	}
+	if restored.Hash() != w.table.Hash() {
+		t.Error("the table differs from a replica that was restored from its snapshot")
 	}
 }
