@@ -67,7 +67,7 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	_ = n.cluster.Barrier(ctx) // lets the next request see the move; a failure only leaves this node's table behind
 	return admin.Move{
 		App: f.App.String(), Room: id.String(), From: uint64(from.ID), FromName: from.BackendName, To: uint64(to.ID), ToName: to.BackendName,
-		Millis: float64(took.Microseconds()) / 1000,
+		Millis: millis(took),
 	}, nil
 }
 

@@ -63,7 +63,7 @@ func (n *node) describeBackend(b placement.Backend) admin.Backend {
 		ID: uint64(b.ID), App: b.App.String(), BackendName: b.BackendName, Kind: kind, Region: b.Region, Capacity: b.Capacity,
 		NodeID: lease.Node, LeaseID: uint64(b.Node), Gen: uint32(b.Gen), Draining: b.Draining, Rooms: b.Rows,
 		Load: load, Connected: at.Connected, Elsewhere: held && lease.Node != n.cfg.NodeID,
-		Remote: at.Remote, Version: cmp.Or(b.Version, at.Version), RTTMillis: float64(at.RTT.Microseconds()) / 1000, Queued: at.Queued,
+		Remote: at.Remote, Version: cmp.Or(b.Version, at.Version), RTTMillis: millis(at.RTT), Queued: at.Queued,
 	}
 }
 

@@ -155,7 +155,7 @@ func (n *node) listLocalSessions(_ context.Context, f sessionFilter) partialList
 
 func (n *node) describeSession(s client.SessionInfo) admin.Session {
 	out := admin.Session{
-		User: s.User, Name: s.Name, NodeID: n.cfg.NodeID, Transport: s.Transport, RTTMillis: float64(s.RTT.Microseconds()) / 1000,
+		User: s.User, Name: s.Name, NodeID: n.cfg.NodeID, Transport: s.Transport, RTTMillis: millis(s.RTT),
 		SessionID: strconv.FormatUint(s.ID, 36), JoinedAt: s.JoinedAt.UTC(),
 	}
 	if !s.App.IsZero() {

@@ -55,7 +55,7 @@ func (n *node) reportLive(_ context.Context, req liveRequest) liveReport {
 	report.BackendSessions, report.TunnelRTTMillis = map[wire.BackendID]int{}, map[wire.BackendID]float64{}
 	for _, id := range req.Backends {
 		attachment := n.router.Attachment(id)
-		report.BackendSessions[id], report.TunnelRTTMillis[id] = attachment.Sessions, float64(attachment.RTT.Microseconds())/1000
+		report.BackendSessions[id], report.TunnelRTTMillis[id] = attachment.Sessions, millis(attachment.RTT)
 	}
 	return report
 }
