@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -134,7 +133,7 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 // resend sends a session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
 func (r *Room) resend(e *event) {
 	s := e.session
-	_ = r.send(s, 0, false, func(tunnel.Uplink) { // fails only if the session has ended
+	_ = r.send(s, 0, false, func() { // fails only if the session has ended
 		if r.att == e.att {
 			s.resendFrom(e.channel, e.seq)
 		}

@@ -144,7 +144,7 @@ func (r *Room) BroadcastExcept(except *Session, data []byte) error {
 func (r *Room) BroadcastUnreliable(data []byte) error { return r.broadcast(nil, data, true) }
 
 func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
-	return r.send(nil, len(data), unreliable, func(tunnel.Uplink) {
+	return r.send(nil, len(data), unreliable, func() {
 		if r.att != nil {
 			r.sendToAll(except, data, unreliable)
 		}
@@ -193,7 +193,7 @@ func (s *Session) isPresent() bool { return (s.joined || s == s.room.joining) &&
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
 	var sessions []*Session
-	err := r.send(nil, len(data), false, func(tunnel.Uplink) {
+	err := r.send(nil, len(data), false, func() {
 		for _, s := range r.sessions {
 			if s.client.user == user && s.isPresent() {
 				sessions = append(sessions, s)
@@ -252,7 +252,7 @@ func (r *Room) Release() error {
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
 // cannot change. The recipient to is nil for Broadcast and SendUser. Unreliable messages never wait, and are dropped if the
 // tunnel is congested.
-func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Uplink)) error {
+func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 	if n > r.b.cfg.MaxMessage || unreliable && n > wire.MaxFragment {
 		return ErrTooBig
 	}
@@ -263,7 +263,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Up
 			r.mu.Unlock()
 			return ErrGone
 		case r.att == nil: // write only keeps the message
-			write(r.up)
+			write()
 			r.mu.Unlock()
 			return nil
 		}
@@ -272,7 +272,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func(up tunnel.Up
 			wait = r.up.Admit(n)
 		}
 		if wait == nil {
-			write(r.up)
+			write()
 			att, running := r.att, r.running
 			r.mu.Unlock()
 			if running {

@@ -224,7 +224,7 @@ func (s *Session) Send(data []byte) error { return s.send(data, false) }
 func (s *Session) SendUnreliable(data []byte) error { return s.send(data, true) }
 
 func (s *Session) send(data []byte, unreliable bool) error {
-	return s.room.send(s, len(data), unreliable, func(tunnel.Uplink) { s.sendLocked(data, unreliable) })
+	return s.room.send(s, len(data), unreliable, func() { s.sendLocked(data, unreliable) })
 }
 
 // sendLocked sends one message. The caller holds s.room.mu.

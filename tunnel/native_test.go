@@ -53,7 +53,7 @@ func nativeConversation(t *testing.T, p *pair) {
 	up.Accept()
 	up.Join(2)
 	up.ToSession(2, 1, []byte("welcome"), false)
-	up.ToUser("bob", []byte("you"))
+	up.ToUser([]byte("bob"), []byte("you"))
 	up.ToAll(0, []byte("all"), false)
 	up.ToAll(2, []byte("others"), true)
 	up.Ack(2, 8)

@@ -39,10 +39,7 @@ func (u Uplink) ToSession(channel uint32, seq uint64, payload []byte, unreliable
 }
 
 // ToUser sends a message to all sessions of a user.
-func (u Uplink) ToUser(user string, payload []byte) { u.ToUserBytes([]byte(user), payload) }
-
-// ToUserBytes is like ToUser but accepts the user ID as bytes.
-func (u Uplink) ToUserBytes(user, payload []byte) {
+func (u Uplink) ToUser(user, payload []byte) {
 	u.room.sendMessage(&wire.Frame{
 		Type: wire.Broadcast, Flags: wire.ToUser, Room: u.room.id, Epoch: u.room.epoch, User: user, Payload: payload,
 	})

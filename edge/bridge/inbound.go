@@ -221,7 +221,7 @@ func (rr *remoteRoom) ToUser(b *room.Batch, user, payload []byte) bool {
 	if rr.users[string(user)] == 0 {
 		return false
 	}
-	rr.uplink.ToUserBytes(user, payload)
+	rr.uplink.ToUser(user, payload)
 	b.Add(&rr.in.output)
 	return true
 }
