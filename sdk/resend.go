@@ -30,9 +30,9 @@ type sentMessages struct {
 }
 
 // renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
-// reports a gap. The first number is a multiple of 1<<24, so that the node recognizes it. The numbers stay exact in JavaScript.
+// reports a gap. The numbers stay exact in JavaScript.
 func (m *sentMessages) renumber() {
-	start := 1<<40 + rand.Uint64N(1<<28)<<24 - 1
+	start := 1<<40 + rand.Uint64N(1<<28)*wire.SequenceStride - 1
 	*m = sentMessages{last: start, acked: start}
 }
 

@@ -36,6 +36,10 @@ const FeatureMoves Features = 8
 // client offers it if it drops a message that arrives on two connections.
 const FeatureResume Features = 16
 
+// SequenceStride separates the numberings of two sessions of one client, under FeatureResume. A backend starts a returning
+// client's new session at a random multiple of it, so that the client's earlier count fits no message.
+const SequenceStride = 1 << 24
+
 // FeatureSave states that a backend saves a room's content before a move. Only the two ends of a tunnel add it to OurHello.
 const FeatureSave Features = 32
 

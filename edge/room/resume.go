@@ -17,9 +17,6 @@ const (
 	ackInterval = 32 << 10
 	// messageOverhead is what each kept message counts in addition to its payload, in bytes.
 	messageOverhead = 64
-	// maxDistance separates the numberings of two sessions of one client, which start at random multiples of it. Both backend
-	// SDKs use the same number when they renumber a session.
-	maxDistance = 1 << 24
 )
 
 // numbering tracks the reliable messages to a client. The atomic fields are used without the room's lock.
@@ -94,7 +91,7 @@ func (s *Session) Sequence(next, first uint64) {
 		return
 	}
 	want := s.delivered.Load() + 1
-	related := max(next, want)-min(next, want) < maxDistance
+	related := max(next, want)-min(next, want) < wire.SequenceStride
 	s.numbered.Store(true)
 	s.mayHaveGap.Store(false)
 	s.skip.Store(0)
@@ -115,7 +112,7 @@ func (s *Session) Sequence(next, first uint64) {
 		want = next
 	}
 	s.mayResend, s.confirmed = true, want-1
-	if first < want && want-first < maxDistance { // the acknowledgement on the previous channel may be lost
+	if first < want && want-first < wire.SequenceStride { // the acknowledgement on the previous channel may be lost
 		s.confirmed = first - 1
 		s.unconfirmed.Add(1)
 	}
@@ -131,7 +128,7 @@ func (s *Session) skipTo(next uint64, certain bool) {
 		}
 		s.out.Gap(from, next)
 		s.room.FlushLater(s.out)
-	case certain || s.joined || next%maxDistance != 0: // the new session has dropped its first messages
+	case certain || s.joined || next%wire.SequenceStride != 0: // the new session has dropped its first messages
 		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
 	}
 }
