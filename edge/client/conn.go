@@ -242,6 +242,8 @@ type transport interface {
 	// appendClose appends a close frame, if the protocol has close frames.
 	appendClose(b []byte, code wire.Code, reason string) []byte
 
+	// rewind makes the reader drop messages until it reads the one with sequence number next.
+	rewind(next uint64)
 	// repeatPending implements Out.RepeatPending.
 	repeatPending() bool
 	// release stops timers and recycles buffers after the connection has closed.
@@ -253,4 +255,5 @@ type legacy struct{}
 
 func (legacy) sendDatagram([]byte) bool                    { return false }
 func (legacy) appendControl(b []byte, _ wire.Frame) []byte { return b }
+func (legacy) rewind(uint64)                               {}
 func (legacy) repeatPending() bool                         { return false }

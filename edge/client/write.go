@@ -136,13 +136,13 @@ func (c *client) Charge(n int) { c.pc.Charge(n) }
 
 // Repeat rewinds the reader even if the client is closed, because the reader may still hold later messages.
 func (c *client) Repeat(next uint64) {
-	if n, ok := c.transport.(*native); ok {
-		n.repeatFrom.Store(next)
-	}
+	c.transport.rewind(next)
 	c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
 }
 
 func (c *client) RepeatPending() bool { return c.transport.repeatPending() }
+
+func (n *native) rewind(next uint64) { n.repeatFrom.Store(next) }
 
 func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
 
