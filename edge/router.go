@@ -8,7 +8,7 @@
 //
 // The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and
 // proposes changes through a [Placer]. It never chooses a backend. It stores no application data except lobbies and messages
-// in transit.
+// that are in transit or unacknowledged.
 //
 // [New] starts no goroutines. [Router.Run] owns the goroutines of all parts, and returns after they have ended.
 package edge

@@ -158,7 +158,7 @@ func TestSessionWithoutAConnectionCanBeClosed(t *testing.T) {
 	f.expect(t, "sequence 2 2 from 1", "sequence 2 1 from 1", "session 2 1 a", "close 2 4600 bye")
 }
 
-// Each tunnel numbers its channels anew, so the session's last channel may belong to another client by now.
+// Each tunnel numbers its channels from 1, so the session's last channel may belong to another client by now.
 func TestClosingASessionWithoutAConnectionClosesNoOtherClient(t *testing.T) {
 	f := newResumeFixture(t, BackendConfig{RejoinWait: time.Hour})
 	f.close(1, wire.CodeAbnormal)

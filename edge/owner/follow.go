@@ -25,7 +25,7 @@ type FollowRequest struct {
 	Region string
 }
 
-// majority records in which other region most of a room's users are. The room's lock guards the fields.
+// majority records the other region that has most of a room's users. The room's lock guards the fields.
 type majority struct {
 	region  string    // empty if no other region has a clear majority
 	due     time.Time // when the majority will have lasted for Config.FollowAfter

@@ -201,7 +201,7 @@ func (h *Host) awaitsStoreAnswer() bool { return h.tunnel != nil && h.storeSentO
 // isSavingOn reports whether the current move has sent RoomStore on t.
 func (h *Host) isSavingOn(t *Tunnel) bool { return h.tunnel == t && h.move != nil && h.move.storing }
 
-// endSave handles the backend's answer to RoomStore. It calls decide inside Room.Update, and reports whether a move was waiting.
+// endSave handles the backend's response to RoomStore. It calls decide inside Room.Update, and reports whether a move was waiting.
 func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Host)) (waiting bool) {
 	if h := t.backend.host(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {

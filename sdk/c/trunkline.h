@@ -249,7 +249,7 @@ static inline void tl__begin(tl_client *c) {
 	c->window = 10 * TL__PART;
 	c->threshold = sizeof c->out;
 	c->equal = c->timeouts = c->owed = c->greeted = 0;
-	memcpy(c->out, "TRK1\1\1\0\0\0\21", 10);
+	memcpy(c->out, "TRK1\1\1\0\0\0\21", 10); /* features: backend versions (1) and resuming (16) */
 	c->size = 10;
 	c->due = c->now + tl__timeout(c);
 	memset(p, 0, 32); /* the token identifies the app */

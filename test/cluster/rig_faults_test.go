@@ -105,7 +105,7 @@ func (r *rig) mostMoves() (most int) {
 	return most
 }
 
-// waitMoved waits until the backend's clients have answers of a new epoch, except for the clients of silent nodes.
+// waitMoved waits until the backend's clients have replies from a new epoch, except for the clients of silent nodes.
 func (r *rig) waitMoved(backend string) {
 	r.t.Helper()
 	r.waitEffect("the rooms of "+backend+" move", func() bool {

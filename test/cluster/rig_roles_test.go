@@ -36,7 +36,7 @@ func (c roomContent) apply(user string, n int) {
 	}
 }
 
-// storedBackend is a backend process that keeps a roomContent for each room in a shared directory. It answers each message
+// storedBackend is a backend process that keeps a roomContent for each room in a shared directory. It replies to each message
 // with the message's number, the room's epoch and its own name. After SIGUSR1, it stops itself in the middle of its next commit.
 type storedBackend struct {
 	Name, Secret, Dir string

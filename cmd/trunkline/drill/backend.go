@@ -40,7 +40,7 @@ func appendNumber(spans []span, number int) []span {
 	return append(spans, span{number, number})
 }
 
-// reply is a backend's answer to a message. The client makes all checks.
+// reply is a backend's response to a message. The client makes all checks.
 type reply struct {
 	Number  int
 	Backend string
