@@ -37,7 +37,16 @@ func threeRegionsWithLoss(t *testing.T) {
 	time.Sleep(testenv.Scale(8*time.Second, 2*time.Minute))
 	w.waitAcks(20)
 	w.checkLeasesKept(before, w.All()...)
-	w.WaitUntil("a packet is lost", func() bool { return w.Net.Traffic("n1", "n2").Lost > 0 })
+	w.WaitUntil("a packet is lost", func() bool { // gossip sends so few packets that a single path may lose none
+		for _, from := range []string{"n1", "n2", "n3"} {
+			for _, to := range []string{"n1", "n2", "n3"} {
+				if from != to && w.Net.Traffic(from, to).Lost > 0 {
+					return true
+				}
+			}
+		}
+		return false
+	})
 
 	// Most elections must finish within the lease duration, but a split vote occasionally makes an election slow. Keep
 	// killing leaders until fast elections outnumber slow elections by two.
