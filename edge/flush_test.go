@@ -170,3 +170,37 @@ func TestBroadcastLeavesForOtherNodesFirst(t *testing.T) {
 		there.leave()
 	})
 }
+
+func TestBackgroundFlushWaitsForTheLease(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		all := make([]*player, 3*room.InlineFlushes)
+		for i := range all {
+			all[i] = w.join(secret, 7, fmt.Sprint("user", i))
+		}
+		w.acceptSessions(b, all)
+		gate, written := make(chan struct{}), new(atomic.Int32)
+		for i, p := range all {
+			p.onFlush = func() {
+				if written.Add(1); i >= room.InlineFlushes {
+					<-gate
+				}
+			}
+		}
+		row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), 7)
+		w.fromBackend(b, func(s tunnel.Sink) {
+			s.ToAll(7, row.Epoch, 0, []byte("hello"), false)
+			s.Flush()
+		})
+		w.expireLease()
+		close(gate)
+		synctest.Wait()
+		if n := written.Load(); n > 2*room.InlineFlushes {
+			t.Errorf("the node wrote to %d clients, want no new group of clients after the lease expired", n)
+		}
+		w.renewLease()
+		if n := int(written.Load()); n < len(all) {
+			t.Errorf("the node wrote to %d of %d clients after the renewal", n, len(all))
+		}
+	})
+}

@@ -101,6 +101,9 @@ func (b *Batch) flushInBackground(outputs []*Output) {
 		}
 		var deadline time.Time
 		for chunk := range slices.Chunk(outputs, InlineFlushes) {
+			if !b.Env.AwaitLease() {
+				return
+			}
 			deadline = flushOutputs(chunk, deadline)
 			pipe.Yield()
 		}

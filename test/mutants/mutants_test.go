@@ -18,6 +18,7 @@ var mutants = []mutant{
 	{"a client's message waits for the node's lease", "edge/room/message.go", "s.mustWaitForLease(a)", "false", "edge", "Lease"},
 	{"an unreliable message needs the node's lease", "edge/room/message.go", "!r.env.Lease.Held()", "false", "edge", "Lease"},
 	{"a flush to clients waits for the node's lease", "edge/room/batch.go", "!b.Env.AwaitLease()", "false", "edge", "Lease"},
+	{"a background flush waits for the node's lease", "edge/room/batch.go", "!b.Env.AwaitLease() {\n\t\t\t\t", "false {", "edge", "Lease"},
 	{"a flow to a backend waits for the node's lease", "edge/bridge/inbound.go", "!in.env.AwaitLease()", "false", "edge", "Lease"},
 	{"a flow from a backend waits for the node's lease", "edge/bridge/outbound.go", "!out.env.AwaitLease()", "false", "edge", "Lease"},
 	{"a tunnel waits for the node's lease", "tunnel/receive.go", "!c.cfg.NodeLease.Wait(c.done)", "false", "tunnel", "Lease"},
