@@ -77,11 +77,16 @@ func (n *node) drainForShutdown(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
-	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
+	spread := timeout / 2
+	_, hasLease := n.cluster.LeaseUntil()
+	if !hasLease { // the node passes no messages, so waiting would only extend the clients' pause
+		spread = 0
+	}
+	if err := n.client.Drain(ctx, spread); err != nil && ctx.Err() == nil {
 		n.log.Warn("failed to drain clients", "err", err)
 	}
 	// Drain backends last, so that they keep serving the clients that have not moved yet.
-	if slices.ContainsFunc(n.publicNodes(), func(other dns.Node) bool { return other.Ready }) {
+	if hasLease && slices.ContainsFunc(n.publicNodes(), func(other dns.Node) bool { return other.Ready }) {
 		n.redirectTunnels(ctx)
 	}
 	n.router.Drain()

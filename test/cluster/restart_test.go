@@ -42,3 +42,18 @@ func TestRebuiltMachine(t *testing.T) {
 		}
 	}
 }
+
+// A node without a lease serves none of its clients. So it sends them away immediately, instead of within --drain.
+func TestNodeRejoinsWithoutADrainAfterItsLeaseExpired(t *testing.T) {
+	w := newScenario(t, oneRegion)
+	w.nodes.AddFlags("--drain", "1h")
+	w.nodes.Start()
+	w.nodes.WaitHealthy()
+	leader := w.nodes.WaitLeader()
+	n := w.nodes.Running(leader)[0]
+	w.startWorkload(workloadConfig{backends: 1, kind: native, players: 3, clientNodes: harness.Cluster{n}, fewRequests: true, roomsMayMove: true})
+	lease, resume := n.Status().LeaseID, pause(n.Process)
+	harness.WaitFor(t, "the lease to expire", func() bool { return leader.Members()[n.Name].Status == "gone" })
+	resume()
+	w.waitRejoined(n, lease)
+}
