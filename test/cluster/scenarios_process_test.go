@@ -81,6 +81,7 @@ func killClientNode(r *rig) {
 	waitConnected()
 	r.waitAnswers()
 	restart()
+	r.hold(6 * time.Second) // clients back off if their connections last less than 5 s
 }
 
 func killLeader(r *rig) {
