@@ -37,7 +37,7 @@ func (t *Table) Observe(observer func(Event)) {
 	}
 }
 
-// reporter is set in a tableState only while the table applies a command.
+// reporter passes a command's events to the table's observer. It is zero between commands.
 type reporter struct {
 	observer func(Event) // may be nil
 	command  Command

@@ -17,7 +17,7 @@ import (
 
 var methodRoomReport = rpc.Raw{Name: "room-report", Bulk: true}
 
-// roomReport is one node's knowledge of a room. Its round trips are 0 if they are not measured.
+// roomReport holds one node's history and round-trip times for a room. An unmeasured time is 0.
 type roomReport struct {
 	Node    string
 	History admin.RoomHistory

@@ -134,7 +134,7 @@ func (n *node) drainNode(r *http.Request) (any, error) {
 		request, _ := json.Marshal(req) // cannot fail for these field types
 		body, err := n.cluster.Call(ctx, lease.ID, methodDrain, request)
 		if err = cmp.Or(err, json.Unmarshal(body, &response)); err != nil {
-			return nil, admin.Unreachable.Errorf("drain node %s: %v; check in 'trunkline members' that it is live and newer than 0.1.0", name, err)
+			return nil, admin.Unreachable.Errorf("drain node %s: %v; run 'trunkline members' to check that the node is live and newer than 0.1.0", name, err)
 		}
 	}
 	if response.Refusal != "" {
@@ -173,7 +173,7 @@ func (n *node) hasReadyPeer(ctx context.Context) bool {
 }
 
 func (n *node) redirectSome(ctx context.Context, req admin.NodeDrainRequest) {
-	transferCtx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	transferCtx, cancel := context.WithTimeout(ctx, leadershipTransferTimeout)
 	defer cancel()
 	if err := n.cluster.TransferLeadership(transferCtx); err != nil {
 		n.log.Warn("failed to transfer leadership", "err", err)

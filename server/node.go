@@ -33,8 +33,8 @@ import (
 const (
 	// stopTimeout is how long shutdown waits for the components to stop after the drain.
 	stopTimeout = 10 * time.Second
-	// handOverTimeout is the time limit for transferring leadership during shutdown.
-	handOverTimeout = 3 * time.Second
+	// leadershipTransferTimeout is the time limit for transferring leadership during shutdown.
+	leadershipTransferTimeout = 3 * time.Second
 )
 
 var (
@@ -179,7 +179,7 @@ func (n *node) shutdown(ctx, drain context.Context) error {
 		n.drainForShutdown(drain)
 	}
 	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.
-	handOverCtx, cancel := context.WithTimeout(ctx, handOverTimeout)
+	handOverCtx, cancel := context.WithTimeout(ctx, leadershipTransferTimeout)
 	if err := n.cluster.HandOver(handOverCtx); err != nil {
 		n.log.Warn("failed to transfer leadership", "err", err)
 	}

@@ -85,7 +85,7 @@ func (c *drainCommand) drainNode(ctx context.Context, w *cli, client *admin.Clie
 	}
 	err := c.print(w, d.left, func(t io.Writer) { writeNodeReport(t, d.left) })
 	if d.left.SDKClients+d.left.OtherClients+len(d.left.Tunnels) > 0 {
-		return fmt.Errorf("drain node %s: some clients or tunnels are left; repeat the command, or add --force to close them", c.Name)
+		return fmt.Errorf("drain node %s: clients or tunnels remain; retry, or add --force to close them", c.Name)
 	}
 	return err
 }

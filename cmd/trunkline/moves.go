@@ -12,13 +12,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
 const (
 	maxConcurrentMoves = 16
 	maxMoveRate        = 1000
-	// defaultCapacity is the number of rooms that placement assumes for a backend without a capacity.
-	defaultCapacity = 1000
 )
 
 type roomsCommand struct {
@@ -154,7 +153,7 @@ func roomsByBackend(ctx context.Context, client *admin.Client, app appID) (map[u
 type drainCommand struct {
 	planFlags
 	Cancel     bool   `help:"Whether to end the drain. Rooms, clients and tunnels that have left stay elsewhere."`
-	Kind       string `help:"Kind of the name: auto, backend or node." enum:"auto,backend,node" placeholder:"KIND" default:"auto"`
+	Kind       string `help:"Type of the target: auto, backend or node." enum:"auto,backend,node" placeholder:"KIND" default:"auto"`
 	ClientRate int    `help:"Maximum number of a node's clients to redirect per second." placeholder:"N" default:"500"`
 	Force      bool   `help:"Whether to close the clients and tunnels that remain on a node."`
 	Name       string `arg:"" help:"ID or name of a backend, or name of a node."`
@@ -271,7 +270,7 @@ type backendShare struct {
 
 // utilization returns the backend's ratio of rooms to capacity, after it has gained the given number of rooms.
 func (s *backendShare) utilization(gained int) float64 {
-	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, defaultCapacity))
+	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, placement.DefaultCapacity))
 }
 
 // planGroup moves rooms off the fullest backend, as long as the target stays less full than that backend was.

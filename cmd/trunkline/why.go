@@ -50,9 +50,9 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 	case i != nil && i.Reason == admin.IncompleteLimit:
 		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because it has reached its size limit.")
 	case i != nil:
-		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because the nodes have started or loaded a snapshot since.")
+		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because the nodes restarted or loaded a snapshot.")
 	case slices.ContainsFunc(e.Assignments, func(a admin.Assignment) bool { return a.Start.IsZero() }):
-		writeRow(t, "Some times and pauses are missing, because the nodes have started since.")
+		writeRow(t, "Some times and pauses are missing, because the nodes restarted.")
 	}
 	for _, node := range e.Unresponsive {
 		writeRow(t, "Node "+node+" is silent, so its sessions and their pauses are missing. See 'trunkline members'.")

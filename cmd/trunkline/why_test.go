@@ -25,7 +25,7 @@ func TestRoomsWhyPrintsSentencesAndTables(t *testing.T) {
 		{Session: admin.Session{SessionID: "2", User: "u2", NodeID: "n2", Transport: "tcp"}, OwnerNode: "n2", BackendName: "c", TunnelRTTMillis: 1},
 	}
 	const want = `Room lobby has been on backend c since Dec 25 14:05:00 (2m0s). Its owner node is n2.
-The history before Dec 25 14:00:00 may be incomplete, because the nodes have started or loaded a snapshot since.
+The history before Dec 25 14:00:00 may be incomplete, because the nodes restarted or loaded a snapshot.
 Node n4 is silent, so its sessions and their pauses are missing. See 'trunkline members'.
 
 FORMER BACKEND  NODE  FROM             UNTIL            PAUSE       CAUSE

@@ -244,7 +244,7 @@ func (out *Outbound) SessionAccepted(number uint32) {
 
 // Repeat asks a client to resend the messages that the backend's previous tunnel lost.
 func (out *Outbound) Repeat(number uint32, first uint64) {
-	out.updateChannel(number, func(c *channel) { c.session.Repeat(first) })
+	out.updateChannel(number, func(c *channel) { c.session.ResendToBackend(first) })
 }
 
 // Gap notifies a client that it may have missed messages.

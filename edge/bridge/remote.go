@@ -330,8 +330,8 @@ func (s *remoteSession) Resume() {
 	env.Wake(s.parent.wake)
 }
 
-// Repeat implements owner.Client.
-func (s *remoteSession) Repeat(first uint64) {
+// ResendToBackend implements owner.Client.
+func (s *remoteSession) ResendToBackend(first uint64) {
 	s.parent.uplink.Repeat(s.channel, first)
 	s.parent.in.flushSoon()
 }

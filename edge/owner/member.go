@@ -19,8 +19,8 @@ type Client interface {
 	Pause()
 	// Resume is called when the member is ready to forward the client's messages.
 	Resume()
-	// Repeat asks the client to resend its messages, starting at sequence number first.
-	Repeat(first uint64)
+	// ResendToBackend asks the client to resend its messages, starting at sequence number first.
+	ResendToBackend(first uint64)
 	// Gap notifies the client that it may have missed messages.
 	Gap()
 	// Sequence is called with the number of the backend's next message. The backend can resend the messages from first on.
@@ -139,7 +139,7 @@ func (m *Member) reportLosses() {
 		m.client.Gap()
 	} else if first, count := m.progress.Unacked(); count > 0 {
 		m.progress.Sent, m.awaitingResend = first-1, true
-		m.client.Repeat(first)
+		m.client.ResendToBackend(first)
 	}
 }
 

@@ -60,7 +60,7 @@ func (s *Session) reopen(previous Row) {
 		s.progress.Acked.Store(s.progress.Sent)
 	}
 	if _, count := s.progress.Unacked(); moved && count > 0 && s.usesAgent { // the agent's server may have the messages
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		s.closeUndelivered()
 		return
 	}
 	if moved && !s.room.gracefulShutdown {
@@ -69,11 +69,12 @@ func (s *Session) reopen(previous Row) {
 		}
 	}
 	if first, count := s.progress.Unacked(); count > 0 && s.closeReason == nil {
-		s.Repeat(first)
+		s.ResendToBackend(first)
 	}
 	if moved {
 		s.restartNumbering()
 	}
+	// A move restarts the session. Otherwise only a legacy backend or a lost route can cause a gap.
 	if moved && s.usesSDK || !moved && (!previous.Native || s.gapOnReopen) {
 		s.SuspectGap()
 	}
@@ -90,8 +91,8 @@ func (s *Session) reopen(previous Row) {
 	}
 }
 
-// Repeat resends the client's messages to the backend, starting at sequence number first. Channel.Repeat is the other direction.
-func (s *Session) Repeat(first uint64) {
+// ResendToBackend resends the client's messages, starting at sequence number first.
+func (s *Session) ResendToBackend(first uint64) {
 	s.progress.Sent = first - 1
 	if s.kept != nil {
 		s.startResend(first)
@@ -120,7 +121,7 @@ func (s *Session) markSuspects() {
 	if r := s.room; first <= s.lastSuspect {
 		s.progress.Acked.Store(first)
 		if s.out.Lost(first, first+1); !s.usesSDK {
-			s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+			s.closeUndelivered()
 		}
 		if r.env.MayLog("dropped", r.App.String()) {
 			r.AfterUnlock(func() {
@@ -147,3 +148,6 @@ func (s *Session) endIsolation() {
 		(*release)()
 	}
 }
+
+// closeUndelivered closes a session that has lost messages, if the client has no other way to learn of the loss.
+func (s *Session) closeUndelivered() { s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason()) }

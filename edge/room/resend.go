@@ -8,7 +8,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/pipe"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file keeps the messages of a client without an SDK, and resends them to the backend. resume.go has the other direction.
@@ -96,7 +95,7 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 func (s *Session) startResend(first uint64) {
 	k, ok := s.kept, false
 	if k.queue, ok = k.copyFrom(first); !ok {
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		s.closeUndelivered()
 		return
 	}
 	s.room.env.Stats.ResentToBackends.Add(uint64(len(k.queue)))

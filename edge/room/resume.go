@@ -83,7 +83,8 @@ func (s *Session) Received(seq uint64) {
 	})
 }
 
-// Sequence handles the backend's count. The channel's next message has the number next, and the backend can resend from first.
+// Sequence compares next, the number of the channel's next message, with the client's count. It then skips duplicates, requests
+// a resend or reports a gap. The backend can resend from first.
 // If next is 0, the session is excluded from broadcasts until the backend accepts it again.
 func (s *Session) Sequence(next, first uint64) {
 	if next == 0 {
@@ -91,24 +92,24 @@ func (s *Session) Sequence(next, first uint64) {
 		return
 	}
 	want := s.delivered.Load() + 1
-	related := max(next, want)-min(next, want) < wire.SequenceStride
+	sameSession := max(next, want)-min(next, want) < wire.SequenceStride
 	s.numbered.Store(true)
 	s.mayHaveGap.Store(false)
 	s.skip.Store(0)
-	if !related && s.mayResend { // a new session may already have messages, such as the room's state
+	if !sameSession && s.mayResend { // a new session may already have messages, such as the room's state
 		s.skipTo(first, false)
-		related, want = true, first
+		sameSession, want = true, first
 	}
 	switch {
 	case s.closeReason != nil:
-	case related && next <= want:
+	case sameSession && next <= want:
 		s.skip.Store(int64(want - next))
-	case related && first <= want && s.mayResend:
+	case sameSession && first <= want && s.mayResend:
 		s.skip.Store(math.MaxInt64) // until the next Sequence call, which precedes the resent messages
 		s.channel.Repeat(want)
 		s.room.env.Stats.ResentToClients.Add(next - want)
-	default:
-		s.skipTo(next, related)
+	default: // the backend cannot resend the missing messages
+		s.skipTo(next, sameSession)
 		want = next
 	}
 	s.mayResend, s.confirmed = true, want-1
@@ -118,18 +119,18 @@ func (s *Session) Sequence(next, first uint64) {
 	}
 }
 
-// skipTo continues with message number next, and reports a gap. If certain is false, the backend has started a new session.
-func (s *Session) skipTo(next uint64, certain bool) {
+// skipTo continues with message number next, and reports a gap. If sameSession is false, the backend has started a new session.
+func (s *Session) skipTo(next uint64, sameSession bool) {
 	from := s.delivered.Swap(next-1) + 1
 	switch {
 	case s.usesSDK:
-		if !certain {
+		if !sameSession {
 			from = next
 		}
 		s.out.Gap(from, next)
 		s.room.FlushLater(s.out)
-	case certain || s.joined || next%wire.SequenceStride != 0: // the new session has dropped its first messages
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+	case sameSession || s.joined || next%wire.SequenceStride != 0: // the new session has dropped its first messages
+		s.closeUndelivered()
 	}
 }
 
@@ -159,7 +160,7 @@ func (s *Session) Gap() {
 		s.notifyGap()
 		s.room.FlushLater(s.out)
 	case s.room.row.Native:
-		s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason())
+		s.closeUndelivered()
 	}
 }
 

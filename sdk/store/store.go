@@ -131,7 +131,8 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 	return loaded.state, nil
 }
 
-// createSeal takes the number that the previous writer needs for its next commit. It returns the older numbers in ascending order.
+// createSeal writes a seal at number, which makes the previous writer's next commit fail. It returns the older record numbers
+// in ascending order.
 func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64, err error) {
 	// The random content distinguishes the seal from that of a paused opener with the same number and epoch.
 	w.seal = record{kind: kindSeal, epoch: w.epoch, base: w.current, state: State{Content: []byte(rand.Text())}}.encode()

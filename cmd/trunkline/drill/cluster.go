@@ -22,7 +22,7 @@ const (
 	stepTimeout = 45 * time.Second
 )
 
-var errTimeout = fmt.Errorf("no result after %v", stepTimeout)
+var errTimeout = fmt.Errorf("timed out after %v", stepTimeout)
 
 type node struct {
 	*process.Dev
