@@ -5,8 +5,11 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -106,5 +109,32 @@ func TestAPanicWhileAnEntryIsAppliedEndsTheProcess(t *testing.T) {
 		if err == nil || !strings.Contains(string(out), "panic: ") || !strings.Contains(string(out), "consensus.(*fsm)") {
 			t.Errorf("it ended with %v and logged:\n%.2000s", err, out)
 		}
+	})
+}
+
+// A former leader's uncommitted entries end exactly at the index of the new leader's snapshot.
+func TestReplicaStopsIfItsLastEntryConflictsWithASnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := newGroup(t, 3, nil)
+		g.waitConverged()
+		ticks := func(n uint64) [][]byte { return slices.Repeat([][]byte{placement.AppendEntry(nil)}, int(n)) }
+		old := g.waitLeader()
+		g.net.setPartitioned(g.addrs[g.index(old)], true)
+		_, _ = old.Propose(ticks(100))
+		leader := g.waitLeader(old)
+		rf := leader.raft.Load()
+		_, err := leader.Propose(ticks(old.raft.Load().LastIndex() - rf.LastIndex()))
+		conf := rf.ReloadableConfig()
+		conf.TrailingLogs = minTrailing
+		if err := errors.Join(err, rf.ReloadConfig(conf), rf.Snapshot().Error()); err != nil {
+			t.Fatal(err)
+		}
+		leader.commit(t, &placement.OpenLease{NodeID: "later"})
+		g.net.setPartitioned(g.addrs[g.index(old)], false)
+		time.Sleep(15 * time.Second)
+		if old.fsm.fatalError() == nil {
+			t.Fatalf("the replica is at index %d of %d, and has not stopped", old.table.Index(), leader.table.Index())
+		}
+		_ = old.stop()
 	})
 }

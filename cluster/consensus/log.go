@@ -349,7 +349,7 @@ func (g *guardedLog) DeleteRange(from, to uint64) error {
 	}
 	g.truncated.Store(true)
 	term, index, err := g.lastSnapshot()
-	if err != nil || from > first || index < first || index >= last {
+	if err != nil || from > first || index < first || index > last {
 		return g.LogStore.DeleteRange(from, to)
 	}
 	var l raft.Log
