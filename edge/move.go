@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
 )
@@ -34,4 +35,10 @@ func (r *Router) collectMoves(emit func(name string, value float64, labels ...st
 	}
 	r.env.Stats.MovesDone.Collect(withResult("moved"), "edge_moves_total", "cause")
 	r.env.Stats.MovesFailed.Collect(withResult("failed"), "edge_moves_total", "cause")
+}
+
+// IsOtherStore reports whether a move has failed because of the target's store. It compares text, because the error may
+// come from another node.
+func IsOtherStore(err error) bool {
+	return err != nil && strings.Contains(err.Error(), owner.ErrOtherStore.Error())
 }

@@ -60,7 +60,15 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	}
 	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
 	q.App, q.ID = f.App, id
-	if err := callOwnerNode(ctx, n, from.ID, methodMove, n.moveLocalRoom, q); err != nil {
+	err = callOwnerNode(ctx, n, from.ID, methodMove, n.moveLocalRoom, q)
+	for tried := []wire.BackendID{to.ID}; req.To == "" && edge.IsOtherStore(err); tried = append(tried, to.ID) {
+		if to, _ = n.chooseTarget(from, row, tried...); to.ID == 0 {
+			break
+		}
+		q.To = to.ID
+		err = callOwnerNode(ctx, n, from.ID, methodMove, n.moveLocalRoom, q)
+	}
+	if err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)
 	}
 	took := time.Since(start)
@@ -97,10 +105,12 @@ func (n *node) findTarget(from placement.Backend, row placement.Row, name string
 	return to, err
 }
 
-func (n *node) chooseTarget(from placement.Backend, row placement.Row) (placement.Backend, error) {
+func (n *node) chooseTarget(from placement.Backend, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
 	table := n.cluster.Table()
 	in := placement.Inputs{Region: from.Region, Taint: row.Taint, Random: rand.Uint64()}
-	in.Candidates = slices.DeleteFunc(table.Candidates(from.App, nil), func(c placement.Candidate) bool { return c.ID == from.ID })
+	in.Candidates = slices.DeleteFunc(table.Candidates(from.App, nil), func(c placement.Candidate) bool {
+		return c.ID == from.ID || slices.Contains(except, c.ID)
+	})
 	for i, c := range in.Candidates {
 		in.Candidates[i].ReportedLoad, _, _ = n.cluster.Load(c.ID)
 	}

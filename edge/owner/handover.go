@@ -26,7 +26,8 @@ const (
 
 var (
 	errTargetDetached = errors.New("the target backend has no tunnel; check 'trunkline backends' and retry")
-	errOtherStore     = errors.New("the room would lose its state; give all backends of the app the same store, or use --discard-state")
+	// ErrOtherStore is wrapped by the error of a move whose target cannot load the room.
+	ErrOtherStore = errors.New("the room would lose its state; give all backends of the app the same store, or use --discard-state")
 )
 
 // Handover carries the last handled message of each client to a room's next backend.
@@ -57,9 +58,9 @@ func (o *Owner) AcceptHandover(q Handover) error {
 	case t == nil || t.backend.App != q.App:
 		return errTargetDetached
 	case q.Store != 0 && t.store == 0:
-		return fmt.Errorf("backend %d has no store, so %w", q.To, errOtherStore)
+		return fmt.Errorf("backend %d has no store, so %w", q.To, ErrOtherStore)
 	case q.Store != 0 && t.store != q.Store:
-		return fmt.Errorf("backend %d has another store, so %w", q.To, errOtherStore)
+		return fmt.Errorf("backend %d has another store, so %w", q.To, ErrOtherStore)
 	}
 	if len(q.Handled) > 0 {
 		o.handovers.put(q)

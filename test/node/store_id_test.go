@@ -34,6 +34,10 @@ func TestRoomMovesOnlyToABackendWithTheSameStore(t *testing.T) {
 		f.expect(t, `(?s)exit status 1.*same store.*--discard-state`, command...)
 	}
 	start("same", f.nodes[1], shared)
+	f.expect(t, ``, "drain", "first", "--cancel")
 	f.expect(t, "moved room "+room, "rooms", "move", room, "--to", "same")
+	for range 6 { // the backends with other stores are the emptiest, but the node must skip them
+		f.expect(t, `moved room .* to .*(first|same)`, "rooms", "move", room)
+	}
 	f.expect(t, "moved room "+room, "rooms", "move", room, "--to", "other", "--discard-state")
 }
