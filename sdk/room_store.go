@@ -259,12 +259,24 @@ func (r *Room) handledMessages() []store.Message {
 }
 
 // checkStore fails if the backend's store is unusable. Otherwise it adds the store's ID to the registration.
-func (b *Backend) checkStore(ctx context.Context) (err error) {
+func (b *Backend) checkStore(ctx context.Context) error {
 	if b.cfg.Store == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	b.reg.Store, err = store.Check(ctx, b.cfg.Store)
-	return err
+	var id wire.StoreID
+	checked := make(chan error, 1)
+	go func() { // a directory on a hung mount ignores ctx
+		var err error
+		id, err = store.Check(ctx, b.cfg.Store)
+		checked <- err
+	}()
+	select {
+	case err := <-checked:
+		b.reg.Store = id
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("check the store: %w; make sure that its mount or server responds", ctx.Err())
+	}
 }

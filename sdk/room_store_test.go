@@ -290,3 +290,36 @@ func TestHandledListKeepsLiveClientsAndIsBounded(t *testing.T) {
 		t.Errorf("the list has %d clients, and begins with %s", len(list), strings.Join(users, ", "))
 	}
 }
+
+// listingDir is a store whose List calls a function.
+type listingDir struct {
+	store.Dir
+	list func() error
+}
+
+func (d listingDir) List(context.Context, string) ([]string, error) { return nil, d.list() }
+
+func TestBackendThatCannotListItsStoreDoesNotAttach(t *testing.T) {
+	for name, hangs := range map[string]bool{"denied": false, "hung mount": true} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			bucket := listingDir{store.Dir(t.TempDir()), func() error {
+				if hangs {
+					cancel()
+					<-t.Context().Done()
+				}
+				return errors.New("access denied")
+			}}
+			cfg := BackendConfig{Addrs: []string{newTunnelNode(t).addr()}, Plain: true, Secret: "s", Store: bucket}
+			cfg.OnAttached = func(string) { t.Error("the backend has attached"); cancel() }
+			b, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := fmt.Sprint(b.Run(ctx)); !hangs && !strings.Contains(got, "access denied") {
+				t.Errorf("Run returned %s", got)
+			}
+		})
+	}
+}

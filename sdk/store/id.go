@@ -16,7 +16,7 @@ import (
 // The file store/id holds the store's ID as 8 hexadecimal digits and a newline.
 const idFolder, idName = "store", "id"
 
-// Check verifies that a bucket can be read and written, and returns its ID. The first check of a bucket creates a random ID.
+// Check verifies that a bucket can be read, written and listed, and returns its ID. The first check of a bucket creates a random ID.
 func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	id, err := readOrCreateID(ctx, bucket)
 	if err != nil {
@@ -39,13 +39,20 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 		}
 	}
 	if !errors.Is(err, fs.ErrExist) {
-		return 0, fmt.Errorf("%w; make sure that the directory or bucket exists, and that this process may read and write it", err)
+		return 0, addAccessHint(err)
+	}
+	if _, err := bucket.List(ctx, idFolder); err != nil {
+		return 0, addAccessHint(err)
 	}
 	id, err := strconv.ParseUint(strings.TrimSpace(string(data)), 16, 32)
 	if err != nil || id == 0 {
 		return 0, errors.New("the file store/id is damaged; delete it, and restart all backends of the app")
 	}
 	return wire.StoreID(id), nil
+}
+
+func addAccessHint(err error) error {
+	return fmt.Errorf("%w; make sure that the directory or bucket exists, and that this process may read, write and list it", err)
 }
 
 // describe names a bucket without its credentials.

@@ -43,7 +43,7 @@ func TestCheckRejectsAnUnusableBucket(t *testing.T) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	expect(createHook{dir, func() error { return fs.ErrPermission }}, "may read and write")
+	expect(createHook{dir, func() error { return fs.ErrPermission }}, "may read, write and list")
 	expect(createHook{dir, func() error { return nil }}, "If-None-Match")
 	check(t, os.WriteFile(filepath.Join(string(dir), "store", "id"), []byte("00000000\n"), 0o600))
 	expect(dir, "damaged")

@@ -44,14 +44,14 @@ export function checkKeys(kind, object, known) {
 
 /** @typedef {string | ArrayBuffer | ArrayBufferView} Data */
 
-/** @param {Data} data @param {number} limit */
-export function checkMessage(data, limit) {
+/** @param {Data} data @param {number} limit @param {string} [name] what the error calls the data */
+export function checkMessage(data, limit, name = "a message") {
   let bytes;
   if (data instanceof Uint8Array) bytes = data;
   else if (typeof data === "string") bytes = Buffer.from(data);
   else if (data instanceof ArrayBuffer) bytes = new Uint8Array(data);
   else if (ArrayBuffer.isView(data)) bytes = new Uint8Array(data.buffer, data.byteOffset, data.byteLength);
-  else throw new TypeError(`a message must be a string or bytes, got ${typeof data}: encode it with JSON.stringify`);
+  else throw new TypeError(`${name} must be a string or bytes, got ${typeof data}: encode it with JSON.stringify`);
   if (bytes.length > limit) throw new RangeError(`a message of ${bytes.length} bytes exceeds the limit of ${limit}: send it in parts`);
   return bytes;
 }

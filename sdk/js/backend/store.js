@@ -56,7 +56,7 @@ const listRecords = async (bucket, folder) => (await bucket.list(folder)).filter
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export const ID_FOLDER = "store", ID_NAME = "id";
 
-/** Verifies that a bucket can be read and written, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
+/** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
 export async function checkStore(bucket) {
   const operation = bucket.location === undefined ? "check the store" : `check the store ${JSON.stringify(bucket.location)}`;
   let data, overwrites;
@@ -67,9 +67,10 @@ export async function checkStore(bucket) {
     data = await bucket.read(ID_FOLDER, ID_NAME); // another backend may have been faster
     if (!data) throw new Error("the new file store/id is missing");
     overwrites = await bucket.create(ID_FOLDER, ID_NAME, data); // proves the permission to write
+    await bucket.list(ID_FOLDER);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : cause;
-    throw new Error(`${operation}: ${reason}; make sure that the directory or bucket exists, and that this process may read and write it`, { cause });
+    throw new Error(`${operation}: ${reason}; make sure that the directory or bucket exists, and that this process may read, write and list it`, { cause });
   }
   if (overwrites) throw new Error(`${operation}: the bucket overwrites existing files; use a server that supports If-None-Match`);
   const text = String(data).trim(), id = /^[0-9a-f]{1,8}$/i.test(text) && parseInt(text, 16);

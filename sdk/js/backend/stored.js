@@ -103,7 +103,8 @@ export class StoredRoom {
   async save() {
     if (this.abandoned) throw new Error("the room's content may be inconsistent");
     if (this.#dirty) {
-      const content = Buffer.from(checkMessage(/** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api)), Infinity));
+      const saved = /** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api));
+      const content = Buffer.from(checkMessage(saved, Infinity, "the result of save"));
       await this.#commit({ content, handled: this.#handledMessages(), failed: this.#committed.failed });
       this.#dirty = false;
     }

@@ -30,3 +30,10 @@ test("a lease expires while the machine is suspended", (t) => {
   t.mock.method(Date, "now", () => sent.wall + 60_000); // the monotonic clock has stood still
   assert.equal(lease.held, false);
 });
+
+test("a lease expires although the wall clock is set back", (t) => {
+  const lease = new Lease(), sent = now();
+  lease.extend(sent, 60_000);
+  t.mock.method(performance, "now", () => sent.monotonic + 60_000);
+  assert.equal(lease.held, false);
+});

@@ -83,6 +83,23 @@ test("a damaged record and a bucket that overwrites are rejected", async () => {
   await assert.rejects(openStore(bucket, "../5", 2n), /invalid room ID/);
 });
 
+test("a writer commits other content after a lost response", async () => {
+  const bucket = memoryBucket(), { create } = bucket, { writer } = await openStore(bucket, "5", 1n);
+  bucket.create = (...args) => create(...args).then(() => Promise.reject(new Error("timeout")));
+  await assert.rejects(writer.commit({ content: Buffer.from("first") }), /timeout/);
+  bucket.create = create;
+  await writer.commit({ content: Buffer.from("second") });
+  assert.equal(await stored(bucket), "second");
+});
+
+test("the error for an invalid result of save names the handler", async (t) => {
+  const errors = [], { router, receive } = startRouter({ save: () => ({}) }, memoryBucket());
+  t.mock.method(router.log, "error", (_, error) => errors.push(error));
+  receive(open);
+  await until(() => errors.length);
+  assert.match(String(errors[0]), /the result of save must be a string or bytes/);
+});
+
 test("only one seal and two states remain", async () => {
   const files = new Map(), bucket = memoryBucket(files);
   for (const [epoch, commits] of [5, 0, 0, 1, 0, 5].entries()) {
@@ -169,6 +186,7 @@ test("a backend with an unusable store does not attach", async (t) => {
   for (const [store, message] of [
     [directoryBucket(join(root, "mistyped")), /check the store ".*mistyped": ENOENT.*make sure that the directory/],
     [{ ...used(), create: () => Promise.reject(new Error("read-only")) }, /read-only; make sure/],
+    [{ ...used(), list: () => Promise.reject(new Error("denied")) }, /denied; make sure/],
     [{ ...used(), create: async () => true }, /If-None-Match/],
     [memoryBucket(new Map([["id", Buffer.from("00000000\n")]])), /damaged/],
   ]) {
