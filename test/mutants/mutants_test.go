@@ -45,7 +45,7 @@ var mutants = []mutant{
 	{"a leaving node gives up its lease", "cluster/operate.go", "n.holder.resign()", "n.holder.Left()", "cluster", "RemovalFrees"},
 }
 
-var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants)
+var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, jsMutants)
 
 // CI runs only this test, so that a change of a rule's code also updates its mutant.
 func TestEveryMutantMatchesItsFile(t *testing.T) {
@@ -58,7 +58,9 @@ func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 	for _, m := range allMutants {
 		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			if out := m.goTest(t, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
+			if strings.HasSuffix(m.file, ".js") {
+				m.checkJS(t)
+			} else if out := m.goTest(t, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
 				t.Errorf("no test failed:\n%.2000s", out)
 			}
 		})

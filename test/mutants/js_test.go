@@ -1,0 +1,53 @@
+package mutants
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// The pkg of these mutants is a file in sdk/js/test.
+var jsMutants = []mutant{
+	{"JS: a handler waits for the lease", "sdk/js/backend/room.js", "!this.#router.lease.held", "false", "lease", "rooms pause"},
+	{"JS: a lease counts a suspension", "sdk/js/backend/lease.js", "Date.now() < this.#wall", "true", "lease", "suspended"},
+	{"JS: a lease ignores a wall clock that is set back", "sdk/js/backend/lease.js", "performance.now() < this.#monotonic", "true", "lease", "set back"},
+	{"JS: an opener seals the room", "sdk/js/backend/store.js", "name: recordName(last + 1)", "name: recordName(last + 2)", "store", "no stale commit"},
+	{"JS: an opener stops at a higher epoch", "sdk/js/backend/store.js", "newest.epoch > epoch", "false", "store", "no stale commit"},
+	{"JS: an opener's seal is the newest record", "sdk/js/backend/store.js", "older.pop() !== last + 1", "!older.pop()", "store", "no stale commit"},
+	{"JS: a commit needs a free number", "sdk/js/backend/store.js", "!stored ||", "", "store", "no stale commit"},
+	{"JS: a commit needs the writer's seal", "sdk/js/backend/store.js", "?.equals(this.#seal.data)", " && false", "store", "no stale commit"},
+	{"JS: a number gets only one content", "sdk/js/backend/store.js", "if (this.#pending)", "if (false)", "store", "lost response"},
+	{"JS: a bucket that overwrites is rejected", "sdk/js/backend/store.js", "if (overwrites) throw new Error(`open", "if (false) throw new Error(`open", "store", "overwrites"},
+	{"JS: a backend skips committed messages", "sdk/js/backend/stored.js", "seq <= (this.#handled.get(key) ?? 0)", "false", "store", "every message once"},
+}
+
+// checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.
+func (m mutant) checkJS(t *testing.T) {
+	root := t.TempDir()
+	for _, dir := range []string{"bin", "sdk/js"} {
+		if err := os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join("../..", dir))); err != nil {
+			t.Fatalf("%v; run 'make mutants'", err)
+		}
+	}
+	run := func() ([]byte, error) {
+		test := exec.Command("node", "--test-reporter", "tap", "--test-name-pattern", m.run, filepath.Join(root, "sdk/js/test", m.pkg+".test.js"))
+		return test.CombinedOutput()
+	}
+	if out, err := run(); err != nil {
+		t.Fatalf("a test fails without the mutation:\n%.2000s", out)
+	}
+	path := filepath.Join(root, m.file)
+	source, err := os.ReadFile(path)
+	if err == nil {
+		err = os.WriteFile(path, []byte(strings.Replace(string(source), m.code, m.replacement, 1)), 0o600)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if out, _ := run(); !regexp.MustCompile(`not ok \d+ - .*` + m.run).Match(out) {
+		t.Errorf("no test failed:\n%.2000s", out)
+	}
+}
