@@ -82,7 +82,8 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 	case last.Cause != "" && e.Room.Status == "removed":
 		return fmt.Sprintf("Room %s has had no backend %s, and has left the table.", name, formatSince(last.End, now))
 	case last.Cause != "":
-		return fmt.Sprintf("Room %s has had no backend %s. It needs a client and a backend to continue.", name, formatSince(last.End, now))
+		return fmt.Sprintf("Room %s has had no backend %s. It needs a client, and a backend that is not draining. See 'trunkline backends'.",
+			name, formatSince(last.End, now))
 	}
 	text := fmt.Sprintf("Room %s has been on backend %s %s. Its owner node is %s.", name, last.BackendName, formatSince(last.Start, now), last.NodeID)
 	if e.Room.Status == "pending" || e.Room.Status == "tentative" {

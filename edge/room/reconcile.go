@@ -176,7 +176,8 @@ func (r *Room) expireHold() {
 	}
 	if r.env.MayLog("hold", r.App.String()) {
 		r.AfterUnlock(func() {
-			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold", "app", r.App.String(), "hold", r.env.Config.Hold)
+			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold; check 'trunkline backends' for absent or draining backends",
+				"app", r.App.String(), "hold", r.env.Config.Hold)
 		})
 	}
 	r.closeSessions(Refusal(wire.CodeNoBackend))
