@@ -8,7 +8,7 @@ import { OPEN, decode, encode } from "../codec.js";
 export function startRouter(handlers, store) {
   const frames = [], write = (bytes) => frames.push(decode(Buffer.from(bytes).subarray(4)));
   const tunnel = {
-    window: 1 << 20, unsentBytes: 0, channels: new Map(), unacknowledged: new Set(),
+    window: 1 << 20, unsentBytes: 0, channels: new Map(), unacknowledged: new Set(), waiting: new Set(),
     write, send: (frame) => write(encode(frame)), scheduleFlush() {},
   };
   const router = new Router(handlers, { error() {}, warn() {} }, { maxMessage: 100, keep: 1000, rejoinWait: 1000 }, store);
