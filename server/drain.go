@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"net/http"
 	"slices"
 	"sync"
@@ -73,23 +74,22 @@ func (n *node) updateMark(change func(m *drainMark)) {
 
 // drainForShutdown sends all clients and backends to other nodes, within --drain.
 func (n *node) drainForShutdown(ctx context.Context) {
+	defer n.router.Drain()
+	if _, held := n.cluster.LeaseUntil(); !held { // the node passes no messages, so waiting would only extend the clients' pause
+		_ = n.client.Redirect(ctx, math.MaxInt, 0, true) // cannot fail without a spread
+		return
+	}
 	timeout := n.cfg.Drain.Duration()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
-	spread := timeout / 2
-	_, hasLease := n.cluster.LeaseUntil()
-	if !hasLease { // the node passes no messages, so waiting would only extend the clients' pause
-		spread = 0
-	}
-	if err := n.client.Drain(ctx, spread); err != nil && ctx.Err() == nil {
+	if err := n.client.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
 		n.log.Warn("failed to drain clients", "err", err)
 	}
 	// Drain backends last, so that they keep serving the clients that have not moved yet.
-	if hasLease && slices.ContainsFunc(n.publicNodes(), func(other dns.Node) bool { return other.Ready }) {
+	if slices.ContainsFunc(n.publicNodes(), func(other dns.Node) bool { return other.Ready }) {
 		n.redirectTunnels(ctx)
 	}
-	n.router.Drain()
 }
 
 // redirectTunnels overlaps its waits, so that a backend without another address delays no other backend.
