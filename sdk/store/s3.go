@@ -88,6 +88,8 @@ func (s S3) request(ctx context.Context, method, key string, query url.Values, b
 		req.Header.Set("If-None-Match", "*")
 	}
 	s.sign(req, body, time.Now())
+	// MinIO closes a connection after a rejected PUT. This empty header makes net/http retry, and is not sent.
+	req.Header["Idempotency-Key"] = nil
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return nil, err

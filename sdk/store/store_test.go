@@ -11,11 +11,13 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -197,6 +199,20 @@ func TestSignatureMatchesTheExampleOfAWS(t *testing.T) {
 		"Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"
 	if got := req.Header.Get("Authorization"); got != want {
 		t.Errorf("got %s", got)
+	}
+}
+
+// MinIO closes the connection after a rejected PUT, while the client may already send its next request.
+func TestS3RetriesIfTheServerClosesAUsedConnection(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		if requests.Add(1) == 2 {
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	defer server.Close()
+	for _, name := range []string{"first", "second"} {
+		check(t, S3{URL: server.URL}.Create(t.Context(), "room-1", name, []byte("data")))
 	}
 }
 

@@ -103,7 +103,8 @@ export function s3Bucket(options) {
 async function request(options, method, target, expected, body) {
   const url = new URL(`${options.url.replace(/\/$/, "")}/${target}`);
   const headers = sign(options, method, url, body ? { "if-none-match": "*" } : {}, body ?? "", new Date());
-  const response = await fetch(url, { method, headers, body: /** @type {any} */ (body), signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) });
+  const init = { method, headers, body: /** @type {any} */ (body), signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) };
+  const response = await fetch(url, init).catch(() => fetch(url, init)); // MinIO closes a connection after a rejected PUT
   const parts = [];
   let size = 0;
   for await (const part of /** @type {any} */ (response.body) ?? []) {

@@ -2,13 +2,14 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { CloseError, FencedError, directoryBucket, openStore } from "../backend/backend.js";
-import { sign } from "../backend/buckets.js";
+import { s3Bucket, sign } from "../backend/buckets.js";
 import { DATA, ROOM_RELEASE } from "../codec.js";
 import { App, memoryBucket, startNode, until } from "./node.js";
 import { open, startRouter } from "./router.js";
@@ -107,6 +108,15 @@ test("only one seal and two states remain", async () => {
     for (let i = 0; i < commits; i++) await writer.commit({});
     assert.equal(files.size, commits ? 3 : 2);
   }
+});
+
+test("an S3 request is retried if the server closes its connection", async (t) => {
+  let requests = 0;
+  const server = createServer((request, response) => ++requests === 1 ? request.socket.destroy() : response.end()).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const bucket = s3Bucket({ url: `http://127.0.0.1:${server.address().port}`, accessKey: "a", secretKey: "s" });
+  assert.equal(await bucket.create("room-1", "first", Buffer.from("data")), true);
 });
 
 test("the signature matches the example GET Object of the Amazon S3 API reference", () => {
