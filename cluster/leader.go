@@ -13,8 +13,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// checkInterval is the time between checks of leases and voters.
-const checkInterval = time.Second
+const (
+	// checkInterval is the time between checks of the voters and of the leadership.
+	checkInterval = time.Second
+	// leaseCheckInterval is the time between checks of the leases. It adds to the failover time of a silent node's rooms.
+	leaseCheckInterval = 200 * time.Millisecond
+)
 
 // Leader does the work of the Raft leader. It commits proposals, grants and expires leases, chooses the voters and sweeps the table.
 // Every node has a Leader, which is idle while another node leads.
@@ -132,7 +136,7 @@ func (l *Leader) commitInTerm(ctx context.Context, term uint64, cmds ...placemen
 }
 
 func (l *Leader) expireLoop(ctx context.Context, term uint64) {
-	l.runPeriodically(ctx, checkInterval, slog.LevelError, "expiring leases", func(ctx context.Context) error {
+	l.runPeriodically(ctx, leaseCheckInterval, slog.LevelError, "expiring leases", func(ctx context.Context) error {
 		now := l.cfg.Now()
 		if pause := l.granter.AllowForPause(now); pause > 0 {
 			l.log.Warn("this leader was paused; all leases count as renewed", "for", pause)
