@@ -22,7 +22,7 @@ const (
 	forceTimeout = 2 * time.Second
 
 	// stableUptime is how long a node must run before its restart backoff is reset.
-	stableUptime = time.Minute
+	stableUptime = maxBackoff
 	minBackoff   = time.Second
 	maxBackoff   = 30 * time.Second
 )

@@ -31,7 +31,7 @@ func TestRestartsBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := runner{log: discardLog}
 		broken := errors.New("the disk is full")
-		lengths := []time.Duration{0, 0, 0, time.Hour, 0, 0, 0, 0, 0, 0, 0, 0, 0}
+		lengths := []time.Duration{0, 0, 0, 30 * time.Second, 0, 0, 0, 0, 0, 0, 0, 0, 0}
 		want := []time.Duration{0, 1, 2, 0, 0, 1, 2, 4, 8, 16, 30, 30}
 		var waited []time.Duration
 		var ended time.Time
