@@ -4,8 +4,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// DefaultCapacity is the number of rooms assumed for a backend that declares no capacity.
-const DefaultCapacity = 1000
+// defaultCapacity is the number of rooms assumed for a backend that declares no capacity.
+const defaultCapacity = 1000
 
 // Candidate is a live backend that Choose may select.
 type Candidate struct {
@@ -25,7 +25,7 @@ type Candidate struct {
 func (c *Candidate) utilization() uint64 {
 	capacity := uint64(c.Capacity)
 	if capacity == 0 {
-		capacity = DefaultCapacity
+		capacity = defaultCapacity
 	}
 	return max(uint64(c.ReportedLoad), uint64(c.Rows+c.Pending)*1000/capacity)
 }

@@ -12,12 +12,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/placement"
 )
 
 const (
 	maxConcurrentMoves = 16
 	maxMoveRate        = 1000
+	// defaultCapacity is the number of rooms that placement assumes for a backend without a capacity.
+	defaultCapacity = 1000
 )
 
 type roomsCommand struct {
@@ -270,7 +271,7 @@ type backendShare struct {
 
 // utilization returns the backend's ratio of rooms to capacity, after it has gained the given number of rooms.
 func (s *backendShare) utilization(gained int) float64 {
-	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, placement.DefaultCapacity))
+	return float64(s.count+gained) / float64(cmp.Or(s.backend.Capacity, defaultCapacity))
 }
 
 // planGroup moves rooms off the fullest backend, as long as the target stays less full than that backend was.
