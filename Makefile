@@ -130,7 +130,7 @@ examples: build npm ## test the programs in examples
 simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check the invariants
 	@$(call logged,$@,$(GO_TEST) ./test/simulation -schedules $(SCHEDULES))
 
-mutants: build ## switch off each fencing rule in turn, and check that a test fails
+mutants: build $(JS)/node_modules/.package-lock.json ## switch off each fencing rule in turn, and check that a test fails
 	go test -count=1 -timeout 1h -v ./test/mutants
 
 cover: ## measure the coverage of the packages in COVERED
