@@ -291,7 +291,7 @@ func TestHandledListKeepsLiveClientsAndIsBounded(t *testing.T) {
 	}
 }
 
-// listingDir is a store whose List calls a function.
+// listingDir is a store that calls list instead of listing a folder.
 type listingDir struct {
 	store.Dir
 	list func() error

@@ -26,7 +26,7 @@ const (
 
 var (
 	errTargetDetached = errors.New("the target backend has no tunnel; check 'trunkline backends' and retry")
-	// ErrOtherStore is wrapped by the error of a move whose target cannot load the room.
+	// ErrOtherStore means that the target of a move cannot load the room, because it has another store or none.
 	ErrOtherStore = errors.New("the room would lose its state; give all backends of the app the same store, or use --discard-state")
 )
 

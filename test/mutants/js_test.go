@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// The pkg of these mutants is a file in sdk/js/test.
+// In these mutants, pkg names a test file in sdk/js/test.
 var jsMutants = []mutant{
 	{"JS: a handler waits for the lease", "sdk/js/backend/room.js", "!this.#router.lease.held", "false", "lease", "rooms pause"},
 	{"JS: a lease counts a suspension", "sdk/js/backend/lease.js", "Date.now() < this.#wall", "true", "lease", "suspended"},
