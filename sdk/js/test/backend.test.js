@@ -159,7 +159,7 @@ test("a client that loses its connection resumes its session and misses nothing"
   const app = new App(t, node), proxy = await app.proxy(node.client), calls = [], bytes = Buffer.from("a");
   const backend = app.serve({ join: () => calls.push("join"), leave: () => calls.push("leave") }, { rejoinWait: 60_000 });
   const client = app.connect("lobby", {}, { nodes: `http://${proxy.address}` });
-  await until(() => backend.rooms[0]?.sessions.length);
+  await until(() => backend.rooms[0]?.sessions.length && client.status === "connected");
   const [room] = backend.rooms, [session] = room.sessions;
   proxy.down = true;
   proxy.cut();
@@ -193,7 +193,7 @@ test("a session ends if its client does not return within rejoinWait", async (t)
   const app = new App(t, node), proxy = await app.proxy(node.client), calls = [];
   app.serve({ join: () => calls.push("join"), leave: () => calls.push("leave") }, { rejoinWait: 50 });
   const client = app.connect("lobby", {}, { nodes: `http://${proxy.address}` });
-  await until(() => calls.length);
+  await until(() => calls.length && client.status === "connected"); // the backend can learn of the join first
   proxy.down = true;
   proxy.cut();
   await until(() => calls.includes("leave"));
