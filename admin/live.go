@@ -43,12 +43,12 @@ type LoginRequest struct {
 // In the first event of a stream, Samples and Events hold the recent past. In later events, they hold only new entries. Both
 // lists are sorted oldest first. The other fields always hold the current state. No list is null.
 type Live struct {
-	Samples  []Sample   `json:"samples"`
-	Events   []Event    `json:"events"`
-	Nodes    []LiveNode `json:"nodes"`
-	Links    []LiveLink `json:"links"`    // empty in the stream of one app
-	Backends []Backend  `json:"backends"` // the first MaxLiveBackends
-	Rooms    []Room     `json:"rooms"`    // the MaxLiveRooms with the most sessions
+	Samples  []Sample    `json:"samples"`
+	Events   []LiveEvent `json:"events"`
+	Nodes    []LiveNode  `json:"nodes"`
+	Links    []LiveLink  `json:"links"`    // empty in the stream of one app
+	Backends []Backend   `json:"backends"` // the first MaxLiveBackends
+	Rooms    []Room      `json:"rooms"`    // the MaxLiveRooms with the most sessions
 }
 
 // Maximum lengths of the lists in [Live].
@@ -76,8 +76,8 @@ type Rates struct {
 	Leaves   float64 `json:"leaves"`
 }
 
-// Event describes a change in the cluster.
-type Event struct {
+// LiveEvent describes a change in the cluster.
+type LiveEvent struct {
 	Time    time.Time `json:"time"`
 	Text    string    `json:"text"`            // complete sentences
 	Warning bool      `json:"warning"`         // whether the change is a failure

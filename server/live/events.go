@@ -11,21 +11,21 @@ import (
 // maxEventsPerKind limits the events of one observation, so that a mass failure does not displace its own cause.
 const maxEventsPerKind = 10
 
-type eventList []admin.Event
+type eventList []admin.LiveEvent
 
 func (l *eventList) info(app, format string, args ...any) {
-	*l = append(*l, admin.Event{App: app, Text: fmt.Sprintf(format, args...)})
+	*l = append(*l, admin.LiveEvent{App: app, Text: fmt.Sprintf(format, args...)})
 }
 
 func (l *eventList) warn(app, format string, args ...any) {
-	*l = append(*l, admin.Event{App: app, Text: fmt.Sprintf(format, args...), Warning: true})
+	*l = append(*l, admin.LiveEvent{App: app, Text: fmt.Sprintf(format, args...), Warning: true})
 }
 
 // describeChanges returns the events between two observations, with causes before their effects.
 func describeChanges(before, after State) (all eventList) {
 	for _, describe := range []func(before, after State) eventList{nodeEvents, linkEvents, goneBackendEvents, backendEvents, roomEvents} {
 		events := describe(before, after)
-		slices.SortFunc(events, func(a, b admin.Event) int { return cmp.Compare(a.Text, b.Text) })
+		slices.SortFunc(events, func(a, b admin.LiveEvent) int { return cmp.Compare(a.Text, b.Text) })
 		all = append(all, events[:min(len(events), maxEventsPerKind)]...)
 		if omitted := len(events) - maxEventsPerKind; omitted > 0 {
 			all.info(allApps, "The list omits %s.", countOf(omitted, "similar event"))

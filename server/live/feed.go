@@ -15,7 +15,7 @@ type feed struct {
 	state    State
 	complete bool // whether state was observed for a viewer, and so has all fields
 	samples  []admin.Sample
-	events   []admin.Event
+	events   []admin.LiveEvent
 }
 
 func newFeed(app string) *feed { return &feed{app: app, updated: make(chan struct{})} }
@@ -70,7 +70,7 @@ func ratesBetween(before, after map[string]Counters) *admin.Rates {
 func (f *feed) since(after time.Time) admin.Live {
 	return admin.Live{
 		Samples: filter(f.samples, func(s admin.Sample) bool { return s.Time.After(after) && time.Since(s.Time) <= history }),
-		Events:  filter(f.events, func(e admin.Event) bool { return e.Time.After(after) }),
+		Events:  filter(f.events, func(e admin.LiveEvent) bool { return e.Time.After(after) }),
 		Nodes:   f.state.Nodes, Links: f.state.Links, Backends: f.state.Backends, Rooms: f.state.Rooms,
 	}
 }

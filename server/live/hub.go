@@ -159,7 +159,7 @@ func (h *Hub) addFeed(app string) *feed {
 		h.deleteFeed(slices.MinFunc(appFeeds, func(a, b *feed) int { return a.readAt.Compare(b.readAt) }))
 	}
 	f := newFeed(app)
-	f.events = filter(h.feeds[allApps].events, func(e admin.Event) bool { return e.App == app })
+	f.events = filter(h.feeds[allApps].events, func(e admin.LiveEvent) bool { return e.App == app })
 	h.feeds[app] = f
 	return f
 }

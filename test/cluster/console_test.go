@@ -83,7 +83,7 @@ func TestLiveStreamShowsTheWholeCluster(t *testing.T) {
 		return hasSession(live) && live.Rooms[0].Backend != before.Rooms[0].Backend
 	})
 	waitForLive(t, operator, first, "the new backend among the past events", func(live admin.Live) bool {
-		return slices.ContainsFunc(live.Events, func(e admin.Event) bool {
+		return slices.ContainsFunc(live.Events, func(e admin.LiveEvent) bool {
 			return e.Text == "Backend "+live.Backends[0].BackendName+" connected to node n1."
 		})
 	})

@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Values of Event.Kind. The events of a session have a User.
+const (
+	EventJoined  = "joined"
+	EventRefused = "refused"
+	EventHeld    = "held"  // the room's backend has stopped serving the session, and the client stays connected
+	EventMoved   = "moved" // another backend serves the held session
+	// EventResumed means that the session continues. With WaitedMillis, the same backend serves the held session again.
+	// Otherwise the client has a new connection, possibly to another node.
+	EventResumed      = "resumed"
+	EventRTTChanged   = "rtt-changed"  // the round trip has changed by half, and by at least 20 ms
+	EventDisconnected = "disconnected" // the connection has ended, and the SDK client may resume its session
+	EventLeft         = "left"         // the connection and the session have ended
+
+	EventRoomAssigned    = "room-assigned"   // the room has a new epoch on Backend
+	EventRoomUnassigned  = "room-unassigned" // the room has left Backend
+	EventBackendAttached = "backend-attached"
+	EventBackendEnded    = "backend-ended"
+)
+
+// EventKinds returns the values of Event.Kind.
+func EventKinds() []string {
+	return []string{
+		EventJoined, EventRefused, EventHeld, EventMoved, EventResumed, EventRTTChanged, EventDisconnected, EventLeft,
+		EventRoomAssigned, EventRoomUnassigned, EventBackendAttached, EventBackendEnded,
+	}
+}
+
+// Event describes a change of a session, a room or a backend. It contains no game data and no address.
+type Event struct {
+	Time time.Time `json:"time"`
+	Kind string    `json:"kind"`
+	App  string    `json:"appId"`
+	Text string    `json:"text"` // the event as a sentence, without the user
+
+	User      string `json:"user,omitempty"`
+	Name      string `json:"name,omitempty"`      // the user's display name
+	SessionID string `json:"sessionId,omitempty"` // identifies one connection, as in Session
+	Client    string `json:"client,omitempty"`    // the same for all connections of an SDK client
+	Transport string `json:"transport,omitempty"`
+
+	Room     string `json:"room,omitempty"`
+	RoomName string `json:"roomName,omitempty"` // set only for a session that has named its room
+	Epoch    uint64 `json:"epoch,omitempty"`
+	Backend  string `json:"backend,omitempty"` // the backend's name; for EventMoved, the new backend
+	Previous string `json:"previousBackend,omitempty"`
+	Cause    Cause  `json:"cause,omitempty"` // why the room has left its backend, or why the backend has ended
+
+	NodeID string `json:"nodeId,omitempty"` // the client's node, or else the backend's owner node
+	Region string `json:"region,omitempty"`
+
+	Code   uint64 `json:"code,omitempty"` // Code, Reason and Fault are as in Disconnect
+	Reason string `json:"reason,omitempty"`
+	Fault  string `json:"fault,omitempty"`
+
+	RTTMillis    float64 `json:"rttMillis,omitempty"`
+	LossPercent  float64 `json:"lossPercent,omitempty"`  // since the connection began
+	JoinMillis   float64 `json:"joinMillis,omitempty"`   // the time that the join took
+	WaitedMillis float64 `json:"waitedMillis,omitempty"` // the time for which the session was held
+}
+
+// EventList is the response to GET /v1/events.
+type EventList struct {
+	Events []Event `json:"events"` // oldest first
+	// More reports whether the limit has excluded events: older ones, or later ones if the query has a cursor.
+	More    bool         `json:"more"`
+	Cursor  string       `json:"cursor"` // the value of EventQuery.After for the events that follow
+	Missing []MissingDay `json:"missing"`
+	// KeptSince is set if the node has deleted events of the range to stay within --usage-size.
+	KeptSince time.Time `json:"keptSince,omitzero"`
+	Silent    []Silence `json:"silent"`
+}
+
+// MissingDay describes a day on which an app's events have exceeded their budget.
+type MissingDay struct {
+	App          string    `json:"appId"`
+	Day          time.Time `json:"day"`
+	KeptOneOf    int       `json:"keptOneOf"`    // the log has kept one of this many users and rooms, each with all events
+	MissingUsers int       `json:"missingUsers"` // an estimate
+	UserMissing  bool      `json:"userMissing"`  // whether EventQuery.User, read as an ID, is among them
+}
+
+// CursorStart is the value of EventQuery.After that selects the oldest events of a range.
+const CursorStart = "start"
+
+// EventQuery holds the parameters of GET /v1/events. Empty filters match everything.
+type EventQuery struct {
+	App      string
+	User     string    // user ID or display name
+	Room     string    // room name or ID
+	Backend  string    // backend name; matches Event.Backend and Event.Previous
+	Kinds    []string  // ?kind=, separated by commas
+	From, To time.Time // RFC 3339; default: the last 24 hours
+	// After is CursorStart, or the cursor of an earlier response to the same query, from any node. Without it, the
+	// response has the newest events.
+	After string
+	Limit int // defaults to DefaultPage; with After, a response may exceed it by a few hundred events
+}
+
+// Values returns the query as URL parameters.
+func (q EventQuery) Values() url.Values {
+	values := rangeValues(q.From, q.To, map[string]string{
+		"app": q.App, "user": q.User, "room": q.Room, "backend": q.Backend, "kind": strings.Join(q.Kinds, ","), "after": q.After,
+	})
+	if q.Limit > 0 {
+		values.Set("limit", strconv.Itoa(q.Limit))
+	}
+	return values
+}
+
+// Events returns events of the whole cluster.
+func (c *Client) Events(ctx context.Context, q EventQuery) (l EventList, err error) {
+	return l, c.do(ctx, http.MethodGet, "/v1/events", q.Values(), nil, &l)
+}
