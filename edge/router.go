@@ -57,6 +57,8 @@ type Deps struct {
 	// OnPause, if set, is called with the time for which a room's sessions on this node waited after an epoch had ended. It
 	// runs under the room's lock, and must not block.
 	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
+	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again. It must not block.
+	OnHold func(Hold)
 	// Follow, if set, calls MoveRoom with a backend in the region of the room's users, or returns ErrNoTarget.
 	Follow func(context.Context, FollowRequest) error
 	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
@@ -64,6 +66,9 @@ type Deps struct {
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *pipe.Budget
 }
+
+// Hold is the argument of Deps.OnHold.
+type Hold = room.Hold
 
 // Router is the data plane of one node. It implements api.Rooms and is safe for concurrent use.
 type Router struct {
@@ -95,6 +100,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 		return ok
 	})
 	r.rooms = room.NewRegistry(e, routeSelector{r})
+	r.rooms.OnHold = deps.OnHold
 	r.owner = owner.New(e, r.rooms)
 
 	peers := bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe, Links: link.Default()}

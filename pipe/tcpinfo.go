@@ -5,20 +5,30 @@ import (
 	"time"
 )
 
-// TCPInfo holds the kernel's statistics for a TCP connection.
-type TCPInfo struct {
-	LastAck time.Duration // time since the last acknowledgement
-	RTT     time.Duration // smoothed round-trip time
+// Stats holds the totals that the kernel or a transport keeps for a connection. An unknown value is 0.
+type Stats struct {
+	RTT                     time.Duration // smoothed round-trip time
+	BytesIn, BytesOut       uint64
+	PacketsOut, PacketsLost uint64
 }
 
-// RTT returns the smoothed round-trip time, or 0 if it is unknown. It supports TCP and connections with an RTT method.
-func (c *Conn) RTT() time.Duration {
+// TCPInfo holds the kernel's statistics for a TCP connection.
+type TCPInfo struct {
+	Stats
+	LastAck time.Duration // time since the last acknowledgement
+}
+
+// Stats returns the connection's totals. It supports TCP on Linux, and connections with a Stats method.
+func (c *Conn) Stats() Stats {
 	switch inner := c.Conn.(type) {
 	case *net.TCPConn:
 		info, _ := TCPInfoOf(inner)
-		return info.RTT
-	case interface{ RTT() time.Duration }:
-		return inner.RTT()
+		return info.Stats
+	case interface{ Stats() Stats }:
+		return inner.Stats()
 	}
-	return 0
+	return Stats{}
 }
+
+// RTT returns the smoothed round-trip time, or 0 if it is unknown.
+func (c *Conn) RTT() time.Duration { return c.Stats().RTT }

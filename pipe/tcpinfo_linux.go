@@ -12,9 +12,13 @@ import (
 
 // The size and field offsets of struct tcp_info in include/uapi/linux/tcp.h.
 const (
-	tcpInfoSize    = 104
-	tcpInfoLastAck = 56 // tcpi_last_ack_recv, milliseconds
-	tcpInfoRTT     = 68 // tcpi_rtt, microseconds
+	tcpInfoSize          = 160
+	tcpInfoLastAck       = 56  // tcpi_last_ack_recv, milliseconds
+	tcpInfoRTT           = 68  // tcpi_rtt, microseconds
+	tcpInfoRetransmitted = 100 // tcpi_total_retrans
+	tcpInfoBytesAcked    = 120 // tcpi_bytes_acked
+	tcpInfoBytesReceived = 128 // tcpi_bytes_received
+	tcpInfoSegmentsOut   = 156 // tcpi_data_segs_out
 )
 
 // TCPInfoOf returns the kernel's statistics for c, and reports whether they are available.
@@ -30,6 +34,10 @@ func TCPInfoOf(c *net.TCPConn) (info TCPInfo, ok bool) {
 			uintptr(unsafe.Pointer(&buf)), uintptr(unsafe.Pointer(&size)), 0)
 		ok = errno == 0 && size >= tcpInfoRTT+4
 	})
-	u32 := func(at int) time.Duration { return time.Duration(binary.NativeEndian.Uint32(buf[at:])) }
-	return TCPInfo{LastAck: u32(tcpInfoLastAck) * time.Millisecond, RTT: u32(tcpInfoRTT) * time.Microsecond}, ok
+	u32 := func(at int) uint32 { return binary.NativeEndian.Uint32(buf[at:]) }
+	return TCPInfo{LastAck: time.Duration(u32(tcpInfoLastAck)) * time.Millisecond, Stats: Stats{
+		RTT:     time.Duration(u32(tcpInfoRTT)) * time.Microsecond,
+		BytesIn: binary.NativeEndian.Uint64(buf[tcpInfoBytesReceived:]), BytesOut: binary.NativeEndian.Uint64(buf[tcpInfoBytesAcked:]),
+		PacketsOut: uint64(u32(tcpInfoSegmentsOut)), PacketsLost: uint64(u32(tcpInfoRetransmitted)),
+	}}, ok
 }

@@ -179,6 +179,8 @@ type Deps struct {
 	Memory *pipe.Budget
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
+	// Recorder, if set, observes the sessions.
+	Recorder Recorder
 	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
 	OnWrongPort func(local net.Addr)
 }

@@ -36,9 +36,10 @@ type client struct {
 	app           wire.AppID   // the session counts against this app's Config.ConnsPerApp limit
 	expiry        *tokenExpiry // nil for legacy clients, whose sessions outlast their tokens
 	throttle      throttle     // owned by the reader
-	maxMessage    int32        // in bytes
-	chargedBytes  int32        // bytes charged to the memory budget; owned by the reader
-	wheelIndex    int32        // position in the server's timing wheel; -1 if not in the wheel
+	measured      measured
+	maxMessage    int32 // in bytes
+	chargedBytes  int32 // bytes charged to the memory budget; owned by the reader
+	wheelIndex    int32 // position in the server's timing wheel; -1 if not in the wheel
 
 	rateLimited   bool
 	keepAliveOnly bool // use TCP keepalive instead of pings

@@ -12,6 +12,7 @@ import (
 // SessionInfo describes a client for operators. For a rejected join, only the fields known at the rejection are set.
 type SessionInfo struct {
 	ID        uint64 // random
+	ClientTag uint32 // the start of an SDK client's ID, which links its connections; 0 for other clients
 	App       wire.AppID
 	Room      string // room name or ID, as the client sent it
 	User      string
@@ -26,12 +27,15 @@ type identity struct {
 	sessionID        uint64
 	joinedAt         int64 // Unix nanoseconds
 	room, user, name string
+	clientTag        uint32
 }
 
-func (c *client) Info() SessionInfo {
+func (c *client) Info() SessionInfo { return c.infoWithRTT(c.pc.RTT()) }
+
+func (c *client) infoWithRTT(rtt time.Duration) SessionInfo {
 	return SessionInfo{
-		ID: c.sessionID, App: c.app, Room: c.room, User: c.user, Name: c.name,
-		Transport: c.transportName, JoinedAt: time.Unix(0, c.joinedAt), RTT: c.pc.RTT(),
+		ID: c.sessionID, ClientTag: c.clientTag, App: c.app, Room: c.room, User: c.user, Name: c.name,
+		Transport: c.transportName, JoinedAt: time.Unix(0, c.joinedAt), RTT: rtt,
 	}
 }
 
@@ -75,6 +79,10 @@ type Disconnect struct {
 	Cause
 	Time     time.Time
 	Rejected bool
+
+	ByBackend bool    // whether the backend chose Reason, which may therefore be game data
+	MayResume bool    // whether an SDK client is expected to continue its session on a new connection
+	Loss      float64 // the share of lost packets; 0 without a Recorder
 }
 
 const (
@@ -95,6 +103,8 @@ func (c *client) cause() Cause {
 	closed := c.closed.Load()
 	code, reason := closed.code, strings.Clone(wire.ClipReason(closed.reason))
 	switch {
+	case closed.label == labelClient && c.sentGoAway.Load():
+		return Cause{code, "The client left a draining node", FaultNone, ""}
 	case closed.label == labelClient:
 		return Cause{code, "The client left", FaultNone, ""}
 	case closed.label == labelIdle:
@@ -112,7 +122,13 @@ func (c *client) recordDisconnect() {
 	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
 		return
 	}
-	c.srv.record(Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Rejected: rejected})
+	d, closed := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Rejected: rejected}, c.closed.Load()
+	d.ByBackend = closed != nil && closed.kicked
+	if !rejected {
+		total := c.measure()
+		d.MayResume, d.Loss = c.clientTag != 0 && c.mayResume(), float64(total.PacketsLost)/float64(max(total.PacketsOut, 1))
+	}
+	c.srv.record(d)
 }
 
 // recordRejection records a connection that was rejected before it named a verifiable app, room or user.
@@ -126,6 +142,9 @@ func (s *Server) record(d Disconnect) {
 		s.rejectedJoins.add(d)
 	} else {
 		s.endedSessions.add(d)
+	}
+	if s.deps.Recorder != nil {
+		s.deps.Recorder.Disconnected(d)
 	}
 }
 

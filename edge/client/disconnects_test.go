@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -80,7 +81,7 @@ type adjustableRTTConn struct {
 	rtt atomic.Int64
 }
 
-func (c *adjustableRTTConn) RTT() time.Duration { return time.Duration(c.rtt.Load()) }
+func (c *adjustableRTTConn) Stats() pipe.Stats { return pipe.Stats{RTT: time.Duration(c.rtt.Load())} }
 
 func TestInfoHasTheCurrentRoundTripTime(t *testing.T) {
 	w := newFixture(t)

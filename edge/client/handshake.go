@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/tls"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -37,6 +38,9 @@ type handshake struct {
 	onMessage func(text bool, payload []byte) bool // handles legacy WebSocket messages until the client joins
 	request   JoinRequest                          // request.Out is nil until the client has asked to join
 	revision  string                               // protocol revision, used as a metric label
+
+	acceptedAt time.Time
+	loginTime  time.Duration
 }
 
 func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
@@ -233,10 +237,13 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 		}
 	}()
 	c.sessionID, c.joinedAt = rand.Uint64(), s.deps.Clock.Now().UnixNano()
+	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetOwner(c.app.Hash())
 	session, refusal := s.deps.Router.Join(ctx, hs.request)
 	if refusal != nil {
-		c.Close(refusal.Code, refusal.Reason)
+		details := newCloseDetails(refusal.Code, refusal.Reason)
+		details.kicked = refusal.ByBackend
+		c.close(details)
 		return false
 	}
 	c.session, c.hs = session, nil
@@ -248,6 +255,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	s.counters.sessions.Add(c.transportName, 1)
 	hs.handedOver = true
 	hs.reportRTT(hs.request.RTT)
+	hs.recordJoin()
 	s.registerClient(hs)
 	go c.readLoop()
 	return true
@@ -260,7 +268,9 @@ func (hs *handshake) rejectAppFull() {
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
 func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
+	start := hs.srv.deps.Clock.Now()
 	claims, err := hs.srv.verifyToken(token)
+	hs.loginTime = hs.srv.deps.Clock.Now().Sub(start)
 	if err == nil && !hs.c.app.IsZero() && claims.App != hs.c.app {
 		err = errOtherApp
 	}

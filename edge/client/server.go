@@ -202,7 +202,7 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
 // admit registers a new connection. During shutdown it closes nc and returns nil. Above MaxHalfOpen it evicts a random
 // handshake, so that idle connections cannot lock out new clients.
 func (s *Server) admit(nc net.Conn) *handshake {
-	hs := &handshake{srv: s}
+	hs := &handshake{srv: s, acceptedAt: s.deps.Clock.Now()}
 	hs.pc = pipe.NewConn(nc, pipe.Options{
 		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory,
 	})

@@ -77,6 +77,9 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
 	c.session.Sweep()
+	if s.deps.Recorder != nil {
+		c.measure()
+	}
 	if c.midMessage.Swap(false) {
 		c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}

@@ -227,7 +227,7 @@ func TestClientKeepsItsConnectionOnAnotherNetwork(t *testing.T) {
 	for served.RemoteAddr().String() != other.LocalAddr().String() {
 		c.echo(stream, "from elsewhere")
 	}
-	if served.RTT() <= 0 {
+	if served.Stats().RTT <= 0 {
 		t.Error("the round trip is unknown")
 	}
 }

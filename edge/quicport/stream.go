@@ -61,8 +61,11 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// RTT returns the smoothed round-trip time.
-func (s *Stream) RTT() time.Duration { return s.conn.ConnectionStats().SmoothedRTT }
+// Stats returns the totals of the QUIC connection.
+func (s *Stream) Stats() pipe.Stats {
+	c := s.conn.ConnectionStats()
+	return pipe.Stats{RTT: c.SmoothedRTT, BytesIn: c.BytesReceived, BytesOut: c.BytesSent, PacketsOut: c.PacketsSent, PacketsLost: c.PacketsLost}
+}
 
 // CloseWrite closes the sending side of the stream. Bytes already written are still delivered.
 func (s *Stream) CloseWrite() error { return s.byteStream.Close() }

@@ -38,6 +38,9 @@ type Subscriber interface {
 
 // Registry holds the rooms of a node. It is safe for concurrent use.
 type Registry struct {
+	// OnHold is edge.Deps.OnHold, and may be nil. It must be set before the Registry is used.
+	OnHold func(Hold)
+
 	env      *env.Env
 	backends Backends
 	shards   [1 << shardBits]shard

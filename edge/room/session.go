@@ -29,12 +29,14 @@ type Session struct {
 	usesAgent      bool   // the client connected to /agent/, and expects a disconnect if one of its messages is lost
 	backendVersion string // version that the client requires, or empty
 
-	channel     Channel         // nil until the join completes
-	closeReason *client.Refusal // why the session ended, or nil
-	accepted    bool            // set once the backend accepts the session; only accepted sessions receive broadcasts
-	wake        chan struct{}   // wakes the client's reader; nil until the reader first waits
-	index       int             // position in Room.sessions
-	next        *Session        // the same user's next session
+	channel      Channel         // nil until the join completes
+	closeReason  *client.Refusal // why the session ended, or nil
+	accepted     bool            // set once the backend accepts the session; only accepted sessions receive broadcasts
+	everAccepted bool
+	held         bool          // Registry.OnHold has reported that the session waits
+	wake         chan struct{} // wakes the client's reader; nil until the reader first waits
+	index        int           // position in Room.sessions
+	next         *Session      // the same user's next session
 	delivery
 	numbering
 
@@ -194,7 +196,7 @@ func (s *Session) open(previous Channel) {
 
 // Accepted subscribes the session to the room's broadcasts. It is called once the backend has accepted the session.
 func (s *Session) Accepted(*Batch) {
-	s.accepted, s.joined = true, true
+	s.accepted, s.everAccepted, s.joined = true, true, true
 	if s.mayHaveGap.Load() {
 		s.Gap()
 	}

@@ -331,7 +331,7 @@ func TestRoundTripIsKnownAfterTheHandshake(t *testing.T) {
 	}
 	c := pipe.NewConn(<-n.streams, pipe.Options{Stall: testTimeout})
 	defer c.Close()
-	if rtt, took := c.RTT(), time.Since(began); rtt > took || rtt == 0 && took < time.Second {
+	if rtt, took := c.Stats().RTT, time.Since(began); rtt > took || rtt == 0 && took < time.Second {
 		t.Errorf("the round trip is %v after a handshake of %v", rtt, took)
 	}
 }

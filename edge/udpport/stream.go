@@ -41,6 +41,8 @@ type Stream struct {
 	onPanic     func(p any)
 	receive     atomic.Pointer[func(datagram []byte)]
 
+	bytesIn, bytesOut atomic.Uint64
+
 	mu              sync.Mutex
 	changed         sync.Cond // wakes the reader and the writer
 	in              receiver
@@ -48,6 +50,8 @@ type Stream struct {
 	unackedSegments int // segments received since the last acknowledgement
 	err             error
 	closing         bool // the connection will close once all sent bytes are acknowledged
+
+	segmentsSent, segmentsResent uint64
 
 	readDeadline, writeDeadline deadline
 	resendTimer, ackTimer       *time.Timer // nil until needed
@@ -71,6 +75,7 @@ func (s *Stream) readLoop() {
 			s.closeWithError(io.EOF)
 			return
 		}
+		s.bytesIn.Add(uint64(n))
 		s.handleDatagram(b[:n])
 	}
 }
@@ -132,7 +137,8 @@ func (s *Stream) flushLocked(now time.Time) {
 		if len(b) == 0 {
 			break
 		}
-		if s.out.sent == before {
+		if s.segmentsSent++; s.out.sent == before {
+			s.segmentsResent++
 			s.retransmits.Add(1)
 		}
 		s.sendSegmentLocked(offset, b)
@@ -148,6 +154,7 @@ func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
 	d := append(pipe.TakeBuffer(segmentHeaderSize+len(b)), kindStream)
 	d = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(d, s.in.next), offset)
 	d = append(d, b...)
+	s.bytesOut.Add(uint64(len(d)))
 	_, _ = s.conn.Write(d)
 	pipe.ReturnBuffer(d)
 	s.unackedSegments = 0
@@ -254,6 +261,7 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 // SendDatagram sends b in a single datagram, which is never retransmitted.
 func (s *Stream) SendDatagram(b []byte) {
 	d := append(append(pipe.TakeBuffer(1+len(b)), kindUnreliable), b...)
+	s.bytesOut.Add(uint64(len(d)))
 	_, _ = s.conn.Write(d) // an error counts as packet loss
 	pipe.ReturnBuffer(d)
 }
@@ -286,12 +294,17 @@ func (s *Stream) LocalAddr() net.Addr { return s.conn.LocalAddr() }
 // RemoteAddr returns the client's current address.
 func (s *Stream) RemoteAddr() net.Addr { return s.conn.RemoteAddr() }
 
-// RTT returns the smoothed round-trip time, which includes the client's delay in acknowledging. Until the first
-// acknowledgement, RTT returns the time measured during the DTLS handshake, or 0.
-func (s *Stream) RTT() time.Duration {
+// Stats returns the stream's totals, without the overhead of DTLS. Its packets are the segments of the reliable stream.
+//
+// The round-trip time includes the client's delay in acknowledging. Until the first acknowledgement, it is the time measured
+// during the DTLS handshake, or 0.
+func (s *Stream) Stats() pipe.Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return cmp.Or(s.out.smoothedRTT, s.rtt)
+	return pipe.Stats{
+		RTT: cmp.Or(s.out.smoothedRTT, s.rtt), BytesIn: s.bytesIn.Load(), BytesOut: s.bytesOut.Load(),
+		PacketsOut: s.segmentsSent, PacketsLost: s.segmentsResent,
+	}
 }
 
 // SetDeadline sets the read and write deadlines.
