@@ -208,6 +208,11 @@ var importRules = []importRule{
 		"it observes the table, and the caller supplies the pauses",
 	},
 	{
+		"server/usage",
+		[]string{"admin", "osfile", "panics", "wire"},
+		"the caller supplies the events, the clock and the peers",
+	},
+	{
 		"server/bots",
 		[]string{"sdk", "wire"},
 		"bots reach a node only through its public ports",
@@ -263,7 +268,7 @@ var dependencies = []dependency{
 	{"github.com/gobwas/httphead", []string{"edge/client"}, "part of gobwas/ws"},
 	{"github.com/gobwas/pool", []string{"edge/client"}, "part of gobwas/ws"},
 	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "token verification"},
-	{"go.etcd.io/bbolt", []string{"auth/logins"}, "the login store"},
+	{"go.etcd.io/bbolt", []string{"auth/logins", "server/usage"}, "the stores of logins and usage"},
 	{"github.com/prometheus/client_golang", []string{"admin", "cmd/trunkline"}, "packages keep plain counters"},
 	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parsed at assembly; packages get plain fields"},
 	{"github.com/agnivade/levenshtein", []string{"cmd/trunkline"}, "suggests the closest name for a misspelled setting"},

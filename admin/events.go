@@ -22,6 +22,9 @@ const (
 	EventDisconnected = "disconnected" // the connection has ended, and the SDK client may resume its session
 	EventLeft         = "left"         // the connection and the session have ended
 
+	// EventLimited replaces the remaining events of a minute, if one user, room or backend has too many.
+	EventLimited = "limited"
+
 	EventRoomAssigned    = "room-assigned"   // the room has a new epoch on Backend
 	EventRoomUnassigned  = "room-unassigned" // the room has left Backend
 	EventBackendAttached = "backend-attached"
@@ -32,7 +35,7 @@ const (
 func EventKinds() []string {
 	return []string{
 		EventJoined, EventRefused, EventHeld, EventMoved, EventResumed, EventRTTChanged, EventDisconnected, EventLeft,
-		EventRoomAssigned, EventRoomUnassigned, EventBackendAttached, EventBackendEnded,
+		EventRoomAssigned, EventRoomUnassigned, EventBackendAttached, EventBackendEnded, EventLimited,
 	}
 }
 

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -65,6 +66,24 @@ const (
 	CauseAppDeleted   Cause = "app-deleted"
 	CauseUnknown      Cause = "unknown"
 )
+
+var causeSentences = map[Cause]string{
+	CauseDisconnected: "the backend crashed or lost its connection",
+	CauseSilent:       "the backend stopped responding",
+	CauseShutdown:     "the backend shut down",
+	CauseGone:         "the backend crashed, stopped responding or shut down",
+	CauseNodeLost:     "the owner node lost its lease or was removed",
+	CauseMoved:        "the room was moved on command, or followed its players",
+	CauseReleased:     "the backend released the room",
+	CauseNotAccepted:  "the backend never accepted the room",
+	CauseRemoved:      "the node removed the room, because backends crashed while loading it",
+	CauseRecovered:    "the cluster was recovered or restored",
+	CauseAppDeleted:   "the app was deleted",
+	CauseUnknown:      "no responding node has recorded the cause",
+}
+
+// Sentence explains the cause in plain words. It returns the name of a cause that this version does not know.
+func (c Cause) Sentence() string { return cmp.Or(causeSentences[c], string(c)) }
 
 // SessionPath describes a session and the hops from its node to the room's backend. A round trip of 0 is not measured.
 type SessionPath struct {

@@ -182,6 +182,12 @@ func (n *Node) Leader() (node string, ok bool) {
 	return node, ok
 }
 
+// IsLeader reports whether this node leads. It takes no lock, so an observer of the table may call it.
+func (n *Node) IsLeader() bool {
+	r := n.replica.Load()
+	return r != nil && r.IsLeader()
+}
+
 func (n *Node) leaderAddr() (node, addr string, ok bool) {
 	r := n.replica.Load()
 	if r == nil {

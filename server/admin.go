@@ -40,6 +40,10 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/rooms/{room}":               n.withRoom(n.closeRoom),
 		"GET /v1/disconnects":                   n.requireJoined(n.listDisconnects),
 
+		// These handlers are in admin_usage.go.
+		"GET /v1/usage":  n.withUsage(n.getUsage),
+		"GET /v1/events": n.withUsage(n.listEvents),
+
 		// This handler is in admin_why.go.
 		"GET /v1/rooms/{room}/why": n.requireJoined(n.explainRoom),
 

@@ -144,7 +144,10 @@ func (n *node) setApp(r *http.Request, id wire.AppID) (any, error) {
 }
 
 func (n *node) deleteApp(r *http.Request, id wire.AppID) (any, error) {
-	return nil, appChangeError(n.cluster.DeleteApp(r.Context(), id))
+	if err := n.cluster.DeleteApp(r.Context(), id); err != nil {
+		return nil, appChangeError(err)
+	}
+	return nil, n.deleteUsageOfApp(id)
 }
 
 func (n *node) addSecret(r *http.Request, id wire.AppID) (any, error) {

@@ -69,7 +69,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 func (n *node) initAfterJoin() error {
 	n.apps = apps.Policy{Table: n.cluster.Table(), Open: n.cfg.Apps == "open", DefaultMaxMessage: int(n.cfg.MaxMessage)}
 	n.history.CaughtUp()
-	err := runSteps(n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
+	err := runSteps(n.startUsage, n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
 	n.joined.Store(err == nil)
 	return err
 }
@@ -126,7 +126,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if n.cluster, err = cluster.Open(cfg); err != nil {
 		return fmt.Errorf("open cluster state: %w", err)
 	}
-	n.history = history.New(n.cluster.Table())
+	n.history = history.New(n.cluster.Table(), n.recordTableEvent)
 	return nil
 }
 
@@ -181,8 +181,12 @@ func (n *node) initEdge() (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
-	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.warnOfBackendMistakes, n.history.RecordPause
+	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
 	deps.Follow = n.followPlayers
+	var recorder client.Recorder
+	if n.usage != nil {
+		deps.OnHold, recorder = n.recordHold, sessionRecorder{n}
+	}
 	n.router, err = edge.New(cfg, deps)
 	if err != nil {
 		return err
@@ -211,8 +215,14 @@ func (n *node) initEdge() (err error) {
 	n.client, err = client.New(clients, client.Deps{
 		Router: n.router.ForClients(), Auth: tokenVerifier{n.clientTokens(), n.checkClusterReady}, Policy: n.apps.Limits,
 		Handler: n.clientHandler(), TLS: n.tls, Log: n.log, Memory: n.memory, OnRTT: n.rtts.Record, OnWrongPort: n.warnOfWrongPort,
+		Recorder: recorder,
 	})
 	return err
+}
+
+func (n *node) onAttached(id wire.BackendID) {
+	n.warnOfBackendMistakes(id)
+	n.recordAttachment(id)
 }
 
 func (n *node) warnOfBackendMistakes(id wire.BackendID) {

@@ -90,6 +90,8 @@ type Config struct {
 	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
 
 	FollowAfter    Duration `help:"Time for which most users of a room must be in another region before the room moves there. Applies to apps with --follow-players." placeholder:"TIME" default:"1m" group:"Operating"`
+	Usage          string   `help:"Recording of usage and events for the console, 'trunkline usage' and webhooks." enum:"on,off" placeholder:"MODE" default:"on" group:"Operating"`
+	UsageSize      Size     `help:"Maximum size of the file with the cluster's usage and events, at least 8MiB. Should be the same on every node." placeholder:"SIZE" default:"512MiB" group:"Operating"`
 	AdminTokenFile string   `help:"File (mode 0600) with the bearer token required by the admin API." placeholder:"FILE" group:"Operating"`
 	Pprof          bool     `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
 	LogFormat      string   `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`

@@ -15,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/usage"
 )
 
 const (
@@ -111,6 +112,9 @@ func (s *Config) checkACME() error {
 }
 
 func (s *Config) checkLimits() error {
+	if s.UsageSize < usage.MinBytes {
+		return errors.New("--usage-size must be at least 8MiB; use --usage off to record nothing")
+	}
 	switch {
 	case s.MaxMessage < 1 || s.MaxMessage > apps.MaxMessageLimit:
 		return fmt.Errorf("invalid --max-message %s: must be between 1B and 15MiB", s.MaxMessage)

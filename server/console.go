@@ -28,6 +28,8 @@ var appRoutes = []string{
 	"GET /v1/rooms/{room}/sessions",
 	"DELETE /v1/rooms/{room}/sessions/{id}",
 	"GET /v1/disconnects",
+	"GET /v1/usage",
+	"GET /v1/events",
 	"POST /v1/apps/{app}/tokens",
 	"GET /v1/apps/{app}/bans",
 	"POST /v1/apps/{app}/bans",

@@ -27,6 +27,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -79,6 +80,7 @@ type node struct {
 	udp         *udpport.Port  // nil if disabled
 	dns         *dns.Server    // nil if disabled
 	memory      *pipe.Budget
+	usage       *usage.Recorder // nil with --usage off
 	rtts        *nearest.Map
 	peers       dns.Peers
 	regionCache regionCache

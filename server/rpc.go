@@ -41,6 +41,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 			return n.logins.ServePoll(ctx, body)
 		}),
 		methodAdmin.Handler(n.handleAdmin),
+		methodUsage.Handler(n.handleUsage),
 		methodLive.Handler(jsonHandler(n, n.reportLive)),
 		methodProbe.Handler(jsonHandler(n, n.handleProbe)),
 		methodLobbies.Handler(jsonHandler(n, n.handleLobbies)),

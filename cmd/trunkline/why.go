@@ -12,21 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-var causeSentences = map[admin.Cause]string{
-	admin.CauseDisconnected: "the backend crashed or lost its connection",
-	admin.CauseSilent:       "the backend stopped responding",
-	admin.CauseShutdown:     "the backend shut down",
-	admin.CauseGone:         "the backend crashed, stopped responding or shut down",
-	admin.CauseNodeLost:     "the owner node lost its lease or was removed",
-	admin.CauseMoved:        "the room was moved on command, or followed its players",
-	admin.CauseReleased:     "the backend released the room",
-	admin.CauseNotAccepted:  "the backend never accepted the room",
-	admin.CauseRemoved:      "the node removed the room, because backends crashed while loading it",
-	admin.CauseRecovered:    "the cluster was recovered or restored",
-	admin.CauseAppDeleted:   "the app was deleted",
-	admin.CauseUnknown:      "no responding node has recorded the cause",
-}
-
 type roomWhyCommand struct {
 	roomFlags
 	sessionListFlags
@@ -61,7 +46,7 @@ func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now tim
 		writeRow(t)
 		writeRow(t, "FORMER BACKEND", "NODE", "FROM", "UNTIL", "PAUSE", "CAUSE")
 		for _, a := range former {
-			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), describeCause(a.Cause))
+			writeRow(t, a.BackendName, orDash(a.NodeID), formatTime(a.Start), formatTime(a.End), formatPause(a), a.Cause.Sentence())
 		}
 	}
 	if len(e.Sessions) > 0 {
@@ -91,8 +76,6 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 	}
 	return text
 }
-
-func describeCause(c admin.Cause) string { return cmp.Or(causeSentences[c], string(c)) }
 
 func formatTime(at time.Time) string {
 	if at.IsZero() {

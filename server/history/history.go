@@ -27,8 +27,9 @@ type limits struct {
 
 // History records the events of one table. It is safe for concurrent use.
 type History struct {
-	table  *placement.Table
-	limits limits
+	table   *placement.Table
+	limits  limits
+	onEvent func(wire.AppID, admin.Event)
 
 	mu        sync.Mutex
 	caughtUp  bool
@@ -63,10 +64,11 @@ type endedBackend struct {
 	rooms int
 }
 
-// New returns a History that observes table.
-func New(table *placement.Table) *History {
+// New returns a History that observes table. It calls onEvent, under the table's lock, for each current change of a room or
+// backend.
+func New(table *placement.Table, onEvent func(wire.AppID, admin.Event)) *History {
 	h := &History{
-		table: table, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100},
+		table: table, onEvent: onEvent, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100},
 		apps: map[wire.AppID]*app{}, ended: map[wire.BackendID]*endedBackend{},
 	}
 	table.Observe(h.observe)
@@ -88,10 +90,16 @@ func (h *History) observe(e placement.Event) {
 		at = now()
 	}
 	a := assignmentOf(e.Epoch, &e.Backend, e.Node)
+	report := func(kind, room string) {
+		if h.caughtUp && a.Cause != admin.CauseAppDeleted {
+			h.onEvent(e.App, admin.Event{Time: at, Kind: kind, Room: room, Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause})
+		}
+	}
 	switch e.Kind {
 	case placement.Assigned:
 		a.Start = at
 		h.record(&e, a)
+		report(admin.EventRoomAssigned, e.Room.String())
 	case placement.Unassigned:
 		if e.Backend.Gone {
 			h.ended[e.Backend.ID].end(&a)
@@ -100,9 +108,12 @@ func (h *History) observe(e placement.Event) {
 			a.End, a.Cause = at, causeOf(&e)
 		}
 		h.record(&e, a)
+		report(admin.EventRoomUnassigned, e.Room.String())
 	case placement.BackendEnded:
+		a.Cause = causeOf(&e)
+		report(admin.EventBackendEnded, "")
 		if e.Backend.Rows > 0 {
-			h.ended[e.Backend.ID] = &endedBackend{at, causeOf(&e), e.Node, e.Backend.Rows}
+			h.ended[e.Backend.ID] = &endedBackend{at, a.Cause, e.Node, e.Backend.Rows}
 		}
 	case placement.AppDropped:
 		if p := h.apps[e.App]; p != nil {

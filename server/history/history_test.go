@@ -26,7 +26,7 @@ type fixture struct {
 
 func withFixture(t *testing.T, f func(w *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &fixture{History: New(placement.New()), t: t}
+		w := &fixture{History: New(placement.New(), func(wire.AppID, admin.Event) {}), t: t}
 		w.CaughtUp()
 		w.apply(&placement.Form{Generation: 1, Incarnation: [16]byte{1}})
 		w.apply(&placement.RaiseLevel{Level: placement.EndBackendLevel})
@@ -171,7 +171,7 @@ func TestRestartedNodeAdmitsWhatItDoesNotKnow(t *testing.T) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
 		epoch := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, b), To: a, Gen: 1}).Epoch
 		w.apply(endBackend(a, placement.EndShutdown))
-		restored, snapshotIndex := New(placement.New()), len(w.log)
+		restored, snapshotIndex := New(placement.New(), func(wire.AppID, admin.Event) {}), len(w.log)
 		w.copyTableTo(restored)
 		w.apply(&placement.Move{App: appA, Room: 7, Expect: epoch, To: b})
 		if _, err := restored.table.Apply(uint64(snapshotIndex+1), w.log[snapshotIndex], nil); err != nil {

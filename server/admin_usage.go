@@ -1,0 +1,79 @@
+package server
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxUsageQueries is the number of queries that one app may run at once. A page of the console sends about as many.
+const maxUsageQueries = 8
+
+// withUsage wraps an endpoint that reads the usage file. An app's queries wait for each other, and never for another app's.
+func (n *node) withUsage(endpoint func(r *http.Request, f sessionFilter, from, to time.Time) (any, error)) admin.Endpoint {
+	var slotsByApp sync.Map
+	return n.requireJoined(func(r *http.Request) (any, error) {
+		if n.usage == nil {
+			return nil, admin.NotFound.Errorf("%v", errUsageOff)
+		}
+		f, err := parseSessionFilter(r)
+		if err != nil {
+			return nil, err
+		}
+		from, to, err := parseRange(r.URL.Query())
+		if err != nil {
+			return nil, err
+		}
+		slots, _ := slotsByApp.LoadOrStore(admin.CallerOf(r).App, make(chan struct{}, maxUsageQueries))
+		select {
+		case slots.(chan struct{}) <- struct{}{}:
+			defer func() { <-slots.(chan struct{}) }()
+			return endpoint(r, f, from, to)
+		case <-r.Context().Done():
+			return nil, apiError(context.Canceled)
+		}
+	})
+}
+
+func parseRange(query url.Values) (from, to time.Time, err error) {
+	for name, t := range map[string]*time.Time{"from": &from, "to": &to} {
+		if text := query.Get(name); text != "" {
+			if *t, err = time.Parse(time.RFC3339, text); err != nil || t.Year() < 1970 || t.Year() > 2200 {
+				return from, to, admin.BadRequest.Errorf("invalid '%s' parameter %.64q; use a time such as 2026-12-24T14:05:00Z", name, text)
+			}
+		}
+	}
+	return from, to, nil
+}
+
+func splitList(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+}
+
+func (n *node) getUsage(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
+	query := r.URL.Query()
+	return n.usage.Usage(r.Context(), f.App, admin.UsageQuery{
+		Metrics: splitList(query.Get("metric")), By: query.Get("by"), From: from, To: to, Step: query.Get("step"),
+	})
+}
+
+func (n *node) listEvents(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
+	query := r.URL.Query()
+	return n.usage.Events(r.Context(), f.App, admin.EventQuery{
+		User: f.User, Room: f.Room, Backend: query.Get("backend"), Kinds: splitList(query.Get("kind")),
+		From: from, To: to, After: query.Get("after"), Limit: f.Limit,
+	})
+}
+
+func (n *node) deleteUsageOfApp(id wire.AppID) error {
+	if n.usage == nil {
+		return nil
+	}
+	return n.usage.DeleteApp(id)
+}

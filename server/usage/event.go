@@ -1,0 +1,113 @@
+package usage
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// A loggedEvent has the keyed hash of its user, room or backend. The upper half of the hash identifies a user in a sample. The
+// lower half decides whether the log keeps the event on a day that exceeds its budget.
+type loggedEvent struct {
+	admin.Event
+	hash uint64
+}
+
+// fields lists the stored fields, in their order. The record's key has the app, and Text follows from the other fields.
+func (e *loggedEvent) fields() (texts [14]*string, integers [2]*uint64, decimals [4]*float64) {
+	texts = [...]*string{
+		&e.Kind, &e.User, &e.Name, &e.SessionID, &e.Client, &e.Transport, &e.Room, &e.RoomName, &e.Backend, &e.Previous,
+		(*string)(&e.Cause), &e.NodeID, &e.Reason, &e.Fault,
+	}
+	return texts, [...]*uint64{&e.Epoch, &e.Code}, [...]*float64{&e.RTTMillis, &e.LossPercent, &e.JoinMillis, &e.WaitedMillis}
+}
+
+func (e *loggedEvent) encode(to *encoder) {
+	to.fixed(e.hash)
+	to.fixed(uint64(e.Time.UnixNano()))
+	to.text(e.Region)
+	texts, integers, decimals := e.fields()
+	for _, s := range texts {
+		to.text(*s)
+	}
+	for _, n := range integers {
+		to.number(*n)
+	}
+	for _, f := range decimals {
+		to.number(uint64(math.Round(max(*f, 0) * 1000)))
+	}
+}
+
+func decodeEvents(data []byte) (events []loggedEvent, err error) {
+	d := decoder{b: data}
+	for d.more() {
+		e := loggedEvent{hash: d.fixed()}
+		e.Time, e.Region = timeOf(d.fixed()), d.text()
+		texts, integers, decimals := e.fields()
+		for _, s := range texts {
+			*s = d.text()
+		}
+		for _, n := range integers {
+			*n = d.number()
+		}
+		for _, f := range decimals {
+			*f = float64(d.number()) / 1000
+		}
+		events = append(events, e)
+	}
+	return events, d.err
+}
+
+// describe returns the value of Event.Text.
+func describe(e *admin.Event) string {
+	room, backend := cmp.Or(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
+	switch e.Kind {
+	case admin.EventJoined:
+		return fmt.Sprintf("Joined room %s at node %s over %s.", room, e.NodeID, e.Transport)
+	case admin.EventRefused:
+		return fmt.Sprintf("Refused at node %s. %s (code %d).", e.NodeID, e.Reason, e.Code)
+	case admin.EventHeld:
+		return fmt.Sprintf("Held, because backend %s stopped serving room %s. The client stayed connected.", backend, room)
+	case admin.EventMoved:
+		return fmt.Sprintf("Continued on backend %s after %s, because %s.", backend, formatMillis(e.WaitedMillis), e.Cause.Sentence())
+	case admin.EventResumed:
+		if e.WaitedMillis > 0 {
+			return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
+		}
+		return fmt.Sprintf("Resumed room %s at node %s over %s.", room, e.NodeID, e.Transport)
+	case admin.EventRTTChanged:
+		return fmt.Sprintf("The round trip changed to %s.", formatMillis(e.RTTMillis))
+	case admin.EventDisconnected:
+		return fmt.Sprintf("Disconnected from node %s. %s (code %d).", e.NodeID, e.Reason, e.Code)
+	case admin.EventLeft:
+		return fmt.Sprintf("Left room %s. %s (code %d).", room, e.Reason, e.Code)
+	case admin.EventRoomAssigned:
+		return fmt.Sprintf("Room %s was assigned to backend %s.", room, backend)
+	case admin.EventRoomUnassigned:
+		return fmt.Sprintf("Room %s left backend %s, because %s.", room, backend, e.Cause.Sentence())
+	case admin.EventBackendAttached:
+		return fmt.Sprintf("Backend %s attached to node %s.", backend, e.NodeID)
+	case admin.EventBackendEnded:
+		return fmt.Sprintf("Backend %s ended, because %s.", backend, e.Cause.Sentence())
+	case admin.EventLimited:
+		return "The log omits the remaining events of this minute, because there were too many."
+	}
+	return e.Kind
+}
+
+func formatMillis(millis float64) string {
+	if millis >= 1000 {
+		return fmt.Sprintf("%.1f s", millis/1000)
+	}
+	return fmt.Sprintf("%.0f ms", math.Ceil(millis))
+}
+
+func timeOf(nanos uint64) time.Time { return time.Unix(0, int64(nanos)).UTC() }
+
+// nanosOf clamps t to the range of a record's key.
+func nanosOf(t time.Time) uint64 { return uint64(max(t.Sub(time.Unix(0, 0)), 0)) }
+
+func dayOf(nanos uint64) uint64 { return nanos - nanos%uint64(day) }

@@ -1,0 +1,63 @@
+package usage
+
+import "strconv"
+
+// metricLabels has the second label of each metric that has one. Reasons and backends would make too many series.
+var metricLabels = map[string]string{
+	"players": "transport", "joins": "transport", "resumes": "transport", "bytes_in": "transport", "bytes_out": "transport",
+	"ends": "fault", "refusals": "fault",
+}
+
+// Collect emits this node's totals by app. Labels alternate between keys and values.
+func (r *Recorder) Collect(emit func(name string, value float64, labels ...string)) {
+	emit("usage_file_bytes", float64(r.store.usedBytes()))
+	r.mu.Lock()
+	dropped, failed, apps := r.droppedEvents, r.failedWrites, map[string]*totals{}
+	for id, a := range r.apps {
+		a.addRecent()
+		t := &totals{}
+		for _, from := range []*totals{&a.always, &a.gauges} {
+			for key, c := range from.series {
+				if key.by == metricLabels[key.metric] && isGauge(key.metric) == (from == &a.gauges) {
+					t.of(key).merge(key.metric, *c)
+				}
+			}
+		}
+		apps[id.String()] = t
+	}
+	r.mu.Unlock()
+	emit("usage_events_dropped_total", float64(dropped))
+	emit("usage_writes_failed_total", float64(failed))
+	for app, t := range apps {
+		for key, c := range t.series {
+			collectSeries(emit, app, key, *c)
+		}
+	}
+}
+
+func collectSeries(emit func(name string, value float64, labels ...string), app string, key seriesKey, c cells) {
+	name, labels := "usage_"+key.metric, []string{"app", app}
+	if key.by != "" {
+		labels = append(labels, key.by, key.label)
+	}
+	switch key.metric {
+	case "loss":
+		emit("usage_packets_out_total", float64(c.get(0)), labels...)
+		emit("usage_packets_lost_total", float64(c.get(1)), labels...)
+	case "join_time", "rtt", "failover_gap", "tunnel_rtt":
+		count := uint64(0)
+		for i := 1; i < maxCells; i++ {
+			// The bounds double from 0.64 ms to 42 s.
+			if count += c.get(i); i%bucketsPerOctave == 0 && i >= 6*bucketsPerOctave && i <= 22*bucketsPerOctave {
+				emit(name+"_seconds_bucket", float64(count), append(labels, "le", strconv.FormatFloat(bucketEnd(float64(i))/1000, 'g', 7, 64))...)
+			}
+		}
+		emit(name+"_seconds_bucket", float64(count), append(labels, "le", "+Inf")...)
+		emit(name+"_seconds_sum", float64(c.get(0))/1e6, labels...)
+	default:
+		if !isGauge(key.metric) {
+			name += "_total"
+		}
+		emit(name, float64(c.get(0)), labels...)
+	}
+}

@@ -1,0 +1,222 @@
+package usage
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// These constants bound the size of a response.
+const (
+	preferredSteps = 750
+	maxSteps       = 3_000
+	maxValues      = 500_000
+)
+
+// query is a valid admin.UsageQuery. Its range consists of whole steps.
+type query struct {
+	metrics  []admin.Metric
+	by       string
+	step     step
+	from, to time.Time
+	count    int // of steps
+}
+
+func (q *query) start(i int) time.Time { return q.from.Add(time.Duration(i) * q.step.length) }
+
+func (q *query) index(at uint64) int { return int(timeOf(at).Sub(q.from) / q.step.length) }
+
+func findMetrics(names []string, by string) (metrics []admin.Metric, err error) {
+	all := admin.Metrics()
+	for _, name := range names {
+		named := func(m admin.Metric) bool { return m.Name == name }
+		i := slices.IndexFunc(all, named)
+		if i < 0 {
+			var known []string
+			for _, m := range all {
+				known = append(known, m.Name)
+			}
+			return nil, admin.BadRequest.Errorf("unknown metric %.64q; use %s", name, strings.Join(known, ", "))
+		}
+		if options := append([]string{"region", "node"}, all[i].By...); by != "" && !slices.Contains(options, by) {
+			return nil, admin.BadRequest.Errorf("cannot split %s by %.64q; use %s", name, by, strings.Join(options, ", "))
+		}
+		if !slices.ContainsFunc(metrics, named) {
+			metrics = append(metrics, all[i])
+		}
+	}
+	return metrics, nil
+}
+
+func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
+	if len(in.Metrics) == 0 {
+		in.Metrics = []string{"players", "joins"}
+	}
+	if q.metrics, err = findMetrics(in.Metrics, in.By); err != nil {
+		return q, err
+	}
+	if i := slices.IndexFunc(q.metrics, func(m admin.Metric) bool { return m.Daily }); i >= 0 {
+		if in.Step = cmp.Or(in.Step, admin.StepDay); in.Step != admin.StepDay {
+			return q, admin.BadRequest.Errorf("%s is counted per day; use the step 'day'", q.metrics[i].Name)
+		}
+	}
+	to, length := cmp.Or(in.To, now), time.Hour
+	if in.Step == admin.StepDay {
+		length = 30 * day
+	}
+	from := cmp.Or(in.From, to.Add(-length))
+	if !from.Before(to) {
+		return q, admin.BadRequest.Errorf("the range is empty; set 'from' before 'to'")
+	}
+	i := slices.IndexFunc(steps, func(s step) bool {
+		fits := to.Sub(from) <= preferredSteps*s.length && now.Sub(from) <= s.retention
+		return s.name == in.Step || in.Step == "" && (fits || s == dayStep)
+	})
+	if i < 0 {
+		return q, admin.BadRequest.Errorf("unknown step %.64q; use minute, hour or day", in.Step)
+	}
+	q.by, q.step, q.from = in.By, steps[i], from.Truncate(steps[i].length).UTC()
+	if q.count = int((to.Sub(q.from)-1)/q.step.length) + 1; q.count > maxSteps {
+		return q, admin.BadRequest.Errorf("the range has more than %d steps; shorten it, or use a longer step", maxSteps)
+	}
+	q.to = q.start(q.count)
+	return q, nil
+}
+
+// Usage answers a query for the whole cluster. A zero app selects all apps.
+func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuery) (admin.Usage, error) {
+	now := r.cfg.Now()
+	q, err := parseQuery(in, now)
+	if err != nil {
+		return admin.Usage{}, err
+	}
+	out := admin.Usage{Step: q.step.name, Series: []admin.Series{}}
+	for i := range q.count {
+		out.Times = append(out.Times, q.start(i))
+	}
+	failed := r.sync(ctx)
+	err = r.store.view(func(t tx) error {
+		apps, covered := t.apps(app), r.coverage(t, failed, q.from, q.to)
+		found, err := t.readTotals(apps, &q)
+		if err != nil {
+			return err
+		}
+		t.readUsers(apps, &q, now, found)
+		out.Silent = covered.silent
+		for _, m := range q.metrics {
+			keptFrom := t.keptFrom(apps, &q, m, now)
+			for _, label := range slices.Sorted(maps.Keys(found[m.Name])) {
+				for _, stat := range m.Stats {
+					out.Series = append(out.Series, found[m.Name][label].series(m, stat, label, func(i int) bool {
+						return !q.start(i).Before(keptFrom) && covered.covers(q.by, label, q.start(i), q.start(i+1))
+					}))
+				}
+			}
+		}
+		return nil
+	})
+	return out, err
+}
+
+// keptFrom returns the time from which the file has all records of a metric.
+func (t tx) keptFrom(apps []wire.AppID, q *query, m admin.Metric, now time.Time) time.Time {
+	k, until := q.step.kind, nanosOf(now.Add(-q.step.retention-time.Hour))
+	if m.Daily {
+		k = kindUsers
+	}
+	for _, app := range apps {
+		until = max(until, t.trimmedUntil(app, k))
+	}
+	return timeOf(until + 1)
+}
+
+// A line holds the cells of each step, followed by those of the whole range.
+type line []cells
+
+// lines holds the lines of a query by metric and label.
+type lines map[string]map[string]line
+
+func (l lines) of(q *query, metric, label string) line {
+	if l[metric][label] == nil {
+		l[metric][label] = make(line, q.count+1)
+	}
+	return l[metric][label]
+}
+
+func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
+	found, by := lines{}, q.by
+	for _, m := range q.metrics {
+		if found[m.Name] = map[string]line{}; by == "" {
+			found.of(q, m.Name, "")
+		}
+	}
+	if by == "node" || by == "region" {
+		by = ""
+	}
+	for _, app := range apps {
+		for r := range t.records(app, q.step.kind, nanosOf(q.from), max(nanosOf(q.to), 1)-1) {
+			err := decodeTotals(r.Data, func(from source, key seriesKey, c cells) {
+				if found[key.metric] != nil && key.by == by {
+					l := found.of(q, key.metric, cmp.Or(key.label, from.label(q.by)))
+					l[q.index(r.At)].merge(key.metric, c)
+					l[q.count].merge(key.metric, c)
+				}
+			})
+			values := 0
+			for _, labels := range found {
+				values += len(labels) * q.count
+			}
+			if values > maxValues {
+				err = admin.BadRequest.Errorf("the answer has more than %d values; shorten the range, or use a longer step", maxValues)
+			}
+			if err != nil {
+				return nil, err
+			}
+		}
+	}
+	return found, nil
+}
+
+// series computes a statistic. A step without a record is zero if isKnown returns true for it.
+func (l line) series(m admin.Metric, stat, label string, isKnown func(step int) bool) admin.Series {
+	s := admin.Series{Metric: m.Name, Label: label, Stat: stat, Unit: m.Unit, Values: make([]*float64, len(l)-1)}
+	for i := range s.Values {
+		if len(l[i]) > 0 || isKnown(i) {
+			s.Values[i] = l[i].statistic(stat)
+		}
+		if s.Values[i] != nil && (s.Total == nil || *s.Values[i] > *s.Total) {
+			s.Total = s.Values[i]
+		}
+	}
+	if stat != "peak" && s.Total != nil {
+		s.Total = l[len(l)-1].statistic(stat)
+	}
+	return s
+}
+
+func (c cells) statistic(stat string) *float64 {
+	value, ok := float64(c.get(0)), true
+	switch stat {
+	case "peak":
+		for _, n := range c {
+			value = max(value, float64(n))
+		}
+	case "p50":
+		value, ok = c.quantile(0.5)
+	case "p99":
+		value, ok = c.quantile(0.99)
+	case "ratio":
+		value, ok = min(100*float64(c.get(1))/value, 100), value > 0
+	}
+	if !ok {
+		return nil
+	}
+	return new(math.Round(value*1000) / 1000)
+}

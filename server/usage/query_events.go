@@ -1,0 +1,186 @@
+package usage
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/base64"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A cursor has the At of the last chunk that a client has read, by origin. Chunks of different nodes arrive in any order, so
+// one time would skip events.
+type cursor map[uint64]uint64
+
+func (c cursor) String() string {
+	if len(c) == 0 {
+		return admin.CursorStart
+	}
+	var b []byte
+	for _, origin := range slices.Sorted(maps.Keys(c)) {
+		b = append(b, keyOf(nil, origin, c[origin])...)
+	}
+	return base64.RawURLEncoding.EncodeToString(b)
+}
+
+func parseCursor(text string) (cursor, error) {
+	c := cursor{}
+	if text == admin.CursorStart {
+		return c, nil
+	}
+	b, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(b)%16 != 0 {
+		return nil, admin.BadRequest.Errorf("invalid 'after' parameter; use %q or the cursor of an earlier response", admin.CursorStart)
+	}
+	for pair := range slices.Chunk(b, 16) {
+		c[numberOf(pair)] = numberOf(pair[8:])
+	}
+	return c, nil
+}
+
+// eventFilter is a valid admin.EventQuery.
+type eventFilter struct{ admin.EventQuery }
+
+func parseEventQuery(q admin.EventQuery, now time.Time) (eventFilter, error) {
+	for _, k := range q.Kinds {
+		if !slices.Contains(admin.EventKinds(), k) {
+			return eventFilter{}, admin.BadRequest.Errorf("unknown kind %.64q; use %s", k, strings.Join(admin.EventKinds(), ", "))
+		}
+	}
+	q.From = cmp.Or(q.From, cmp.Or(q.To, now).Add(-day))
+	q.To, q.Limit = cmp.Or(q.To, timeOf(math.MaxInt64)), cmp.Or(q.Limit, admin.DefaultPage)
+	if !q.From.Before(q.To) {
+		return eventFilter{}, admin.BadRequest.Errorf("the range is empty; set 'from' before 'to'")
+	}
+	return eventFilter{q}, nil
+}
+
+// room returns the ID of the filter's room in an app, or "".
+func (f *eventFilter) room(app wire.AppID) string {
+	if f.Room == "" {
+		return ""
+	}
+	id, _ := wire.RoomOf(app, f.Room) // the caller has validated the name
+	return id.String()
+}
+
+// chunks returns the chunks that may have matching events, oldest first, and the cursor for the end of the range.
+func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []record, end cursor) {
+	end = maps.Clone(after)
+	for _, app := range apps {
+		room := f.room(app)
+		for r := range t.records(app, kindEvents, nanosOf(f.From), nanosOf(f.To)+uint64(2*maxChunkSpan)) {
+			if r.At <= after[r.Origin] {
+				continue
+			}
+			end[r.Origin] = max(end[r.Origin], r.At)
+			has := func(text string) bool { return bytes.Contains(r.Data, []byte(text)) }
+			if has(f.User) && has(room) && has(f.Backend) && (len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, has)) {
+				chunks = append(chunks, r)
+			}
+		}
+	}
+	slices.SortFunc(chunks, func(a, b record) int { return cmp.Compare(a.At, b.At) })
+	return chunks, end
+}
+
+func (f *eventFilter) matching(chunk record) (events []admin.Event) {
+	all, _ := decodeEvents(chunk.Data)
+	room := f.room(chunk.App)
+	for _, e := range all {
+		if !e.Time.Before(f.From) && e.Time.Before(f.To) &&
+			(f.User == "" || f.User == e.User || f.User == e.Name) &&
+			(room == "" || room == e.Room) &&
+			(f.Backend == "" || f.Backend == e.Backend || f.Backend == e.Previous) &&
+			(len(f.Kinds) == 0 || slices.Contains(f.Kinds, e.Kind)) {
+			e.App, e.Text = chunk.App.String(), describe(&e.Event)
+			events = append(events, e.Event)
+		}
+	}
+	return events
+}
+
+func sortEvents(events []admin.Event) {
+	slices.SortStableFunc(events, func(a, b admin.Event) int { return a.Time.Compare(b.Time) })
+}
+
+// newest returns the newest events, and reports whether there are older ones.
+func (f *eventFilter) newest(chunks []record) (events []admin.Event, more bool) {
+	for _, chunk := range slices.Backward(chunks) {
+		if more && chunk.At < nanosOf(events[0].Time) {
+			break
+		}
+		if events = append(f.matching(chunk), events...); len(events) > f.Limit {
+			sortEvents(events)
+			events, more = events[len(events)-f.Limit:], true
+		}
+	}
+	return events, more
+}
+
+// next returns the events of the first chunks, advances c past those chunks, and reports whether chunks are left.
+func (f *eventFilter) next(chunks []record, c cursor) (events []admin.Event, more bool) {
+	for _, chunk := range chunks {
+		if len(events) >= f.Limit {
+			return events, true
+		}
+		events, c[chunk.Origin] = append(events, f.matching(chunk)...), chunk.At
+	}
+	return events, false
+}
+
+// Events answers a query for the whole cluster. A zero app selects all apps.
+func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuery) (out admin.EventList, err error) {
+	f, err := parseEventQuery(q, r.cfg.Now())
+	if err != nil {
+		return out, err
+	}
+	after, err := parseCursor(cmp.Or(q.After, admin.CursorStart))
+	if err != nil {
+		return out, err
+	}
+	failed := r.sync(ctx)
+	err = r.store.view(func(t tx) error {
+		apps := t.apps(app)
+		chunks, end := f.chunks(t, apps, after)
+		if q.After == "" {
+			out.Events, out.More = f.newest(chunks)
+		} else if out.Events, out.More = f.next(chunks, after); out.More {
+			end = after
+		}
+		out.Events, out.Cursor = append([]admin.Event{}, out.Events...), end.String()
+		sortEvents(out.Events)
+		out.Silent, out.Missing = r.coverage(t, failed, f.From, f.To).silent, []admin.MissingDay{}
+		for _, app := range apps {
+			out.Missing = append(out.Missing, r.missingDays(t, app, &f)...)
+			if until := timeOf(t.trimmedUntil(app, kindEvents)); until.After(f.From) && until.After(out.KeptSince) && until.Unix() > 0 {
+				out.KeptSince = until
+			}
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter) (days []admin.MissingDay) {
+	for record := range t.records(app, kindLevel, dayOf(nanosOf(f.From)), nanosOf(f.To)) {
+		if len(days) > 0 && nanosOf(days[len(days)-1].Day) == record.At {
+			continue
+		}
+		level := t.level(app, record.At)
+		users, _ := t.readDay(app, record.At, "")
+		days = append(days, admin.MissingDay{
+			App: app.String(), Day: timeOf(record.At), KeptOneOf: 1 << level,
+			MissingUsers: int(math.Round(users.count() * (1 - math.Exp2(-float64(level))))),
+			UserMissing:  f.User != "" && !isKept(r.userHash(app, f.User), level),
+		})
+	}
+	return days
+}

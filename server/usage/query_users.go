@@ -1,0 +1,106 @@
+package usage
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var retentionDays = map[string]uint64{"retention_1": 1, "retention_7": 7, "retention_30": 30}
+
+// samples holds samples by label.
+type samples map[string]*sample
+
+func (s samples) of(key string) *sample {
+	if s[key] == nil {
+		s[key] = newSample()
+	}
+	return s[key]
+}
+
+// readDay returns the sample of a day, and its parts by label.
+func (t tx) readDay(app wire.AppID, at uint64, by string) (*sample, samples) {
+	all, parts := newSample(), samples{}
+	for r := range t.records(app, kindUsers, at, at) {
+		if from, s, err := decodeSample(r.Data); err == nil {
+			all.merge(s)
+			parts.of(from.label(by)).merge(s)
+		}
+	}
+	return all, parts
+}
+
+// readUsers adds the daily metrics to found. It estimates each app alone, so a small app keeps its exact counts.
+func (t tx) readUsers(apps []wire.AppID, q *query, now time.Time, found lines) {
+	if !slices.ContainsFunc(q.metrics, func(m admin.Metric) bool { return m.Daily }) {
+		return
+	}
+	add := func(metric, label string, i int, values ...float64) {
+		if found[metric] != nil {
+			for j, value := range values {
+				*found.of(q, metric, label)[i].at(j) += uint64(math.Round(max(value, 0)))
+			}
+		}
+	}
+	for _, app := range apps {
+		t.readUsersOf(app, q, dayOf(nanosOf(now)), add)
+	}
+}
+
+func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric, label string, step int, values ...float64)) {
+	var days []uint64
+	for r := range t.records(app, kindUsers, 0, max(nanosOf(q.to), 1)-1) {
+		days = append(days, r.At)
+	}
+	// Below limit, seen has every user of the earlier days.
+	seen, limit := map[uint32]bool{}, uint64(noLimit)
+	inRange, newInRange := samples{}, map[string]float64{}
+	for _, at := range slices.Compact(days) {
+		all, parts := t.readDay(app, at, q.by)
+		limit = min(limit, all.limit)
+		if at < nanosOf(q.from) {
+			parts = nil
+		}
+		for label, s := range parts {
+			candidates := s.below(limit)
+			newcomers := &sample{limit, slices.DeleteFunc(slices.Clone(candidates), func(hash uint32) bool { return seen[hash] })}
+			count := s.count() * float64(len(newcomers.hashes)) / float64(max(len(candidates), 1))
+			add("users", label, q.index(at), s.count())
+			add("newcomers", label, q.index(at), count)
+			add("returning", label, q.index(at), math.Round(s.count())-math.Round(count))
+			inRange.of(label).merge(s)
+			newInRange[label] += math.Round(count)
+			for _, m := range q.metrics {
+				if later := at + retentionDays[m.Name]*uint64(day); later > at && later < today {
+					cohort, returned := t.returned(app, newcomers, later)
+					add(m.Name, label, q.index(at), cohort, returned)
+					add(m.Name, label, q.count, cohort, returned)
+				}
+			}
+		}
+		for _, hash := range all.below(limit) {
+			seen[hash] = true
+		}
+	}
+	for label, s := range inRange {
+		add("users", label, q.count, s.count())
+		add("newcomers", label, q.count, newInRange[label])
+		add("returning", label, q.count, s.count()-newInRange[label])
+	}
+}
+
+// returned estimates the size of a cohort, and how many of its users played on a later day.
+func (t tx) returned(app wire.AppID, cohort *sample, later uint64) (size, returned float64) {
+	then, _ := t.readDay(app, later, "")
+	limit := min(cohort.limit, then.limit)
+	weight := noLimit / float64(max(limit, 1))
+	for _, hash := range cohort.below(limit) {
+		if size += weight; then.has(hash) {
+			returned += weight
+		}
+	}
+	return size, returned
+}

@@ -1,0 +1,245 @@
+package usage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// MinBytes is the smallest value of Config.MaxBytes.
+const MinBytes = 8 << 20
+
+const (
+	flushInterval  = 2 * time.Second
+	expireInterval = time.Hour
+	// stopTimeout keeps a hung disk from delaying the node's shutdown.
+	stopTimeout = 2 * time.Second
+)
+
+// Config configures a Recorder.
+type Config struct {
+	// Path names the file. If it is empty, the recorder uses a temporary file.
+	Path     string
+	MaxBytes int64
+	Node     string
+	Region   string
+	// Key is the cluster's secret for hashing user IDs.
+	Key [32]byte
+	Now func() time.Time
+	Log *slog.Logger
+	// Backends returns the live backends of all apps.
+	Backends func() []Backend
+	// Peers returns the other live nodes.
+	Peers func() []Peer
+}
+
+// Recorder records the usage of one node, and holds the records of all nodes. It is safe for concurrent use.
+type Recorder struct {
+	cfg     Config
+	source  source
+	started time.Time
+	store   *store
+
+	mu              sync.Mutex // guards the fields below, and is never held during I/O
+	latest          time.Time
+	apps            map[wire.AppID]*app
+	chunks          []*chunk // unwritten, oldest first
+	unwritten       int      // bytes of the chunks
+	limitedMinute   time.Time
+	eventsBySubject map[uint64]uint8 // during limitedMinute
+	droppedEvents   uint64
+	failedWrites    uint64
+	lastFailure     time.Time
+
+	flushing  sync.Mutex // keeps the records in order
+	lastChunk uint64     // the At of the last chunk
+
+	replication
+}
+
+// Open opens or creates the file. The caller must call Run, which closes it.
+func Open(cfg Config) (*Recorder, error) {
+	path := cfg.Path
+	if path == "" {
+		f, err := os.CreateTemp("", "trunkline-usage-")
+		if err != nil {
+			return nil, fmt.Errorf("create usage file: %w; set --data-dir or --usage off", err)
+		}
+		path, _ = f.Name(), f.Close()
+		defer func() { _ = os.Remove(path) }() // Windows keeps an open file, so close removes it again
+	}
+	s, replaced, err := openStore(path, cfg.MaxBytes, rand.Uint64()|1)
+	if err != nil {
+		return nil, fmt.Errorf("open usage file %s: %w; delete the file, or set --usage off", path, err)
+	}
+	if replaced {
+		cfg.Log.Warn("replaced a damaged usage file; the node copies the records from its peers", "file", path)
+	}
+	s.db.NoSync = cfg.Path == ""
+	return &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}}, nil
+}
+
+// Run samples the gauges, writes the records and copies those of the peers. When ctx ends, it passes its last records to a
+// peer and closes the file.
+func (r *Recorder) Run(ctx context.Context) error {
+	stopped := make(chan error, 1)
+	go func() {
+		var loops sync.WaitGroup
+		loops.Go(func() { r.every(ctx, sampleInterval, func(time.Time) { r.sample(r.cfg.Backends()) }) })
+		loops.Go(func() { r.every(ctx, flushInterval, func(at time.Time) { r.report(r.flush(dueAt(at))) }) })
+		loops.Go(func() { r.every(ctx, flushInterval, func(time.Time) { r.follow(ctx) }) })
+		loops.Go(func() { r.every(ctx, expireInterval, func(at time.Time) { r.report(r.store.expire(at)) }) })
+		r.report(r.flush(flushTotals))
+		r.report(r.store.expire(r.cfg.Now()))
+		loops.Wait()
+		stopped <- r.close(context.WithoutCancel(ctx))
+	}()
+	<-ctx.Done()
+	select {
+	case err := <-stopped:
+		return err
+	case <-time.After(stopTimeout):
+		r.cfg.Log.Warn("stopping without the last usage records; check the disk of --data-dir")
+		return nil
+	}
+}
+
+func (r *Recorder) close(ctx context.Context) error {
+	r.report(r.flush(flushLast))
+	r.handOver(ctx)
+	err := r.store.db.Close()
+	if r.cfg.Path == "" {
+		_ = os.Remove(r.store.path)
+	}
+	return err
+}
+
+// every calls f at each multiple of interval, until ctx ends.
+func (r *Recorder) every(ctx context.Context, interval time.Duration, f func(at time.Time)) {
+	for {
+		now := r.cfg.Now()
+		next := now.Truncate(interval).Add(interval)
+		select {
+		case <-time.After(next.Sub(now)):
+			f(next)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// report logs at most one error per minute. The node serves its clients even if it cannot record them.
+func (r *Recorder) report(err error) {
+	if err == nil || errors.Is(err, context.Canceled) {
+		return
+	}
+	r.mu.Lock()
+	r.failedWrites++
+	quiet := r.now().Sub(r.lastFailure) < time.Minute
+	if !quiet {
+		r.lastFailure = r.now()
+	}
+	r.mu.Unlock()
+	if !quiet {
+		r.cfg.Log.Error("failed to store usage records; check the disk of --data-dir", "err", err)
+	}
+}
+
+// A flushScope selects the records to write. Each scope includes the earlier ones.
+type flushScope int
+
+const (
+	flushEvents  flushScope = iota
+	flushMinutes            // also renews the record of this run
+	flushTotals
+	flushLast // also marks the run as stopped
+)
+
+// dueAt returns the scope of a periodic flush. Totals are written one tick after their sample.
+func dueAt(at time.Time) flushScope {
+	switch at = at.Add(-flushInterval); {
+	case at.Equal(at.Truncate(time.Minute)):
+		return flushTotals
+	case at.Equal(at.Truncate(sampleInterval)):
+		return flushMinutes
+	}
+	return flushEvents
+}
+
+func (r *Recorder) flush(scope flushScope) error {
+	r.flushing.Lock()
+	defer r.flushing.Unlock()
+	return r.store.write(r.takeRecords(scope))
+}
+
+func (r *Recorder) takeRecords(scope flushScope) (records []record) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, c := range r.chunks {
+		// A cursor relies on rising times.
+		r.lastChunk = max(r.lastChunk+1, nanosOf(c.newest))
+		records = append(records, record{App: c.app, Kind: kindEvents, At: r.lastChunk, Data: c.b})
+		if a := r.apps[c.app]; a != nil {
+			a.chunk, a.unwritten = nil, 0
+		}
+	}
+	r.chunks, r.unwritten = nil, 0
+	if scope == flushEvents {
+		return records
+	}
+	for id, a := range r.apps {
+		records = append(records, r.takeTotals(id, a, scope)...)
+		if len(a.periods) == 0 && a.allPlayers() == 0 {
+			delete(r.apps, id)
+		}
+	}
+	return append(records, run{r.source, r.started, r.now(), scope == flushLast}.record())
+}
+
+func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records []record) {
+	a.addRecent()
+	for key, p := range a.periods {
+		start := time.Unix(key.start, 0)
+		finished := r.now().Sub(start) >= key.step.length
+		if scope == flushMinutes && key.step != minuteStep && !finished {
+			continue
+		}
+		if p.changed {
+			records = append(records, record{App: id, Kind: key.step.kind, At: nanosOf(start), Data: p.encode(r.source)})
+		}
+		if p.usersAdded {
+			records = append(records, record{App: id, Kind: kindUsers, At: nanosOf(start), Data: p.users.encode(r.source)})
+		}
+		if p.changed, p.usersAdded = false, false; finished {
+			delete(a.periods, key)
+		}
+	}
+	return records
+}
+
+// DeleteUser deletes a user's past events and removes the user from the daily samples. Each other node does the same when it
+// copies this node's records.
+func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
+	return r.delete(record{App: app, Kind: kindDeletedUser, At: r.userHash(app, user)})
+}
+
+// DeleteApp is like DeleteUser, but deletes all past records of an app.
+func (r *Recorder) DeleteApp(app wire.AppID) error {
+	return r.delete(record{App: app, Kind: kindDeletedApp})
+}
+
+func (r *Recorder) delete(deletion record) error {
+	deletion.Data = keyOf(nil, nanosOf(r.cfg.Now()))
+	if err := r.store.write([]record{deletion}); err != nil {
+		return fmt.Errorf("delete usage records: %w", err)
+	}
+	r.handOver(context.Background())
+	return nil
+}

@@ -1,0 +1,83 @@
+package usage
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxSilence ends the silence of a node that has not returned. By default, the cluster removes such a node after a day.
+const maxSilence = day
+
+// A run is the time in which one process of a node has recorded.
+type run struct {
+	source
+	start, end time.Time
+	stopped    bool // the node has shut down, so no records are missing after end
+}
+
+func (r run) record() record {
+	e := r.source.encoder()
+	e.number(nanosOf(r.end))
+	if r.stopped {
+		e.number(1)
+	}
+	return record{Kind: kindRun, At: nanosOf(r.start), Data: e.b}
+}
+
+// coverage tells for which times the file has each node's records.
+type coverage struct {
+	runs   []run
+	silent []admin.Silence
+}
+
+// coverage returns the runs and silences that overlap a range. failed are the peers that did not respond just now.
+func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
+	now, c := r.cfg.Now(), coverage{silent: []admin.Silence{}}
+	live := map[string]bool{r.cfg.Node: true}
+	for _, peer := range r.cfg.Peers() {
+		live[peer.Node] = !slices.ContainsFunc(failed, func(p Peer) bool { return p.Node == peer.Node })
+	}
+	addSilence := func(node source, start, end time.Time) {
+		if start.Before(end) && start.Before(to) && end.After(from) {
+			c.silent = append(c.silent, admin.Silence{NodeID: node.node, Region: node.region, From: start.UTC(), To: end.UTC()})
+		}
+	}
+	nextStart := map[string]time.Time{}
+	for _, record := range slices.Backward(slices.Collect(t.records(wire.AppID{}, kindRun, 0, math.MaxUint64))) {
+		d := decoder{b: record.Data}
+		u := run{source: d.source(), start: timeOf(record.At), end: timeOf(d.number())}
+		u.stopped = d.more()
+		next, restarted := nextStart[u.node]
+		responds, hasLease := live[u.node]
+		switch {
+		case !restarted && responds:
+			u.end = now
+		case !restarted && hasLease && !u.stopped:
+			addSilence(u.source, u.end, now)
+		case !u.stopped:
+			addSilence(u.source, u.end, slices.MinFunc([]time.Time{cmp.Or(next, now), u.end.Add(maxSilence)}, time.Time.Compare))
+		}
+		if nextStart[u.node] = u.start; u.start.Before(to) && !u.end.Before(from) {
+			c.runs = append(c.runs, u)
+		}
+	}
+	for _, peer := range failed {
+		if _, known := nextStart[peer.Node]; !known {
+			addSilence(source{peer.Node, peer.Region}, from, now)
+		}
+	}
+	slices.SortFunc(c.silent, func(a, b admin.Silence) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.NodeID, b.NodeID)) })
+	return c
+}
+
+// covers reports whether a node with the label has recorded during a part of the range.
+func (c coverage) covers(by, label string, from, to time.Time) bool {
+	return slices.ContainsFunc(c.runs, func(u run) bool {
+		return u.start.Before(to) && !u.end.Before(from) && (u.label(by) == "" || u.label(by) == label)
+	})
+}

@@ -1,0 +1,306 @@
+package usage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"iter"
+	"os"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+
+	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// kind is the type of a record. It determines the meaning of record.At and record.Data.
+type kind byte
+
+const (
+	kindEvents kind = 'e' // At: the time of the newest event
+	kindMinute kind = 'm' // At: the start of the period, as for the next four kinds
+	kindHour   kind = 'h'
+	kindDay    kind = 'd'
+	kindUsers  kind = 'u'
+	kindLevel  kind = 'l' // Data: one byte N. The day's log keeps one of 2^N users
+
+	kindDeletedUser kind = 'x' // At: the user's hash. Data: the time of the deletion
+	kindDeletedApp  kind = 'X' // Data: the time of the deletion
+	kindRun         kind = 'r' // At: the start of the process. The app is zero
+)
+
+// A record is the unit of storage and replication. A record replaces its origin's earlier record with the same app, kind and At.
+type record struct {
+	Origin uint64 // random for each start of a node
+	Seq    uint64 // rises with each record of the origin
+	App    wire.AppID
+	Kind   kind
+	At     uint64 // in Unix nanoseconds, if it is a time
+	Data   []byte
+}
+
+// The file has the following buckets. A group is an app (32) and a kind (1). All numbers are big-endian.
+//
+//	groups   group -> a bucket of At | Origin -> Seq | Data. The bucket's sequence number counts its bytes
+//	log      Origin | Seq -> group | At
+//	origins  Origin -> the highest Seq that this node has seen
+//	days     app | day -> the bytes of the day's events
+//	trimmed  group -> the At of the newest record that was deleted to save space
+//	rules    group | At -> empty, for a level or deletion that has yet to be applied to the older records
+var (
+	bucketGroups  = []byte("groups")
+	bucketLog     = []byte("log")
+	bucketOrigins = []byte("origins")
+	bucketDays    = []byte("days")
+	bucketTrimmed = []byte("trimmed")
+	bucketRules   = []byte("rules")
+)
+
+const (
+	groupSize = len(wire.AppID{}) + 1
+	// recordOverhead is the size of a record's keys, its entry in the log, and bbolt's headers for both.
+	recordOverhead = 16 + 8 + 16 + groupSize + 8 + 2*16
+)
+
+func groupOf(app wire.AppID, k kind) []byte { return append(app[:], byte(k)) }
+
+func parseGroup(b []byte) (wire.AppID, kind) { return wire.AppID(b), kind(b[groupSize-1]) }
+
+func keyOf(prefix []byte, numbers ...uint64) []byte {
+	key := slices.Clone(prefix)
+	for _, n := range numbers {
+		key = binary.BigEndian.AppendUint64(key, n)
+	}
+	return key
+}
+
+// numberOf returns 0 for a missing value.
+func numberOf(b []byte) uint64 {
+	if len(b) < 8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(b)
+}
+
+var errDamaged = errors.New("the usage file is damaged")
+
+// store keeps records in a bbolt file of at most maxBytes.
+type store struct {
+	db       *bbolt.DB
+	path     string
+	maxBytes int64
+	origin   uint64
+	damaged  atomic.Bool
+	writing  sync.Mutex // makes a write and the following cleanup one step
+}
+
+// openStore replaces a damaged file, because the other nodes have its records.
+func openStore(path string, maxBytes int64, origin uint64) (s *store, replaced bool, err error) {
+	open := func() (*store, error) {
+		s := &store{path: path, maxBytes: maxBytes, origin: origin}
+		err := s.open()
+		if err != nil && s.db != nil {
+			_ = s.db.Close()
+		}
+		return s, err
+	}
+	if s, err = open(); errors.Is(err, errDamaged) {
+		s, err = open()
+		replaced = true
+	}
+	return s, replaced, err
+}
+
+func (s *store) open() (err error) {
+	defer s.recoverDamage(debug.SetPanicOnFault(true), &err)
+	s.db, err = bbolt.Open(s.path, 0o600, &bbolt.Options{
+		Timeout: time.Second, FreelistType: bbolt.FreelistMapType,
+		OpenFile: func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
+	})
+	if errors.Is(err, bolterrors.ErrInvalid) || errors.Is(err, bolterrors.ErrChecksum) {
+		panic(err) // recoverDamage treats it like bbolt's own panics
+	}
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(s.path)
+	if err != nil {
+		return err
+	}
+	s.db.AllocSize, s.db.MaxSize = int(s.batchBytes()), int(s.maxBytes)
+	if info.Size() > s.maxBytes { // the file cannot shrink, so a lower limit lowers only its content
+		s.db.MaxSize = int(info.Size() + 2*s.batchBytes())
+	}
+	return s.update(func(t tx) error {
+		for _, name := range [][]byte{bucketGroups, bucketLog, bucketOrigins, bucketDays, bucketTrimmed, bucketRules} {
+			if _, err := t.CreateBucketIfNotExists(name); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// recoverDamage converts bbolt's panic on a damaged file into *err, and deletes the file. It must be deferred.
+func (s *store) recoverDamage(panicOnFault bool, err *error) {
+	debug.SetPanicOnFault(panicOnFault)
+	if p := recover(); p != nil {
+		s.damaged.Store(true)
+		*err = errors.Join(fmt.Errorf("%w: %s; restart the node to copy the records from its peers", errDamaged, panics.Text(p)), os.Remove(s.path))
+	}
+}
+
+func (s *store) update(f func(tx) error) error { return s.transact(s.db.Update, f) }
+func (s *store) view(f func(tx) error) error   { return s.transact(s.db.View, f) }
+
+func (s *store) transact(begin func(func(*bbolt.Tx) error) error, f func(tx) error) (err error) {
+	if s.damaged.Load() {
+		return fmt.Errorf("%w; restart the node to copy the records from its peers", errDamaged)
+	}
+	defer s.recoverDamage(debug.SetPanicOnFault(true), &err)
+	return begin(func(t *bbolt.Tx) error { return f(tx{t}) })
+}
+
+// batchBytes limits the size of a transaction, which needs free pages for all that it changes.
+func (s *store) batchBytes() int64 { return min(s.maxBytes/64, 2<<20) }
+
+// write stores records in their order, and then enforces the rules and the size limit. It numbers the records without an origin.
+func (s *store) write(records []record) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	for len(records) > 0 {
+		count, size := 0, int64(0)
+		for ; count < len(records) && size < s.batchBytes(); count++ {
+			size += int64(len(records[count].Data) + recordOverhead)
+		}
+		err := s.updateOrTrim(func(t tx) error {
+			for _, r := range records[:count] {
+				if err := s.accept(t, r); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err == nil {
+			err = s.enforce(records[:count])
+		}
+		if err != nil {
+			return err
+		}
+		records = records[count:]
+	}
+	return nil
+}
+
+// accept stores a record unless this node has seen it before.
+func (s *store) accept(t tx, r record) error {
+	if r.Origin == 0 {
+		r.Origin, r.Seq = s.origin, t.seen(s.origin)+1
+	}
+	if r.Seq <= t.seen(r.Origin) {
+		return nil
+	}
+	if err := t.Bucket(bucketOrigins).Put(keyOf(nil, r.Origin), keyOf(nil, r.Seq)); err != nil {
+		return err
+	}
+	if r.Kind == kindLevel || r.Kind == kindDeletedUser || r.Kind == kindDeletedApp {
+		if err := t.Bucket(bucketRules).Put(keyOf(groupOf(r.App, r.Kind), r.At), nil); err != nil {
+			return err
+		}
+	}
+	r.Data = t.filter(r)
+	return t.put(r)
+}
+
+// tx adds the operations on records to a transaction.
+type tx struct{ *bbolt.Tx }
+
+func (t tx) seen(origin uint64) uint64 {
+	return numberOf(t.Bucket(bucketOrigins).Get(keyOf(nil, origin)))
+}
+
+func (t tx) group(app wire.AppID, k kind) *bbolt.Bucket {
+	return t.Bucket(bucketGroups).Bucket(groupOf(app, k))
+}
+
+// put replaces a record, or deletes it if Data is empty.
+func (t tx) put(r record) error {
+	name, key := groupOf(r.App, r.Kind), keyOf(nil, r.At, r.Origin)
+	group, err := t.Bucket(bucketGroups).CreateBucketIfNotExists(name)
+	if err != nil {
+		return err
+	}
+	group.FillPercent = 0.9 // most records are appended
+	log, grown := t.Bucket(bucketLog), 0
+	if old := group.Get(key); old != nil {
+		grown -= len(old) - 8 + recordOverhead
+		err = errors.Join(log.Delete(keyOf(nil, r.Origin, numberOf(old))), group.Delete(key))
+	}
+	if len(r.Data) > 0 {
+		grown += len(r.Data) + recordOverhead
+		err = errors.Join(err, group.Put(key, append(keyOf(nil, r.Seq), r.Data...)), log.Put(keyOf(nil, r.Origin, r.Seq), keyOf(name, r.At)))
+	}
+	if r.Kind == kindEvents {
+		days, key := t.Bucket(bucketDays), keyOf(r.App[:], dayOf(r.At))
+		if size := numberOf(days.Get(key)) + uint64(grown); size > 0 {
+			err = errors.Join(err, days.Put(key, keyOf(nil, size)))
+		} else {
+			err = errors.Join(err, days.Delete(key))
+		}
+	}
+	if size := group.Sequence() + uint64(grown); size > 0 {
+		return errors.Join(err, group.SetSequence(size))
+	}
+	return errors.Join(err, t.Bucket(bucketGroups).DeleteBucket(name))
+}
+
+// records iterates over the records with from <= At <= to, in ascending order. Their Data is valid during the transaction.
+func (t tx) records(app wire.AppID, k kind, from, to uint64) iter.Seq[record] {
+	return func(yield func(record) bool) {
+		group := t.group(app, k)
+		if group == nil {
+			return
+		}
+		c := group.Cursor()
+		for key, value := c.Seek(keyOf(nil, from)); key != nil && numberOf(key) <= to; key, value = c.Next() {
+			if !yield(record{Origin: numberOf(key[8:]), Seq: numberOf(value), App: app, Kind: k, At: numberOf(key), Data: value[8:]}) {
+				return
+			}
+		}
+	}
+}
+
+// apps returns the given app, or all apps with records if it is zero.
+func (t tx) apps(only wire.AppID) (apps []wire.AppID) {
+	if !only.IsZero() {
+		return []wire.AppID{only}
+	}
+	_ = t.Bucket(bucketGroups).ForEachBucket(func(name []byte) error { // the function returns no error
+		if app, k := parseGroup(name); k != kindRun {
+			apps = append(apps, app)
+		}
+		return nil
+	})
+	return slices.Compact(apps)
+}
+
+// since returns the records of an origin after seq, in their order. It stops when *budget is spent.
+func (t tx) since(origin, seq uint64, budget *int) (records []record) {
+	prefix, c := keyOf(nil, origin), t.Bucket(bucketLog).Cursor()
+	for key, value := c.Seek(keyOf(prefix, seq+1)); bytes.HasPrefix(key, prefix) && *budget > 0; key, value = c.Next() {
+		r := record{Origin: origin, Seq: numberOf(key[8:]), At: numberOf(value[groupSize:])}
+		r.App, r.Kind = parseGroup(value)
+		r.Data = bytes.Clone(t.group(r.App, r.Kind).Get(keyOf(nil, r.At, origin))[8:])
+		*budget -= len(r.Data) + 2*recordOverhead
+		records = append(records, r)
+	}
+	return records
+}

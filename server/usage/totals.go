@@ -1,0 +1,196 @@
+package usage
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// A step is the length of time that one record of totals covers.
+type step struct {
+	name      string
+	kind      kind
+	length    time.Duration
+	slot      time.Duration // the interval between the samples of a gauge
+	retention time.Duration
+}
+
+const (
+	day = 24 * time.Hour
+
+	sampleInterval = 10 * time.Second
+	eventRetention = 30 * day
+)
+
+var (
+	minuteStep = step{"minute", kindMinute, time.Minute, sampleInterval, 48 * time.Hour}
+	hourStep   = step{"hour", kindHour, time.Hour, time.Minute, 90 * day}
+	dayStep    = step{"day", kindDay, day, 15 * time.Minute, 731 * day}
+	steps      = []step{minuteStep, hourStep, dayStep}
+)
+
+// seriesKey selects a metric of admin.Metrics, either as a whole or for one label, such as transport "quic".
+type seriesKey struct{ metric, by, label string }
+
+// cells hold the numbers of one series. Their meaning depends on the metric:
+//
+//	sum        the sum
+//	ratio      the whole and the part
+//	durations  their sum in microseconds, then the counts of the buckets
+//	gauge      the peak of one node, then the samples
+//
+// Nodes sample their gauges at the same moments. Adding samples therefore counts a client once, even if it has changed its node.
+type cells []uint64
+
+const maxCells = 128
+
+func isGauge(metric string) bool {
+	return metric == "players" || metric == "rooms" || metric == "backends" || metric == "tunnel_queue"
+}
+
+func (c *cells) at(i int) *uint64 {
+	if i >= len(*c) {
+		*c = append(*c, make([]uint64, i+1-len(*c))...)
+	}
+	return &(*c)[i]
+}
+
+func (c cells) get(i int) uint64 {
+	if i < len(c) {
+		return c[i]
+	}
+	return 0
+}
+
+func (c *cells) raise(i int, n uint64) { *c.at(i) = max(c.get(i), n) }
+
+func (c *cells) merge(metric string, other cells) {
+	for i, n := range slices.Backward(other) {
+		if i == 0 && isGauge(metric) {
+			c.raise(0, n)
+		} else {
+			*c.at(i) += n
+		}
+	}
+}
+
+// The buckets start at 10 µs, and four of them make a factor of two. A bucket's middle is within 9.1 % of its durations.
+const (
+	shortest         = 10 * time.Microsecond
+	bucketsPerOctave = 4
+)
+
+func (c *cells) observe(d time.Duration) {
+	bucket := 1 + int(math.Log2(float64(max(d, shortest))/float64(shortest))*bucketsPerOctave)
+	*c.at(min(bucket, maxCells-1))++
+	*c.at(0) += uint64(max(d, 0).Microseconds())
+}
+
+// bucketEnd returns the upper bound of a bucket in milliseconds.
+func bucketEnd(bucket float64) float64 {
+	return shortest.Seconds() * 1000 * math.Exp2(bucket/bucketsPerOctave)
+}
+
+// quantile returns milliseconds, or false without a duration.
+func (c cells) quantile(q float64) (float64, bool) {
+	var count, seen uint64
+	for i := 1; i < len(c); i++ {
+		count += c[i]
+	}
+	for i := 1; i < len(c) && count > 0; i++ {
+		if seen += c[i]; float64(seen) >= q*float64(count) {
+			return bucketEnd(float64(i) - 0.5), true
+		}
+	}
+	return 0, false
+}
+
+// totals hold the series of one app. Beyond maxLabels, the further labels of a metric count as otherLabel.
+type totals struct {
+	series map[seriesKey]*cells
+	labels map[seriesKey]int // the number of labels, by metric and by
+}
+
+const (
+	maxLabels  = 100
+	otherLabel = "other"
+)
+
+func (t *totals) of(key seriesKey) *cells {
+	if c := t.series[key]; c != nil {
+		return c
+	}
+	if t.series == nil {
+		t.series, t.labels = map[seriesKey]*cells{}, map[seriesKey]int{}
+	}
+	group := seriesKey{metric: key.metric, by: key.by}
+	if t.labels[group] >= maxLabels && key.label != otherLabel {
+		return t.of(seriesKey{key.metric, key.by, otherLabel})
+	}
+	t.labels[group]++
+	t.series[key] = new(cells)
+	return t.series[key]
+}
+
+// update calls f for the whole metric, and for each pair of by and label. It skips empty labels.
+func (t *totals) update(metric string, f func(*cells), labels ...string) {
+	f(t.of(seriesKey{metric: metric}))
+	for pair := range slices.Chunk(labels, 2) {
+		if pair[1] != "" {
+			f(t.of(seriesKey{metric, pair[0], pair[1]}))
+		}
+	}
+}
+
+func (t *totals) add(metric string, n uint64, labels ...string) {
+	if n > 0 {
+		t.update(metric, func(c *cells) { *c.at(0) += n }, labels...)
+	}
+}
+
+func (t *totals) observe(metric string, d time.Duration, labels ...string) {
+	t.update(metric, func(c *cells) { c.observe(d) }, labels...)
+}
+
+func (t *totals) merge(other *totals) {
+	for key, c := range other.series {
+		t.of(key).merge(key.metric, *c)
+	}
+}
+
+// encode writes each series as its key and pairs of position and value, without the zeros.
+func (t *totals) encode(from source) []byte {
+	e := from.encoder()
+	for key, c := range t.series {
+		e.text(key.metric)
+		e.text(key.by)
+		e.text(key.label)
+		for i, n := range *c {
+			if n > 0 {
+				e.number(uint64(i + 1))
+				e.number(n)
+			}
+		}
+		e.number(0)
+	}
+	return e.b
+}
+
+// decodeTotals calls f for each series of a record. f must not retain the cells.
+func decodeTotals(data []byte, f func(source, seriesKey, cells)) error {
+	d := decoder{b: data}
+	from := d.source()
+	var c cells
+	for d.more() {
+		key := seriesKey{d.text(), d.text(), d.text()}
+		c = c[:0]
+		for position := d.number(); position > 0; position = d.number() {
+			if position > maxCells {
+				return errMalformed
+			}
+			*c.at(int(position - 1)) = d.number()
+		}
+		f(from, key, c)
+	}
+	return d.err
+}
