@@ -71,3 +71,29 @@ func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
 		})
 	}
 }
+
+func TestHoldIsReportedAtItsStartAndEndAndNeverForAMessage(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		var seen fakeOut
+		m.clients.r.rooms.OnHold = func(h Hold) {
+			if h.Until.IsZero() {
+				seen.record(fmt.Sprint("held ", len(h.Sessions)))
+			} else {
+				seen.record(fmt.Sprint("served after ", h.Until.Sub(h.Since), ", moved ", h.Next != h.Epoch))
+			}
+		}
+		ann := m.join(plainJoin, "ann")
+		for range 100 {
+			ann.send("one")
+		}
+		m.accept(0)
+		checkReceived(t, "a served room", seen.takeFrames(), "")
+		m.backends[0].Close(tunnel.ReasonPeer)
+		time.Sleep(Default().Grace / 2)
+		checkReceived(t, "a room without a tunnel", seen.takeFrames(), "held 1")
+		time.Sleep(Default().Grace/2 + time.Millisecond)
+		ann.send("two")
+		m.accept(1)
+		checkReceived(t, "a moved room", seen.takeFrames(), "served after 1.001s, moved true")
+	})
+}

@@ -46,7 +46,7 @@ func newJoinedClient(b testing.TB, kind string) (*client, *countingSession, net.
 	cfg.MessagesPerSecond, cfg.BytesPerSecond = 1<<30, 1<<40 // the rate limiter runs but never throttles
 	srv, err := New(cfg, Deps{
 		Router: newFakeRouter(), Auth: fakeAuth{}, Policy: func(wire.AppID) (bool, int) { return true, 1 << 20 },
-		Handler: http.NotFoundHandler(), Log: slog.New(slog.DiscardHandler),
+		Handler: http.NotFoundHandler(), Log: slog.New(slog.DiscardHandler), Recorder: &fakeRecorder{},
 	})
 	if err != nil {
 		b.Fatal(err)

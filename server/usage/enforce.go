@@ -58,8 +58,7 @@ func (t tx) filter(r record) []byte {
 	}
 	if level := t.level(r.App, dayOf(r.At)); r.Kind == kindEvents && (hasDeletions || level > 0) {
 		var kept encoder
-		events, _ := decodeEvents(r.Data)
-		for _, e := range events {
+		for e := range decodeEvents(r.Data) {
 			if isKept(e.hash, level) && (!hasDeletions || nanosOf(e.Time) > t.deletedAt(r.App, kindDeletedUser, e.hash, e.hash)) {
 				e.encode(&kept)
 			}

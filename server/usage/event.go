@@ -3,6 +3,7 @@ package usage
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"time"
 
@@ -41,24 +42,31 @@ func (e *loggedEvent) encode(to *encoder) {
 	}
 }
 
-func decodeEvents(data []byte) (events []loggedEvent, err error) {
-	d := decoder{b: data}
-	for d.more() {
-		e := loggedEvent{hash: d.fixed()}
-		e.Time, e.Region = timeOf(d.fixed()), d.text()
-		texts, integers, decimals := e.fields()
-		for _, s := range texts {
-			*s = d.text()
-		}
-		for _, n := range integers {
-			*n = d.number()
-		}
-		for _, f := range decimals {
-			*f = float64(d.number()) / 1000
-		}
-		events = append(events, e)
+func (e *loggedEvent) decode(from *decoder) {
+	*e = loggedEvent{hash: from.fixed()}
+	e.Time, e.Region = timeOf(from.fixed()), from.text()
+	texts, integers, decimals := e.fields()
+	for _, s := range texts {
+		*s = from.text()
 	}
-	return events, d.err
+	for _, n := range integers {
+		*n = from.number()
+	}
+	for _, f := range decimals {
+		*f = float64(from.number()) / 1000
+	}
+}
+
+// decodeEvents iterates over the well-formed events of a chunk. It reuses the event.
+func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
+	return func(yield func(*loggedEvent) bool) {
+		d, e := &decoder{b: data}, &loggedEvent{}
+		for d.more() {
+			if e.decode(d); d.err != nil || !yield(e) {
+				return
+			}
+		}
+	}
 }
 
 // describe returns the value of Event.Text.

@@ -46,7 +46,7 @@ func collectSeries(emit func(name string, value float64, labels ...string), app 
 		emit("usage_packets_lost_total", float64(c.get(1)), labels...)
 	case "join_time", "rtt", "failover_gap", "tunnel_rtt":
 		count := uint64(0)
-		for i := 1; i < maxCells; i++ {
+		for i := 1; i <= maxBucket; i++ {
 			// The bounds double from 0.64 ms to 42 s.
 			if count += c.get(i); i%bucketsPerOctave == 0 && i >= 6*bucketsPerOctave && i <= 22*bucketsPerOctave {
 				emit(name+"_seconds_bucket", float64(count), append(labels, "le", strconv.FormatFloat(bucketEnd(float64(i))/1000, 'g', 7, 64))...)

@@ -92,15 +92,14 @@ func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []re
 }
 
 func (f *eventFilter) matching(chunk record) (events []admin.Event) {
-	all, _ := decodeEvents(chunk.Data)
-	room := f.room(chunk.App)
-	for _, e := range all {
+	app, room := chunk.App.String(), f.room(chunk.App)
+	for e := range decodeEvents(chunk.Data) {
 		if !e.Time.Before(f.From) && e.Time.Before(f.To) &&
 			(f.User == "" || f.User == e.User || f.User == e.Name) &&
 			(room == "" || room == e.Room) &&
 			(f.Backend == "" || f.Backend == e.Backend || f.Backend == e.Previous) &&
 			(len(f.Kinds) == 0 || slices.Contains(f.Kinds, e.Kind)) {
-			e.App, e.Text = chunk.App.String(), describe(&e.Event)
+			e.App, e.Text = app, describe(&e.Event)
 			events = append(events, e.Event)
 		}
 	}
@@ -113,16 +112,23 @@ func sortEvents(events []admin.Event) {
 
 // newest returns the newest events, and reports whether there are older ones.
 func (f *eventFilter) newest(chunks []record) (events []admin.Event, more bool) {
+	var parts [][]admin.Event
+	count, oldest := 0, uint64(math.MaxUint64) // of the first events that reach the limit
 	for _, chunk := range slices.Backward(chunks) {
-		if more && chunk.At < nanosOf(events[0].Time) {
+		if count > f.Limit && chunk.At < oldest {
 			break
 		}
-		if events = append(f.matching(chunk), events...); len(events) > f.Limit {
-			sortEvents(events)
-			events, more = events[len(events)-f.Limit:], true
+		parts = append(parts, f.matching(chunk))
+		for _, e := range parts[len(parts)-1] {
+			if count++; count <= f.Limit {
+				oldest = min(oldest, nanosOf(e.Time))
+			}
 		}
 	}
-	return events, more
+	slices.Reverse(parts)
+	events = slices.Concat(parts...)
+	sortEvents(events)
+	return events[max(count-f.Limit, 0):], count > f.Limit
 }
 
 // next returns the events of the first chunks, advances c past those chunks, and reports whether chunks are left.

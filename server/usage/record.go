@@ -331,8 +331,8 @@ func (a *app) addSamples(at time.Time) {
 	for key, value := range a.gauges.series {
 		a.recent.of(key).raise(0, value.get(0))
 		for _, s := range steps {
-			if offset := at.Sub(a.minute.Truncate(s.length)); offset >= 0 && offset%s.slot == 0 {
-				a.period(s).of(key).raise(1+int(offset/s.slot), value.get(0))
+			if offset := at.Sub(a.minute.Truncate(s.length)); offset >= 0 && offset%s.slotOf(key) == 0 {
+				a.period(s).of(key).raise(1+int(offset/s.slotOf(key)), value.get(0))
 			}
 		}
 	}

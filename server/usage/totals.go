@@ -29,6 +29,14 @@ var (
 	steps      = []step{minuteStep, hourStep, dayStep}
 )
 
+// slotOf returns the interval between the samples of a gauge. The total of players is worth the space for every minute.
+func (s step) slotOf(key seriesKey) time.Duration {
+	if key == (seriesKey{metric: "players"}) {
+		return min(s.slot, time.Minute)
+	}
+	return s.slot
+}
+
 // seriesKey selects a metric of admin.Metrics, either as a whole or for one label, such as transport "quic".
 type seriesKey struct{ metric, by, label string }
 
@@ -42,7 +50,10 @@ type seriesKey struct{ metric, by, label string }
 // Nodes sample their gauges at the same moments. Adding samples therefore counts a client once, even if it has changed its node.
 type cells []uint64
 
-const maxCells = 128
+const (
+	maxBucket = 127
+	maxCells  = 1 + 24*60
+)
 
 func isGauge(metric string) bool {
 	return metric == "players" || metric == "rooms" || metric == "backends" || metric == "tunnel_queue"
@@ -82,7 +93,7 @@ const (
 
 func (c *cells) observe(d time.Duration) {
 	bucket := 1 + int(math.Log2(float64(max(d, shortest))/float64(shortest))*bucketsPerOctave)
-	*c.at(min(bucket, maxCells-1))++
+	*c.at(min(bucket, maxBucket))++
 	*c.at(0) += uint64(max(d, 0).Microseconds())
 }
 

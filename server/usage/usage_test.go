@@ -1,0 +1,265 @@
+package usage
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func TestPlayerThatChangesItsNodeCountsOnce(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	nodes[0].event(game, admin.EventJoined, "ann")
+	c.advance(25*time.Second, sampleInterval)
+	nodes[0].event(game, admin.EventDisconnected, "ann")
+	nodes[1].event(game, admin.EventResumed, "ann")
+	nodes[1].event(game, admin.EventJoined, "bob")
+	c.advance(20*time.Minute, sampleInterval)
+	for _, s := range steps {
+		got, _ := nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"players", "joins", "resumes"}, Step: s.name, From: monday, To: monday.Add(time.Minute)})
+		checkValues(t, got["players peak"], 2)
+		checkValues(t, got["joins sum"], 2)
+		checkValues(t, got["resumes sum"], 1)
+	}
+}
+
+func TestSilentNodeIsNeverZero(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	eu, us := nodes[0], nodes[1]
+	eu.event(game, admin.EventJoined, "ann")
+	us.event(game, admin.EventJoined, "bob")
+	c.advance(90*time.Second, sampleInterval)
+	c.replicate()
+	lastSeen := c.now
+	check := func(until time.Time, want ...float64) {
+		t.Helper()
+		got, silent := eu.usage(game, admin.UsageQuery{Metrics: []string{"joins"}, By: "region", From: monday})
+		checkValues(t, got["joins us sum"], want...)
+		if len(silent) != 1 || silent[0].NodeID != "us" || !silent[0].From.Equal(lastSeen) || !silent[0].To.Equal(until) {
+			t.Errorf("silences are %+v, want us from %v to %v", silent, lastSeen, until)
+		}
+	}
+	us.unreachable = true
+	c.advance(time.Minute, sampleInterval)
+	check(c.now, 1, 0, unknown)
+
+	path := us.kill()
+	c.advance(2*time.Minute, sampleInterval)
+	check(c.now, 1, 0, unknown, unknown, unknown)
+
+	restarted := c.now
+	c.start("us", path)
+	c.advance(time.Minute, sampleInterval)
+	check(restarted, 1, 0, unknown, unknown, 0, 0)
+}
+
+func TestStoppedNodeLeavesItsRecordsAndIsNotSilent(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	nodes[1].event(game, admin.EventJoined, "ann")
+	c.check(nodes[1].close(t.Context()))
+	nodes[1].kill()
+	c.advance(time.Minute, sampleInterval)
+	if list := nodes[0].events(game, admin.EventQuery{}); len(list.Events) != 1 || len(list.Silent) != 0 {
+		t.Errorf("got %+v, want one event and no silence", list)
+	}
+}
+
+func TestCursorReturnsEachEventOnceAtAnyNode(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	var got, want []string
+	join := func(n *node, user string) {
+		c.advance(time.Second, sampleInterval)
+		n.event(game, admin.EventJoined, user)
+		c.check(n.flush(flushEvents))
+		want = append(want, user)
+	}
+	q := admin.EventQuery{After: admin.CursorStart, Limit: 2}
+	read := func(n *node) {
+		for more := true; more; {
+			list := n.events(game, q)
+			for _, e := range list.Events {
+				got = append(got, e.User)
+			}
+			more, q.After = list.More, list.Cursor
+		}
+	}
+	nodes[1].unreachable = true
+	join(nodes[1], "late")
+	for i := range 5 {
+		join(nodes[0], userName(i))
+	}
+	read(nodes[0])
+	read(nodes[1])
+	read(nodes[1])
+	if want = append(want[1:], "late"); !slices.Equal(got, want) {
+		t.Errorf("read %v, want %v", got, want)
+	}
+	if list := nodes[1].events(game, admin.EventQuery{Limit: 2}); !list.More || len(list.Events) != 2 || list.Events[1].User != userName(4) {
+		t.Errorf("the newest events are %+v", list)
+	}
+}
+
+func TestDeletedUserDisappearsFromANodeThatWasDown(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	for _, n := range nodes {
+		n.event(game, admin.EventJoined, "ann")
+		n.event(game, admin.EventJoined, "bob")
+		n.event(otherGame, admin.EventJoined, "ann")
+	}
+	c.check(nodes[1].flush(flushTotals))
+	path := nodes[1].kill()
+	c.advance(time.Minute, sampleInterval)
+	c.check(nodes[0].DeleteUser(game, "ann"))
+	c.start("us", path)
+	c.replicate()
+	for _, n := range c.nodes {
+		got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"users"}, From: monday})
+		checkValues(t, got["users distinct"], 1)
+		count := func(app wire.AppID, user string) int { return len(n.events(app, admin.EventQuery{User: user}).Events) }
+		if ann, bob, other := count(game, "ann"), count(game, "bob"), count(otherGame, "ann"); ann != 0 || bob != 2 || other != 2 {
+			t.Errorf("%s has %d events of ann, %d of bob and %d in the other app, want 0, 2 and 2", n.cfg.Node, ann, bob, other)
+		}
+	}
+
+	c.check(nodes[0].DeleteApp(game))
+	for _, n := range c.nodes {
+		if list := n.events(wire.AppID{}, admin.EventQuery{}); len(list.Events) != 2 || list.Events[0].App != otherGame.String() {
+			t.Errorf("after deleting the app, %s has %+v", n.cfg.Node, list.Events)
+		}
+	}
+}
+
+func TestBusyAppLosesOnlyItsOwnOldestEvents(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.event(otherGame, admin.EventJoined, "ann")
+	for d := range 25 {
+		for i := range 1200 {
+			n.Record(game, &admin.Event{Time: c.now, Kind: admin.EventHeld, User: fmt.Sprintf("%d-%0300d", d, i)})
+		}
+		c.replicate()
+		c.advance(day, day)
+		n.checkFileSize()
+	}
+	list := n.events(game, admin.EventQuery{From: monday, Limit: 1})
+	if !list.KeptSince.After(monday) || !strings.HasPrefix(list.Events[0].User, "24-") {
+		t.Errorf("the busy app's events are kept since %v, and end with %.5s", list.KeptSince, list.Events[0].User)
+	}
+	if list := n.events(otherGame, admin.EventQuery{From: monday}); len(list.Events) != 1 || !list.KeptSince.IsZero() {
+		t.Errorf("the quiet app has %+v", list)
+	}
+}
+
+func TestReconnectingUserCannotFillTheLog(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	for range 1000 {
+		n.event(game, admin.EventJoined, "ann")
+		n.event(game, admin.EventRefused, "")
+	}
+	c.advance(time.Minute, sampleInterval)
+	n.event(game, admin.EventLeft, "ann")
+	events := n.events(game, admin.EventQuery{User: "ann"}).Events
+	if len(events) != maxEventsPerMinute+2 || events[maxEventsPerMinute].Kind != admin.EventLimited {
+		t.Errorf("ann has %d events, want %d, one notice and one of the next minute", len(events), maxEventsPerMinute)
+	}
+	if events := n.events(game, admin.EventQuery{Kinds: []string{admin.EventRefused}}).Events; len(events) != maxAnonymousPerMinute {
+		t.Errorf("the log has %d refusals", len(events))
+	}
+	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"joins", "refusals"}, From: monday})
+	checkValues(t, got["joins sum"], 1000)
+	checkValues(t, got["refusals sum"], 1000)
+}
+
+func TestOldMinutesExpireAndDaysStay(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.event(game, admin.EventJoined, "ann")
+	c.replicate()
+	c.advance(100*day, 100*day)
+	c.check(n.store.expire(c.now))
+	for step, want := range map[string]float64{admin.StepMinute: unknown, admin.StepHour: unknown, admin.StepDay: 1} {
+		got, _ := n.usage(game, admin.UsageQuery{Step: step, From: monday, To: monday.Add(time.Minute)})
+		checkValues(t, got["joins sum"], want)
+	}
+	if list := n.events(game, admin.EventQuery{From: monday}); len(list.Events) > 0 {
+		t.Errorf("events have not expired: %+v", list.Events)
+	}
+}
+
+func TestDamagedFileIsReplacedFromPeers(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	nodes[0].event(game, admin.EventJoined, "ann")
+	c.replicate()
+	path := nodes[0].kill()
+	c.check(os.WriteFile(path, bytes.Repeat([]byte("garbage!"), 4096), 0o600))
+	n := c.start("eu", path)
+	c.replicate()
+	if list := n.events(game, admin.EventQuery{}); len(list.Events) != 1 {
+		t.Errorf("the node has %+v, want the event of its earlier run", list.Events)
+	}
+}
+
+func TestRecordingDoesNotWaitForTheDisk(t *testing.T) {
+	_, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.flushing.Lock() // as during a write that hangs
+	n.store.writing.Lock()
+	for i := range maxUnwrittenPerApp/1000 + 100 {
+		n.event(game, admin.EventJoined, fmt.Sprintf("%01000d", i))
+	}
+	n.event(otherGame, admin.EventJoined, "ann")
+	if n.droppedEvents == 0 || n.apps[otherGame].unwritten == 0 {
+		t.Errorf("dropped %d events, and kept %d bytes of the other app", n.droppedEvents, n.apps[otherGame].unwritten)
+	}
+}
+
+func TestInvalidQueriesNameTheAlternatives(t *testing.T) {
+	for want, q := range map[string]admin.UsageQuery{
+		"use players, rooms":          {Metrics: []string{"score"}},
+		"use region, node, transport": {Metrics: []string{"rtt"}, By: "backend"},
+		"use the step 'day'":          {Metrics: []string{"users"}, Step: "hour"},
+		"use minute, hour or day":     {Step: "week"},
+		"use a longer step":           {Step: "minute", From: monday.Add(-7 * day)},
+		"set 'from' before 'to'":      {From: monday},
+	} {
+		if _, err := parseQuery(q, monday); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("query %+v: got %v, want %q", q, err, want)
+		}
+	}
+}
+
+func FuzzRecordsDecode(f *testing.F) {
+	var totals totals
+	totals.observe("rtt", time.Second, "transport", "quic")
+	var events encoder
+	(&loggedEvent{Event: admin.Event{Kind: admin.EventJoined, User: "ann"}}).encode(&events)
+	f.Add(totals.encode(source{"n1", "eu"}))
+	f.Add(events.b)
+	f.Fuzz(func(_ *testing.T, data []byte) {
+		_ = decodeTotals(data, func(source, seriesKey, cells) {})
+		_ = slices.Collect(decodeEvents(data))
+		_, _, _ = decodeSample(data)
+		_, _ = parseCursor(string(data))
+	})
+}
+
+// Nodes of different versions exchange these records, and keep them for years.
+func TestRecordsKeepTheirBytes(t *testing.T) {
+	var totals totals
+	totals.add("joins", 300)
+	var events encoder
+	(&loggedEvent{admin.Event{Time: monday, Kind: "left", User: "ann", Name: "ann", Code: 1000, RTTMillis: 1.5}, 7}).encode(&events)
+	from := source{"n1", "eu"}
+	got := fmt.Sprintf("%x %x %x", totals.encode(from), (&sample{noLimit, []uint32{5, 7}}).encode(from), events.b)
+	if want := "046e310465750a6a6f696e73000701ac0200 046e3104657580808080100502 " +
+		"00000000000000071887aca43336000000086c65667406616e6e05010101010101010101010100e807dc0b000000"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -1,0 +1,63 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+func TestUsageOfADeadNodeSurvives(t *testing.T) {
+	t.Parallel()
+	nodes, app := harness.NewCluster(t, 3, harness.NewServe).Start(), harness.NewApp("game")
+	nodes.WaitHealthy()
+	leader := nodes.WaitLeader()
+	victim, other := nodes.Running(leader)[0], nodes.Running(leader)[1]
+	app.StartBackend(t, sdk.Handlers{}, leader.Tunnel)
+	ann := app.Connect(t, sdk.ClientConfig{
+		Addrs: []string{"ws://" + victim.Client, "ws://" + other.Client}, InOrder: true, Room: "lobby", Token: app.IssueToken(t, victim, "ann"),
+	})
+	harness.WaitNext(t, "the join", &ann.Connects)
+	var silent []admin.Silence
+	awaitStory := func(n *harness.Node, want ...string) {
+		t.Helper()
+		harness.Retry(t, 30*time.Second, func() error {
+			list, err := n.AdminAPI().Events(t.Context(), admin.EventQuery{User: "ann", Kinds: []string{"joined", "resumed", "left"}})
+			var got []string
+			for _, e := range list.Events {
+				got = append(got, e.Kind+" at "+e.NodeID)
+			}
+			if silent = list.Silent; !slices.Equal(got, want) {
+				return fmt.Errorf("the story is %q (%v), want %q", got, err, want)
+			}
+			return nil
+		})
+	}
+	awaitStory(leader, "joined at "+victim.Name)
+	victim.Kill()
+	awaitStory(other, "joined at "+victim.Name, "resumed at "+other.Name)
+	if len(silent) != 1 || silent[0].NodeID != victim.Name {
+		t.Errorf("the silent nodes are %+v, want %s", silent, victim.Name)
+	}
+	usage, err := leader.AdminAPI().Usage(t.Context(), admin.UsageQuery{Metrics: []string{"joins"}, By: "node"})
+	harness.Check(t, err)
+	if s := usage.Series; len(s) != 1 || s[0].Label != victim.Name || *s[0].Total != 1 {
+		t.Errorf("the joins are %+v, want one at %s", s, victim.Name)
+	}
+}
+
+func TestNodeWithUsageOffServesClientsAndSaysSo(t *testing.T) {
+	t.Parallel()
+	n, app := harness.NewServe(t, "--usage", "off").Start(), harness.NewApp("game")
+	app.StartBackend(t, sdk.Handlers{}, n.Tunnel)
+	ann := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + n.Client}, Room: "lobby", Token: app.IssueToken(t, n, "ann")})
+	harness.WaitNext(t, "the join", &ann.Connects)
+	if _, err := n.AdminAPI().Events(t.Context(), admin.EventQuery{}); err == nil || !strings.Contains(err.Error(), "--usage off") {
+		t.Errorf("got %v, want an error that names the flag", err)
+	}
+}
