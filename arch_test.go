@@ -213,6 +213,16 @@ var importRules = []importRule{
 		"the caller supplies the events, the clock and the peers",
 	},
 	{
+		"server/webhook",
+		[]string{"admin"},
+		"the caller supplies the events and the stored webhooks",
+	},
+	{
+		"server/otlp",
+		[]string{"admin"},
+		"the caller supplies the metrics and the events",
+	},
+	{
 		"server/bots",
 		[]string{"sdk", "wire"},
 		"bots reach a node only through its public ports",
@@ -270,6 +280,7 @@ var dependencies = []dependency{
 	{"github.com/golang-jwt/jwt/v5", []string{"auth"}, "token verification"},
 	{"go.etcd.io/bbolt", []string{"auth/logins", "server/usage"}, "the stores of logins and usage"},
 	{"github.com/prometheus/client_golang", []string{"admin", "cmd/trunkline"}, "packages keep plain counters"},
+	{"github.com/prometheus/client_model", []string{"admin", "server/otlp"}, "OpenTelemetry gets the same samples as /metrics"},
 	{"github.com/alecthomas/kong", []string{"server", "cmd/trunkline", "cmd/trunkline-bench"}, "flags are parsed at assembly; packages get plain fields"},
 	{"github.com/agnivade/levenshtein", []string{"cmd/trunkline"}, "suggests the closest name for a misspelled setting"},
 	{"go.yaml.in/yaml/v3", []string{"cmd/trunkline"}, "configuration files are read at assembly"},

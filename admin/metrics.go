@@ -11,10 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	dto "github.com/prometheus/client_model/go"
 )
 
 // Emit reports one sample. The name omits the trunkline_ prefix, and labels alternate between key and value. Names that end
-// in _total are counters. Samples named NAME_bucket and NAME_sum form a histogram. All other names are gauges.
+// in _total are counters. Samples named NAME_bucket and NAME_sum form a histogram, with "le" as the last label of a bucket. All
+// other names are gauges.
 type Emit = func(name string, value float64, labels ...string)
 
 const metricPrefix = "trunkline_"
@@ -31,7 +33,7 @@ var forbiddenLabels = []string{"user", "user_id", "room_id", "room", "session", 
 // collector adapts Config.Collect to Prometheus.
 type collector func(Emit)
 
-func metricsHandler(version string, collect collector) http.Handler {
+func newRegistry(version string, collect collector) *prometheus.Registry {
 	reg := prometheus.NewRegistry()
 	build := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        metricPrefix + "build_info",
@@ -39,7 +41,14 @@ func metricsHandler(version string, collect collector) http.Handler {
 		ConstLabels: prometheus.Labels{"version": version, "go": runtime.Version()},
 	}, func() float64 { return 1 })
 	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}), build, collect)
-	return promhttp.HandlerFor(reg, promhttp.HandlerOpts{
+	return reg
+}
+
+// Gather returns the samples of GET /metrics.
+func (s *Server) Gather() ([]*dto.MetricFamily, error) { return s.registry.Gather() }
+
+func (s *Server) metricsHandler() http.Handler {
+	return promhttp.HandlerFor(s.registry, promhttp.HandlerOpts{
 		ErrorHandling:       promhttp.ContinueOnError,
 		MaxRequestsInFlight: maxScrapes,
 	})
@@ -50,92 +59,107 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the current samples, and the number of rejected samples by reason.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	var labels, repeated, excess float64
-	seen, perName := make(map[string]struct{}), make(map[string]int)
-	found := make(histograms)
+	s := sampleFilter{seen: map[string]bool{}, perName: map[string]int{}, refused: map[string]float64{"labels": 0, "repeated": 0, "excess": 0}}
+	var open histogram
 	c(func(name string, value float64, pairs ...string) {
-		if found.add(name, value, pairs) {
+		if open.addBucket(name, value, pairs) {
 			return
 		}
-		metric, key, ok := newMetric(name, value, pairs)
-		if !ok {
-			labels++
-			return
+		var metric prometheus.Metric
+		if base, isSum := strings.CutSuffix(name, "_sum"); isSum && base == open.name {
+			metric = s.admit(base, pairs, len(open.buckets)+3, func(desc *prometheus.Desc, values []string) (prometheus.Metric, error) {
+				return prometheus.NewConstHistogram(desc, open.count, value, open.buckets, values...)
+			})
+			open = histogram{}
+		} else {
+			metric = s.admit(name, pairs, 1, func(desc *prometheus.Desc, values []string) (prometheus.Metric, error) {
+				return prometheus.NewConstMetric(desc, valueType(name), value, values...)
+			})
 		}
-		if _, duplicate := seen[key]; duplicate {
-			repeated++
-			return
+		if metric != nil {
+			out <- metric
 		}
-		if len(seen) >= maxSeries || perName[name] >= maxSeriesPerName {
-			excess++
-			return
-		}
-		seen[key] = struct{}{}
-		perName[name]++
-		out <- metric
 	})
-	for name, h := range found {
-		out <- prometheus.MustNewConstHistogram(prometheus.NewDesc(metricPrefix+name, helpText(name), nil, nil), h.count, h.sum, h.buckets)
-	}
-	for reason, n := range map[string]float64{"labels": labels, "repeated": repeated, "excess": excess} {
-		metric, _, _ := newMetric("metrics_refused", n, []string{"reason", reason})
-		out <- metric
+	for reason, n := range s.refused {
+		out <- prometheus.MustNewConstMetric(newDesc("metrics_refused", []string{"reason"}), prometheus.GaugeValue, n, reason)
 	}
 }
 
-// newMetric converts a sample to a metric and a key that identifies its series. It rejects unpaired, duplicate and
-// forbidden labels.
-func newMetric(name string, value float64, pairs []string) (prometheus.Metric, string, bool) {
-	if len(pairs)%2 != 0 {
-		return nil, "", false
-	}
-	names, values := make([]string, 0, len(pairs)/2), make([]string, 0, len(pairs)/2)
-	for i := 0; i < len(pairs); i += 2 {
-		if slices.Contains(forbiddenLabels, pairs[i]) || slices.Contains(names, pairs[i]) {
-			return nil, "", false
-		}
-		names, values = append(names, pairs[i]), append(values, strings.ToValidUTF8(pairs[i+1], "?"))
-	}
-	kind := prometheus.GaugeValue
+func newDesc(name string, labels []string) *prometheus.Desc {
+	return prometheus.NewDesc(metricPrefix+name, helpText(name), labels, nil)
+}
+
+func valueType(name string) prometheus.ValueType {
 	if strings.HasSuffix(name, "_total") {
-		kind = prometheus.CounterValue
+		return prometheus.CounterValue
 	}
-	desc := prometheus.NewDesc(metricPrefix+name, helpText(name), names, nil)
-	metric, err := prometheus.NewConstMetric(desc, kind, value, values...)
-	return metric, name + "\xff" + strings.Join(pairs, "\xff"), err == nil
+	return prometheus.GaugeValue
 }
 
-// histograms holds the histograms of one scrape, keyed by metric name without the _bucket or _sum suffix.
-type histograms map[string]*histogram
+// sampleFilter applies the limits of one scrape, in the order of the samples.
+type sampleFilter struct {
+	seen    map[string]bool
+	series  int
+	perName map[string]int // a histogram counts once
+	refused map[string]float64
+}
 
+// admit builds a metric that has the given number of series. It returns nil if it rejects the metric.
+func (s *sampleFilter) admit(name string, pairs []string, series int, build func(*prometheus.Desc, []string) (prometheus.Metric, error)) prometheus.Metric {
+	names, values, ok := splitLabels(pairs)
+	key, reason := name+"\xff"+strings.Join(pairs, "\xff"), "labels"
+	switch {
+	case !ok:
+	case s.seen[key]:
+		reason = "repeated"
+	case s.series+series > maxSeries || s.perName[name] >= maxSeriesPerName:
+		reason = "excess"
+	default:
+		if metric, err := build(newDesc(name, names), values); err == nil {
+			s.seen[key], s.series = true, s.series+series
+			s.perName[name]++
+			return metric
+		}
+	}
+	s.refused[reason]++
+	return nil
+}
+
+// splitLabels rejects unpaired, duplicate and forbidden labels.
+func splitLabels(pairs []string) (names, values []string, ok bool) {
+	for pair := range slices.Chunk(pairs, 2) {
+		if len(pair) != 2 || slices.Contains(forbiddenLabels, pair[0]) || slices.Contains(names, pair[0]) {
+			return nil, nil, false
+		}
+		names, values = append(names, pair[0]), append(values, strings.ToValidUTF8(pair[1], "?"))
+	}
+	return names, values, true
+}
+
+// histogram holds consecutive NAME_bucket samples. The following NAME_sum sample completes it, and supplies its labels.
 type histogram struct {
+	name    string
 	buckets map[float64]uint64
 	count   uint64
-	sum     float64
 }
 
-// add records a sample if it belongs to a histogram, and reports whether it did. A histogram's NAME_bucket samples must come
-// before its NAME_sum sample.
-func (h histograms) add(name string, value float64, pairs []string) bool {
-	if base, ok := strings.CutSuffix(name, "_sum"); ok && h[base] != nil {
-		h[base].sum = value
-		return true
-	}
+// addBucket records a sample if it is a bucket, and reports whether it did.
+func (h *histogram) addBucket(name string, value float64, pairs []string) bool {
 	base, ok := strings.CutSuffix(name, "_bucket")
-	if !ok || len(pairs) != 2 || pairs[0] != "le" {
+	if !ok || len(pairs) < 2 || pairs[len(pairs)-2] != "le" {
 		return false
 	}
-	bound, err := strconv.ParseFloat(pairs[1], 64)
+	bound, err := strconv.ParseFloat(pairs[len(pairs)-1], 64)
 	if err != nil {
 		return false
 	}
-	if h[base] == nil {
-		h[base] = &histogram{buckets: make(map[float64]uint64)}
+	if h.name != base {
+		*h = histogram{name: base, buckets: make(map[float64]uint64)}
 	}
 	if math.IsInf(bound, 1) {
-		h[base].count = uint64(value)
+		h.count = uint64(value)
 	} else {
-		h[base].buckets[bound] = uint64(value)
+		h.buckets[bound] = uint64(value)
 	}
 	return true
 }

@@ -77,6 +77,28 @@ func TestHighCardinalityMetricsAreDropped(t *testing.T) {
 	}
 }
 
+func TestHistogramsHaveLabelsAndShareTheLimits(t *testing.T) {
+	text := scrape(t, func(emit func(string, float64, ...string)) {
+		for i := range maxSeriesPerName + 2 {
+			app := strconv.Itoa(i)
+			emit("usage_rtt_seconds_bucket", float64(i), "app", app, "le", "0.01")
+			emit("usage_rtt_seconds_bucket", float64(2*i), "app", app, "le", "+Inf")
+			emit("usage_rtt_seconds_sum", float64(3*i), "app", app)
+		}
+		emit("bad_seconds_bucket", 1, "user", "u1", "le", "+Inf")
+		emit("bad_seconds_sum", 1, "user", "u1")
+	})
+	for _, want := range []string{
+		`trunkline_usage_rtt_seconds_bucket{app="2",le="0.01"} 2`, `trunkline_usage_rtt_seconds_count{app="2"} 4`,
+		`trunkline_usage_rtt_seconds_sum{app="2"} 6`, `trunkline_usage_rtt_seconds_count{app="3"} 6`,
+		`trunkline_metrics_refused{reason="excess"} 2`, `trunkline_metrics_refused{reason="labels"} 1`,
+	} {
+		if !strings.Contains(text, want+"\n") {
+			t.Errorf("the exposition lacks %s", want)
+		}
+	}
+}
+
 func TestEveryHelpIsASentence(t *testing.T) {
 	for _, m := range MetricsReference() {
 		if !strings.HasSuffix(m.Text, ".") || !strings.HasPrefix(m.Name, metricPrefix) {

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -98,6 +99,7 @@ type Server struct {
 	forwardableMux http.ServeMux
 	routes         []string
 	publicRoutes   map[string]bool // routes that need no authentication
+	registry       *prometheus.Registry
 	codes          loginCodes
 	streams        streamCounts
 }
@@ -107,7 +109,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, publicRoutes: make(map[string]bool)}
+	s := &Server{cfg: cfg, publicRoutes: make(map[string]bool), registry: newRegistry(cfg.Version, cfg.Collect)}
 	s.token.Store(&cfg.Token)
 	s.addRoutes()
 	return s, nil
@@ -171,7 +173,7 @@ const routeForwardable = "GET /v1/"
 func (s *Server) addRoutes() {
 	s.addConsoleRoutes()
 	s.handle("GET /livez", plainTextHandler(http.StatusOK, "ok"))
-	s.handle("GET /metrics", metricsHandler(s.cfg.Version, s.cfg.Collect).ServeHTTP)
+	s.handle("GET /metrics", s.metricsHandler().ServeHTTP)
 	s.handle("GET /v1/snapshot", s.serveSnapshot)
 	s.handle(routeForwardable, s.serveOrForward)
 	s.handle("GET /readyz", s.serveOrForward)
