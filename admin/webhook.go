@@ -1,0 +1,77 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// WebhookRequest is the body of PUT /v1/apps/{app}/webhook.
+type WebhookRequest struct {
+	URL    string   `json:"url"`
+	Kinds  []string `json:"kinds,omitempty"`  // values of Event.Kind; empty for all
+	Secret string   `json:"secret,omitempty"` // default: the webhook's current secret, or a new one
+}
+
+// Webhook describes the receiver of an app's events.
+type Webhook struct {
+	App    string   `json:"appId"`
+	Origin string   `json:"origin"` // the URL's scheme and host, because the rest may contain a token
+	Kinds  []string `json:"kinds"`
+	Secret string   `json:"secret,omitempty"` // set only in the response that has generated it
+
+	Nodes        []WebhookNode `json:"nodes"`
+	Unresponsive []string      `json:"unresponsiveNodes,omitempty"` // names of the nodes that are missing from Nodes
+}
+
+// WebhookNode counts one node's deliveries to a webhook, since the node started.
+type WebhookNode struct {
+	NodeID   string `json:"nodeId"`
+	UsageOff bool   `json:"usageOff,omitempty"` // whether the node runs with --usage off, and so has no events
+
+	Delivered uint64 `json:"delivered"` // events
+	Queued    int    `json:"queued"`    // events
+	Dropped   uint64 `json:"dropped"`   // events
+	Failures  uint64 `json:"failures"`  // requests
+
+	LastError   string    `json:"lastError,omitempty"`
+	LastErrorAt time.Time `json:"lastErrorAt,omitzero"`
+}
+
+// WebhookMessage is the body of a request to a webhook.
+type WebhookMessage struct {
+	Type      string      `json:"type"` // "events", or "test" for a message without events
+	Timestamp time.Time   `json:"timestamp"`
+	Data      WebhookData `json:"data"`
+}
+
+// WebhookData holds consecutive events of one app and one node.
+type WebhookData struct {
+	App     string  `json:"appId"`
+	NodeID  string  `json:"nodeId"`
+	Dropped uint64  `json:"dropped"` // events that the node has dropped since its previous delivered message
+	Events  []Event `json:"events"`
+}
+
+func webhookPath(app string) string { return "/v1/apps/" + url.PathEscape(app) + "/webhook" }
+
+// SetWebhook creates or replaces an app's webhook.
+func (c *Client) SetWebhook(ctx context.Context, app string, req WebhookRequest) (w Webhook, err error) {
+	return w, c.do(ctx, http.MethodPut, webhookPath(app), nil, req, &w)
+}
+
+// Webhook returns an app's webhook, with the deliveries of each node.
+func (c *Client) Webhook(ctx context.Context, app string) (w Webhook, err error) {
+	return w, c.do(ctx, http.MethodGet, webhookPath(app), nil, nil, &w)
+}
+
+// RemoveWebhook removes an app's webhook. The nodes discard its queued events.
+func (c *Client) RemoveWebhook(ctx context.Context, app string) error {
+	return c.do(ctx, http.MethodDelete, webhookPath(app), nil, nil, nil)
+}
+
+// TestWebhook makes the node send one test message. It fails with [Unreachable] unless the receiver accepts the message.
+func (c *Client) TestWebhook(ctx context.Context, app string) error {
+	return c.do(ctx, http.MethodPost, webhookPath(app)+"/test", nil, struct{}{}, nil)
+}

@@ -1,0 +1,144 @@
+package webhook
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+const (
+	maxBatch   = 100 // keeps a typical body below 100 KB, the default limit of Express
+	batchDelay = 250 * time.Millisecond
+
+	minBackoff = time.Second
+	maxBackoff = time.Minute
+	retryFor   = 10 * time.Minute
+)
+
+// queue holds the undelivered events of one app.
+type queue struct {
+	app     string
+	cancel  context.CancelFunc
+	added   chan struct{}
+	changed chan struct{} // signals a new URL or secret
+
+	hook       Hook
+	events     []admin.Event
+	sending    int    // events of the current message
+	unreported uint64 // dropped events that no message has reported yet
+	counts     admin.WebhookNode
+}
+
+// trim drops the oldest events beyond the limit.
+func (q *queue) trim(limit int) {
+	if excess := len(q.events) - limit; excess > 0 {
+		q.remove(excess)
+		q.counts.Dropped += uint64(excess)
+		q.unreported += uint64(excess)
+	}
+}
+
+func (q *queue) remove(n int) {
+	clear(q.events[:n])
+	if q.events = q.events[n:]; len(q.events) == 0 {
+		q.events = nil // frees the array of a long queue
+	}
+}
+
+// work sends one message at a time, which keeps the events in order.
+func (s *Sender) work(ctx context.Context, q *queue) {
+	for last := false; !last; {
+		select {
+		case <-q.added:
+			last = !s.wait(ctx, batchDelay, nil)
+		case <-s.stopping:
+			last = true
+		case <-ctx.Done():
+			return
+		}
+		for more := true; more; {
+			data := s.take(q)
+			if len(data.Events) == 0 {
+				break
+			}
+			if !s.deliver(ctx, q, data) {
+				return
+			}
+			more = len(data.Events) == maxBatch
+		}
+	}
+}
+
+// wait reports false if the sender is stopping or ctx has ended. A signal on early ends the wait.
+func (s *Sender) wait(ctx context.Context, d time.Duration, early <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-early:
+	case <-s.stopping:
+		return false
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+func (s *Sender) take(q *queue) admin.WebhookData {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q.sending = min(len(q.events), maxBatch)
+	data := admin.WebhookData{App: q.app, NodeID: s.cfg.NodeID, Dropped: q.unreported, Events: slices.Clone(q.events[:q.sending])}
+	q.remove(q.sending)
+	return data
+}
+
+// deliver retries a message until the receiver accepts it or retryFor has passed. It reports whether the worker should continue.
+func (s *Sender) deliver(ctx context.Context, q *queue, data admin.WebhookData) bool {
+	m, started := newMessage("events", data), time.Now()
+	for backoff, last := minBackoff, false; ; backoff = min(2*backoff, maxBackoff) {
+		err := s.attempt(ctx, q, m, data.Dropped)
+		switch {
+		case err == nil:
+			return true
+		case last || ctx.Err() != nil:
+			s.cfg.Log.Warn("discarding the queued events of a webhook", "app", q.app, "events", s.discard(q, true))
+			return false
+		case time.Since(started) >= retryFor:
+			s.cfg.Log.Warn("dropping events that a webhook has not accepted; see 'trunkline apps webhook show'", "app", q.app, "events", s.discard(q, false))
+			return true
+		}
+		last = !s.wait(ctx, backoff+rand.N(backoff/4), q.changed)
+	}
+}
+
+func (s *Sender) attempt(ctx context.Context, q *queue, m message, reported uint64) error {
+	s.mu.Lock()
+	hook := q.hook
+	s.mu.Unlock()
+	err := s.post(ctx, hook, m)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err != nil {
+		q.counts.Failures++
+		q.counts.LastError, q.counts.LastErrorAt = err.Error(), time.Now().UTC()
+		return err
+	}
+	q.counts.Delivered += uint64(q.sending)
+	q.sending, q.unreported = 0, q.unreported-reported
+	return nil
+}
+
+// discard drops the current message, and with all also the rest of the queue. It returns the number of dropped events.
+func (s *Sender) discard(q *queue, all bool) uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := q.counts.Dropped
+	if all {
+		q.trim(0)
+	}
+	q.counts.Dropped += uint64(q.sending)
+	q.sending, q.unreported = 0, q.unreported+uint64(q.sending)
+	return q.counts.Dropped - before
+}
