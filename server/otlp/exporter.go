@@ -1,0 +1,195 @@
+// Package otlp pushes a node's metrics and events to an OpenTelemetry receiver, as OTLP/JSON over HTTP.
+//
+// It encodes the few messages itself, because the OpenTelemetry SDK would add 15 modules to the build. It never
+// retries: metrics are cumulative, and lost events are counted. [Exporter.Run] owns the only goroutines.
+package otlp
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+const (
+	metricsInterval = 15 * time.Second
+	eventsInterval  = time.Second
+	requestTimeout  = 10 * time.Second
+	shutdownTimeout = 2 * time.Second
+
+	maxQueued        = 10_000
+	maxQueuedPerApp  = 2_500
+	maxResponseBytes = 16 << 10
+)
+
+// Config configures an Exporter.
+type Config struct {
+	Endpoint *url.URL // the base of /v1/metrics and /v1/logs
+	Header   http.Header
+
+	NodeID, Region, Version string
+
+	// Gather returns the metrics of /metrics. With an error, it may return a part of them.
+	Gather func() ([]*dto.MetricFamily, error)
+	Log    *slog.Logger
+}
+
+// Exporter is safe for concurrent use.
+type Exporter struct {
+	cfg     Config
+	client  *http.Client
+	started time.Time
+
+	failures, dropped atomic.Uint64
+
+	mu     sync.Mutex
+	events []admin.Event
+	perApp map[string]int
+}
+
+var headerLine = regexp.MustCompile(`^([\w.-]+):[ \t]*([ -~]+)$`)
+
+// ParseHeader parses lines of the form "Name: value". Its error does not quote the text.
+func ParseHeader(text string) (http.Header, error) {
+	header := http.Header{}
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimSpace(line)
+		if m := headerLine.FindStringSubmatch(line); m != nil {
+			header.Add(m[1], m[2])
+		} else if line != "" {
+			return nil, fmt.Errorf("line %d is not a header; use the form 'Name: value'", i+1)
+		}
+	}
+	return header, nil
+}
+
+// New returns an exporter. Its counters start now.
+func New(cfg Config) *Exporter {
+	client := &http.Client{
+		Transport: http.DefaultTransport.(*http.Transport).Clone(), Timeout: requestTimeout,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a redirect could leak the headers
+	}
+	return &Exporter{cfg: cfg, client: client, started: time.Now(), perApp: map[string]int{}}
+}
+
+// Run exports until ctx is canceled. A last export then takes at most two seconds.
+func (x *Exporter) Run(ctx context.Context) error {
+	defer x.client.CloseIdleConnections()
+	requests, abort := context.WithCancel(context.WithoutCancel(ctx))
+	defer abort()
+	var loops sync.WaitGroup
+	loops.Go(func() { x.repeat(requests, ctx.Done(), metricsInterval, x.exportMetrics) })
+	loops.Go(func() { x.repeat(requests, ctx.Done(), eventsInterval, x.exportEvents) })
+	<-ctx.Done()
+	defer time.AfterFunc(shutdownTimeout, abort).Stop()
+	loops.Wait()
+	return ctx.Err()
+}
+
+// repeat exports at once, at each interval, and once more after stop is closed. It logs failures at most once a minute.
+func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval time.Duration, export func(context.Context) error) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	var logged time.Time
+	for last := false; ; {
+		if err := export(ctx); err != nil {
+			x.failures.Add(1)
+			if time.Since(logged) >= time.Minute {
+				logged = time.Now()
+				x.cfg.Log.Warn("the OpenTelemetry export failed; check --otlp-endpoint and --otlp-headers-file", "err", err)
+			}
+		}
+		if last {
+			return
+		}
+		select {
+		case <-ticker.C:
+		case <-stop:
+			last = true
+		}
+	}
+}
+
+// Enqueue queues an event as a log record. It never blocks.
+func (x *Exporter) Enqueue(e admin.Event) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp {
+		x.dropped.Add(1)
+		return
+	}
+	x.events = append(x.events, e)
+	x.perApp[e.App]++
+}
+
+// Collect emits the exporter's own metrics.
+func (x *Exporter) Collect(emit admin.Emit) {
+	emit("otlp_failures_total", float64(x.failures.Load()))
+	emit("otlp_events_dropped_total", float64(x.dropped.Load()))
+}
+
+func (x *Exporter) exportMetrics(ctx context.Context) error {
+	families, _ := x.cfg.Gather() // like /metrics, continue with the valid metrics
+	return x.post(ctx, "v1/metrics", x.envelope("Metrics", "metrics", encodeMetrics(families, x.started, time.Now())))
+}
+
+func (x *Exporter) exportEvents(ctx context.Context) error {
+	x.mu.Lock()
+	events := x.events
+	x.events = nil
+	clear(x.perApp)
+	x.mu.Unlock()
+	if len(events) == 0 {
+		return nil
+	}
+	records := make([]logRecord, len(events))
+	for i, e := range events {
+		records[i] = encodeEvent(e)
+	}
+	err := x.post(ctx, "v1/logs", x.envelope("Logs", "logRecords", records))
+	if err != nil {
+		x.dropped.Add(uint64(len(events)))
+	}
+	return err
+}
+
+func (x *Exporter) post(ctx context.Context, path string, message object) error {
+	var body bytes.Buffer
+	compressor, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed) // fails only for an invalid level
+	if err := errors.Join(json.NewEncoder(compressor).Encode(message), compressor.Close()); err != nil {
+		return fmt.Errorf("encode /%s: %w", path, err)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, x.cfg.Endpoint.JoinPath(path).String(), &body)
+	if err != nil {
+		return err
+	}
+	maps.Copy(req.Header, x.cfg.Header)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Encoding", "gzip")
+	resp, err := x.client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	_, _ = io.CopyN(io.Discard, resp.Body, maxResponseBytes) // lets the next request reuse the connection
+	if resp.StatusCode/100 != 2 {
+		return fmt.Errorf("post /%s: status %d", path, resp.StatusCode)
+	}
+	return nil
+}
