@@ -7,8 +7,20 @@ import (
 )
 
 // metricHelp maps each metric name (without the trunkline_ prefix) to its help text. Tests fail if a metric is missing.
-var metricHelp = map[string]string{
+var metricHelp = withUsageHelp(map[string]string{
 	"metrics_refused": "Samples omitted from the last scrape, by reason.",
+
+	"usage_packets_out_total":    "Packets sent to clients.",
+	"usage_packets_lost_total":   "Packets to clients that were lost.",
+	"usage_file_bytes":           "Bytes of --usage-size in use.",
+	"usage_events_dropped_total": "Events not recorded because too many were waiting to be written.",
+	"usage_writes_failed_total":  "Failed writes to the usage file.",
+
+	"otlp_failures_total":       "Failed requests to --otlp-endpoint.",
+	"otlp_events_dropped_total": "Events that did not reach --otlp-endpoint, because of a full queue or a failed request.",
+	"webhook_events_total":      "Events for each app's webhook, by result: delivered or dropped.",
+	"webhook_failures_total":    "Failed requests to each app's webhook.",
+	"webhook_queued":            "Events that wait for each app's webhook.",
 
 	"control_calls_total":           "RPCs sent to other nodes.",
 	"control_calls_failed_total":    "RPCs to other nodes that failed or timed out.",
@@ -179,6 +191,24 @@ var metricHelp = map[string]string{
 	"raft_watchdog_transfers_total":  "Leadership transfers because this node could not commit in time.",
 	"leases_expired_total":           "Node leases that this node expired as the leader.",
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
+})
+
+// PrometheusName returns the metric's name in /metrics, without the trunkline_ prefix. It returns "" for a ratio or a daily
+// metric, because their values cannot be added over nodes.
+func (m Metric) PrometheusName() string {
+	if suffix, ok := map[string]string{"peak": "", "sum": "_total", "p50": "_seconds"}[m.Stats[0]]; ok {
+		return "usage_" + m.Name + suffix
+	}
+	return ""
+}
+
+func withUsageHelp(help map[string]string) map[string]string {
+	for _, m := range Metrics() {
+		if name := m.PrometheusName(); name != "" {
+			help[name] = m.Help
+		}
+	}
+	return help
 }
 
 // helpText returns a metric's help text. For an unknown metric, it returns the name with spaces in place of underscores.

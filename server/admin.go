@@ -69,6 +69,12 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/bans":   n.withApp(n.banUser),
 		"DELETE /v1/apps/{app}/bans": n.withApp(n.unbanUser),
 
+		// These handlers are in admin_webhooks.go.
+		"GET /v1/apps/{app}/webhook":       n.withApp(n.getWebhook),
+		"PUT /v1/apps/{app}/webhook":       n.withApp(n.setWebhook),
+		"DELETE /v1/apps/{app}/webhook":    n.withApp(n.removeWebhook),
+		"POST /v1/apps/{app}/webhook/test": n.withApp(n.testWebhook),
+
 		// These handlers are in admin_cluster.go.
 		"GET /v1/cluster":                n.clusterStatus,
 		"GET /v1/members":                n.listMembers,

@@ -123,6 +123,9 @@ func (n *node) createApp(r *http.Request) (any, error) {
 	if _, ok := n.cluster.Table().App(id); ok && id != secret.Hash {
 		return nil, apiError(placement.ErrAppExists)
 	}
+	if err := n.deleteUnusedWebhooks(r.Context()); err != nil {
+		return nil, appChangeError(err)
+	}
 	err = n.cluster.PutApp(r.Context(), id, secret, settings)
 	app := describeApp(placement.App{ID: id, Listed: true, Secrets: []placement.Secret{secret}, Settings: settings})
 	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, appChangeError(err)
@@ -147,7 +150,7 @@ func (n *node) deleteApp(r *http.Request, id wire.AppID) (any, error) {
 	if err := n.cluster.DeleteApp(r.Context(), id); err != nil {
 		return nil, appChangeError(err)
 	}
-	return nil, n.deleteUsageOfApp(id)
+	return nil, cmp.Or(n.deleteUsageOfApp(id), appChangeError(n.deleteUnusedWebhooks(r.Context())))
 }
 
 func (n *node) addSecret(r *http.Request, id wire.AppID) (any, error) {

@@ -50,7 +50,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 		b.close()
 		return nil, err
 	}
-	err = runSteps(n.initTLS, n.openLogins, n.initAdmin)
+	err = runSteps(n.initTLS, n.openLogins, n.initAdmin, n.initExport)
 	if err == nil && r.cfg.PortsFile != "" {
 		err = b.writePorts(r.cfg.PortsFile, r.caFile)
 	}

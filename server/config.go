@@ -96,6 +96,10 @@ type Config struct {
 	Pprof          bool     `help:"Whether to serve Go profiles at /debug/pprof/ on the admin port." group:"Operating"`
 	LogFormat      string   `help:"Log format." enum:"text,json" placeholder:"FORMAT" default:"text" group:"Operating"`
 	LogLevel       string   `help:"Minimum log level." enum:"debug,info,warn,error" placeholder:"LEVEL" default:"info" dev:"warn" group:"Operating"`
+
+	OTLPEndpoint    string `name:"otlp-endpoint" help:"Base URL of an OpenTelemetry receiver (OTLP over HTTP) for the node's metrics. Default: disabled." placeholder:"URL" group:"Operating"`
+	OTLPHeadersFile string `name:"otlp-headers-file" help:"File (mode 0600) with HTTP headers for --otlp-endpoint, one 'Name: value' per line." placeholder:"FILE" group:"Operating"`
+	OTLPEvents      bool   `name:"otlp-events" help:"Whether to also send events to --otlp-endpoint, as log records. Events contain user IDs and names." group:"Operating"`
 }
 
 // zone returns --dns-zone in lower case, without a trailing dot.
@@ -112,6 +116,9 @@ func (s *Config) LoadFiles() (err error) {
 		if _, err := ReadSecret("--admin-token-file", s.AdminTokenFile); err != nil {
 			return err
 		}
+	}
+	if _, err := s.readOTLPHeader(); err != nil {
+		return err
 	}
 	if s.KeyFile != "" {
 		if _, err := trust.LoadKeys(s.KeyFile); err != nil {

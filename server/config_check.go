@@ -35,7 +35,7 @@ var (
 // Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and normalizes
 // ACMEDomain.
 func (s *Config) Check() error {
-	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses())
+	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkOTLP())
 }
 
 // CheckServe calls Check, and also requires the certificate and data directory that [Serve] needs.

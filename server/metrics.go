@@ -12,6 +12,9 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	n.cluster.Collect(emit)
 	n.logins.Collect(emit)
 	n.collectCertificates(emit)
+	if n.otlp != nil {
+		n.otlp.Collect(emit)
+	}
 	if !n.joined.Load() {
 		return
 	}
@@ -31,6 +34,11 @@ func (n *node) collectMetrics(emit admin.Emit) {
 		n.dns.Collect(emit)
 	}
 	n.collectLinks(emit)
+	// Metrics per app come last, so that the limit on series never omits those of the node.
+	n.webhooks.Collect(emit)
+	if n.usage != nil {
+		n.usage.Collect(emit)
+	}
 }
 
 func (n *node) collectCertificates(emit admin.Emit) {

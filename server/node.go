@@ -27,7 +27,9 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/usage"
+	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
@@ -63,6 +65,9 @@ type node struct {
 	logins  *logins.Store
 	admin   *admin.Server
 	live    *live.Hub
+
+	webhooks *webhook.Sender
+	otlp     *otlp.Exporter // nil without --otlp-endpoint
 
 	// joined is set once initAfterJoin has succeeded. Code that can run earlier must check joined before using the fields
 	// below.
@@ -108,11 +113,17 @@ func (n *node) start(ctx context.Context) error {
 	run.start(ctx, "cluster", n.cluster.Run)
 	// The admin port starts early, so that operators can inspect a node that cannot join.
 	run.start(ctx, "admin", n.admin.Run)
+	if n.otlp != nil {
+		run.start(ctx, "otlp", n.otlp.Run)
+	}
 	stopJoiningServer := n.serveWhileJoining(ctx)
 	defer stopJoiningServer()
 	if err := n.cluster.WaitJoined(ctx); err != nil {
 		return fmt.Errorf("join cluster: %w", err)
 	}
+	// Webhooks stop after the router and the clients, and so get their last events.
+	run.start(ctx, "webhooks", n.webhooks.Run)
+	n.webhooks.Refresh(ctx)
 	if err := n.initAfterJoin(); err != nil {
 		return err
 	}

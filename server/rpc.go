@@ -50,6 +50,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodCloseSessions.Handler(jsonHandler(n, n.closeLocalSessions)),
 		methodDisconnects.Handler(jsonHandler(n, n.listLocalDisconnects)),
 		methodRoomReport.Handler(jsonHandler(n, n.reportRoom)),
+		methodWebhookCounts.Handler(jsonHandler(n, n.countDeliveries)),
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
 		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
 		methodDrain.Handler(jsonHandler(n, n.drainStep)),

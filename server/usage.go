@@ -80,8 +80,8 @@ func (n *node) usageBackends() (backends []usage.Backend) {
 
 // recordEvent receives each event once in the cluster. It may run under the table's lock, so it must not block or call the table.
 func (n *node) recordEvent(app wire.AppID, e admin.Event) {
-	if n.joined.Load() && n.usage != nil {
-		n.usage.Record(app, &e)
+	if n.joined.Load() && n.usage != nil && n.usage.Record(app, &e) {
+		n.exportEvent(e)
 	}
 }
 

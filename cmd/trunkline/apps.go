@@ -26,8 +26,9 @@ type appsCommand struct {
 		Add    secretAddCommand    `cmd:"" help:"Add a secret to an app. Existing secrets stay valid."`
 		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint."`
 	} `cmd:"" help:"Rotate an app's secrets."`
-	Key    appKeyCommand    `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
-	Delete appDeleteCommand `cmd:"" help:"Delete an app, its secrets and its rooms."`
+	Webhook webhookCommand   `cmd:"" help:"Send an app's events to an HTTP receiver."`
+	Key     appKeyCommand    `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
+	Delete  appDeleteCommand `cmd:"" help:"Delete an app, its secrets, its webhook and its rooms."`
 }
 
 type secretFlags struct {

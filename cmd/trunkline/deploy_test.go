@@ -21,6 +21,8 @@ import (
 
 const repository = "../.."
 
+var dashboards = []string{"deploy/grafana/trunkline.json", "deploy/grafana/trunkline-apps.json"}
+
 type alertRule struct {
 	Alert       string
 	Expr        string
@@ -100,6 +102,9 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 func TestDeployUsesMetricsThatExist(t *testing.T) {
 	t.Parallel()
 	emitted := stringLiterals(t)
+	for _, m := range admin.Metrics() {
+		emitted[m.PrometheusName()] = true
+	}
 	metric := regexp.MustCompile(`\btrunkline_([a-z0-9_]+)`)
 	used := make(map[string]bool)
 	for _, r := range alertRules(t) {
@@ -107,7 +112,7 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 			used[m[1]] = true
 		}
 	}
-	for _, expr := range dashboardQueries(t) {
+	for _, expr := range append(dashboardQueries(t, dashboards[0]), dashboardQueries(t, dashboards[1])...) {
 		for _, m := range metric.FindAllStringSubmatch(expr, -1) {
 			used[m[1]] = true
 		}
@@ -132,9 +137,9 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 // Every label in the dashboard and the alert rules must come from Trunkline's metrics or from Prometheus.
 func TestDeployUsesLabelsThatExist(t *testing.T) {
 	t.Parallel()
-	known := []string{"job", "instance", "le", "peer", "status", "direction", "reason", "result"}
+	known := []string{"job", "instance", "le", "peer", "status", "direction", "reason", "result", "app", "transport", "fault"}
 	label := regexp.MustCompile(`\{\{ ?(?:\$labels\.)?([a-z_]+) ?\}\}|\b(?:by|on|without) \(([a-z_, ]+)\)|[{,]([a-z_]+)(?:=|!=|=~|!~)\\?"`)
-	for _, file := range []string{"deploy/grafana/trunkline.json", "deploy/alerts/trunkline.rules.yml"} {
+	for _, file := range append([]string{"deploy/alerts/trunkline.rules.yml"}, dashboards...) {
 		text, err := os.ReadFile(filepath.Join(repository, file))
 		if err != nil {
 			t.Fatal(err)
@@ -153,9 +158,9 @@ func TestDeployUsesLabelsThatExist(t *testing.T) {
 	}
 }
 
-func dashboardQueries(t *testing.T) []string {
+func dashboardQueries(t *testing.T, file string) []string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(repository, "deploy/grafana/trunkline.json"))
+	text, err := os.ReadFile(filepath.Join(repository, file))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -313,8 +313,8 @@ func TestMetricsOfAWorkingNode(t *testing.T) {
 			t.Errorf("the metrics lack %s", want)
 		}
 	}
-	for _, histogram := range []string{"edge_join", "edge_create", "table_commit"} {
-		if !regexp.MustCompile(`(?m)^trunkline_` + histogram + `_seconds_count [1-9]`).MatchString(text) {
+	for _, histogram := range []string{"edge_join", "edge_create", "table_commit", "usage_join_time"} {
+		if !regexp.MustCompile(`(?m)^trunkline_` + histogram + `_seconds_count(\{.*\})? [1-9]`).MatchString(text) {
 			t.Errorf("the histogram %s is empty", histogram)
 		}
 	}

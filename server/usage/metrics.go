@@ -1,6 +1,13 @@
 package usage
 
-import "strconv"
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
 
 // metricLabels has the second label of each metric that has one. Reasons and backends would make too many series.
 var metricLabels = map[string]string{
@@ -16,6 +23,9 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 	for id, a := range r.apps {
 		a.addRecent()
 		t := &totals{}
+		// Prometheus sees an increase only after an earlier sample, so rare events start at zero.
+		t.of(seriesKey{metric: "moves"})
+		t.of(seriesKey{metric: "failover_gap"})
 		for _, from := range []*totals{&a.always, &a.gauges} {
 			for key, c := range from.series {
 				if key.by == metricLabels[key.metric] && isGauge(key.metric) == (from == &a.gauges) {
@@ -28,36 +38,42 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 	r.mu.Unlock()
 	emit("usage_events_dropped_total", float64(dropped))
 	emit("usage_writes_failed_total", float64(failed))
-	for app, t := range apps {
-		for key, c := range t.series {
-			collectSeries(emit, app, key, *c)
+	// A scrape has a limit on series. The fixed order makes it omit the same ones each time, and histograms first.
+	names := map[string]string{}
+	for _, m := range admin.Metrics() {
+		names[m.Name] = m.PrometheusName()
+	}
+	for _, histograms := range []bool{false, true} {
+		for _, app := range slices.Sorted(maps.Keys(apps)) {
+			for key, c := range apps[app].series {
+				if name := names[key.metric]; strings.HasSuffix(name, "_seconds") == histograms {
+					collectSeries(emit, name, app, key, *c)
+				}
+			}
 		}
 	}
 }
 
-func collectSeries(emit func(name string, value float64, labels ...string), app string, key seriesKey, c cells) {
-	name, labels := "usage_"+key.metric, []string{"app", app}
+func collectSeries(emit admin.Emit, name, app string, key seriesKey, c cells) {
+	labels := []string{"app", app}
 	if key.by != "" {
 		labels = append(labels, key.by, key.label)
 	}
-	switch key.metric {
-	case "loss":
+	switch {
+	case key.metric == "loss":
 		emit("usage_packets_out_total", float64(c.get(0)), labels...)
 		emit("usage_packets_lost_total", float64(c.get(1)), labels...)
-	case "join_time", "rtt", "failover_gap", "tunnel_rtt":
+	case strings.HasSuffix(name, "_seconds"):
 		count := uint64(0)
 		for i := 1; i <= maxBucket; i++ {
 			// The bounds double from 0.64 ms to 42 s.
 			if count += c.get(i); i%bucketsPerOctave == 0 && i >= 6*bucketsPerOctave && i <= 22*bucketsPerOctave {
-				emit(name+"_seconds_bucket", float64(count), append(labels, "le", strconv.FormatFloat(bucketEnd(float64(i))/1000, 'g', 7, 64))...)
+				emit(name+"_bucket", float64(count), append(labels, "le", strconv.FormatFloat(bucketEnd(float64(i))/1000, 'g', 7, 64))...)
 			}
 		}
-		emit(name+"_seconds_bucket", float64(count), append(labels, "le", "+Inf")...)
-		emit(name+"_seconds_sum", float64(c.get(0))/1e6, labels...)
+		emit(name+"_bucket", float64(count), append(labels, "le", "+Inf")...)
+		emit(name+"_sum", float64(c.get(0))/1e6, labels...)
 	default:
-		if !isGauge(key.metric) {
-			name += "_total"
-		}
 		emit(name, float64(c.get(0)), labels...)
 	}
 }

@@ -71,7 +71,7 @@ func NeedTools(t testing.TB, programs ...string) {
 // SecretPattern matches text that must never be logged: tokens, private keys, key files, invites and the "canary-" markers
 // that tests put in secrets and payloads.
 var SecretPattern = regexp.MustCompile(
-	`canary-(secret|payload|token)|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]{16,}|BEGIN [A-Z ]*PRIVATE KEY|[\w-]{43} primary|trunkline-invite-[\w-]{20}`)
+	`canary-(secret|payload|token)|eyJ[\w-]{8,}\.eyJ[\w-]{8,}\.[\w-]{16,}|BEGIN [A-Z ]*PRIVATE KEY|[\w-]{43} primary|whsec_[\w+/]{20}|trunkline-invite-[\w-]{20}`)
 
 // HasTools reports whether all programs are on the PATH. If a program is missing, HasTools adds a skipped subtest with the
 // program's name. In CI, that subtest fails.

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+type webhookCommand struct {
+	Set    webhookSetCommand    `cmd:"" help:"Send an app's events to a URL. A new signing secret is printed once."`
+	Show   webhookShowCommand   `cmd:"" help:"Show an app's webhook, and each node's deliveries and failures."`
+	Test   webhookTestCommand   `cmd:"" help:"Send a test message to an app's webhook."`
+	Remove webhookRemoveCommand `cmd:"" help:"Remove an app's webhook, and discard its queued events."`
+}
+
+type webhookFlags struct {
+	adminFlags
+	outputFlags
+	appArg
+}
+
+type webhookSetCommand struct {
+	webhookFlags
+	URL        string   `arg:"" optional:"" name:"url" help:"URL of the receiver."`
+	URLFile    string   `name:"url-file" help:"File (mode 0600) with the URL, for a URL that contains a token." placeholder:"FILE"`
+	Kind       []string `help:"Kinds of events to send, such as joined,left. Default: all." placeholder:"KIND"`
+	SecretFile string   `help:"File (mode 0600) with the signing secret. Default: the webhook's current secret, or a new one." placeholder:"FILE"`
+}
+
+func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if (c.URL == "") == (c.URLFile == "") {
+		return usageErrorf("expected one URL; give it as an argument or in --url-file")
+	}
+	url, urlErr := readOptionalSecret("--url-file", c.URLFile)
+	secret, secretErr := readOptionalSecret("--secret-file", c.SecretFile)
+	if err := cmp.Or(urlErr, secretErr); err != nil {
+		return err
+	}
+	hook, err := client.SetWebhook(ctx, app, admin.WebhookRequest{URL: cmp.Or(c.URL, url), Kinds: c.Kind, Secret: secret})
+	if err != nil {
+		return err
+	}
+	defer warnOfMissingEvents(w, hook)
+	return c.print(w, hook, func(t io.Writer) { writeWebhook(t, hook) })
+}
+
+func writeWebhook(t io.Writer, hook admin.Webhook) {
+	writeRow(t, "receiver", hook.Origin)
+	writeRow(t, "kinds", cmp.Or(strings.Join(hook.Kinds, ","), "all"))
+	if hook.Secret != "" {
+		writeRow(t, "secret", hook.Secret)
+		writeRow(t, "The secret is not shown again.")
+	}
+}
+
+func warnOfMissingEvents(w *cli, hook admin.Webhook) {
+	for _, node := range hook.Nodes {
+		if node.UsageOff {
+			writeRow(w.stderr, "warning: node "+node.NodeID+" sends no events, because it runs with --usage off; restart it with --usage on")
+		}
+	}
+	for _, node := range hook.Unresponsive {
+		writeRow(w.stderr, "warning: no response from node "+node+"; see 'trunkline members'")
+	}
+}
+
+type webhookShowCommand struct{ webhookFlags }
+
+func (c *webhookShowCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	hook, err := client.Webhook(ctx, app)
+	if err != nil {
+		return err
+	}
+	defer warnOfMissingEvents(w, hook)
+	return c.print(w, hook, func(t io.Writer) {
+		writeWebhook(t, hook)
+		writeRow(t)
+		writeRow(t, "NODE", "DELIVERED", "QUEUED", "DROPPED", "FAILED REQUESTS", "LAST ERROR")
+		for _, n := range hook.Nodes {
+			last := "-"
+			if n.LastError != "" {
+				last = n.LastErrorAt.Format(time.RFC3339) + " " + n.LastError
+			}
+			writeRow(t, n.NodeID, n.Delivered, n.Queued, n.Dropped, n.Failures, last)
+		}
+	})
+}
+
+type webhookTestCommand struct{ webhookFlags }
+
+func (c *webhookTestCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := client.TestWebhook(ctx, app); err != nil {
+		return err
+	}
+	return c.print(w, map[string]bool{"accepted": true}, func(t io.Writer) { writeRow(t, "The receiver has accepted the test message.") })
+}
+
+type webhookRemoveCommand struct{ webhookFlags }
+
+func (c *webhookRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := client.RemoveWebhook(ctx, app); err != nil {
+		return err
+	}
+	return c.print(w, map[string]string{"removed": app}, func(t io.Writer) { writeRow(t, "removed the webhook of", app) })
+}

@@ -1,0 +1,62 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/otlp"
+	"github.com/trunkline-edge/trunkline/server/webhook"
+)
+
+func (s *Config) checkOTLP() error {
+	switch u, err := url.Parse(s.OTLPEndpoint); {
+	case s.OTLPEndpoint == "" && (s.OTLPEvents || s.OTLPHeadersFile != ""):
+		return errors.New("--otlp-events and --otlp-headers-file require --otlp-endpoint")
+	case s.OTLPEndpoint == "":
+		return nil
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.User != nil:
+		return errors.New("invalid --otlp-endpoint: use a URL such as http://localhost:4318, and put credentials in --otlp-headers-file")
+	}
+	return nil
+}
+
+func (s *Config) readOTLPHeader() (http.Header, error) {
+	if s.OTLPHeadersFile == "" {
+		return nil, nil
+	}
+	text, err := ReadSecret("--otlp-headers-file", s.OTLPHeadersFile)
+	if err != nil {
+		return nil, err
+	}
+	header, err := otlp.ParseHeader(text)
+	if err != nil {
+		return nil, fmt.Errorf("read --otlp-headers-file: %w", err)
+	}
+	return header, nil
+}
+
+// initExport creates the components that push events and metrics to other systems.
+func (n *node) initExport() error {
+	s := n.cfg
+	n.webhooks = webhook.New(webhook.Config{NodeID: s.NodeID, Hooks: n.readWebhooks, Log: n.log})
+	if s.OTLPEndpoint == "" {
+		return nil
+	}
+	endpoint, _ := url.Parse(s.OTLPEndpoint) // validated by Check
+	header, err := s.readOTLPHeader()
+	n.otlp = otlp.New(otlp.Config{
+		Endpoint: endpoint, Header: header, NodeID: s.NodeID, Region: s.Region, Version: n.proc.Version, Gather: n.admin.Gather, Log: n.log,
+	})
+	return err
+}
+
+// exportEvent may run under the lock of a room or of the table.
+func (n *node) exportEvent(e admin.Event) {
+	n.webhooks.Enqueue(e)
+	if n.cfg.OTLPEvents {
+		n.otlp.Enqueue(e)
+	}
+}
