@@ -53,9 +53,9 @@ type Event struct {
 	Transport string `json:"transport,omitempty"`
 
 	Room     string `json:"room,omitempty"`
-	RoomName string `json:"roomName,omitempty"` // set only for a session that has named its room
-	Epoch    uint64 `json:"epoch,omitempty"`
-	Backend  string `json:"backend,omitempty"` // the backend's name; for EventMoved, the new backend
+	RoomName string `json:"roomName,omitempty"`     // set only for a session that has named its room
+	Epoch    uint64 `json:"epoch,omitempty,string"` // a string, because JavaScript would round the number
+	Backend  string `json:"backend,omitempty"`      // the backend's name; for EventMoved, the new backend
 	Previous string `json:"previousBackend,omitempty"`
 	Cause    Cause  `json:"cause,omitempty"` // why the room has left its backend, or why the backend has ended
 

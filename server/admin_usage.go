@@ -1,23 +1,17 @@
 package server
 
 import (
-	"context"
 	"net/http"
 	"net/url"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxUsageQueries is the number of queries that one app may run at once. A page of the console sends about as many.
-const maxUsageQueries = 8
-
-// withUsage wraps an endpoint that reads the usage file. An app's queries wait for each other, and never for another app's.
+// withUsage wraps an endpoint that reads the usage file, and parses the parameters that all of them have.
 func (n *node) withUsage(endpoint func(r *http.Request, f sessionFilter, from, to time.Time) (any, error)) admin.Endpoint {
-	var slotsByApp sync.Map
 	return n.requireJoined(func(r *http.Request) (any, error) {
 		if n.usage == nil {
 			return nil, admin.NotFound.Errorf("%v", errUsageOff)
@@ -30,14 +24,7 @@ func (n *node) withUsage(endpoint func(r *http.Request, f sessionFilter, from, t
 		if err != nil {
 			return nil, err
 		}
-		slots, _ := slotsByApp.LoadOrStore(admin.CallerOf(r).App, make(chan struct{}, maxUsageQueries))
-		select {
-		case slots.(chan struct{}) <- struct{}{}:
-			defer func() { <-slots.(chan struct{}) }()
-			return endpoint(r, f, from, to)
-		case <-r.Context().Done():
-			return nil, apiError(context.Canceled)
-		}
+		return endpoint(r, f, from, to)
 	})
 }
 

@@ -114,9 +114,6 @@ func encodeEvent(e admin.Event) logRecord {
 	var fields object
 	data, _ := json.Marshal(e) // events have only finite numbers
 	_ = json.Unmarshal(data, &fields)
-	if e.Epoch != 0 {
-		fields["epoch"] = integer(e.Epoch) // too large for a double
-	}
 	delete(fields, "time")
 	delete(fields, "text")
 	for _, key := range slices.Sorted(maps.Keys(fields)) {

@@ -118,7 +118,7 @@ func (n *node) event(app wire.AppID, kind, user string) bool {
 // usage returns the series by metric, label and statistic, such as "players eu peak".
 func (n *node) usage(app wire.AppID, q admin.UsageQuery) (map[string]admin.Series, []admin.Silence) {
 	n.c.t.Helper()
-	n.syncedAt = time.Time{} // skips minSyncInterval
+	n.totalSyncs.nextAt = time.Time{} // skips minSyncInterval
 	u, err := n.Usage(n.c.t.Context(), app, q)
 	n.c.check(err)
 	series := map[string]admin.Series{}
@@ -133,7 +133,7 @@ func (n *node) usage(app wire.AppID, q admin.UsageQuery) (map[string]admin.Serie
 
 func (n *node) events(app wire.AppID, q admin.EventQuery) admin.EventList {
 	n.c.t.Helper()
-	n.syncedAt = time.Time{}
+	n.eventSyncs.nextAt = time.Time{}
 	list, err := n.Events(n.c.t.Context(), app, q)
 	n.c.check(err)
 	return list

@@ -101,8 +101,7 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 	for i := range q.count {
 		out.Times = append(out.Times, q.start(i))
 	}
-	failed := r.sync(ctx)
-	err = r.store.view(func(t tx) error {
+	err = r.read(ctx, app, flushTotals, func(t tx, failed []Peer) error {
 		apps, covered := t.apps(app), r.coverage(t, failed, q.from, q.to)
 		found, err := t.readTotals(apps, &q)
 		if err != nil {

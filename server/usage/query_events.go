@@ -152,8 +152,7 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 	if err != nil {
 		return out, err
 	}
-	failed := r.sync(ctx)
-	err = r.store.view(func(t tx) error {
+	err = r.read(ctx, app, flushEvents, func(t tx, failed []Peer) error {
 		apps := t.apps(app)
 		chunks, end := f.chunks(t, apps, after)
 		if q.After == "" {

@@ -156,8 +156,9 @@ func (r *Recorder) report(err error) {
 type flushScope int
 
 const (
-	flushEvents  flushScope = iota
-	flushMinutes            // also renews the record of this run
+	flushNothing flushScope = iota
+	flushEvents
+	flushMinutes // also renews the record of this run
 	flushTotals
 	flushLast // also marks the run as stopped
 )

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -28,7 +31,7 @@ type Peer struct {
 type pullRequest struct {
 	Seen  map[uint64]uint64 // the highest Seq of each origin
 	All   bool              // whether to include the records of other origins than the peer's own
-	Flush bool              // whether to include the records that are still in memory
+	Flush flushScope        // the records to write first
 	// PullFrom asks the peer to pull from the named node instead.
 	PullFrom string
 }
@@ -44,9 +47,16 @@ type replication struct {
 	origins sync.Map // the latest origin of each peer, by name
 	round   int      // owned by the goroutine that calls follow
 
-	syncing  sync.Mutex // guards the fields below
-	syncedAt time.Time
-	silent   []Peer
+	eventSyncs, totalSyncs syncs
+	readers                sync.Map // a mutex for each app
+}
+
+// syncs holds the latest sync for one kind of query.
+type syncs struct {
+	mu        sync.Mutex
+	startedAt time.Time
+	nextAt    time.Time
+	failed    []Peer
 }
 
 // Serve handles the request of a peer. The caller must have authenticated the peer.
@@ -63,8 +73,8 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		}
 		return nil, r.pull(ctx, peers[i], pullRequest{})
 	}
-	if request.Flush {
-		r.report(r.flush(flushTotals))
+	if request.Flush != flushNothing {
+		r.report(r.flush(min(request.Flush, flushTotals)))
 	}
 	response, budget := pullResponse{Origin: r.store.origin}, maxPullBytes
 	err := r.store.view(func(t tx) error {
@@ -95,7 +105,7 @@ func (t tx) allSeen() map[uint64]uint64 {
 // pull copies a peer's new records. A peer sends the records of an origin in their order, so one number per origin tells
 // which records this node has.
 func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) error {
-	for more := true; more; request.Flush = false {
+	for more := true; more; request.Flush = flushNothing {
 		err := r.store.view(func(t tx) error {
 			if origin, known := r.origins.Load(peer.Node); known && !request.All {
 				request.Seen = map[uint64]uint64{origin.(uint64): t.seen(origin.(uint64))}
@@ -126,7 +136,7 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 }
 
 // pullAll pulls from the peers at once, and returns those that have failed. It asks peers[all] for the records of all origins.
-func (r *Recorder) pullAll(ctx context.Context, peers []Peer, all int, flush bool) (failed []Peer) {
+func (r *Recorder) pullAll(ctx context.Context, peers []Peer, all int, flush flushScope) (failed []Peer) {
 	errs := make([]error, len(peers))
 	var pulls sync.WaitGroup
 	for i, peer := range peers {
@@ -148,24 +158,41 @@ func (r *Recorder) follow(ctx context.Context) {
 	peers := r.cfg.Peers()
 	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.Node, b.Node) })
 	r.round++
-	r.pullAll(ctx, peers, r.round%max(len(peers), 1), false)
+	r.pullAll(ctx, peers, r.round%max(len(peers), 1), flushNothing)
 }
 
-// sync makes the file current for a query, and returns the peers whose latest records it lacks. Concurrent queries share a sync.
-func (r *Recorder) sync(ctx context.Context) (silent []Peer) {
-	asked := time.Now()
-	r.syncing.Lock()
-	defer r.syncing.Unlock()
-	if r.syncedAt.After(asked) {
-		return r.silent
+// read makes the file current, and calls f with the peers whose latest records it lacks. The queries of one app run one at a
+// time, so an app takes at most one processor.
+func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f func(t tx, failed []Peer) error) error {
+	failed := r.sync(ctx, scope)
+	reader, _ := r.readers.LoadOrStore(app, &sync.Mutex{})
+	reader.(*sync.Mutex).Lock()
+	defer reader.(*sync.Mutex).Unlock()
+	if err := ctx.Err(); err != nil {
+		return admin.Unavailable.Errorf("read usage: %v", err)
 	}
-	time.Sleep(time.Until(r.syncedAt.Add(minSyncInterval)))
-	r.syncedAt = time.Now()
-	r.report(r.flush(flushTotals))
+	return r.store.view(func(t tx) error { return f(t, failed) })
+}
+
+// sync writes and copies the latest records. Concurrent queries share a sync, and all syncs write for a small share of the time.
+func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
+	s, asked := &r.eventSyncs, time.Now()
+	if scope != flushEvents {
+		s = &r.totalSyncs
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.startedAt.After(asked) {
+		return s.failed
+	}
+	time.Sleep(time.Until(s.nextAt))
+	s.startedAt = time.Now()
+	r.report(r.flush(scope))
+	s.nextAt = s.startedAt.Add(min(max(minSyncInterval, 5*time.Since(s.startedAt)), flushInterval))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pullTimeout)
 	defer cancel()
-	r.silent = r.pullAll(ctx, r.cfg.Peers(), -1, true)
-	return r.silent
+	s.failed = r.pullAll(ctx, r.cfg.Peers(), -1, scope)
+	return s.failed
 }
 
 // handOver asks the peers to copy this node's records now. It returns when one of them has the records.
