@@ -82,6 +82,7 @@ func Decode(r *http.Request, v any) error {
 func (s *Server) endpointHandler(endpoint Endpoint) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		result, err := endpoint(r)
+		table, hasCSV := result.(csvResult)
 		switch created, isCreated := result.(Created); {
 		case err != nil:
 			s.writeError(w, r, err)
@@ -89,6 +90,8 @@ func (s *Server) endpointHandler(endpoint Endpoint) http.HandlerFunc {
 			w.WriteHeader(http.StatusNoContent)
 		case isCreated:
 			writeJSON(w, http.StatusCreated, created.Result)
+		case hasCSV:
+			s.writeCSVOrJSON(w, r, table)
 		default:
 			writeJSON(w, http.StatusOK, result)
 		}

@@ -18,6 +18,10 @@ func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 		s.forwardableMux.ServeHTTP(w, r)
 		return
 	}
+	if wantsCSV(r) { // a forwarded response has no headers
+		s.writeError(w, r, BadRequest.Errorf("a request for CSV cannot be forwarded; remove the 'node' parameter"))
+		return
+	}
 	query.Del("node")
 	path := r.URL.EscapedPath()
 	if len(query) > 0 {

@@ -1,0 +1,153 @@
+package admin
+
+import (
+	"encoding/csv"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+)
+
+// csvResult is the result of an endpoint that also responds in CSV.
+type csvResult interface {
+	WriteCSV(w io.Writer, withHeader bool) error
+	// describeCSV sets the response headers for the fields that have no column, and returns the start of the file name.
+	describeCSV(http.Header) string
+}
+
+// wantsCSV reports whether r has ?format=csv, or has no format and lists text/csv first in its Accept header.
+func wantsCSV(r *http.Request) bool {
+	if format := r.URL.Query().Get("format"); format != "" {
+		return format == "csv"
+	}
+	return strings.HasPrefix(strings.ToLower(r.Header.Get("Accept")), "text/csv")
+}
+
+func (s *Server) writeCSVOrJSON(w http.ResponseWriter, r *http.Request, result csvResult) {
+	switch format := r.URL.Query().Get("format"); {
+	case wantsCSV(r):
+		name := fmt.Sprintf("trunkline-%s-%s.csv", result.describeCSV(w.Header()), time.Now().UTC().Format("20060102-150405"))
+		w.Header().Set("Content-Type", "text/csv; charset=utf-8")
+		w.Header().Set("Content-Disposition", `attachment; filename="`+name+`"`)
+		_ = result.WriteCSV(w, true) // the status is already sent, so an error cannot be reported
+	case format == "" || format == "json":
+		writeJSON(w, http.StatusOK, result)
+	default:
+		s.writeError(w, r, BadRequest.Errorf("invalid format %.64q; use json or csv", format))
+	}
+}
+
+// formulaStart matches the start of a formula. Some spreadsheets also begin a cell after a semicolon, even between quotes.
+var formulaStart = regexp.MustCompile(`(^|;)([\pZ"]*[-=+@＝＋－＠])`)
+
+// safeCell keeps untrusted text from running as a formula in a spreadsheet, or as a control sequence in a terminal.
+func safeCell(text string) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) {
+			return unicode.ReplacementChar
+		}
+		return r
+	}, text)
+	return formulaStart.ReplaceAllString(text, "$1'$2")
+}
+
+func numberCell(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// omitZero returns an empty cell for a number that the JSON omits.
+func omitZero[T uint64 | float64](v T) string {
+	if v == 0 {
+		return ""
+	}
+	return numberCell(float64(v))
+}
+
+// Title names a series, as in "rtt p99 quic".
+func (s Series) Title() string { return strings.TrimSpace(s.Metric + " " + s.Stat + " " + s.Label) }
+
+// SilentAt returns the sorted names of the nodes whose share is missing from the values at u.Times[i].
+func (u Usage) SilentAt(i int) (nodes []string) {
+	start := u.Times[i]
+	end := start.Add(map[string]time.Duration{StepMinute: time.Minute, StepHour: time.Hour, StepDay: 24 * time.Hour}[u.Step])
+	for _, s := range u.Silent {
+		if s.From.Before(end) && s.To.After(start) {
+			nodes = append(nodes, s.NodeID)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func (Usage) describeCSV(http.Header) string { return "usage" }
+
+// WriteCSV writes one row per step and one column per series. An unknown value is an empty cell.
+func (u Usage) WriteCSV(w io.Writer, withHeader bool) error {
+	var rows [][]string
+	if withHeader {
+		header := []string{"time"}
+		for _, s := range u.Series {
+			header = append(header, safeCell(s.Title()+" ("+s.Unit+")"))
+		}
+		rows = append(rows, append(header, "silentNodes"))
+	}
+	for i, t := range u.Times {
+		row := make([]string, 1+len(u.Series))
+		row[0] = t.UTC().Format(time.RFC3339)
+		for j, s := range u.Series {
+			if v := s.Values[i]; v != nil {
+				row[1+j] = numberCell(*v)
+			}
+		}
+		rows = append(rows, append(row, safeCell(strings.Join(u.SilentAt(i), " "))))
+	}
+	return csv.NewWriter(w).WriteAll(rows)
+}
+
+func (l EventList) describeCSV(h http.Header) string {
+	missing := 0
+	for _, day := range l.Missing {
+		missing += day.MissingUsers
+	}
+	h.Set("Trunkline-Cursor", l.Cursor)
+	h.Set("Trunkline-More", strconv.FormatBool(l.More))
+	h.Set("Trunkline-Missing-Users", strconv.Itoa(missing))
+	for _, s := range l.Silent {
+		h.Add("Trunkline-Silent", s.NodeID)
+	}
+	return "events"
+}
+
+// eventColumns holds the JSON names of the fields of Event, in the order of [Event.cells].
+var eventColumns = []string{
+	"time", "kind", "appId", "text", "user", "name", "sessionId", "client", "transport",
+	"room", "roomName", "epoch", "backend", "previousBackend", "cause", "nodeId", "region", "code", "reason", "fault",
+	"rttMillis", "lossPercent", "joinMillis", "waitedMillis",
+}
+
+func (e Event) cells() []string {
+	cells := []string{
+		e.Time.UTC().Format("2006-01-02T15:04:05.000Z"), e.Kind, e.App, e.Text, e.User, e.Name, e.SessionID, e.Client, e.Transport,
+		e.Room, e.RoomName, omitZero(e.Epoch), e.Backend, e.Previous, string(e.Cause), e.NodeID, e.Region, omitZero(e.Code), e.Reason, e.Fault,
+		omitZero(e.RTTMillis), omitZero(e.LossPercent), omitZero(e.JoinMillis), omitZero(e.WaitedMillis),
+	}
+	for i, cell := range cells {
+		cells[i] = safeCell(cell)
+	}
+	return cells
+}
+
+// WriteCSV writes one row per event.
+func (l EventList) WriteCSV(w io.Writer, withHeader bool) error {
+	var rows [][]string
+	if withHeader {
+		rows = append(rows, eventColumns)
+	}
+	for _, e := range l.Events {
+		rows = append(rows, e.cells())
+	}
+	return csv.NewWriter(w).WriteAll(rows)
+}
