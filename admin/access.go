@@ -19,8 +19,9 @@ var (
 type Caller struct {
 	App      string // ID of the only app that the caller may access; empty for an operator
 	LoggedIn bool   // whether a login cookie authenticated the request
+	ReadOnly bool   // whether a share link grants the access
 
-	fingerprint string // of the app secret that grants the access
+	fingerprint string // of the app secret that grants the access, or the ID of the share link
 }
 
 type callerKey struct{}
@@ -80,8 +81,14 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	if caller, ok := s.callerBySecret(bearer); ok {
 		return caller, nil
 	}
+	if caller, _, ok := s.callerByShare(string(bearer)); ok {
+		return caller, nil
+	}
 	if caller, ok := s.callerByCookie(r); ok {
 		return caller, nil
+	}
+	if strings.Contains(string(bearer), "."+sharePrefix) {
+		return Caller{}, errShareEnded
 	}
 	if token == "" {
 		return Caller{}, nil // the server listens only on loopback
@@ -109,6 +116,8 @@ func (s *Server) callerByFingerprint(fingerprint wire.AppID) (Caller, bool) {
 func (s *Server) checkRoute(caller Caller, route string) error {
 	isRead := strings.HasPrefix(route, "GET ") && s.cfg.Endpoints[route] != nil
 	switch {
+	case caller.ReadOnly && route != routeLive && !(isRead && slices.Contains(s.cfg.AppRoutes, route)):
+		return forbidden.Errorf("authorize request: a share link can only read its app; use the app's secret or the admin token")
 	case route == routeLive, slices.Contains(s.cfg.AppRoutes, route), route == routeCodes && !caller.LoggedIn:
 		return nil
 	case caller.App != "":

@@ -78,7 +78,7 @@ func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // nginx would otherwise delay the events
 	for err == nil && r.Method != http.MethodHead {
-		if _, err := s.authorize(r); err != nil || writeEvent(w, live) != nil {
+		if again, err := s.authorize(r); err != nil || CallerOf(again) != CallerOf(r) || writeEvent(w, live) != nil {
 			return
 		}
 		live, err = s.cfg.NextLive(r.Context(), app, live.Samples[len(live.Samples)-1].Time)

@@ -25,6 +25,7 @@ type fakeNode struct {
 
 	app        wire.AppID // the only app
 	cookieKeys [][]byte
+	unshared   bool
 
 	peer      *Server // receives the requests that are forwarded to n2
 	forwarded []string
@@ -41,6 +42,7 @@ func (f *fakeNode) config() Config {
 		Checks:      func() []Check { return f.checks },
 		AppBySecret: func(fingerprint wire.AppID) (wire.AppID, bool) { return fingerprint, fingerprint == f.app },
 		CookieKeys:  func() [][]byte { return f.cookieKeys },
+		HasShare:    func(string, string) bool { return !f.unshared },
 		AppRoutes:   []string{"GET /v1/rooms"},
 		Snapshot: func(w io.Writer) error {
 			_, err := io.Copy(w, strings.NewReader(f.snapshot))

@@ -12,6 +12,7 @@ const (
 type Viewer struct {
 	Role       string      `json:"role"`
 	LoggedIn   bool        `json:"loggedIn"` // whether the request had a login cookie, which DELETE /v1/console/login removes
+	ReadOnly   bool        `json:"readOnly"` // whether the viewer came by a share link, and can change nothing
 	NodeID     string      `json:"nodeId"`
 	Apps       []ViewerApp `json:"apps"`
 	ClientURL  string      `json:"clientUrl"`  // the only other origin to which the console may connect
@@ -36,6 +37,7 @@ type LoginCode struct {
 type LoginRequest struct {
 	Code      string `json:"code,omitempty"`
 	AppSecret string `json:"appSecret,omitempty"`
+	Share     string `json:"share,omitempty"` // Share.Token
 }
 
 // Live is the data of one unnamed server-sent event of GET /v1/live?app=. The node sends an event every second.

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"math"
 	"net/http"
 	"slices"
 	"strconv"
@@ -75,31 +76,38 @@ func (s *Server) createLoginCode(r *http.Request) (any, error) {
 }
 
 func (s *Server) serveLogin(w http.ResponseWriter, r *http.Request) {
-	cookie, err := s.logIn(r)
+	cookie, lifetime, err := s.logIn(r)
 	if err != nil {
 		s.writeError(w, r, err)
 		return
 	}
-	writeCookie(w, r, cookie, int(cookieLifetime.Seconds()))
+	writeCookie(w, r, cookie, int(math.Ceil(lifetime.Seconds())))
 }
 
 func serveLogout(w http.ResponseWriter, r *http.Request) { writeCookie(w, r, "", -1) }
 
-func (s *Server) logIn(r *http.Request) (cookie string, err error) {
+func (s *Server) logIn(r *http.Request) (cookie string, lifetime time.Duration, err error) {
 	var req LoginRequest
-	switch err := Decode(r, &req); {
-	case err != nil:
-		return "", err
-	case (req.Code == "") == (req.AppSecret == ""):
-		return "", BadRequest.Errorf("log in: the request needs exactly one credential; set either 'code' or 'appSecret'")
-	case req.Code != "":
-		return s.codes.redeem(req.Code)
+	if err := Decode(r, &req); err != nil {
+		return "", 0, err
 	}
-	caller, ok := s.callerBySecret(wire.Secret(req.AppSecret))
-	if !ok {
-		return "", unauthorized.Errorf("log in: no app has this secret; use the secret with which the app's backends connect")
+	switch req {
+	case LoginRequest{}:
+	case LoginRequest{Code: req.Code}:
+		cookie, err = s.codes.redeem(req.Code)
+		return cookie, cookieLifetime, err
+	case LoginRequest{AppSecret: req.AppSecret}:
+		if caller, ok := s.callerBySecret(wire.Secret(req.AppSecret)); ok {
+			return s.newCookie(caller), cookieLifetime, nil
+		}
+		return "", 0, unauthorized.Errorf("log in: no app has this secret; use the secret with which the app's backends connect")
+	case LoginRequest{Share: req.Share}:
+		if _, expires, ok := s.callerByShare(req.Share); ok {
+			return req.Share, time.Until(expires), nil // the token is the cookie, so both end together
+		}
+		return "", 0, errShareEnded
 	}
-	return s.newCookie(caller), nil
+	return "", 0, BadRequest.Errorf("log in: the request needs exactly one credential; set 'code', 'appSecret' or 'share'")
 }
 
 func writeCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
@@ -129,18 +137,24 @@ func (s *Server) callerByCookie(r *http.Request) (caller Caller, ok bool) {
 	if err != nil {
 		return Caller{}, false
 	}
-	fields := strings.SplitN(cookie.Value, ".", 4)
+	caller, _, ok = s.verifyCookie(cookie.Value)
+	caller.LoggedIn = true
+	return caller, ok
+}
+
+func (s *Server) verifyCookie(value string) (caller Caller, expires time.Time, ok bool) {
+	fields := strings.SplitN(value, ".", 4)
 	expiry, err := strconv.ParseInt(fields[0], 10, 64)
 	if err != nil || len(fields) != 4 || time.Now().Unix() >= expiry {
-		return Caller{}, false
+		return Caller{}, expires, false
 	}
-	if fingerprint, err := wire.ParseAppID(fields[2]); err == nil {
-		if caller, ok = s.callerByFingerprint(fingerprint); !ok {
-			return Caller{}, false
-		}
+	ok = true
+	if id, isShare := strings.CutPrefix(fields[2], sharePrefix); isShare {
+		caller, ok = Caller{App: fields[1], ReadOnly: true, fingerprint: fields[2]}, s.cfg.HasShare(fields[1], id)
+	} else if fingerprint, err := wire.ParseAppID(fields[2]); err == nil {
+		caller, ok = s.callerByFingerprint(fingerprint)
 	}
-	caller.LoggedIn = true
-	return caller, slices.ContainsFunc(s.cfg.CookieKeys(), func(key []byte) bool {
-		return hmac.Equal([]byte(cookie.Value), []byte(s.signCookie(key, caller, expiry)))
+	return caller, time.Unix(expiry, 0), ok && slices.ContainsFunc(s.cfg.CookieKeys(), func(key []byte) bool {
+		return hmac.Equal([]byte(value), []byte(s.signCookie(key, caller, expiry)))
 	})
 }

@@ -113,6 +113,7 @@ func TestAlteredCookieIsRejected(t *testing.T) {
 func FuzzCookie(f *testing.F) {
 	s := newConsoleServer(f, newFakeNode())
 	f.Add("99999999999...")
+	f.Add("99999999999..share-1.00")
 	f.Add(fmt.Sprintf("99999999999.%s.%[1]s.00", wire.AppIDOf(appSecret)))
 	f.Fuzz(func(t *testing.T, value string) {
 		if w := serveRequest(s, "GET", "/v1/rooms", "Cookie", cookieName+"="+value); w.Code != http.StatusUnauthorized {
@@ -149,18 +150,26 @@ func TestStreamEndsWithItsLogin(t *testing.T) {
 		}
 		return Live{Samples: make([]Sample, 1)}, nil
 	}
+	if events := countStreamEvents(t, s, appSecret); events != 2 {
+		t.Errorf("%d events, want 2", events)
+	}
+}
+
+// countStreamEvents reads a live stream to its end.
+func countStreamEvents(t *testing.T, s *Server, bearer string) int {
 	server := httptest.NewServer(s)
 	defer server.Close()
-	client, _ := NewClient(server.URL, appSecret, server.Client().Transport)
+	client, _ := NewClient(server.URL, wire.Secret(bearer), server.Client().Transport)
 	resp, err := client.send(t.Context(), "GET", "/v1/live", nil, nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
-	if events := strings.Count(string(body), "data: "); err != nil || events != 2 {
-		t.Errorf("%d events, error %v; want 2 events", events, err)
+	if err != nil {
+		t.Fatal(err)
 	}
+	return strings.Count(string(body), "data: ")
 }
 
 func TestAppsCannotUseUpStreamsOrCodes(t *testing.T) {

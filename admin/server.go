@@ -61,6 +61,8 @@ type Config struct {
 	AppRoutes []string
 	// AppBySecret returns the app that has a secret with the given SHA-256 fingerprint.
 	AppBySecret func(fingerprint wire.AppID) (app wire.AppID, ok bool)
+	// HasShare reports whether the app has a share link with the ID that was passed to [Server.SignShare].
+	HasShare func(app, id string) bool
 	// CookieKeys returns the keys of login cookies. The first key signs, and all keys verify.
 	CookieKeys func() [][]byte
 	// ConsoleFiles holds the console's files by name. The server serves them without authentication.

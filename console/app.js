@@ -33,10 +33,10 @@ function navigate() {
 }
 
 async function handleHash() {
-  const code = /^#once=(.+)/.exec(location.hash)?.[1];
+  const [, kind, code] = /^#(once|share)=(.+)/.exec(location.hash) ?? [];
   if (code) history.replaceState(null, "", location.pathname);
   navigate();
-  if (code) await logIn({ code });
+  if (code) await logIn(kind === "share" ? { share: code } : { code });
   if (!state.viewer) restartStream();
 }
 
@@ -53,9 +53,12 @@ async function enter(entered) {
   }
 }
 
+const canOpen = ([name]) => name !== "play" || !state.viewer.readOnly;
+
 function content() {
   if (state.needsLogin) return loginForm();
   if (!state.live?.samples.length) return h("section.muted", `Connecting to ${location.host}…`);
+  if (!canOpen([route.name])) return h("section.muted", "A share link cannot use the playground. Log in with the app's secret.");
   if (!route.started) enter(route);
   if (route.data instanceof Error) return h("section.bad", route.data.message);
   if (route.page.load && !route.data) return h("section.muted", "Loading…");
@@ -72,7 +75,7 @@ function clusterHealth() {
 }
 
 function appSelector({ role, apps }) {
-  if (role === "app") return apps.map(({ appId }) => h("span.muted", `App ${appName(appId)}`));
+  if (role === "app") return apps.map(({ appId }) => h("span.muted", `App ${appName(appId)}`, state.viewer.readOnly && ", read-only"));
   function onchange({ target }) {
     update({ app: target.value, live: undefined });
     location.hash = route.name === "room" ? "rooms" : route.name;
@@ -93,7 +96,7 @@ function draw() {
   render(document.body,
     h("header.row",
       h("b", "Trunkline"),
-      viewer && [h("nav", Object.entries(MENU).map(menuLink)), appSelector(viewer)],
+      viewer && [h("nav", Object.entries(MENU).filter(canOpen).map(menuLink)), appSelector(viewer)],
       live && clusterHealth(),
       viewer?.loggedIn && h("button.compact", { onclick: logOut }, "Log out")),
     alert && h("div.alert.row.bad", { role: "alert" },

@@ -1,4 +1,4 @@
-// The login exchanges a one-time code or an app's secret for a cookie. The page stores neither credential.
+// The login exchanges a one-time code, a share link's token or an app's secret for a cookie. The page stores none of them.
 
 import { h } from "./dom.js";
 import { request, runAction, update } from "./state.js";

@@ -12,7 +12,6 @@ const COLUMNS = {
   Transport: ({ transport }) => transport,
   "Round trip": ({ rttMillis }) => formatRoundTrip(rttMillis),
   Joined: ({ joinedAt }) => timestamp(joinedAt),
-  Action: disconnectButton,
 };
 
 const roomPath = (room) => `rooms/${encodeURIComponent(room)}`;
@@ -24,6 +23,7 @@ export function view(parameters, list) {
   const placement = state.live.rooms.find((other) => other.room === room && other.appId === app);
   const name = list.sessions.find(({ roomName }) => roomName)?.roomName ?? room;
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
+  const { readOnly } = state.viewer;
   async function closeRoom() {
     const { unresponsiveNodes } = await request("DELETE", withQuery(roomPath(room), { app }));
     if (unresponsiveNodes) throw new Error(`close room: no response from ${unresponsiveNodes.join(", ")}; check the nodes and retry`);
@@ -32,13 +32,13 @@ export function view(parameters, list) {
   return h("section",
     h("div.row",
       h("h1.grow", `Room ${name}`),
-      confirmedButton("Close this room", `Close ${name} and disconnect its players?`, closeRoom)),
+      !readOnly && confirmedButton("Close this room", `Close ${name} and disconnect its players?`, closeRoom)),
     h("p.muted",
       count(list.total, "player"),
       placement?.nodeId && `, on backend ${placement.backendName} at ${placement.nodeId}`,
-      " · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground"),
+      !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
       " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
-    table(list.sessions, COLUMNS, "Nobody is in this room."),
+    table(list.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
     omissions(list.sessions.length, list, `trunkline sessions ${room}`));
 }
 

@@ -64,6 +64,10 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
 
+		// These handlers are in admin_shares.go.
+		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
+		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
+
 		// These handlers are in admin_bans.go.
 		"GET /v1/apps/{app}/bans":    n.withApp(n.listBans),
 		"POST /v1/apps/{app}/bans":   n.withApp(n.banUser),
@@ -110,7 +114,7 @@ func (n *node) initAdmin() (err error) {
 	n.admin, err = admin.New(admin.Config{
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
 		Endpoints: n.adminEndpoints(), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
-		AppRoutes: appRoutes, AppBySecret: n.appBySecret, CookieKeys: n.cluster.Secrets().CookieKeys,
+		AppRoutes: appRoutes, AppBySecret: n.appBySecret, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
 		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
 	})
 	return err

@@ -147,6 +147,9 @@ func (n *node) setApp(r *http.Request, id wire.AppID) (any, error) {
 }
 
 func (n *node) deleteApp(r *http.Request, id wire.AppID) (any, error) {
+	if _, err := n.unshareApp(r, id); err != nil { // a later app with the same ID must not inherit the links
+		return nil, err
+	}
 	if err := n.cluster.DeleteApp(r.Context(), id); err != nil {
 		return nil, appChangeError(err)
 	}

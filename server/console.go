@@ -63,7 +63,7 @@ func (n *node) getViewer(r *http.Request) (any, error) {
 	}
 	caller := admin.CallerOf(r)
 	viewer := admin.Viewer{
-		Role: admin.RoleApp, LoggedIn: caller.LoggedIn, NodeID: n.cfg.NodeID, Apps: []admin.ViewerApp{},
+		Role: admin.RoleApp, LoggedIn: caller.LoggedIn, ReadOnly: caller.ReadOnly, NodeID: n.cfg.NodeID, Apps: []admin.ViewerApp{},
 		ClientURL: n.playgroundURL(r), Dev: n.dev != nil,
 	}
 	if caller.App == "" {

@@ -26,9 +26,11 @@ type appsCommand struct {
 		Add    secretAddCommand    `cmd:"" help:"Add a secret to an app. Existing secrets stay valid."`
 		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint."`
 	} `cmd:"" help:"Rotate an app's secrets."`
-	Webhook webhookCommand   `cmd:"" help:"Send an app's events to an HTTP receiver."`
-	Key     appKeyCommand    `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
-	Delete  appDeleteCommand `cmd:"" help:"Delete an app, its secrets, its webhook and its rooms."`
+	Webhook webhookCommand    `cmd:"" help:"Send an app's events to an HTTP receiver."`
+	Key     appKeyCommand     `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
+	Share   appShareCommand   `cmd:"" help:"Print a link that lets a team read one app in the console, for a limited time."`
+	Unshare appUnshareCommand `cmd:"" help:"End all share links of an app."`
+	Delete  appDeleteCommand  `cmd:"" help:"Delete an app with its secrets, rooms, usage and webhook."`
 }
 
 type secretFlags struct {

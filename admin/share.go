@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// MaxShareDuration is the longest lifetime of a share link.
+const MaxShareDuration = 90 * 24 * time.Hour
+
+// sharePrefix distinguishes a link's ID from the fingerprint of a secret, which has the same place in a cookie.
+const sharePrefix = "share-"
+
+var errShareEnded = unauthorized.Errorf("the share link is invalid, has expired or was ended; ask the operator for a new link")
+
+// ShareRequest is the body of POST /v1/apps/{app}/shares.
+type ShareRequest struct {
+	DurationSeconds int64 `json:"durationSeconds"`
+}
+
+// Share is the response to POST /v1/apps/{app}/shares. The console reads the token from its URL: /#share=TOKEN.
+type Share struct {
+	Token   string    `json:"token"` // also valid as a bearer token
+	App     string    `json:"appId"`
+	Expires time.Time `json:"expires"`
+}
+
+// EndedShares is the response to DELETE /v1/apps/{app}/shares.
+type EndedShares struct {
+	Ended int `json:"endedLinks"`
+}
+
+// SignShare returns a token for reading one app. The token is valid while [Config.HasShare] accepts id, which must contain no dot.
+func (s *Server) SignShare(app, id string, expires time.Time) Share {
+	token := s.signCookie(s.cfg.CookieKeys()[0], Caller{App: app, fingerprint: sharePrefix + id}, expires.Unix())
+	return Share{Token: token, App: app, Expires: expires}
+}
+
+// callerByShare rejects the cookies of other logins, which would gain rights as bearer tokens.
+func (s *Server) callerByShare(token string) (caller Caller, expires time.Time, ok bool) {
+	caller, expires, ok = s.verifyCookie(token)
+	return caller, expires, ok && caller.ReadOnly
+}
+
+func sharesPath(app string) string { return "/v1/apps/" + url.PathEscape(app) + "/shares" }
+
+// ShareApp creates a token that lets its holders read one app.
+func (c *Client) ShareApp(ctx context.Context, app string, req ShareRequest) (s Share, err error) {
+	return s, c.do(ctx, http.MethodPost, sharesPath(app), nil, req, &s)
+}
+
+// UnshareApp ends all share links of an app.
+func (c *Client) UnshareApp(ctx context.Context, app string) (e EndedShares, err error) {
+	return e, c.do(ctx, http.MethodDelete, sharesPath(app), nil, nil, &e)
+}
+
+// ShareURL returns the console's URL with the token in the fragment, like [Client.LoginURL].
+func (c *Client) ShareURL(share Share) string {
+	return strings.TrimSuffix(c.base.String(), "/") + "/#share=" + share.Token
+}
+
+// Viewer returns the caller's role and apps.
+func (c *Client) Viewer(ctx context.Context) (v Viewer, err error) {
+	return v, c.do(ctx, http.MethodGet, "/v1/viewer", nil, nil, &v)
+}

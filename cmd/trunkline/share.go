@@ -1,0 +1,57 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+type appShareCommand struct {
+	adminFlags
+	outputFlags
+	appArg
+	For server.Duration `help:"Lifetime of the link, at most 90d." default:"7d" placeholder:"TIME"`
+}
+
+type shareLink struct {
+	URL string `json:"url"`
+	admin.Share
+}
+
+func (c *appShareCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	share, err := client.ShareApp(ctx, app, admin.ShareRequest{DurationSeconds: int64(c.For.Duration() / time.Second)})
+	if err != nil {
+		return err
+	}
+	link := shareLink{client.ShareURL(share), share}
+	if !c.JSON {
+		writeRow(w.stderr, fmt.Sprintf("Anyone with this link can read the app until %s. To end it earlier, run 'trunkline apps unshare %s'.",
+			share.Expires.Format(time.RFC3339), shortID(app)))
+		if client.Host() == "localhost" || net.ParseIP(client.Host()).IsLoopback() {
+			writeRow(w.stderr, "For other machines, replace the link's host with the admin address of any node.")
+		}
+	}
+	if viewer, err := client.WithToken("").Viewer(ctx); err == nil && viewer.Role == admin.RoleOperator {
+		writeRow(w.stderr, "warning: the node has no admin token, so its admin port shows everything without a link; start it with --admin-token-file")
+	}
+	return c.print(w, link, func(t io.Writer) { writeRow(t, link.URL) })
+}
+
+type appUnshareCommand struct {
+	adminFlags
+	outputFlags
+	appArg
+}
+
+func (c *appUnshareCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	result, err := client.UnshareApp(ctx, app)
+	if err != nil {
+		return err
+	}
+	return c.print(w, result, func(t io.Writer) { writeRow(t, fmt.Sprint("ended links: ", result.Ended)) })
+}

@@ -1,0 +1,82 @@
+package server
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"path"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Each share link has an empty record, named shares/APP/EXPIRY-RANDOM. Deleting the record ends the link.
+const (
+	shareRecords = "shares"
+	maxShares    = 256 // leaves most of placement.MaxRecords to certificates and invites
+)
+
+func (n *node) hasShare(app, id string) bool {
+	_, ok := n.cluster.Table().Record(shareRecords + "/" + app + "/" + id)
+	return ok
+}
+
+func shareHasExpired(record string) bool {
+	var expiry int64
+	_, _ = fmt.Sscanf(path.Base(record), "%d-", &expiry) // a malformed name counts as expired
+	return time.Now().Unix() >= expiry
+}
+
+func (n *node) shareApp(r *http.Request, app wire.AppID) (any, error) {
+	var req admin.ShareRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	if req.DurationSeconds < 1 || req.DurationSeconds > int64(admin.MaxShareDuration/time.Second) {
+		return nil, admin.BadRequest.Errorf("share app: invalid duration of %d seconds; set --for or durationSeconds to between 1s and %s",
+			req.DurationSeconds, Duration(admin.MaxShareDuration))
+	}
+	if _, ok := n.cluster.Table().App(app); !ok {
+		return nil, apiError(placement.ErrNoApp)
+	}
+	if err := n.makeRoomForShare(r.Context()); err != nil {
+		return nil, err
+	}
+	expires := time.Unix(time.Now().Unix()+1+req.DurationSeconds, 0).UTC() // rounded up
+	id := fmt.Sprintf("%d-%s", expires.Unix(), rand.Text()[:8])
+	if err := n.cluster.PutRecord(r.Context(), path.Join(shareRecords, app.String(), id), nil); err != nil {
+		return nil, apiError(err)
+	}
+	n.log.Info("an operator created a share link", "app", app.String(), "expires", expires)
+	return admin.Created{Result: n.admin.SignShare(app.String(), id, expires)}, nil
+}
+
+// makeRoomForShare deletes the records of expired links, and fails if the remaining links have reached their limit.
+func (n *node) makeRoomForShare(ctx context.Context) error {
+	active := 0
+	for _, record := range n.cluster.Records(shareRecords) {
+		if !shareHasExpired(record) {
+			active++
+		} else if err := n.cluster.DeleteRecords(ctx, record); err != nil {
+			return apiError(err)
+		}
+	}
+	if active >= maxShares {
+		return admin.Refused.Errorf("share app: the cluster already has %d links; end some with 'trunkline apps unshare'", active)
+	}
+	return nil
+}
+
+func (n *node) unshareApp(r *http.Request, app wire.AppID) (any, error) {
+	var result admin.EndedShares
+	root := path.Join(shareRecords, app.String())
+	for _, record := range n.cluster.Records(root) {
+		if !shareHasExpired(record) {
+			result.Ended++
+		}
+	}
+	return result, apiError(n.cluster.DeleteRecords(r.Context(), root))
+}
