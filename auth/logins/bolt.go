@@ -256,7 +256,9 @@ func (b *boltStorage) appsWithUser(id string) (apps [][32]byte) {
 		prefix := ownerKey(id, nil)
 		c := tx.Bucket(bucketOwners).Cursor()
 		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix) && len(apps) < 2; k, _ = c.Next() {
-			if app := k[len(prefix):]; len(app) == 32 {
+			app := k[len(prefix):]
+			name := append(bytes.Clone(app), id...)
+			if p, _ := decodeValue(name, tx.Bucket(bucketLogins).Get(name)); len(app) == 32 && !p.deleted() {
 				apps = append(apps, [32]byte(app))
 			}
 		}

@@ -83,13 +83,13 @@ func (m *memoryStorage) write(records []record) (changed int, err error) {
 }
 
 // shouldOverwrite reports whether r should replace old. If only the login time differs, the record is rewritten at most once
-// a day, to save writes.
+// a day, to save writes. A tombstone is always rewritten, to cover the logins since the previous one.
 func shouldOverwrite(old, r *record) bool {
 	if !r.newerThan(old) {
 		return false
 	}
 	same := old.kind == r.kind && old.name == r.name
-	return !same || time.Duration(r.lastSeen-old.lastSeen)*time.Millisecond >= lastSeenInterval
+	return !same || r.deleted() || time.Duration(r.lastSeen-old.lastSeen)*time.Millisecond >= lastSeenInterval
 }
 
 func (m *memoryStorage) remove(e *list.Element) {
@@ -116,8 +116,13 @@ func (m *memoryStorage) get(k key) (record, bool) {
 func (m *memoryStorage) appsWithUser(id string) [][32]byte {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	apps := m.byID[id]
-	return slices.Clone(apps[:min(2, len(apps))])
+	var apps [][32]byte
+	for _, app := range m.byID[id] {
+		if len(apps) < 2 && !m.byKey[key{app, id}].Value.(*sequencedRecord).deleted() {
+			apps = append(apps, app)
+		}
+	}
+	return apps
 }
 
 func (m *memoryStorage) changesSince(seq uint64, max int) ([]record, uint64, error) {

@@ -1,7 +1,7 @@
 // Package logins stores the type, ID, name and last login time of each app's users. Anonymous users are never stored.
 //
 // Identities are queued and written in batches. Lookups also find queued identities. An identity expires after [Config.Retention]. Each
-// node's store copies the identities of the other nodes, and keeps the newest record for each user.
+// node's store copies the identities of the other nodes, and keeps the newest record for each user. A deletion is such a record.
 //
 // The store rejects invalid IDs and corrupt batches. Its file must not be a symbolic link or be readable by other users.
 //
@@ -74,8 +74,8 @@ type storage interface {
 	// write merges the records, keeping the newer record for each key. It returns the number of changed records.
 	write(records []record) (changed int, err error)
 	get(k key) (record, bool)
-	// appsWithUser returns the apps that have a user with this ID. It stops at two, which is enough to detect an ambiguous
-	// ID.
+	// appsWithUser returns the apps that have a user with this ID, and ignores tombstones. It stops at two, which is
+	// enough to detect an ambiguous ID.
 	appsWithUser(id string) [][32]byte
 	// changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
 	changesSince(seq uint64, max int) ([]record, uint64, error)
@@ -167,14 +167,20 @@ func keyOf(app, id string) (key, bool) {
 
 // Get returns the identity of an app's user. It returns false if the user is unknown or the identity has expired.
 func (s *Store) Get(app, id string) (auth.Identity, bool) {
-	k, ok := keyOf(app, id)
-	if !ok {
-		return auth.Identity{}, false
-	}
-	return s.lookup(k)
+	identity, _, ok := s.LastLogin(app, id)
+	return identity, ok
 }
 
-func (s *Store) lookup(k key) (auth.Identity, bool) {
+func (s *Store) lookup(k key) (record, bool) {
+	r, ok := s.newest(k)
+	if !ok || r.deleted() || r.lastSeen < s.retentionCutoff() {
+		return record{}, false
+	}
+	return r, true
+}
+
+// newest returns the queued or stored record, even if it has expired or is a tombstone.
+func (s *Store) newest(k key) (record, bool) {
 	s.mu.Lock()
 	r, ok := s.queued.records[k]
 	if !ok {
@@ -185,10 +191,7 @@ func (s *Store) lookup(k key) (auth.Identity, bool) {
 	if !ok && !closed {
 		r, ok = s.storage.get(k)
 	}
-	if !ok || r.lastSeen < s.retentionCutoff() {
-		return auth.Identity{}, false
-	}
-	return r.identity(), true
+	return r, ok
 }
 
 // Find looks up a user ID across all apps. It returns false unless exactly one app has that user.
@@ -212,7 +215,8 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 			return auth.Identity{}, false
 		}
 	}
-	return s.lookup(key{app: owners[0], id: id})
+	r, ok := s.lookup(key{app: owners[0], id: id})
+	return r.identity(), ok
 }
 
 // retentionCutoff returns the oldest last-seen time that is still retained, in Unix milliseconds.
