@@ -36,6 +36,7 @@ func TestConsole(t *testing.T) {
 	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
 	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
 	t.Run("login and restart", func(t *testing.T) { testLoginAndRestart(t, browser) })
+	t.Run("share link", func(t *testing.T) { testShareLink(t, browser) })
 }
 
 func testRoomAndDisconnects(t *testing.T, browser *harness.Browser, node *harness.Node) {
