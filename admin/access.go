@@ -12,7 +12,6 @@ import (
 var (
 	unauthorized = Code{http.StatusUnauthorized, "unauthorized"}
 	forbidden    = Code{http.StatusForbidden, "forbidden"}
-	tooMany      = Code{http.StatusTooManyRequests, "too_many"}
 )
 
 // Caller identifies the sender of a request. The zero value is an operator.

@@ -113,7 +113,7 @@ func (c *streamCounts) acquire(app string) error {
 		full = c.byApp[app] >= maxStreamsPerApp || c.total-c.byApp[""] >= maxAppStreams
 	}
 	if full {
-		return tooMany.Errorf("open live stream: too many consoles are open on this node; close a window or use another node")
+		return TooMany.Errorf("open live stream: too many consoles are open on this node; close a window or use another node")
 	}
 	if c.byApp == nil {
 		c.byApp = make(map[string]int)

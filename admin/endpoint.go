@@ -28,6 +28,7 @@ var (
 	Refused     = Code{http.StatusBadRequest, "refused"}     // the request is well-formed but not allowed
 	NotFound    = Code{http.StatusNotFound, "not_found"}
 	Exists      = Code{http.StatusConflict, "exists"}
+	TooMany     = Code{http.StatusTooManyRequests, "too_many"}
 	NotYet      = Code{http.StatusConflict, "not_yet"}               // the request depends on an earlier step that has not finished
 	Unreachable = Code{http.StatusBadGateway, "unreachable"}         // the target node does not respond
 	Unavailable = Code{http.StatusServiceUnavailable, "unavailable"} // a retry may succeed

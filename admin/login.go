@@ -47,7 +47,7 @@ func (c *loginCodes) issue(app, cookie string) (LoginCode, error) {
 		}
 	}
 	if unused >= maxCodesPerApp {
-		return LoginCode{}, tooMany.Errorf("create login code: %d earlier codes are unused; retry in a minute", unused)
+		return LoginCode{}, TooMany.Errorf("create login code: %d earlier codes are unused; retry in a minute", unused)
 	}
 	if c.byHash == nil {
 		c.byHash = make(map[[sha256.Size]byte]pendingLogin)

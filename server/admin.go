@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -68,6 +69,10 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
 		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
 
+		// These handlers are in admin_users.go.
+		"GET /v1/apps/{app}/users":    n.withUser(n.getUser),
+		"DELETE /v1/apps/{app}/users": n.withUser(n.deleteUser),
+
 		// These handlers are in admin_bans.go.
 		"GET /v1/apps/{app}/bans":    n.withApp(n.listBans),
 		"POST /v1/apps/{app}/bans":   n.withApp(n.banUser),
@@ -110,6 +115,7 @@ func (n *node) initAdmin() (err error) {
 	if err != nil {
 		return err
 	}
+	n.userDeletions = ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst)
 	n.live = live.NewHub(n.observe)
 	n.admin, err = admin.New(admin.Config{
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,

@@ -34,6 +34,8 @@ var appRoutes = []string{
 	"GET /v1/apps/{app}/bans",
 	"POST /v1/apps/{app}/bans",
 	"DELETE /v1/apps/{app}/bans",
+	"GET /v1/apps/{app}/users",
+	"DELETE /v1/apps/{app}/users",
 }
 
 func readConsoleFiles() (map[string][]byte, error) {

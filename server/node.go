@@ -24,6 +24,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
@@ -31,6 +32,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -66,8 +68,9 @@ type node struct {
 	admin   *admin.Server
 	live    *live.Hub
 
-	webhooks *webhook.Sender
-	otlp     *otlp.Exporter // nil without --otlp-endpoint
+	webhooks      *webhook.Sender
+	otlp          *otlp.Exporter // nil without --otlp-endpoint
+	userDeletions *ratelimit.Buckets[wire.AppID]
 
 	// joined is set once initAfterJoin has succeeded. Code that can run earlier must check joined before using the fields
 	// below.

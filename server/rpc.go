@@ -49,6 +49,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodListSessions.Handler(jsonHandler(n, n.listLocalSessions)),
 		methodCloseSessions.Handler(jsonHandler(n, n.closeLocalSessions)),
 		methodDisconnects.Handler(jsonHandler(n, n.listLocalDisconnects)),
+		methodForgetUser.Handler(jsonHandler(n, n.forgetUser)),
 		methodRoomReport.Handler(jsonHandler(n, n.reportRoom)),
 		methodWebhookCounts.Handler(jsonHandler(n, n.countDeliveries)),
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),

@@ -153,6 +153,13 @@ func (s *Server) Disconnects() []Disconnect {
 	return append(s.endedSessions.all(), s.rejectedJoins.all()...)
 }
 
+// ForgetDisconnects removes a user's ended sessions and rejected joins.
+func (s *Server) ForgetDisconnects(app wire.AppID, user string) {
+	isUser := func(d Disconnect) bool { return d.App == app && d.User == user }
+	s.endedSessions.remove(isUser)
+	s.rejectedJoins.remove(isUser)
+}
+
 const historySize = 1_000
 
 // history is a ring buffer of the last historySize disconnects.
@@ -171,6 +178,12 @@ func (h *history) add(d Disconnect) {
 	}
 	h.entries[h.oldest] = d
 	h.oldest = (h.oldest + 1) % historySize
+}
+
+func (h *history) remove(match func(Disconnect) bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.entries, h.oldest = slices.DeleteFunc(slices.Concat(h.entries[h.oldest:], h.entries[:h.oldest]), match), 0
 }
 
 func (h *history) all() []Disconnect {
