@@ -50,13 +50,22 @@ func bindAdmin(ctx context.Context, k *kong.Context) error {
 	if err != nil {
 		return err
 	}
+	selector, selectsApp := command.(interface{ selectedApp() string })
+	if c, ok := command.(interface{ appSecretFile() string }); ok && c.appSecretFile() != "" {
+		if selectsApp && selector.selectedApp() != "" {
+			return usageErrorf("--app and --app-secret-file are mutually exclusive; remove --app")
+		}
+		client, app, err := useAppSecret(ctx, clients, c.appSecretFile())
+		k.Bind(clients, client, app)
+		return err
+	}
 	client := firstReachable(ctx, clients)
 	if c, ok := command.(interface{ targetNode() string }); ok {
 		client = client.ForNode(c.targetNode())
 	}
 	var app appID
-	if c, ok := command.(interface{ selectedApp() string }); ok {
-		app, err = findApp(ctx, client, c.selectedApp())
+	if selectsApp {
+		app, err = findApp(ctx, client, selector.selectedApp())
 	}
 	k.Bind(clients, client, app)
 	return err

@@ -13,7 +13,7 @@ type commands struct {
 	Health   healthCommand   `cmd:"" help:"Exit with status 0 if the node is ready, 1 if not." group:"A running node:"`
 	Members  membersCommand  `cmd:"" help:"List the nodes of a cluster." group:"A running node:"`
 	Apps     appsCommand     `cmd:"" help:"Create, list and change apps." group:"A running node:"`
-	Users    usersCommand    `cmd:"" help:"Ban and unban users." group:"A running node:"`
+	Users    usersCommand    `cmd:"" help:"Ban users, and export or delete their data." group:"A running node:"`
 	Backends backendsCommand `cmd:"" help:"List backends." group:"A running node:"`
 	Rooms    roomsCommand    `cmd:"" help:"List, move and explain rooms." group:"A running node:"`
 	Where    whereCommand    `cmd:"" help:"Show which backend has a room." group:"A running node:"`
@@ -25,6 +25,9 @@ type commands struct {
 	Disconnects disconnectsCommand `cmd:"" help:"List recent disconnects and rejected joins, with their reasons." group:"Sessions:"`
 	Disconnect  disconnectCommand  `cmd:"" help:"Disconnect one session of a room." group:"Sessions:"`
 	CloseRoom   closeRoomCommand   `cmd:"" help:"Disconnect all sessions of a room." group:"Sessions:"`
+
+	Usage  usageCommand  `cmd:"" help:"Show players, joins, traffic and quality over time." group:"Usage and events:"`
+	Events eventsCommand `cmd:"" help:"List or follow the events of sessions, rooms and backends." group:"Usage and events:"`
 
 	Drain     drainCommand     `cmd:"" help:"Move all rooms off a backend, or all clients and tunnels off a node." group:"Moves:"`
 	Rebalance rebalanceCommand `cmd:"" help:"Even out the rooms among the backends of each region and version." group:"Moves:"`

@@ -10,9 +10,11 @@ import (
 )
 
 type usersCommand struct {
-	Ban   banCommand     `cmd:"" help:"Disconnect a user on every node, and reject the user until the ban expires."`
-	Unban unbanCommand   `cmd:"" help:"Lift a user's ban."`
-	Bans  banListCommand `cmd:"" help:"List an app's banned users."`
+	Ban    banCommand        `cmd:"" help:"Disconnect a user on every node, and reject the user until the ban expires."`
+	Unban  unbanCommand      `cmd:"" help:"Lift a user's ban."`
+	Bans   banListCommand    `cmd:"" help:"List an app's banned users."`
+	Export userExportCommand `cmd:"" help:"Print all data that the cluster keeps about a user, as JSON."`
+	Delete userDeleteCommand `cmd:"" help:"Delete a user's login record, events and disconnects on every node. A ban stays."`
 }
 
 type banCommand struct {

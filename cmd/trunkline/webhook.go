@@ -44,7 +44,7 @@ func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if err != nil {
 		return err
 	}
-	defer warnOfMissingEvents(w, hook)
+	defer warnOfWebhookGaps(w, hook)
 	return c.print(w, hook, func(t io.Writer) { writeWebhook(t, hook) })
 }
 
@@ -57,7 +57,7 @@ func writeWebhook(t io.Writer, hook admin.Webhook) {
 	}
 }
 
-func warnOfMissingEvents(w *cli, hook admin.Webhook) {
+func warnOfWebhookGaps(w *cli, hook admin.Webhook) {
 	for _, node := range hook.Nodes {
 		if node.UsageOff {
 			writeRow(w.stderr, "warning: node "+node.NodeID+" sends no events, because it runs with --usage off; restart it with --usage on")
@@ -75,7 +75,7 @@ func (c *webhookShowCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	if err != nil {
 		return err
 	}
-	defer warnOfMissingEvents(w, hook)
+	defer warnOfWebhookGaps(w, hook)
 	return c.print(w, hook, func(t io.Writer) {
 		writeWebhook(t, hook)
 		writeRow(t)

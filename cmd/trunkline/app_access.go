@@ -1,0 +1,39 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// appSecretFlag lets an app's developer run a command without the admin token.
+type appSecretFlag struct {
+	AppSecretFile string `help:"File (mode 0600) with an app's secret or a share link's token. It selects the app, and replaces the admin token." placeholder:"FILE"`
+}
+
+func (f *appSecretFlag) appSecretFile() string { return f.AppSecretFile }
+
+// useAppSecret makes all clients authenticate with the secret in file. It returns a reachable client and the secret's app.
+func useAppSecret(ctx context.Context, clients []*admin.Client, file string) (*admin.Client, appID, error) {
+	secret, err := readOptionalSecret("--app-secret-file", file)
+	if err != nil {
+		return nil, "", err
+	}
+	for i, c := range clients {
+		clients[i] = c.WithToken(wire.Secret(secret))
+	}
+	client := firstReachable(ctx, clients)
+	viewer, err := client.Viewer(ctx)
+	failure, _ := errors.AsType[*admin.Failure](err)
+	switch {
+	case err != nil && (failure == nil || failure.Status != http.StatusUnauthorized):
+		return nil, "", err
+	case viewer.Role != admin.RoleApp || len(viewer.Apps) != 1: // a node without an admin token ignores an unknown secret
+		return nil, "", fmt.Errorf("no app has the secret in %s; use the secret with which the app's backends connect, or a share link that has not ended", file)
+	}
+	return client, viewer.Apps[0].ID, nil
+}

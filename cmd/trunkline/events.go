@@ -1,0 +1,192 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+type eventsCommand struct {
+	reportFlags
+	User    string   `help:"ID or display name of the user to filter by. Default: all users." placeholder:"USER"`
+	Room    string   `help:"Name or ID of the room to filter by. Default: all rooms." placeholder:"ROOM"`
+	Backend string   `help:"Name of the backend to filter by. Default: all backends." placeholder:"NAME"`
+	Kind    []string `help:"Kinds of events to list, such as joined,left. Default: all kinds." placeholder:"KIND"`
+	Limit   int      `help:"Number of the newest events to list, from 1 to 10000." placeholder:"N" default:"100"`
+	Follow  bool     `short:"f" help:"Whether to keep printing new events. With --json, each line is one event."`
+}
+
+const (
+	followInterval = time.Second
+	followTimeout  = 30 * time.Second
+)
+
+func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client, client *admin.Client, app appID) (err error) {
+	q := admin.EventQuery{App: app, User: c.User, Room: c.Room, Backend: c.Backend, Kinds: c.Kind, Limit: c.Limit}
+	q.From, q.To, err = c.check()
+	if err := cmp.Or(err, checkLimit(c.Limit)); err != nil {
+		return err
+	}
+	if c.Follow && !q.To.IsZero() {
+		return usageErrorf("--follow and --to are mutually exclusive; remove one of them")
+	}
+	list, err := client.Events(ctx, q)
+	if err != nil {
+		return err
+	}
+	out := &eventPrinter{eventsCommand: c, w: w, withApp: app == ""}
+	if err := out.write(list); err != nil {
+		return err
+	}
+	if c.Follow {
+		q.After, q.Limit = list.Cursor, admin.DefaultPage
+		return followEvents(ctx, &eventFollower{w: w, clients: clients, client: client}, q, out)
+	}
+	if list.More {
+		writeRow(w.stderr, fmt.Sprintf("warning: listed only the newest %d events; raise --limit, or filter with --user, --room or --to", len(list.Events)))
+	}
+	return nil
+}
+
+func followEvents(ctx context.Context, f *eventFollower, q admin.EventQuery, out *eventPrinter) error {
+	for wait := followInterval; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(wait):
+		}
+		wait = followInterval
+		list, err := f.fetch(ctx, q)
+		if err != nil {
+			if ctx.Err() == nil && !f.canRetry(ctx, err) {
+				return err
+			}
+			continue
+		}
+		if err := out.write(list); err != nil {
+			return err
+		}
+		if q.After = list.Cursor; list.More {
+			wait = 0
+		}
+	}
+}
+
+// eventFollower changes to another node when its node fails. Every node accepts the cursor.
+type eventFollower struct {
+	w        *cli
+	clients  []*admin.Client
+	client   *admin.Client
+	failures int // since the last success
+	rejected bool
+}
+
+func (f *eventFollower) fetch(ctx context.Context, q admin.EventQuery) (admin.EventList, error) {
+	ctx, cancel := context.WithTimeout(ctx, followTimeout)
+	defer cancel()
+	list, err := f.client.Events(ctx, q)
+	if err == nil && f.failures > 0 {
+		writeRow(f.w.stderr, "connected again")
+		f.failures, f.rejected = 0, false
+	}
+	return list, err
+}
+
+// canRetry reports whether a later request may succeed. A starting node rejects an app's secret until it has the table, so
+// a rejection is final only if the node was already ready before the request.
+func (f *eventFollower) canRetry(ctx context.Context, err error) bool {
+	failure, ok := errors.AsType[*admin.Failure](err)
+	rejected := ok && failure.Status < http.StatusInternalServerError
+	if rejected && f.rejected {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if f.rejected = rejected && f.client.CheckHealth(ctx) == nil; !f.rejected {
+		f.client = f.clients[f.failures%len(f.clients)]
+	}
+	if f.failures++; f.failures == 1 && !f.rejected {
+		writeRow(f.w.stderr, "warning: retrying after an error: "+err.Error())
+	}
+	return true
+}
+
+// eventPrinter prints consecutive lists of events. It prints the header and each warning once.
+type eventPrinter struct {
+	*eventsCommand
+	w       *cli
+	withApp bool
+	started bool
+	warned  map[string]bool // the subjects of the previous list's warnings
+}
+
+func (p *eventPrinter) write(list admin.EventList) (err error) {
+	switch {
+	case p.CSV:
+		err = list.WriteCSV(p.w.stdout, !p.started)
+	case p.JSON && p.Follow:
+		for _, e := range list.Events {
+			err = cmp.Or(err, writeJSON(p.w.stdout, e, ""))
+		}
+	default:
+		err = p.print(p.w, list, func(t io.Writer) { p.writeRows(t, list.Events) })
+	}
+	p.started, p.warned = true, warnOfMissingEvents(p.w, list, p.warned)
+	return err
+}
+
+func (p *eventPrinter) writeRows(t io.Writer, events []admin.Event) {
+	row := func(app string, cells ...string) {
+		var padded []any
+		for i, width := range []int{15, 16, 12, 12, 12, 4, 0} { // keeps the columns of consecutive lists aligned
+			text := escapeForTerminal([]byte(orDash(cells[i])))
+			if strings.ContainsRune(text, '\t') {
+				text = strconv.Quote(text)
+			}
+			if padded = append(padded, fmt.Sprintf("%-*s", width, text)); i == 0 && p.withApp {
+				padded = append(padded, fmt.Sprintf("%-12s", app))
+			}
+		}
+		writeRow(t, padded...)
+	}
+	if !p.started {
+		row("APP", "TIME", "KIND", "USER", "NAME", "ROOM", "NODE", "EVENT")
+	}
+	for _, e := range events {
+		row(shortID(e.App), e.Time.Local().Format(time.Stamp), e.Kind, e.User, e.Name, cmp.Or(e.RoomName, e.Room), e.NodeID, e.Text)
+	}
+}
+
+// warnOfMissingEvents writes the warnings whose subjects are not in known, and returns the subjects of all warnings.
+func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (subjects map[string]bool) {
+	subjects = make(map[string]bool)
+	warn := func(subject, text string) {
+		if !known[subject] && !subjects[subject] {
+			writeRow(w.stderr, "warning: "+text)
+		}
+		subjects[subject] = true
+	}
+	for _, m := range list.Missing {
+		day := m.Day.UTC().Format(time.DateOnly)
+		text := fmt.Sprintf("on %s, the log of app %s kept 1 of %d users; about %d users are missing", day, shortID(m.App), m.KeptOneOf, m.MissingUsers)
+		if m.UserMissing {
+			text += ", including this user"
+		}
+		warn(fmt.Sprint(day, m.App, m.KeptOneOf), text)
+	}
+	for _, s := range list.Silent {
+		warn(fmt.Sprint(s.NodeID, s.From), describeSilence(s))
+	}
+	if !list.KeptSince.IsZero() {
+		warn("size", "the node has deleted the events before "+list.KeptSince.Local().Format(time.Stamp)+" to stay within --usage-size")
+	}
+	return subjects
+}

@@ -1,0 +1,185 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+// timeFlag is a point in time. A date means midnight UTC, where the days of the usage data begin.
+type timeFlag struct{ time time.Time }
+
+func (f *timeFlag) UnmarshalText(text []byte) (err error) {
+	for layout, zone := range map[string]*time.Location{time.RFC3339: time.UTC, time.DateOnly: time.UTC, "2006-01-02 15:04": time.Local} {
+		if f.time, err = time.ParseInLocation(layout, string(text), zone); err == nil {
+			return nil
+		}
+	}
+	return fmt.Errorf("invalid time %q: use 2026-03-14, '2026-03-14 14:05' in local time, or 2026-03-14T14:05:00Z", text)
+}
+
+// reportFlags holds the flags that the usage and events commands share.
+type reportFlags struct {
+	adminFlags
+	appSecretFlag
+	appFilter
+	outputFlags
+	CSV   bool            `name:"csv" help:"Whether to print CSV instead of text."`
+	Since server.Duration `help:"Length of the range, such as 90m or 30d." placeholder:"TIME"`
+	From  timeFlag        `help:"Start of the range: 2026-03-14 in UTC, '2026-03-14 14:05' in local time, or RFC 3339." placeholder:"DATE"`
+	To    timeFlag        `help:"End of the range, in the format of --from. Default: now." placeholder:"DATE"`
+}
+
+// check validates the flags, and returns the range. A zero time selects the node's default.
+func (f *reportFlags) check() (from, to time.Time, err error) {
+	from, to = f.From.time, f.To.time
+	switch {
+	case f.JSON && f.CSV:
+		err = usageErrorf("--json and --csv are mutually exclusive; remove one of them")
+	case f.Since != 0 && !from.IsZero():
+		err = usageErrorf("--since and --from are mutually exclusive; remove one of them")
+	case f.Since != 0:
+		from = cmp.Or(to, time.Now()).Add(-f.Since.Duration())
+	}
+	return from, to, err
+}
+
+func describeSilence(s admin.Silence) string {
+	return fmt.Sprintf("node %s (%s) was silent from %s to %s, so its records are missing",
+		s.NodeID, s.Region, s.From.Local().Format(time.Stamp), s.To.Local().Format(time.Stamp))
+}
+
+type usageCommand struct {
+	reportFlags
+	Metrics []string `arg:"" optional:"" name:"metric" help:"Metrics to show over time, such as players, joins or rtt. Default: a summary of all metrics for the last 7 days."`
+	By      string   `help:"Label that splits each metric: region, node, transport, backend, part, reason or fault." placeholder:"LABEL"`
+	Step    string   `help:"Length of a step: minute, hour or day. Default: the finest step that suits the range." placeholder:"STEP"`
+}
+
+const (
+	summaryDays     = 7
+	maxSummarySteps = 10 // a longer summary has only the totals
+)
+
+func (c *usageCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) (err error) {
+	q := admin.UsageQuery{App: app, Metrics: c.Metrics, By: c.By, Step: c.Step}
+	if q.From, q.To, err = c.check(); err != nil {
+		return err
+	}
+	write := writeUsageSteps
+	if len(q.Metrics) == 0 {
+		q, write = summaryQuery(q), writeUsageSummary
+	}
+	if len(q.Metrics) == 0 {
+		return usageErrorf("no metric has the label %.64q; see 'trunkline usage --help'", c.By)
+	}
+	usage, err := client.Usage(ctx, q)
+	if err != nil {
+		return err
+	}
+	if c.CSV {
+		err = usage.WriteCSV(w.stdout, true)
+	} else {
+		err = c.print(w, usage, func(t io.Writer) { write(t, usage) })
+	}
+	for _, s := range usage.Silent {
+		writeRow(w.stderr, "warning: "+describeSilence(s))
+	}
+	return err
+}
+
+// summaryQuery adds all metrics that the step and the label of q allow.
+func summaryQuery(q admin.UsageQuery) admin.UsageQuery {
+	const day = 24 * time.Hour
+	end := cmp.Or(q.To, time.Now())
+	if q.Step == "" && q.From.IsZero() {
+		q.From = end.Truncate(day).Add(-(summaryDays - 1) * day)
+	}
+	if q.Step == "" && end.Sub(q.From) > 2*day {
+		q.Step = admin.StepDay
+	}
+	for _, m := range admin.Metrics() {
+		splits := q.By == "" || q.By == "region" || q.By == "node" || slices.Contains(m.By, q.By)
+		if splits && (!m.Daily || q.Step == admin.StepDay) {
+			q.Metrics = append(q.Metrics, m.Name)
+		}
+	}
+	return q
+}
+
+// writeUsageSummary writes one row per series.
+func writeUsageSummary(t io.Writer, u admin.Usage) {
+	steps := len(u.Times)
+	if steps > maxSummarySteps {
+		steps = 0
+	}
+	header := []any{"METRIC"}
+	for _, start := range u.Times[:steps] {
+		header = append(header, formatStep(u.Step, start))
+	}
+	writeRow(t, append(header, "TOTAL")...)
+	for _, s := range u.Series {
+		row := []any{s.Title()}
+		for _, v := range s.Values[:steps] {
+			row = append(row, formatValue(v, s.Unit))
+		}
+		writeRow(t, append(row, formatValue(s.Total, s.Unit))...)
+	}
+}
+
+// writeUsageSteps writes one row per step.
+func writeUsageSteps(t io.Writer, u admin.Usage) {
+	header, totals := []any{"TIME"}, []any{"total"}
+	for _, s := range u.Series {
+		header = append(header, strings.TrimSpace(strings.ToUpper(s.Metric+" "+s.Stat)+" "+s.Label))
+		totals = append(totals, formatValue(s.Total, s.Unit))
+	}
+	if len(u.Silent) > 0 {
+		header = append(header, "SILENT NODES")
+	}
+	writeRow(t, header...)
+	for i, start := range u.Times {
+		row := []any{formatStep(u.Step, start)}
+		for _, s := range u.Series {
+			row = append(row, formatValue(s.Values[i], s.Unit))
+		}
+		if len(u.Silent) > 0 {
+			row = append(row, strings.Join(u.SilentAt(i), ", "))
+		}
+		writeRow(t, row...)
+	}
+	writeRow(t, totals...)
+}
+
+func formatStep(step string, start time.Time) string {
+	if step == admin.StepDay {
+		return start.UTC().Format(time.DateOnly)
+	}
+	return start.Local().Format("Jan _2 15:04")
+}
+
+func formatValue(value *float64, unit string) string {
+	if value == nil {
+		return "-"
+	}
+	v, suffix := *value, map[string]string{"milliseconds": "ms", "percent": "%", "bytes": "B"}[unit]
+	for _, larger := range []string{"KiB", "MiB", "GiB", "TiB"} {
+		if unit == "bytes" && v >= 1024 {
+			v, suffix = v/1024, larger
+		}
+	}
+	scale := 100.0
+	if v >= 10 {
+		scale = 10
+	}
+	return strconv.FormatFloat(math.Round(v*scale)/scale, 'f', -1, 64) + suffix
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// userFlags holds the flags and the argument of the commands for one user's data.
+type userFlags struct {
+	adminFlags
+	appSecretFlag
+	App  string `help:"Name, ID or ID prefix of the app. Default: dev." placeholder:"APP"`
+	User string `arg:"" help:"User ID (not the display name), as shown in the USER column of 'trunkline events'."`
+}
+
+func (f *userFlags) selectedApp() string { return f.App }
+
+func appOrDev(app appID) appID { return cmp.Or(app, wire.AppIDOf(server.DevSecret).String()) }
+
+type userExportCommand struct{ userFlags }
+
+type userExport struct {
+	User string `json:"user"`
+	admin.UserData
+	Events    []admin.Event      `json:"events"`
+	Missing   []admin.MissingDay `json:"missing"` // the days on which the log did not keep this user
+	KeptSince time.Time          `json:"keptSince,omitzero"`
+	Silent    []admin.Silence    `json:"silent"`
+}
+
+func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	data, err := client.UserData(ctx, appOrDev(app), c.User)
+	if err != nil {
+		return err
+	}
+	all, err := allEventsOf(ctx, client, admin.EventQuery{App: data.App, User: c.User})
+	if failure, ok := errors.AsType[*admin.Failure](err); ok && failure.Code == admin.NotFound.Name { // --usage off
+		writeRow(w.stderr, "warning: the export has no events: "+failure.Message)
+	} else if err != nil {
+		return err
+	}
+	defer warnIfIncomplete(w, 0, 0, data.Unresponsive)
+	defer warnOfMissingEvents(w, all, nil)
+	return printJSON(w.stdout, userExport{c.User, data, all.Events, all.Missing, all.KeptSince, all.Silent})
+}
+
+// allEventsOf returns the kept events of a user ID, without those of users who have that ID as their display name.
+func allEventsOf(ctx context.Context, client *admin.Client, q admin.EventQuery) (admin.EventList, error) {
+	all := admin.EventList{Events: []admin.Event{}, Missing: []admin.MissingDay{}, Silent: []admin.Silence{}}
+	q.From, q.After = time.Unix(0, 0), admin.CursorStart
+	for {
+		page, err := client.Events(ctx, q)
+		if err != nil {
+			return all, err
+		}
+		all.Events = append(all.Events, slices.DeleteFunc(page.Events, func(e admin.Event) bool { return e.User != q.User })...)
+		if q.After == admin.CursorStart { // the first page describes the whole range
+			all.Missing = append(all.Missing, slices.DeleteFunc(page.Missing, func(m admin.MissingDay) bool { return !m.UserMissing })...)
+			all.Silent, all.KeptSince = append(all.Silent, page.Silent...), page.KeptSince
+		}
+		if q.After = page.Cursor; !page.More {
+			slices.SortStableFunc(all.Events, func(a, b admin.Event) int { return a.Time.Compare(b.Time) })
+			return all, nil
+		}
+	}
+}
+
+type userDeleteCommand struct {
+	userFlags
+	outputFlags
+	confirmFlag
+}
+
+func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	app = appOrDev(app)
+	warning := fmt.Sprintf("This deletes the login record, events and disconnects of user %q in app %s on every node.", c.User, shortID(app))
+	if err := c.confirm(w, warning, "'delete'", "delete"); err != nil {
+		return err
+	}
+	result, err := client.DeleteUser(ctx, app, c.User)
+	if err != nil {
+		return err
+	}
+	if len(result.Unresponsive) > 0 {
+		writeRow(w.stderr, "warning: no response from "+strings.Join(result.Unresponsive, ", ")+
+			"; stored data is deleted there automatically, but repeat the command for a node that returns without a restart")
+	}
+	if result.OpenSessions > 0 {
+		writeRow(w.stderr, fmt.Sprintf("warning: the nodes keep recording the user's open sessions (%d); repeat the command after they end", result.OpenSessions))
+	}
+	return c.print(w, result, func(t io.Writer) {
+		writeRow(t, fmt.Sprintf("deleted the data of user %q in app %s", c.User, shortID(app)))
+		if result.Ban != nil {
+			writeRow(t, "The user's ban stays until "+result.Ban.Expires.Format(time.RFC3339)+". Lift it with 'trunkline users unban'.")
+		}
+	})
+}
