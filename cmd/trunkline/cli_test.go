@@ -30,7 +30,9 @@ func TestMain(m *testing.M) {
 	if testCacheDir, err = os.MkdirTemp("", "trunkline-test-"); err != nil {
 		panic(err)
 	}
-	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
+	// memberlist does not wait for its last probe, which ends within a second.
+	probe := goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode")
+	goleak.VerifyTestMain(m, probe, goleak.Cleanup(func(code int) {
 		_ = os.RemoveAll(testCacheDir)
 		os.Exit(code)
 	}))
