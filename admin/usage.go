@@ -20,6 +20,7 @@ type Usage struct {
 type Series struct {
 	Metric string     `json:"metric"`
 	Label  string     `json:"label,omitempty"` // the value of UsageQuery.By, such as the name of a region
+	Fault  string     `json:"fault,omitempty"` // as in Disconnect; set if the label is a reason
 	Stat   string     `json:"stat"`            // "peak", "sum", "p50", "p99", "ratio" or "distinct"
 	Unit   string     `json:"unit"`            // "count", "bytes", "milliseconds" or "percent"
 	Values []*float64 `json:"values"`

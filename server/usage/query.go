@@ -186,6 +186,9 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 // series computes a statistic. A step without a record is zero if isKnown returns true for it.
 func (l line) series(m admin.Metric, stat, label string, isKnown func(step int) bool) admin.Series {
 	s := admin.Series{Metric: m.Name, Label: label, Stat: stat, Unit: m.Unit, Values: make([]*float64, len(l)-1)}
+	if slices.Contains(m.By, "reason") {
+		s.Label, s.Fault, _ = strings.Cut(label, faultSeparator)
+	}
 	for i := range s.Values {
 		if len(l[i]) > 0 || isKnown(i) {
 			s.Values[i] = l[i].statistic(stat)

@@ -197,12 +197,12 @@ func (a *app) count(e *admin.Event, hash uint64) {
 			a.addPlayer(e.Transport, hash)
 		}
 	case admin.EventLeft, admin.EventDisconnected:
-		t.add("ends", 1, "transport", e.Transport, "reason", e.Reason, "fault", e.Fault)
+		t.add("ends", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
 		a.raisePlayers(e.Transport)
 		a.addUser(hash)
 		a.players[e.Transport] = max(a.players[e.Transport], 1) - 1
 	case admin.EventRefused:
-		t.add("refusals", 1, "transport", e.Transport, "reason", e.Reason, "fault", e.Fault)
+		t.add("refusals", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
 	case admin.EventMoved:
 		t.add("moves", 1, "backend", e.Previous)
 		t.observe("failover_gap", time.Duration(e.WaitedMillis*float64(time.Millisecond)), "backend", e.Previous)

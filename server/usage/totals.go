@@ -125,6 +125,8 @@ type totals struct {
 const (
 	maxLabels  = 100
 	otherLabel = "other"
+	// faultSeparator precedes the fault in the label of a reason.
+	faultSeparator = "\x00"
 )
 
 func (t *totals) of(key seriesKey) *cells {
