@@ -5,20 +5,32 @@
 //   view(parameters, data)  describes the page's content
 //   load(parameters)        optional; fetches the data for `view`, and is repeated while the tab is visible
 //   enter(parameters)       optional; runs before the first `view`
+//   reloadInterval          optional; the milliseconds between two calls of `load`
 
+import * as backend from "./backend.js";
+import * as backends from "./backends.js";
+import * as cluster from "./cluster.js";
 import * as disconnects from "./disconnects.js";
 import { h, render } from "./dom.js";
 import { logIn, loginForm, logOut } from "./login.js";
 import * as overview from "./overview.js";
+import * as people from "./people.js";
 import * as play from "./playground.js";
+import * as quality from "./quality.js";
+import { VIEW_PARAMETERS } from "./range.js";
 import * as room from "./room.js";
 import * as rooms from "./rooms.js";
 import { changes, redraw, state, update } from "./state.js";
 import { restartStream } from "./stream.js";
+import * as usage from "./usage.js";
 import { appName, count, hasFailed } from "./widgets.js";
 
-const PAGES = new Map(Object.entries({ overview, rooms, room, disconnects, play }));
-const MENU = { overview: "Overview", rooms: "Rooms", disconnects: "Disconnects", play: "Playground" };
+const PAGES = new Map(Object.entries({ overview, usage, quality, people, rooms, room, backends, backend, disconnects, play, cluster }));
+const MENU = {
+  overview: "Overview", usage: "Usage", quality: "Quality", people: "People", rooms: "Rooms", backends: "Backends",
+  disconnects: "Disconnects", play: "Playground", cluster: "Cluster",
+};
+const PARENTS = { room: "rooms", backend: "backends" }; // the menu entries of the other pages
 const RELOAD_INTERVAL = 1000;
 
 let route;
@@ -27,9 +39,12 @@ let drawScheduled = false;
 function navigate() {
   const [hashName, query] = location.hash.slice(1).split("?");
   const name = PAGES.has(hashName) ? hashName : "overview";
-  route = { name, page: PAGES.get(name), parameters: Object.fromEntries(new URLSearchParams(query)) };
+  const parameters = Object.fromEntries(new URLSearchParams(query));
+  const subject = JSON.stringify([name, state.app, Object.entries(parameters).filter(([key]) => !VIEW_PARAMETERS.includes(key))]);
+  const sameSubject = subject === route?.subject;
+  route = { name, page: PAGES.get(name), parameters, subject, data: sameSubject ? route.data : undefined };
   update({ alert: "" });
-  scrollTo(0, 0);
+  if (!sameSubject) scrollTo(0, 0);
 }
 
 async function handleHash() {
@@ -44,9 +59,11 @@ async function enter(entered) {
   const { page, parameters } = entered;
   entered.started = true;
   page.enter?.(parameters);
+  let due = 0;
   while (page.load && route === entered) {
-    if (state.connected && state.viewer && !document.hidden) {
+    if (state.connected && state.viewer && !document.hidden && performance.now() >= due) {
       entered.data = await page.load(parameters).catch((error) => error);
+      due = performance.now() + (page.reloadInterval ?? 0);
       redraw();
     }
     await new Promise((resolve) => setTimeout(resolve, RELOAD_INTERVAL));
@@ -78,7 +95,7 @@ function appSelector({ role, apps }) {
   if (role === "app") return apps.map(({ appId }) => h("span.muted", `App ${appName(appId)}`, state.viewer.readOnly && ", read-only"));
   function onchange({ target }) {
     update({ app: target.value, live: undefined });
-    location.hash = route.name === "room" ? "rooms" : route.name;
+    location.hash = PARENTS[route.name] ?? route.name;
     navigate();
     restartStream();
   }
@@ -90,8 +107,9 @@ function appSelector({ role, apps }) {
 function draw() {
   drawScheduled = false;
   const { viewer, live, alert } = state;
-  const current = route.name === "room" ? "rooms" : route.name;
-  const menuLink = ([name, title]) => h("a", { href: `#${name}`, "aria-current": name === current && "page" }, title);
+  const current = PARENTS[route.name] ?? route.name;
+  const menuLink = ([name, title]) => (name !== "cluster" || viewer.role === "operator") &&
+    h("a", { href: `#${name}`, "aria-current": name === current && "page" }, title);
   document.title = `${MENU[current]} · Trunkline`;
   render(document.body,
     h("header.row",
@@ -102,7 +120,7 @@ function draw() {
     alert && h("div.alert.row.bad", { role: "alert" },
       h("span.grow", alert),
       h("button.compact", { onclick: () => update({ alert: "" }) }, "Dismiss")),
-    h("main", { key: state.needsLogin || route }, content()));
+    h("main", { key: state.needsLogin || route.subject }, content()));
 }
 
 changes.addEventListener("change", () => {

@@ -2,18 +2,18 @@
 
 import { h } from "./dom.js";
 import { request, state, withQuery } from "./state.js";
-import { field, form, omissions, roomHref, table, timestamp, userLabel } from "./widgets.js";
+import { faultLabel, field, form, omissions, roomLink, table, timestamp, userLabel } from "./widgets.js";
 
 const MAX_ROWS = 100;
 
 const COLUMNS = {
   Time: ({ time }) => timestamp(time),
   User: userLabel,
-  Room: (row) => row.room && h("a", { href: roomHref(row) }, row.roomName || row.room),
+  Room: roomLink,
   Node: ({ nodeId }) => nodeId,
   Code: ({ code }) => code,
   Reason: ({ rejected, reason, advice }) => [rejected && h("b", "Join rejected: "), reason, advice && h("small", advice)],
-  "Whose fault": ({ fault }) => h("span", { class: fault === "none" ? "muted" : "bad" }, fault),
+  "Whose fault": ({ fault }) => faultLabel(fault),
 };
 
 export const load = ({ app = state.app, room, user }) => request("GET", withQuery("disconnects", { app, room, user, limit: MAX_ROWS }));

@@ -4,7 +4,7 @@ import { lineChart, sparkline } from "./chart.js";
 import { h } from "./dom.js";
 import { worldMap } from "./map.js";
 import { request, runAction, state } from "./state.js";
-import { count, formatNumber, formatRoundTrip, noBackendAdvice, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
+import { backendLink, count, formatNumber, formatRoundTrip, noBackendAdvice, omissions, roomHref, sortRooms, timestamp } from "./widgets.js";
 
 const MAX_TILES = 12; // rooms shown per backend
 
@@ -14,7 +14,7 @@ export function view() {
     figures(live.samples),
     h("section.two-thirds", h("h2", "Nodes and links"), worldMap(live), viewer.devActions && linkActions(live.links)),
     h("section.third", h("h2", "What happened"), eventList(live.events)),
-    h("section.third", h("h2", "Players by region"), regionChart(live)),
+    h("section.third", regionChart(live)),
     h("section.two-thirds",
       h("h2", "Backends and their rooms"),
       live.backends.length ? h("div.backends", live.backends.map(backendCard)) : noBackendAdvice(),
@@ -49,8 +49,11 @@ function eventList(events) {
 
 function regionChart({ nodes, samples }) {
   const regions = [...new Set(nodes.map(({ region }) => region))].sort();
-  const series = regions.map((name) => ({ name, values: samples.map(({ sessionsByRegion }) => sessionsByRegion?.[name] ?? 0) }));
-  return lineChart(samples.map(({ time }) => time), series);
+  const series = regions.map((name) => {
+    const values = samples.map(({ sessionsByRegion }) => sessionsByRegion?.[name] ?? 0);
+    return { name, values, total: values.at(-1) };
+  });
+  return lineChart({ title: "Players by region", times: samples.map(({ time }) => Date.parse(time)), series, zoomable: false });
 }
 
 function devButton(label, path, disabled) {
@@ -78,7 +81,7 @@ function backendCard(backend) {
   ];
   return h("div.backend",
     h("div.row",
-      h("b.grow", backend.backendName),
+      h("b.grow", backendLink(backend.appId, backend.backendName)),
       state.viewer.devActions && isBot && devButton("Stop this backend", `backends/${backend.backend}/stop`)),
     h("small", facts.filter(Boolean).join(", ")),
     h("div.room-tiles",

@@ -1,8 +1,11 @@
-// One room and its sessions.
+// One room: its sessions and its backends over time. The page also shows a room that no longer exists.
 
+import { assignmentTimeline } from "./assignments.js";
 import { h } from "./dom.js";
+import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
+import { loadEvents, missingEvents, orError } from "./records.js";
 import { request, runAction, state, withQuery } from "./state.js";
-import { count, formatRoundTrip, omissions, table, timestamp, userLabel } from "./widgets.js";
+import { backendLink, count, formatRoundTrip, omissions, table, timestamp, userLabel } from "./widgets.js";
 
 const MAX_ROWS = 200;
 
@@ -16,30 +19,61 @@ const COLUMNS = {
 
 const roomPath = (room) => `rooms/${encodeURIComponent(room)}`;
 
-export const load = ({ room, app }) => request("GET", withQuery(`${roomPath(room)}/sessions`, { app, limit: MAX_ROWS }));
+const rangeFor = (parameters) => rangeOf(parameters, "24h");
 
-export function view(parameters, list) {
-  const { appId: app = parameters.app, room = parameters.room } = list.sessions[0] ?? {};
-  const placement = state.live.rooms.find((other) => other.room === room && other.appId === app);
-  const name = list.sessions.find(({ roomName }) => roomName)?.roomName ?? room;
+export async function load(parameters) {
+  const { room, app = state.app } = parameters;
+  const range = rangeFor(parameters);
+  const [why, list] = await Promise.all([
+    request("GET", withQuery(`${roomPath(room)}/why`, { app, limit: MAX_ROWS })).catch((error) => {
+      if (error.status !== 404) throw error;
+      return { room: { status: "removed" }, assignments: [], sessions: [] }; // the events may still have the room
+    }),
+    orError(loadEvents({ app, room, kind: "room-assigned,room-unassigned,moved,joined" }, withLeadIn(range))),
+  ]);
+  return { why, list };
+}
+
+export function view(parameters, { why, list }) {
+  const events = (list.events ?? []).filter(({ appId }) => appId === (why.room.appId ?? list.events[0].appId));
+  const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId } = why.room;
+  const name = [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
+  const range = rangeFor(parameters);
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
-  const { readOnly } = state.viewer;
   async function closeRoom() {
     const { unresponsiveNodes } = await request("DELETE", withQuery(roomPath(room), { app }));
     if (unresponsiveNodes) throw new Error(`close room: no response from ${unresponsiveNodes.join(", ")}; check the nodes and retry`);
     location.assign(disconnectsHref);
   }
-  return h("section",
-    h("div.row",
-      h("h1.grow", `Room ${name}`),
-      !readOnly && confirmedButton("Close this room", `Close ${name} and disconnect its players?`, closeRoom)),
-    h("p.muted",
-      count(list.total, "player"),
-      placement?.nodeId && `, on backend ${placement.backendName} at ${placement.nodeId}`,
-      !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
-      " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
-    table(list.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
-    omissions(list.sessions.length, list, `trunkline sessions ${room}`));
+  const { readOnly } = state.viewer;
+  const exists = status !== "removed";
+  return [
+    h("section",
+      h("div.row",
+        h("h1.grow", `Room ${name}`),
+        exists && !readOnly && confirmedButton("Close this room", `Close ${name} and disconnect its players?`, closeRoom)),
+      h("p.muted",
+        exists ? count(why.totalSessions, "player") : "This room does not exist now",
+        nodeId && [", on backend ", backendLink(app, backendName), ` at ${nodeId}`],
+        !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
+        " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
+      exists && table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),
+      omissions(why.sessions.length, { ...why, total: why.totalSessions }, `trunkline sessions ${room}`)),
+    h("section",
+      h("div.row", rangeChoices(range)),
+      assignmentTimeline({ app, range, why, events, silent: list.silent, csv: list.csv }),
+      list instanceof Error ? h("p.muted", list.message) : missingEvents(list)),
+    visitors(events.filter(({ time }) => Date.parse(time) >= range.from), why.sessions),
+  ];
+}
+
+/** Lists the users of the events who have no session now. */
+function visitors(events, sessions) {
+  const latest = new Map(events.filter(({ user }) => user).map((event) => [event.user, event]));
+  for (const { user } of sessions) latest.delete(user);
+  return latest.size > 0 && h("section",
+    h("h2", "Earlier players"),
+    h("div.room-tiles", [...latest.values()].slice(-MAX_ROWS).map((event) => userLabel(event)[0])));
 }
 
 function disconnectButton({ appId, room, sessionId, name, user }) {

@@ -2,7 +2,7 @@
 
 import { h } from "./dom.js";
 import { state } from "./state.js";
-import { appName, field, form, formatNumber, omissions, roomHref, sortRooms, table } from "./widgets.js";
+import { appName, backendLink, field, form, formatNumber, omissions, roomHref, sortRooms, table } from "./widgets.js";
 
 export function view() {
   const { rooms, samples } = state.live;
@@ -10,7 +10,7 @@ export function view() {
     Room: (room) => h("a", { href: roomHref(room) }, room.name || room.room),
     App: state.viewer.apps.length > 1 && ((room) => appName(room.appId)),
     Players: (room) => formatNumber(room.sessions),
-    Backend: (room) => room.backendName || "none",
+    Backend: (room) => backendLink(room.appId, room.backendName) || "none",
     "Owner node": (room) => room.nodeId && `${room.nodeId} (${room.region})`,
   };
   const openRoom = ({ room }) => location.assign(roomHref({ room, appId: state.app }));

@@ -27,6 +27,9 @@ export function withQuery(path, parameters) {
 
 const REQUEST_TIMEOUT = 30_000;
 
+// An epoch has 64 bits, which a number would round, so it becomes a string.
+const parseJSON = (text) => JSON.parse(text.replace(/"epoch": ?(\d+)/g, '"epoch":"$1"'));
+
 /** Calls the admin API. The URL is relative, so the console also works under a reverse proxy's path prefix. */
 export async function request(method, path, body) {
   const response = await fetch(`v1/${path}`, {
@@ -37,7 +40,7 @@ export async function request(method, path, body) {
   }).catch(() => {
     throw new Error(`no response from ${location.host}; check that the node is running`);
   });
-  const result = await response.json().catch(() => undefined);
+  const result = await response.text().then(parseJSON).catch(() => undefined);
   if (response.ok) return result;
   const message = result?.error?.message ?? `status ${response.status} from ${location.host}; check the node and its proxy`;
   throw Object.assign(new Error(message), { status: response.status });

@@ -9,10 +9,37 @@ export const formatRoundTrip = (millis) => millis ? `${Math.max(millis, 0.1).toF
 export const count = (number, noun) => `${formatNumber(number)} ${noun}${number === 1 ? "" : "s"}`;
 export const appName = (id) => state.viewer.apps.find(({ appId }) => appId === id)?.name || id.slice(0, 12);
 export const hasFailed = (node) => node.status === "silent" || node.status === "gone";
-export const roomHref = ({ appId, room }) => withQuery("#room", { room, app: appId });
-export const userLabel = ({ name, user }) => [name || user, name && h("small", user)];
+export const roomHref = ({ appId, room }, parameters) => withQuery("#room", { room, app: appId, ...parameters });
+export const roomLink = (row, parameters) => row.room && h("a", { href: roomHref(row, parameters) }, row.roomName || row.room);
+export const backendLink = (app, backend) => backend && h("a", { href: withQuery("#backend", { backend, app }) }, backend);
+export const faultLabel = (fault) => h("span", { class: fault === "none" ? "muted" : "bad" }, fault);
 
-const compareNames = new Intl.Collator("en", { numeric: true }).compare;
+export const userLabel = ({ appId, name, user }) =>
+  user && [h("a", { href: withQuery("#people", { user, app: appId }) }, name || user), name && h("small", user)];
+
+/** Formats a day of the records, which starts at midnight UTC. */
+export const formatDay = (time, withYear) => DAY_FORMATS[withYear ? 1 : 0].format(new Date(time));
+
+const DAY_FORMATS = [undefined, "numeric"].map((year) => new Intl.DateTimeFormat("en", { timeZone: "UTC", year, month: "short", day: "numeric" }));
+const threeDigits = new Intl.NumberFormat("en", { maximumSignificantDigits: 3 }).format;
+const compactNumber = new Intl.NumberFormat("en", { notation: "compact" }).format;
+
+// The sizes in which each unit of the API is shown, largest first.
+const UNITS = {
+  bytes: [[1e12, "TB"], [1e9, "GB"], [1e6, "MB"], [1e3, "kB"], [1, "B"]],
+  milliseconds: [[3_600_000, "h"], [60_000, "min"], [1000, "s"], [1, "ms"]],
+  percent: [[1, "%"]],
+};
+
+/** Formats a value of admin.Series. An unknown value is a dash. `compact` shortens large counts. */
+export function formatValue(value, unit, compact) {
+  if (value === null || value === undefined) return "–";
+  if (!UNITS[unit]) return compact ? compactNumber(value) : formatNumber(value);
+  const [size, symbol] = UNITS[unit].find(([candidate]) => value >= candidate) ?? UNITS[unit].at(-1);
+  return `${threeDigits(Math.round(100 * value / size) / 100)}\u00a0${symbol}`;
+}
+
+export const compareNames = new Intl.Collator("en", { numeric: true }).compare;
 
 /** Sorts by name, so that a room keeps its place on the page while players join and leave. */
 export const sortRooms = (rooms) => rooms.toSorted((a, b) => compareNames(a.name || a.room, b.name || b.room));
@@ -20,7 +47,7 @@ export const sortRooms = (rooms) => rooms.toSorted((a, b) => compareNames(a.name
 /** Shows the time of day, preceded by the date for earlier days. */
 export function timestamp(time) {
   const date = new Date(time).toLocaleDateString();
-  return h("time", { datetime: time }, date !== new Date().toLocaleDateString() && `${date} `, formatTime(time));
+  return h("time", { datetime: new Date(time).toISOString() }, date !== new Date().toLocaleDateString() && `${date} `, formatTime(time));
 }
 
 /** `columns` maps each heading to a function that returns a row's cell. A column without a function is omitted. */

@@ -1,0 +1,57 @@
+// One backend's health over time. The records identify a backend by its name, so the page includes its earlier processes.
+
+import { backendTable } from "./backends.js";
+import { h } from "./dom.js";
+import { rangeOf } from "./range.js";
+import { chartSection, errorSection, loadCharts, loadEvents, missingEvents, orError, stepList, toolbar } from "./records.js";
+import { request, state, withQuery } from "./state.js";
+import { roomLink } from "./widgets.js";
+
+export { SLOW_RELOAD as reloadInterval } from "./records.js";
+
+const MAX_EVENTS = 100;
+const CHARTS = [
+  { title: "Players", metric: "players" },
+  { title: "Rooms", metric: "rooms" },
+  { title: "Attached", note: "1 for yes, 0 for no", metric: "backends" },
+  { title: "Tunnel round trip", note: "to the owner node", metric: "tunnel_rtt" },
+  { title: "Tunnel queue", note: "unread bytes", metric: "tunnel_queue", empty: "No sample had unread bytes." },
+  { title: "Traffic to clients", metric: "bytes_out" },
+];
+
+export async function load(parameters) {
+  const { app = state.app, backend } = parameters;
+  const range = rangeOf(parameters);
+  const [{ backends }, records] = await Promise.all([
+    request("GET", withQuery("backends", { app })),
+    orError(Promise.all([
+      loadCharts(CHARTS.map((chart) => ({ ...chart, by: "backend", label: backend })), range, parameters),
+      loadEvents({ app, backend, kind: "backend-attached,backend-ended,room-assigned,room-unassigned", limit: MAX_EVENTS }, range),
+    ])),
+  ]);
+  return { attached: backends.filter(({ backendName }) => backendName === backend), records };
+}
+
+function history([charts, list]) {
+  const names = new Map(state.live.rooms.map(({ room, name }) => [room, name]));
+  const steps = list.events.toReversed().map((event) => {
+    const [before, after] = event.room ? event.text.split(event.room) : [event.text];
+    const link = after && roomLink({ ...event, roomName: names.get(event.room) });
+    return { time: event.time, text: [before, link, after], warning: event.kind === "backend-ended" };
+  });
+  return [
+    Object.values(charts).map((chart) => chartSection(chart, "third")),
+    h("section",
+      h("h2", "What happened, newest first"),
+      steps.length ? stepList(steps) : h("p.muted", "Nothing changed in this range."),
+      missingEvents(list)),
+  ];
+}
+
+export function view(parameters, { attached, records }) {
+  return [
+    toolbar(`Backend ${parameters.backend}`, rangeOf(parameters), parameters),
+    h("section", attached.length ? backendTable(attached) : h("p.dot.bad", "This backend is not attached now.")),
+    errorSection(records) || history(records),
+  ];
+}

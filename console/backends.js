@@ -1,0 +1,63 @@
+// The attached backends, and those that have ended.
+
+import { causeText } from "./assignments.js";
+import { h } from "./dom.js";
+import { rangeOf } from "./range.js";
+import { chartSection, errorSection, loadCharts, loadEvents, missingEvents, orError, toolbar } from "./records.js";
+import { state } from "./state.js";
+import { appName, backendLink, compareNames, formatNumber, formatRoundTrip, noBackendAdvice, omissions, table, timestamp } from "./widgets.js";
+
+export { SLOW_RELOAD as reloadInterval } from "./records.js";
+
+const MAX_ENDED = 100;
+
+export async function load(parameters) {
+  const range = rangeOf(parameters);
+  const players = { title: "Players by backend", metric: "players", by: "backend" };
+  const rtt = { title: "Tunnel round trip by backend, p99", metric: "tunnel_rtt", by: "backend", stat: "p99" };
+  const records = Promise.all([loadCharts({ players, rtt }, range, parameters), loadEvents({ kind: "backend-ended", limit: MAX_ENDED }, range)]);
+  return { records: await orError(records) };
+}
+
+const appColumn = () => state.viewer.apps.length > 1 && !state.app && (({ appId }) => appName(appId));
+
+export function backendTable(backends) {
+  return table(backends.toSorted((a, b) => compareNames(a.backendName, b.backendName)), {
+    Backend: ({ appId, backendName }) => backendLink(appId, backendName),
+    App: appColumn(),
+    Status: ({ nodeId, draining }) => nodeId ? h("span.dot.good", draining ? "draining" : "attached") : h("span.dot.bad", "no owner node"),
+    "Owner node": ({ nodeId, region }) => nodeId && `${nodeId} (${region})`,
+    Players: ({ sessions }) => formatNumber(sessions),
+    Rooms: ({ rooms }) => formatNumber(rooms),
+    "Round trip": ({ rttMillis }) => formatRoundTrip(rttMillis),
+    Version: ({ version }) => version || "–",
+  });
+}
+
+function history([charts, ended]) {
+  return [
+    Object.values(charts).map((chart) => chartSection(chart)),
+    h("section",
+      h("h2", "Ended backends"),
+      table(ended.events.toReversed(), {
+        Backend: ({ appId, backend }) => backendLink(appId, backend),
+        App: appColumn(),
+        Ended: ({ time }) => timestamp(time),
+        "Owner node": ({ nodeId }) => nodeId,
+        Cause: ({ cause }) => causeText(cause),
+      }, "No backend ended in this range."),
+      missingEvents(ended)),
+  ];
+}
+
+export function view(parameters, { records }) {
+  const { backends, samples } = state.live;
+  return [
+    toolbar("Backends", rangeOf(parameters), parameters),
+    h("section",
+      h("h2", "Attached now"),
+      backends.length ? backendTable(backends) : noBackendAdvice(),
+      omissions(backends.length, { total: samples.at(-1).backends }, "trunkline backends")),
+    errorSection(records) || history(records),
+  ];
+}
