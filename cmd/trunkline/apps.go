@@ -250,7 +250,7 @@ func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if id == "" {
 		return usageErrorf("missing app name or ID; see 'trunkline apps list'")
 	}
-	if err := c.confirm(w, "This deletes the app "+id+", its secrets and its rooms.", "the first 6 digits", id[:6]); err != nil {
+	if err := c.confirm(w, "This deletes the app "+id+" with its secrets, rooms, usage and webhook.", "the first 6 digits", id[:6]); err != nil {
 		return err
 	}
 	if err := client.DeleteApp(ctx, id); err != nil {

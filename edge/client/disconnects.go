@@ -92,7 +92,11 @@ const (
 
 // cause explains why the connection ended.
 func (c *client) cause() Cause {
-	switch c.closeReasonLabel() {
+	label := c.closeReasonLabel()
+	if c.sentGoAway.Load() && (label == labelGone || label == labelClient) { // an SDK may drop the old connection without a close frame
+		return Cause{wire.CodeGoingAway, "The client left a draining node", FaultNone, ""}
+	}
+	switch label {
 	case labelSlow:
 		return Cause{wire.CodeSlow, wire.CodeSlow.Reason(), FaultClient, wire.CodeSlow.Advice()}
 	case labelMemory:
@@ -103,8 +107,6 @@ func (c *client) cause() Cause {
 	closed := c.closed.Load()
 	code, reason := closed.code, strings.Clone(wire.ClipReason(closed.reason))
 	switch {
-	case closed.label == labelClient && c.sentGoAway.Load():
-		return Cause{code, "The client left a draining node", FaultNone, ""}
 	case closed.label == labelClient:
 		return Cause{code, "The client left", FaultNone, ""}
 	case closed.label == labelIdle:

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"iter"
 	"math"
+	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
@@ -72,15 +74,17 @@ func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
 // describe returns the value of Event.Text.
 func describe(e *admin.Event) string {
 	room, backend := cmp.Or(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
+	reason := capitalize(e.Reason)
 	switch e.Kind {
 	case admin.EventJoined:
 		return fmt.Sprintf("Joined room %s at node %s over %s.", room, e.NodeID, e.Transport)
 	case admin.EventRefused:
-		return fmt.Sprintf("Refused at node %s. %s (code %d).", e.NodeID, e.Reason, e.Code)
+		return fmt.Sprintf("Refused at node %s. %s (code %d).", e.NodeID, reason, e.Code)
 	case admin.EventHeld:
 		return fmt.Sprintf("Held, because backend %s stopped serving room %s. The client stayed connected.", backend, room)
 	case admin.EventMoved:
-		return fmt.Sprintf("Continued on backend %s after %s, because %s.", backend, formatMillis(e.WaitedMillis), e.Cause.Sentence())
+		return fmt.Sprintf("Continued on backend %s after %s. The room had left %s, because %s.",
+			backend, formatMillis(e.WaitedMillis), cmp.Or(e.Previous, "its backend"), e.Cause.Sentence())
 	case admin.EventResumed:
 		if e.WaitedMillis > 0 {
 			return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
@@ -89,9 +93,9 @@ func describe(e *admin.Event) string {
 	case admin.EventRTTChanged:
 		return fmt.Sprintf("The round trip changed to %s.", formatMillis(e.RTTMillis))
 	case admin.EventDisconnected:
-		return fmt.Sprintf("Disconnected from node %s. %s (code %d).", e.NodeID, e.Reason, e.Code)
+		return fmt.Sprintf("Disconnected from node %s. %s (code %d).", e.NodeID, reason, e.Code)
 	case admin.EventLeft:
-		return fmt.Sprintf("Left room %s. %s (code %d).", room, e.Reason, e.Code)
+		return fmt.Sprintf("Left room %s. %s (code %d).", room, reason, e.Code)
 	case admin.EventRoomAssigned:
 		return fmt.Sprintf("Room %s was assigned to backend %s.", room, backend)
 	case admin.EventRoomUnassigned:
@@ -104,6 +108,11 @@ func describe(e *admin.Event) string {
 		return "The log omits the remaining events of this minute, because there were too many."
 	}
 	return e.Kind
+}
+
+func capitalize(s string) string {
+	_, size := utf8.DecodeRuneInString(s)
+	return strings.ToUpper(s[:size]) + s[size:]
 }
 
 func formatMillis(millis float64) string {

@@ -76,7 +76,7 @@ func testStory(t *testing.T, browser *harness.Browser, nodes harness.Cluster) {
 	const steps = `$$(".story li:not([data-kind=rtt-changed]) > div > span").map((step) => step.textContent)`
 	want := regexp.MustCompile(`^Joined room arena at node n1 over websocket\.
 Held, because backend alpha stopped serving room arena\. The client stayed connected\.
-Continued on backend beta after [\d.]+ m?s, because the backend crashed or lost its connection\.
+Continued on backend beta after [\d.]+ m?s\. The room had left alpha, because the backend crashed or lost its connection\.
 Moved to node n2\.
 Left room arena\. The client left \(code 1000\)\.$`)
 	harness.Retry(t, 5*time.Second, func() error {
@@ -87,6 +87,7 @@ Left room arena\. The client left \(code 1000\)\.$`)
 	})
 	t.Logf("the story was complete %v after the player left", time.Since(left))
 	tab.WaitUntil(`$$(".timeline .span:not(.held)").length === 2 && $$(".timeline .span.held").length === 1`)
+	tab.WaitText(".story", "The client left a draining node")
 	tab.WaitText(".timeline text", "n1 · websocket")
 	tab.WaitText(".timeline text", "n2 · websocket")
 	checkFitsPhone(tab)
