@@ -11,13 +11,12 @@ import (
 
 // Values of Event.Kind. The events of a session have a User.
 const (
-	EventJoined  = "joined"
-	EventRefused = "refused"
-	EventHeld    = "held"  // the room's backend has stopped serving the session, and the client stays connected
-	EventMoved   = "moved" // another backend serves the held session
-	// EventResumed means that the session continues. With WaitedMillis, the same backend serves the held session again.
-	// Otherwise the client has a new connection, possibly to another node.
-	EventResumed      = "resumed"
+	EventJoined       = "joined"
+	EventRefused      = "refused"
+	EventHeld         = "held"         // the room's backend has stopped serving the session, and the client stays connected
+	EventMoved        = "moved"        // another backend serves the held session
+	EventContinued    = "continued"    // the same backend serves the held session again
+	EventResumed      = "resumed"      // the client has a new connection for its session, possibly to another node
 	EventRTTChanged   = "rtt-changed"  // the round trip has changed by half, and by at least 20 ms
 	EventDisconnected = "disconnected" // the connection has ended, and the SDK client may resume its session
 	EventLeft         = "left"         // the connection and the session have ended
@@ -34,7 +33,8 @@ const (
 // EventKinds returns the values of Event.Kind.
 func EventKinds() []string {
 	return []string{
-		EventJoined, EventRefused, EventHeld, EventMoved, EventResumed, EventRTTChanged, EventDisconnected, EventLeft,
+		EventJoined, EventRefused, EventHeld, EventMoved, EventContinued, EventResumed, EventRTTChanged,
+		EventDisconnected, EventLeft,
 		EventRoomAssigned, EventRoomUnassigned, EventBackendAttached, EventBackendEnded, EventLimited,
 	}
 }
@@ -90,7 +90,7 @@ type MissingDay struct {
 	Day          time.Time `json:"day"`
 	KeptOneOf    int       `json:"keptOneOf"`    // the log has kept one of this many users and rooms, each with all events
 	MissingUsers int       `json:"missingUsers"` // an estimate
-	UserMissing  bool      `json:"userMissing"`  // whether EventQuery.User, read as an ID, is among them
+	UserMissing  bool      `json:"userMissing"`  // whether EventQuery.User is among them, provided that it is an ID
 }
 
 // CursorStart is the value of EventQuery.After that selects the oldest events of a range.

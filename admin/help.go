@@ -17,7 +17,7 @@ var metricHelp = withUsageHelp(map[string]string{
 	"usage_writes_failed_total":  "Failed writes to the usage file.",
 
 	"otlp_failures_total":       "Failed requests to --otlp-endpoint.",
-	"otlp_events_dropped_total": "Events that did not reach --otlp-endpoint, because of a full queue or a failed request.",
+	"otlp_events_dropped_total": "Events dropped because the queue for --otlp-endpoint was full or a request failed.",
 	"webhook_events_total":      "Events for each app's webhook, by result: delivered or dropped.",
 	"webhook_failures_total":    "Failed requests to each app's webhook.",
 	"webhook_queued":            "Events that wait for each app's webhook.",

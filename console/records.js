@@ -120,7 +120,7 @@ export async function loadEvents(filter, range) {
 /** Explains each reason why an admin.EventList may be incomplete. */
 export function missingEvents({ events, more, missing, keptSince, silent }) {
   const budget = ({ day, keptOneOf, missingUsers, userMissing }) => h("p", { class: userMissing ? "bad" : "muted" },
-    userMissing && h("b", `This user's events of ${formatDay(day)} were not kept. `),
+    userMissing && h("b", `If you searched for an ID, its events of ${formatDay(day)} were not kept. `),
     `On ${formatDay(day)}, the app exceeded its budget for events. The log kept 1 of ${keptOneOf} users and rooms, `,
     `and lacks about ${count(missingUsers, "user")}. An operator can raise --usage-size.`);
   return [

@@ -3,7 +3,7 @@
 import { backendLink, faultLabel, formatValue, roomLink, timestamp } from "./widgets.js";
 
 const isEnd = ({ kind }) => kind === "left" || kind === "disconnected";
-const isStart = ({ kind, waitedMillis }) => kind === "joined" || kind === "resumed" && !waitedMillis;
+const isStart = ({ kind }) => kind === "joined" || kind === "resumed";
 const timeOf = (event) => Date.parse(event.time);
 
 /** Returns the spans in which a connection was held. `end` closes a hold that has not ended. */

@@ -80,7 +80,7 @@ func (n *node) setWebhook(r *http.Request, id wire.AppID) (any, error) {
 	case err != nil:
 		return nil, admin.BadRequest.Errorf("%v", err)
 	case !n.isListed(app):
-		return nil, admin.NotFound.Errorf("app %.12s is not listed; create it with 'trunkline apps create'", app)
+		return nil, admin.NotFound.Errorf("app %.12s does not exist or is unlisted; create it with 'trunkline apps create'", app)
 	case n.cluster.Table().Level() < webhookLevel:
 		return nil, admin.NotYet.Errorf("webhooks need feature level %d; upgrade all nodes, and see 'trunkline status'", webhookLevel)
 	case missing != nil && len(n.readWebhooks()) >= webhook.MaxHooks:

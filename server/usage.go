@@ -108,7 +108,7 @@ func (n *node) recordHold(h edge.Hold) {
 		e := n.sessionEvent(admin.EventHeld, h.Since, s)
 		e.Epoch, e.Backend = uint64(h.Epoch), before.BackendName
 		if !h.Until.IsZero() {
-			e.Kind, e.Time, e.WaitedMillis = admin.EventResumed, h.Until, millis(max(h.Until.Sub(h.Since), time.Microsecond))
+			e.Kind, e.Time, e.WaitedMillis = admin.EventContinued, h.Until, millis(h.Until.Sub(h.Since))
 			if h.Next != h.Epoch {
 				e.Kind, e.Epoch, e.Backend = admin.EventMoved, uint64(h.Next), after.BackendName
 				e.Previous, e.Cause = before.BackendName, cmp.Or(before.Cause, admin.CauseUnknown)

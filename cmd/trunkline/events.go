@@ -178,7 +178,7 @@ func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (s
 		day := m.Day.UTC().Format(time.DateOnly)
 		text := fmt.Sprintf("on %s, the log of app %s kept 1 of %d users; about %d users are missing", day, shortID(m.App), m.KeptOneOf, m.MissingUsers)
 		if m.UserMissing {
-			text += ", including this user"
+			text += ", including any user with this ID"
 		}
 		warn(fmt.Sprint(day, m.App, m.KeptOneOf), text)
 	}

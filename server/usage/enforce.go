@@ -14,22 +14,22 @@ import (
 )
 
 const (
-	// daysPerFile gives the events of one app and day a budget: this share of the file.
-	daysPerFile = 16
-	maxLevel    = 20
+	// dayBudgetDivisor divides the file's size into the budget for the events of one app and day.
+	dayBudgetDivisor = 16
+	maxHalvings      = 20
 	// fillPercent leaves room for bbolt's copies of changed pages.
 	fillPercent = 75
 )
 
-// level returns N if the log keeps one of 2^N users on the day.
-func (t tx) level(app wire.AppID, day uint64) (level int) {
-	for r := range t.records(app, kindLevel, day, day) {
-		level = max(level, int(r.Data[0]))
+// halvings returns N if the log keeps one of 2^N users on the day.
+func (t tx) halvings(app wire.AppID, day uint64) (halvings int) {
+	for r := range t.records(app, kindHalvings, day, day) {
+		halvings = max(halvings, int(r.Data[0]))
 	}
-	return min(level, maxLevel)
+	return min(halvings, maxHalvings)
 }
 
-func isKept(hash uint64, level int) bool { return bits.TrailingZeros64(hash) >= level }
+func isKept(hash uint64, halvings int) bool { return bits.TrailingZeros64(hash) >= halvings }
 
 // deletedAt returns the time of the latest deletion whose At is in the range, or 0.
 func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
@@ -39,7 +39,7 @@ func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 	return at
 }
 
-// filter returns the data of a record without the parts that levels and deletions exclude. It returns nil if nothing is left.
+// filter returns the data of a record without the parts that halvings and deletions exclude. It returns nil if nothing is left.
 func (t tx) filter(r record) []byte {
 	switch r.Kind {
 	case kindDeletedUser, kindDeletedApp, kindRun:
@@ -56,10 +56,10 @@ func (t tx) filter(r record) []byte {
 		})
 		return s.encode(from)
 	}
-	if level := t.level(r.App, dayOf(r.At)); r.Kind == kindEvents && (hasDeletions || level > 0) {
+	if halvings := t.halvings(r.App, dayOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0) {
 		var kept encoder
 		for e := range decodeEvents(r.Data) {
-			if isKept(e.hash, level) && (!hasDeletions || nanosOf(e.Time) > t.deletedAt(r.App, kindDeletedUser, e.hash, e.hash)) {
+			if isKept(e.hash, halvings) && (!hasDeletions || nanosOf(e.Time) > t.deletedAt(r.App, kindDeletedUser, e.hash, e.hash)) {
 				e.encode(&kept)
 			}
 		}
@@ -78,11 +78,11 @@ func (s *store) enforce(written []record) error {
 		err := s.view(func(t tx) error {
 			for _, r := range written {
 				day := dayOf(r.At)
-				if r.Kind != kindEvents || int64(numberOf(t.Bucket(bucketDays).Get(keyOf(r.App[:], day)))) <= s.maxBytes/daysPerFile {
+				if r.Kind != kindEvents || int64(numberOf(t.Bucket(bucketDays).Get(keyOf(r.App[:], day)))) <= s.maxBytes/dayBudgetDivisor {
 					continue
 				}
-				if level := t.level(r.App, day); level < maxLevel {
-					raised = &record{App: r.App, Kind: kindLevel, At: day, Data: []byte{byte(level + 1)}}
+				if halvings := t.halvings(r.App, day); halvings < maxHalvings {
+					raised = &record{App: r.App, Kind: kindHalvings, At: day, Data: []byte{byte(halvings + 1)}}
 				}
 			}
 			return nil
@@ -96,7 +96,7 @@ func (s *store) enforce(written []record) error {
 	}
 }
 
-// applyRules filters the records that were stored before a level or a deletion. It continues after a crash.
+// applyRules filters the records that were stored before a halving or a deletion. It continues after a crash.
 func (s *store) applyRules() error {
 	for {
 		var rule []byte
@@ -112,12 +112,12 @@ func (s *store) applyRules() error {
 		at := numberOf(rule[groupSize:])
 		kinds, from, to, containing := []kind{kindEvents}, uint64(0), uint64(math.MaxUint64), []byte(nil)
 		switch k {
-		case kindLevel:
+		case kindHalvings:
 			from, to = at, at+uint64(day)-1
 		case kindDeletedUser:
 			kinds, containing = []kind{kindEvents, kindUsers}, keyOf(nil, at)
 		case kindDeletedApp:
-			kinds = trimOrder[:len(trimOrder)-2]
+			kinds = dataKinds
 		}
 		for _, k := range kinds {
 			err = errors.Join(err, s.rewrite(app, k, from, to, func(t tx, r record) []byte {
@@ -175,7 +175,7 @@ func (t tx) putAll(records []record) error {
 	return nil
 }
 
-// updateOrTrim retries a transaction that has found no free pages in a row.
+// updateOrTrim runs f. If the file is full, it deletes old records and retries.
 func (s *store) updateOrTrim(f func(tx) error) (err error) {
 	for range 4 {
 		if err = s.update(f); !errors.Is(err, bolterrors.ErrMaxSizeReached) {
@@ -196,8 +196,11 @@ func (s *store) usedBytes() (size int64) {
 	return size
 }
 
-// trimOrder lists the kinds of an app's records. The first ones are deleted first.
-var trimOrder = []kind{kindEvents, kindMinute, kindHour, kindUsers, kindDay, kindLevel, kindDeletedUser, kindDeletedApp}
+var (
+	dataKinds = []kind{kindEvents, kindMinute, kindHour, kindUsers, kindDay, kindHalvings}
+	// trimOrder lists the kinds in the order in which trim deletes them.
+	trimOrder = slices.Concat(dataKinds, []kind{kindDeletedUser, kindDeletedApp})
+)
 
 // trim deletes the oldest records of the largest app until the file's content is at most target bytes.
 func (s *store) trim(target int64) error {
@@ -263,7 +266,7 @@ func (s *store) expire(now time.Time) error {
 	for _, app := range apps {
 		for k, retention := range map[kind]time.Duration{
 			kindMinute: minuteStep.retention, kindHour: hourStep.retention, kindDay: dayStep.retention, kindUsers: dayStep.retention,
-			kindEvents: eventRetention, kindLevel: eventRetention + day, kindRun: 2 * dayStep.retention,
+			kindEvents: eventRetention, kindHalvings: eventRetention + day, kindRun: 2 * dayStep.retention,
 		} {
 			err = errors.Join(err, s.rewrite(app, k, 0, nanosOf(now.Add(-retention-time.Hour)), func(tx, record) []byte { return nil }))
 		}

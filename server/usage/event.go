@@ -85,10 +85,9 @@ func describe(e *admin.Event) string {
 	case admin.EventMoved:
 		return fmt.Sprintf("Continued on backend %s after %s. The room had left %s, because %s.",
 			backend, formatMillis(e.WaitedMillis), cmp.Or(e.Previous, "its backend"), e.Cause.Sentence())
+	case admin.EventContinued:
+		return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
 	case admin.EventResumed:
-		if e.WaitedMillis > 0 {
-			return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
-		}
 		return fmt.Sprintf("Resumed room %s at node %s over %s.", room, e.NodeID, e.Transport)
 	case admin.EventRTTChanged:
 		return fmt.Sprintf("The round trip changed to %s.", formatMillis(e.RTTMillis))

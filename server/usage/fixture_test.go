@@ -105,7 +105,7 @@ func (c *cluster) advance(d, interval time.Duration) {
 	end := c.now.Add(d)
 	for c.now = c.now.Truncate(interval).Add(interval); !c.now.After(end); c.now = c.now.Add(interval) {
 		for _, n := range c.nodes {
-			n.sample(nil)
+			n.sampleGauges(nil)
 		}
 	}
 	c.now = end

@@ -26,7 +26,7 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 		// Prometheus sees an increase only after an earlier sample, so rare events start at zero.
 		t.of(seriesKey{metric: "moves"})
 		t.of(seriesKey{metric: "failover_gap"})
-		for _, from := range []*totals{&a.always, &a.gauges} {
+		for _, from := range []*totals{&a.sinceStart, &a.gauges} {
 			for key, c := range from.series {
 				if key.by == metricLabels[key.metric] && isGauge(key.metric) == (from == &a.gauges) {
 					t.of(key).merge(key.metric, *c)

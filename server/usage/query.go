@@ -139,7 +139,7 @@ func (t tx) keptFrom(apps []wire.AppID, q *query, m admin.Metric, now time.Time)
 // A line holds the cells of each step, followed by those of the whole range.
 type line []cells
 
-// lines holds the lines of a query by metric and label.
+// lines maps a metric and a label to its line.
 type lines map[string]map[string]line
 
 func (l lines) of(q *query, metric, label string) line {
@@ -173,7 +173,7 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 				values += len(labels) * q.count
 			}
 			if values > maxValues {
-				err = admin.BadRequest.Errorf("the answer has more than %d values; shorten the range, or use a longer step", maxValues)
+				err = admin.BadRequest.Errorf("the response exceeds %d values; shorten the range, or use a longer step", maxValues)
 			}
 			if err != nil {
 				return nil, err

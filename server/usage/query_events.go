@@ -164,7 +164,7 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 		sortEvents(out.Events)
 		out.Silent, out.Missing = r.coverage(t, failed, f.From, f.To).silent, []admin.MissingDay{}
 		for _, app := range apps {
-			out.Missing = append(out.Missing, r.missingDays(t, app, &f)...)
+			out.Missing = append(out.Missing, r.missingDays(t, app, &f, out.Events)...)
 			if until := timeOf(t.trimmedUntil(app, kindEvents)); until.After(f.From) && until.After(out.KeptSince) && until.Unix() > 0 {
 				out.KeptSince = until
 			}
@@ -174,17 +174,18 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 	return out, err
 }
 
-func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter) (days []admin.MissingDay) {
-	for record := range t.records(app, kindLevel, dayOf(nanosOf(f.From)), nanosOf(f.To)) {
+func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter, found []admin.Event) (days []admin.MissingDay) {
+	for record := range t.records(app, kindHalvings, dayOf(nanosOf(f.From)), nanosOf(f.To)) {
 		if len(days) > 0 && nanosOf(days[len(days)-1].Day) == record.At {
 			continue
 		}
-		level := t.level(app, record.At)
+		halvings := t.halvings(app, record.At)
 		users, _ := t.readDay(app, record.At, "")
+		onDay := func(e admin.Event) bool { return dayOf(nanosOf(e.Time)) == record.At } // a name has found these events
 		days = append(days, admin.MissingDay{
-			App: app.String(), Day: timeOf(record.At), KeptOneOf: 1 << level,
-			MissingUsers: int(math.Round(users.count() * (1 - math.Exp2(-float64(level))))),
-			UserMissing:  f.User != "" && !isKept(r.userHash(app, f.User), level),
+			App: app.String(), Day: timeOf(record.At), KeptOneOf: 1 << halvings,
+			MissingUsers: int(math.Round(users.count() * (1 - math.Exp2(-float64(halvings))))),
+			UserMissing:  f.User != "" && !isKept(r.userHash(app, f.User), halvings) && !slices.ContainsFunc(found, onDay),
 		})
 	}
 	return days

@@ -12,9 +12,9 @@ import (
 var retentionDays = map[string]uint64{"retention_1": 1, "retention_7": 7, "retention_30": 30}
 
 // samples holds samples by label.
-type samples map[string]*sample
+type samples map[string]*userSample
 
-func (s samples) of(key string) *sample {
+func (s samples) of(key string) *userSample {
 	if s[key] == nil {
 		s[key] = newSample()
 	}
@@ -22,7 +22,7 @@ func (s samples) of(key string) *sample {
 }
 
 // readDay returns the sample of a day, and its parts by label.
-func (t tx) readDay(app wire.AppID, at uint64, by string) (*sample, samples) {
+func (t tx) readDay(app wire.AppID, at uint64, by string) (*userSample, samples) {
 	all, parts := newSample(), samples{}
 	for r := range t.records(app, kindUsers, at, at) {
 		if from, s, err := decodeSample(r.Data); err == nil {
@@ -66,7 +66,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 		}
 		for label, s := range parts {
 			candidates := s.below(limit)
-			newcomers := &sample{limit, slices.DeleteFunc(slices.Clone(candidates), func(hash uint32) bool { return seen[hash] })}
+			newcomers := &userSample{limit, slices.DeleteFunc(slices.Clone(candidates), func(hash uint32) bool { return seen[hash] })}
 			count := s.count() * float64(len(newcomers.hashes)) / float64(max(len(candidates), 1))
 			add("users", label, q.index(at), s.count())
 			add("newcomers", label, q.index(at), count)
@@ -93,7 +93,7 @@ func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric,
 }
 
 // returned estimates the size of a cohort, and how many of its users played on a later day.
-func (t tx) returned(app wire.AppID, cohort *sample, later uint64) (size, returned float64) {
+func (t tx) returned(app wire.AppID, cohort *userSample, later uint64) (size, returned float64) {
 	then, _ := t.readDay(app, later, "")
 	limit := min(cohort.limit, then.limit)
 	weight := noLimit / float64(max(limit, 1))

@@ -77,7 +77,7 @@ func Open(cfg Config) (*Recorder, error) {
 	}
 	s, replaced, err := openStore(path, cfg.MaxBytes, rand.Uint64()|1)
 	if err != nil {
-		return nil, fmt.Errorf("open usage file %s: %w; delete the file, or set --usage off", path, err)
+		return nil, fmt.Errorf("open usage file %s: %w; check its permissions and that no other node uses it, or set --usage off", path, err)
 	}
 	if replaced {
 		cfg.Log.Warn("replaced a damaged usage file; the node copies the records from its peers", "file", path)
@@ -92,7 +92,7 @@ func (r *Recorder) Run(ctx context.Context) error {
 	stopped := make(chan error, 1)
 	go func() {
 		var loops sync.WaitGroup
-		loops.Go(func() { r.every(ctx, sampleInterval, func(time.Time) { r.sample(r.cfg.Backends()) }) })
+		loops.Go(func() { r.every(ctx, sampleInterval, func(time.Time) { r.sampleGauges(r.cfg.Backends()) }) })
 		loops.Go(func() { r.every(ctx, flushInterval, func(at time.Time) { r.report(r.flush(dueAt(at))) }) })
 		loops.Go(func() { r.every(ctx, flushInterval, func(time.Time) { r.follow(ctx) }) })
 		loops.Go(func() { r.every(ctx, expireInterval, func(at time.Time) { r.report(r.store.expire(at)) }) })

@@ -33,11 +33,13 @@ func (r run) record() record {
 type coverage struct {
 	runs   []run
 	silent []admin.Silence
+	now    time.Time
 }
 
 // coverage returns the runs and silences that overlap a range. failed are the peers that did not respond just now.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
-	now, c := r.cfg.Now(), coverage{silent: []admin.Silence{}}
+	now := r.cfg.Now()
+	c := coverage{silent: []admin.Silence{}, now: now}
 	live := map[string]bool{r.cfg.Node: true}
 	for _, peer := range r.cfg.Peers() {
 		live[peer.Node] = !slices.ContainsFunc(failed, func(p Peer) bool { return p.Node == peer.Node })
@@ -57,7 +59,7 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 		switch {
 		case !restarted && responds:
 			u.end = now
-		case !restarted && hasLease && !u.stopped:
+		case !restarted && hasLease:
 			addSilence(u.source, u.end, now)
 		case !u.stopped:
 			addSilence(u.source, u.end, slices.MinFunc([]time.Time{cmp.Or(next, now), u.end.Add(maxSilence)}, time.Time.Compare))
@@ -75,9 +77,13 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	return c
 }
 
-// covers reports whether a node with the label has recorded during a part of the range.
+// covers reports whether the absence of records in a range means zero. A node with the label must have recorded during a part
+// of the range, and no such node may have been silent for all of it.
 func (c coverage) covers(by, label string, from, to time.Time) bool {
-	return slices.ContainsFunc(c.runs, func(u run) bool {
-		return u.start.Before(to) && !u.end.Before(from) && (u.label(by) == "" || u.label(by) == label)
-	})
+	matches := func(node source) bool { return node.label(by) == "" || node.label(by) == label }
+	recorded := func(u run) bool { return matches(u.source) && u.start.Before(to) && !u.end.Before(from) }
+	silent := func(s admin.Silence) bool {
+		return matches(source{s.NodeID, s.Region}) && !s.From.After(from) && (!s.To.Before(to) || s.To.Equal(c.now))
+	}
+	return slices.ContainsFunc(c.runs, recorded) && !slices.ContainsFunc(c.silent, silent)
 }

@@ -25,12 +25,12 @@ import (
 type kind byte
 
 const (
-	kindEvents kind = 'e' // At: the time of the newest event
-	kindMinute kind = 'm' // At: the start of the period, as for the next four kinds
-	kindHour   kind = 'h'
-	kindDay    kind = 'd'
-	kindUsers  kind = 'u'
-	kindLevel  kind = 'l' // Data: one byte N. The day's log keeps one of 2^N users
+	kindEvents   kind = 'e' // At: the time of the newest event
+	kindMinute   kind = 'm' // At: the start of the period, as for the next four kinds
+	kindHour     kind = 'h'
+	kindDay      kind = 'd'
+	kindUsers    kind = 'u'
+	kindHalvings kind = 'l' // Data: one byte N. The day's log keeps one of 2^N users
 
 	kindDeletedUser kind = 'x' // At: the user's hash. Data: the time of the deletion
 	kindDeletedApp  kind = 'X' // Data: the time of the deletion
@@ -50,14 +50,14 @@ type record struct {
 // The file has the following buckets. A group is an app (32) and a kind (1). All numbers are big-endian.
 //
 //	groups   group -> a bucket of At | Origin -> Seq | Data. The bucket's sequence number counts its bytes
-//	log      Origin | Seq -> group | At
+//	by-seq   Origin | Seq -> group | At
 //	origins  Origin -> the highest Seq that this node has seen
 //	days     app | day -> the bytes of the day's events
 //	trimmed  group -> the At of the newest record that was deleted to save space
-//	rules    group | At -> empty, for a level or deletion that has yet to be applied to the older records
+//	rules    group | At -> empty, for a halving or deletion that has yet to be applied to the older records
 var (
 	bucketGroups  = []byte("groups")
-	bucketLog     = []byte("log")
+	bucketBySeq   = []byte("by-seq")
 	bucketOrigins = []byte("origins")
 	bucketDays    = []byte("days")
 	bucketTrimmed = []byte("trimmed")
@@ -66,7 +66,7 @@ var (
 
 const (
 	groupSize = len(wire.AppID{}) + 1
-	// recordOverhead is the size of a record's keys, its entry in the log, and bbolt's headers for both.
+	// recordOverhead is the size of a record's keys, its entry in by-seq, and bbolt's headers for both.
 	recordOverhead = 16 + 8 + 16 + groupSize + 8 + 2*16
 )
 
@@ -140,7 +140,7 @@ func (s *store) open() (err error) {
 		s.db.MaxSize = int(info.Size() + 2*s.batchBytes())
 	}
 	return s.update(func(t tx) error {
-		for _, name := range [][]byte{bucketGroups, bucketLog, bucketOrigins, bucketDays, bucketTrimmed, bucketRules} {
+		for _, name := range [][]byte{bucketGroups, bucketBySeq, bucketOrigins, bucketDays, bucketTrimmed, bucketRules} {
 			if _, err := t.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -211,7 +211,7 @@ func (s *store) accept(t tx, r record) error {
 	if err := t.Bucket(bucketOrigins).Put(keyOf(nil, r.Origin), keyOf(nil, r.Seq)); err != nil {
 		return err
 	}
-	if r.Kind == kindLevel || r.Kind == kindDeletedUser || r.Kind == kindDeletedApp {
+	if r.Kind == kindHalvings || r.Kind == kindDeletedUser || r.Kind == kindDeletedApp {
 		if err := t.Bucket(bucketRules).Put(keyOf(groupOf(r.App, r.Kind), r.At), nil); err != nil {
 			return err
 		}
@@ -239,14 +239,14 @@ func (t tx) put(r record) error {
 		return err
 	}
 	group.FillPercent = 0.9 // most records are appended
-	log, grown := t.Bucket(bucketLog), 0
+	bySeq, grown := t.Bucket(bucketBySeq), 0
 	if old := group.Get(key); old != nil {
 		grown -= len(old) - 8 + recordOverhead
-		err = errors.Join(log.Delete(keyOf(nil, r.Origin, numberOf(old))), group.Delete(key))
+		err = errors.Join(bySeq.Delete(keyOf(nil, r.Origin, numberOf(old))), group.Delete(key))
 	}
 	if len(r.Data) > 0 {
 		grown += len(r.Data) + recordOverhead
-		err = errors.Join(err, group.Put(key, append(keyOf(nil, r.Seq), r.Data...)), log.Put(keyOf(nil, r.Origin, r.Seq), keyOf(name, r.At)))
+		err = errors.Join(err, group.Put(key, append(keyOf(nil, r.Seq), r.Data...)), bySeq.Put(keyOf(nil, r.Origin, r.Seq), keyOf(name, r.At)))
 	}
 	if r.Kind == kindEvents {
 		days, key := t.Bucket(bucketDays), keyOf(r.App[:], dayOf(r.At))
@@ -294,7 +294,7 @@ func (t tx) apps(only wire.AppID) (apps []wire.AppID) {
 
 // since returns the records of an origin after seq, in their order. It stops when *budget is spent.
 func (t tx) since(origin, seq uint64, budget *int) (records []record) {
-	prefix, c := keyOf(nil, origin), t.Bucket(bucketLog).Cursor()
+	prefix, c := keyOf(nil, origin), t.Bucket(bucketBySeq).Cursor()
 	for key, value := c.Seek(keyOf(prefix, seq+1)); bytes.HasPrefix(key, prefix) && *budget > 0; key, value = c.Next() {
 		r := record{Origin: origin, Seq: numberOf(key[8:]), At: numberOf(value[groupSize:])}
 		r.App, r.Kind = parseGroup(value)

@@ -257,9 +257,42 @@ func TestRecordsKeepTheirBytes(t *testing.T) {
 	var events encoder
 	(&loggedEvent{admin.Event{Time: monday, Kind: "left", User: "ann", Name: "ann", Code: 1000, RTTMillis: 1.5}, 7}).encode(&events)
 	from := source{"n1", "eu"}
-	got := fmt.Sprintf("%x %x %x", totals.encode(from), (&sample{noLimit, []uint32{5, 7}}).encode(from), events.b)
+	got := fmt.Sprintf("%x %x %x", totals.encode(from), (&userSample{noLimit, []uint32{5, 7}}).encode(from), events.b)
 	if want := "046e310465750a6a6f696e73000701ac0200 046e3104657580808080100502 " +
 		"00000000000000071887aca43336000000086c65667406616e6e05010101010101010101010100e807dc0b000000"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestNodeThatStopsRecordingIsSilent(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	c.check(nodes[1].close(t.Context()))
+	nodes[1].unreachable = true // restarted with --usage off
+	c.advance(time.Minute, sampleInterval)
+	if _, silent := nodes[0].usage(game, admin.UsageQuery{}); len(silent) != 1 {
+		t.Errorf("silences are %+v, want one", silent)
+	}
+}
+
+func TestBackendOfASilentNodeIsUnknown(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	nodes[1].sampleGauges([]Backend{{App: game, Name: "b1", Attached: true, Rooms: 5}})
+	c.replicate()
+	nodes[1].kill()
+	c.advance(150*time.Second, sampleInterval)
+	got, _ := nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"rooms"}, By: "backend", From: monday})
+	checkValues(t, got["rooms b1 peak"], 5, unknown, unknown)
+}
+
+func TestUserFoundByNameIsNotReportedAsMissing(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	for i := range 40 {
+		nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventJoined, User: userName(i), Name: fmt.Sprint("name ", i)})
+	}
+	c.check(nodes[0].store.write([]record{{App: game, Kind: kindHalvings, At: nanosOf(monday), Data: []byte{1}}}))
+	for _, e := range nodes[0].events(game, admin.EventQuery{}).Events {
+		if list := nodes[0].events(game, admin.EventQuery{User: e.Name}); list.Missing[0].UserMissing {
+			t.Errorf("%s has events, but is reported as missing", e.Name)
+		}
 	}
 }

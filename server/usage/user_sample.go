@@ -8,19 +8,19 @@ import (
 // sampleSize gives a count of users a standard error of 1.6 %. Smaller counts are exact.
 const sampleSize = 4096
 
-// A sample has the hashes of all users whose hash is below a limit. Hashes are uniform, so the sample estimates the number of
+// A userSample has the hashes of all users whose hash is below a limit. Hashes are uniform, so the sample estimates the number of
 // users. Samples of different days and nodes select the same users, so they can be joined and compared.
-type sample struct {
+type userSample struct {
 	limit  uint64
 	hashes []uint32 // ascending
 }
 
 const noLimit = 1 << 32
 
-func newSample() *sample { return &sample{limit: noLimit} }
+func newSample() *userSample { return &userSample{limit: noLimit} }
 
 // add reports whether the sample has changed.
-func (s *sample) add(hash uint32) bool {
+func (s *userSample) add(hash uint32) bool {
 	i, found := slices.BinarySearch(s.hashes, hash)
 	if found || uint64(hash) >= s.limit {
 		return false
@@ -30,13 +30,13 @@ func (s *sample) add(hash uint32) bool {
 	return true
 }
 
-func (s *sample) shrink() {
+func (s *userSample) shrink() {
 	if len(s.hashes) > sampleSize {
 		s.limit, s.hashes = uint64(s.hashes[sampleSize]), s.hashes[:sampleSize]
 	}
 }
 
-func (s *sample) merge(other *sample) {
+func (s *userSample) merge(other *userSample) {
 	s.limit = min(s.limit, other.limit)
 	all := slices.Concat(s.below(s.limit), other.below(s.limit))
 	slices.Sort(all)
@@ -44,7 +44,7 @@ func (s *sample) merge(other *sample) {
 	s.shrink()
 }
 
-func (s *sample) below(limit uint64) []uint32 {
+func (s *userSample) below(limit uint64) []uint32 {
 	if limit > math.MaxUint32 {
 		return s.hashes
 	}
@@ -52,14 +52,16 @@ func (s *sample) below(limit uint64) []uint32 {
 	return s.hashes[:i]
 }
 
-func (s *sample) has(hash uint32) bool {
+func (s *userSample) has(hash uint32) bool {
 	_, found := slices.BinarySearch(s.hashes, hash)
 	return found
 }
 
-func (s *sample) count() float64 { return float64(len(s.hashes)) * noLimit / float64(max(s.limit, 1)) }
+func (s *userSample) count() float64 {
+	return float64(len(s.hashes)) * noLimit / float64(max(s.limit, 1))
+}
 
-func (s *sample) encode(from source) []byte {
+func (s *userSample) encode(from source) []byte {
 	e, last := from.encoder(), uint32(0)
 	e.number(s.limit)
 	for _, hash := range s.hashes {
@@ -69,9 +71,9 @@ func (s *sample) encode(from source) []byte {
 	return e.b
 }
 
-func decodeSample(data []byte) (source, *sample, error) {
+func decodeSample(data []byte) (source, *userSample, error) {
 	d, last := decoder{b: data}, uint32(0)
-	from, s := d.source(), &sample{limit: d.number()}
+	from, s := d.source(), &userSample{limit: d.number()}
 	for d.more() {
 		last += uint32(d.number())
 		s.hashes = append(s.hashes, last)

@@ -27,11 +27,11 @@ const (
 type app struct {
 	players map[string]uint64 // open sessions, by transport
 
-	minute  time.Time // the minute of recent
-	recent  totals    // not yet added to periods
-	periods map[periodKey]*period
-	always  totals // since the start, for metrics
-	gauges  totals // the latest samples
+	minute     time.Time // the minute of recent
+	recent     totals    // not yet added to periods
+	periods    map[periodKey]*period
+	sinceStart totals // for Prometheus
+	gauges     totals // the latest samples
 
 	unwritten int // bytes of events
 	chunk     *chunk
@@ -44,7 +44,7 @@ type periodKey struct {
 
 type period struct {
 	totals
-	users               *sample // only for a day
+	users               *userSample // only for a day
 	changed, usersAdded bool
 }
 
@@ -102,7 +102,7 @@ func (a *app) addRecent() {
 		p.merge(&a.recent)
 		p.changed = true
 	}
-	a.always.merge(&a.recent)
+	a.sinceStart.merge(&a.recent)
 	a.recent = totals{}
 }
 
@@ -192,10 +192,8 @@ func (a *app) count(e *admin.Event, hash uint64) {
 		t.add("joins", 1, "transport", e.Transport, "backend", e.Backend)
 		a.addPlayer(e.Transport, hash)
 	case admin.EventResumed:
-		if e.WaitedMillis == 0 {
-			t.add("resumes", 1, "transport", e.Transport, "backend", e.Backend)
-			a.addPlayer(e.Transport, hash)
-		}
+		t.add("resumes", 1, "transport", e.Transport, "backend", e.Backend)
+		a.addPlayer(e.Transport, hash)
 	case admin.EventLeft, admin.EventDisconnected:
 		t.add("ends", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
 		a.raisePlayers(e.Transport)
@@ -290,8 +288,8 @@ type Backend struct {
 	RTT           time.Duration
 }
 
-// sample records the gauges. All nodes call it at the same multiples of sampleInterval.
-func (r *Recorder) sample(backends []Backend) {
+// sampleGauges records the gauges. All nodes call it at the same multiples of sampleInterval.
+func (r *Recorder) sampleGauges(backends []Backend) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	gauges := map[wire.AppID]*totals{}
