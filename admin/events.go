@@ -88,9 +88,11 @@ type EventList struct {
 type MissingDay struct {
 	App          string    `json:"appId"`
 	Day          time.Time `json:"day"`
-	KeptOneOf    int       `json:"keptOneOf"`    // the log has kept one of this many users and rooms, each with all events
+	KeptOneOf    int       `json:"keptOneOf"`    // the log has kept one of this many users, each with all events
 	MissingUsers int       `json:"missingUsers"` // an estimate
 	UserMissing  bool      `json:"userMissing"`  // whether EventQuery.User is among them, provided that it is an ID
+
+	RoomsKeptOneOf int `json:"roomsKeptOneOf"` // like KeptOneOf, for the events of rooms, which have their own budget
 }
 
 // CursorStart is the value of EventQuery.After that selects the oldest events of a range.

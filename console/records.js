@@ -119,10 +119,12 @@ export async function loadEvents(filter, range) {
 
 /** Explains each reason why an admin.EventList may be incomplete. */
 export function missingEvents({ events, more, missing, keptSince, silent }) {
-  const budget = ({ day, keptOneOf, missingUsers, userMissing }) => h("p", { class: userMissing ? "bad" : "muted" },
+  const budget = ({ day, keptOneOf, roomsKeptOneOf, missingUsers, userMissing }) => h("p", { class: userMissing ? "bad" : "muted" },
     userMissing && h("b", `If you searched for an ID, its events of ${formatDay(day)} were not kept. `),
-    `On ${formatDay(day)}, the app exceeded its budget for events. The log kept 1 of ${keptOneOf} users and rooms, `,
-    `and lacks about ${count(missingUsers, "user")}. An operator can raise --usage-size.`);
+    `On ${formatDay(day)}, the app exceeded its budget for events. `,
+    keptOneOf > 1 && `The log kept 1 of ${keptOneOf} users, and lacks about ${count(missingUsers, "user")}. `,
+    roomsKeptOneOf > 1 && `The log kept the backends of 1 of ${roomsKeptOneOf} rooms. `,
+    "An operator can raise --usage-size.");
   return [
     missing.map(budget),
     silent.map(({ nodeId, from, to }) =>

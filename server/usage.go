@@ -165,8 +165,10 @@ func (n sessionRecorder) Measured(m client.Measurement) {
 func (n sessionRecorder) Disconnected(d client.Disconnect) {
 	e := n.sessionEvent(admin.EventLeft, d.Time, d.SessionInfo)
 	e.Code, e.Reason, e.Fault, e.LossPercent = uint64(d.Code), d.Reason, string(d.Fault), 100*d.Loss
-	if d.ByBackend && d.Fault == client.FaultBackend {
-		e.Reason = "Closed by the backend" // the backend's own text may be game data
+	if d.ByBackend { // the backend's own text may be game data
+		if e.Reason = "Closed by the backend"; d.Fault != client.FaultBackend {
+			e.Reason = d.Code.Reason()
+		}
 	}
 	switch {
 	case d.Rejected:

@@ -180,7 +180,13 @@ func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (s
 		if m.UserMissing {
 			text += ", including any user with this ID"
 		}
-		warn(fmt.Sprint(day, m.App, m.KeptOneOf), text)
+		if m.KeptOneOf > 1 {
+			warn(fmt.Sprint(day, m.App, m.KeptOneOf), text)
+		}
+		if m.RoomsKeptOneOf > 1 {
+			text = fmt.Sprintf("on %s, the log of app %s kept the backends of 1 of %d rooms", day, shortID(m.App), m.RoomsKeptOneOf)
+			warn(text, text)
+		}
 	}
 	for _, s := range list.Silent {
 		warn(fmt.Sprint(s.NodeID, s.From), describeSilence(s))

@@ -33,8 +33,8 @@ type app struct {
 	sinceStart totals // for Prometheus
 	gauges     totals // the latest samples
 
-	unwritten int // bytes of events
-	chunk     *chunk
+	unwritten int       // bytes of events
+	chunks    [2]*chunk // by class
 }
 
 type periodKey struct {
@@ -48,10 +48,11 @@ type period struct {
 	changed, usersAdded bool
 }
 
-// A chunk has events of one app and one day, within maxChunkSpan of each other.
+// A chunk has events of one app, class and day, within maxChunkSpan of each other.
 type chunk struct {
 	encoder
 	app            wire.AppID
+	class          class
 	oldest, newest time.Time
 	events         int
 }
@@ -60,10 +61,16 @@ func (c *chunk) accepts(t time.Time) bool {
 	return c != nil && c.events < maxChunkEvents && t.Sub(c.oldest).Abs() < maxChunkSpan/2 && t.Truncate(day).Equal(c.oldest.Truncate(day))
 }
 
-// now returns a time that never decreases, so that a finished period stays finished. The caller must hold r.mu.
+// now ignores small steps back of the clock, so that a finished period stays finished. The caller must hold r.mu.
 func (r *Recorder) now() time.Time {
-	if t := r.cfg.Now().Round(0); t.After(r.latest) {
+	switch t := r.cfg.Now().Round(0); {
+	case t.After(r.latest):
 		r.latest = t
+	case r.latest.Sub(t) > time.Minute:
+		r.latest, r.lastChunk = t, 0
+		if t.Before(r.run.start) {
+			r.run.start = t
+		}
 	}
 	return r.latest
 }
@@ -169,11 +176,16 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 		r.droppedEvents++
 		return
 	}
-	if !a.chunk.accepts(e.Time) {
-		a.chunk = &chunk{app: id, oldest: e.Time}
-		r.chunks = append(r.chunks, a.chunk)
+	class := ofUsers
+	if e.User == "" {
+		class = ofRooms
 	}
-	c, before := a.chunk, len(a.chunk.b)
+	if !a.chunks[class].accepts(e.Time) {
+		a.chunks[class] = &chunk{app: id, class: class, oldest: e.Time}
+		r.chunks = append(r.chunks, a.chunks[class])
+	}
+	c := a.chunks[class]
+	before := len(c.b)
 	e.encode(&c.encoder)
 	if c.events++; e.Time.After(c.newest) {
 		c.newest = e.Time

@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-	"time"
 
 	bolterrors "go.etcd.io/bbolt/errors"
 
@@ -14,16 +13,35 @@ import (
 )
 
 const (
-	// dayBudgetDivisor divides the file's size into the budget for the events of one app and day.
+	// dayBudgetDivisor divides the file's size into the budget for the events of one app's users on one day.
 	dayBudgetDivisor = 16
 	maxHalvings      = 20
 	// fillPercent leaves room for bbolt's copies of changed pages.
 	fillPercent = 75
 )
 
-// halvings returns N if the log keeps one of 2^N users on the day.
-func (t tx) halvings(app wire.AppID, day uint64) (halvings int) {
-	for r := range t.records(app, kindHalvings, day, day) {
+// A class is a part of an app's events with its own daily budget, so that a user who opens many rooms pushes out no other user.
+// The lowest bit of a chunk's At is its class.
+type class uint64
+
+const (
+	ofUsers class = iota
+	ofRooms       // also backends, and refusals without a user
+)
+
+// budgetOf returns the start of a chunk's day plus its class. That number names the chunk's budget.
+func budgetOf(at uint64) uint64 { return dayOf(at) + at&1 }
+
+func (s *store) budgetBytes(budget uint64) uint64 {
+	if class(budget&1) == ofRooms {
+		return uint64(s.maxBytes / dayBudgetDivisor / 4)
+	}
+	return uint64(s.maxBytes / dayBudgetDivisor)
+}
+
+// halvings returns N if a budget keeps one of 2^N users or rooms.
+func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
+	for r := range t.records(app, kindHalvings, budget, budget) {
 		halvings = max(halvings, int(r.Data[0]))
 	}
 	return min(halvings, maxHalvings)
@@ -42,7 +60,7 @@ func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 // filter returns the data of a record without the parts that halvings and deletions exclude. It returns nil if nothing is left.
 func (t tx) filter(r record) []byte {
 	switch r.Kind {
-	case kindDeletedUser, kindDeletedApp, kindRun:
+	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun:
 		return r.Data
 	}
 	if r.At <= t.deletedAt(r.App, kindDeletedApp, 0, 0) {
@@ -51,12 +69,16 @@ func (t tx) filter(r record) []byte {
 	hasDeletions := t.group(r.App, kindDeletedUser) != nil
 	if r.Kind == kindUsers && hasDeletions {
 		from, s, _ := decodeSample(r.Data)
-		s.hashes = slices.DeleteFunc(s.hashes, func(hash uint32) bool {
-			return r.At <= t.deletedAt(r.App, kindDeletedUser, uint64(hash)<<32, uint64(hash)<<32|math.MaxUint32)
-		})
+		deleted := map[uint32]bool{}
+		for deletion := range t.records(r.App, kindDeletedUser, 0, s.limit<<32-1) { // noLimit overflows to the largest hash
+			if r.At <= numberOf(deletion.Data) {
+				deleted[uint32(deletion.At>>32)] = true
+			}
+		}
+		s.hashes = slices.DeleteFunc(s.hashes, func(hash uint32) bool { return deleted[hash] })
 		return s.encode(from)
 	}
-	if halvings := t.halvings(r.App, dayOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0) {
+	if halvings := t.halvings(r.App, budgetOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0) {
 		var kept encoder
 		for e := range decodeEvents(r.Data) {
 			if isKept(e.hash, halvings) && (!hasDeletions || nanosOf(e.Time) > t.deletedAt(r.App, kindDeletedUser, e.hash, e.hash)) {
@@ -68,7 +90,7 @@ func (t tx) filter(r record) []byte {
 	return r.Data
 }
 
-// enforce applies new rules, halves the users of each day that the written records have taken over its budget, and trims the file.
+// enforce applies new rules, halves each budget that the written records have exceeded, and trims the file.
 func (s *store) enforce(written []record) error {
 	for {
 		if err := s.applyRules(); err != nil {
@@ -77,12 +99,12 @@ func (s *store) enforce(written []record) error {
 		var raised *record
 		err := s.view(func(t tx) error {
 			for _, r := range written {
-				day := dayOf(r.At)
-				if r.Kind != kindEvents || int64(numberOf(t.Bucket(bucketDays).Get(keyOf(r.App[:], day)))) <= s.maxBytes/dayBudgetDivisor {
+				budget := budgetOf(r.At)
+				if r.Kind != kindEvents || numberOf(t.Bucket(bucketBudgets).Get(keyOf(r.App[:], budget))) <= s.budgetBytes(budget) {
 					continue
 				}
-				if halvings := t.halvings(r.App, day); halvings < maxHalvings {
-					raised = &record{App: r.App, Kind: kindHalvings, At: day, Data: []byte{byte(halvings + 1)}}
+				if halvings := t.halvings(r.App, budget); halvings < maxHalvings {
+					raised = &record{App: r.App, Kind: kindHalvings, At: budget, Data: []byte{byte(halvings + 1)}}
 				}
 			}
 			return nil
@@ -110,18 +132,17 @@ func (s *store) applyRules() error {
 		}
 		app, k := parseGroup(rule)
 		at := numberOf(rule[groupSize:])
-		kinds, from, to, containing := []kind{kindEvents}, uint64(0), uint64(math.MaxUint64), []byte(nil)
+		kinds, from, to, affects := dataKinds, uint64(0), uint64(math.MaxUint64), func(record) bool { return true }
 		switch k {
 		case kindHalvings:
-			from, to = at, at+uint64(day)-1
+			kinds, from, to = []kind{kindEvents}, at, dayOf(at)+uint64(day)-1
+			affects = func(r record) bool { return budgetOf(r.At) == at }
 		case kindDeletedUser:
-			kinds, containing = []kind{kindEvents, kindUsers}, keyOf(nil, at)
-		case kindDeletedApp:
-			kinds = dataKinds
+			kinds, affects = []kind{kindEvents, kindUsers}, func(r record) bool { return hasUser(r, at) }
 		}
 		for _, k := range kinds {
 			err = errors.Join(err, s.rewrite(app, k, from, to, func(t tx, r record) []byte {
-				if k == kindEvents && !bytes.Contains(r.Data, containing) {
+				if !affects(r) {
 					return r.Data
 				}
 				return t.filter(r)
@@ -134,6 +155,23 @@ func (s *store) applyRules() error {
 			return err
 		}
 	}
+}
+
+// hasUser reports whether a chunk or a sample may have a user. It is much faster than decoding the record.
+func hasUser(r record, hash uint64) bool {
+	if r.Kind == kindEvents {
+		return bytes.Contains(r.Data, keyOf(nil, hash))
+	}
+	d := decoder{b: r.Data}
+	d.source()
+	if hash>>32 >= d.number() {
+		return false
+	}
+	sum := uint64(0)
+	for d.more() && sum < hash>>32 {
+		sum += d.number()
+	}
+	return sum == hash>>32
 }
 
 // rewrite replaces the data of the records in a range with the result of f, in small transactions.
@@ -177,99 +215,13 @@ func (t tx) putAll(records []record) error {
 
 // updateOrTrim runs f. If the file is full, it deletes old records and retries.
 func (s *store) updateOrTrim(f func(tx) error) (err error) {
-	for range 4 {
+	for attempt := range 6 {
 		if err = s.update(f); !errors.Is(err, bolterrors.ErrMaxSizeReached) {
 			return err
 		}
-		if err := s.trim(s.usedBytes() - 4*s.batchBytes()); err != nil {
+		if err := s.trim(s.usedBytes() - s.batchBytes()<<(attempt+1)); err != nil {
 			return err
 		}
 	}
 	return err
-}
-
-func (s *store) usedBytes() (size int64) {
-	_ = s.view(func(t tx) error { // a damaged file counts as empty
-		size = t.Size() - int64(s.db.Stats().FreeAlloc)
-		return nil
-	})
-	return size
-}
-
-var (
-	dataKinds = []kind{kindEvents, kindMinute, kindHour, kindUsers, kindDay, kindHalvings}
-	// trimOrder lists the kinds in the order in which trim deletes them.
-	trimOrder = slices.Concat(dataKinds, []kind{kindDeletedUser, kindDeletedApp})
-)
-
-// trim deletes the oldest records of the largest app until the file's content is at most target bytes.
-func (s *store) trim(target int64) error {
-	for more := true; more && s.usedBytes() > target; {
-		err := s.update(func(t tx) error {
-			app, k := t.nextToTrim()
-			var oldest []record
-			size := int64(0)
-			for r := range t.records(app, k, 0, math.MaxUint64) {
-				if size >= s.batchBytes()/2 && r.At != oldest[len(oldest)-1].At {
-					break
-				}
-				size += int64(len(r.Data) + recordOverhead)
-				r.Data = nil
-				oldest = append(oldest, r)
-			}
-			if more = len(oldest) > 0; !more {
-				return nil
-			}
-			at := max(oldest[len(oldest)-1].At, t.trimmedUntil(app, k))
-			return errors.Join(t.putAll(oldest), t.Bucket(bucketTrimmed).Put(groupOf(app, k), keyOf(nil, at)))
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (t tx) trimmedUntil(app wire.AppID, k kind) uint64 {
-	return numberOf(t.Bucket(bucketTrimmed).Get(groupOf(app, k)))
-}
-
-// nextToTrim returns the largest app, and its first kind that is larger than all later kinds together.
-func (t tx) nextToTrim() (largest wire.AppID, next kind) {
-	var largestSize uint64
-	for _, app := range t.apps(wire.AppID{}) {
-		size, first := uint64(0), kind(0)
-		for _, k := range slices.Backward(trimOrder) {
-			if group := t.group(app, k); group != nil {
-				if group.Sequence() > size {
-					first = k
-				}
-				size += group.Sequence()
-			}
-		}
-		if size > largestSize {
-			largest, next, largestSize = app, first, size
-		}
-	}
-	return largest, next
-}
-
-// expire deletes the records that have exceeded their retention.
-func (s *store) expire(now time.Time) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	var apps []wire.AppID
-	err := s.view(func(t tx) error {
-		apps = append(t.apps(wire.AppID{}), wire.AppID{})
-		return nil
-	})
-	for _, app := range apps {
-		for k, retention := range map[kind]time.Duration{
-			kindMinute: minuteStep.retention, kindHour: hourStep.retention, kindDay: dayStep.retention, kindUsers: dayStep.retention,
-			kindEvents: eventRetention, kindHalvings: eventRetention + day, kindRun: 2 * dayStep.retention,
-		} {
-			err = errors.Join(err, s.rewrite(app, k, 0, nanosOf(now.Add(-retention-time.Hour)), func(tx, record) []byte { return nil }))
-		}
-	}
-	return errors.Join(err, s.applyRules())
 }

@@ -21,7 +21,7 @@ var (
 
 // cluster connects recorders with real files. The test owns their clock, and calls their periodic steps.
 type cluster struct {
-	t        *testing.T
+	t        testing.TB
 	now      time.Time
 	maxBytes int64
 	nodes    []*node // with a lease

@@ -131,7 +131,7 @@ func (t tx) keptFrom(apps []wire.AppID, q *query, m admin.Metric, now time.Time)
 		k = kindUsers
 	}
 	for _, app := range apps {
-		until = max(until, t.trimmedUntil(app, k))
+		until = max(until, t.trimmedUntil(app, k), t.deletedAt(app, kindDeletedApp, 0, 0))
 	}
 	return timeOf(until + 1)
 }

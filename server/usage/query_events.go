@@ -175,15 +175,16 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 }
 
 func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter, found []admin.Event) (days []admin.MissingDay) {
-	for record := range t.records(app, kindHalvings, dayOf(nanosOf(f.From)), nanosOf(f.To)) {
-		if len(days) > 0 && nanosOf(days[len(days)-1].Day) == record.At {
+	for record := range t.records(app, kindHalvings, dayOf(nanosOf(f.From)), nanosOf(f.To.Add(-1))) {
+		at := dayOf(record.At)
+		if len(days) > 0 && nanosOf(days[len(days)-1].Day) == at {
 			continue
 		}
-		halvings := t.halvings(app, record.At)
-		users, _ := t.readDay(app, record.At, "")
-		onDay := func(e admin.Event) bool { return dayOf(nanosOf(e.Time)) == record.At } // a name has found these events
+		halvings := t.halvings(app, at+uint64(ofUsers))
+		users, _ := t.readDay(app, at, "")
+		onDay := func(e admin.Event) bool { return dayOf(nanosOf(e.Time)) == at } // a name has found these events
 		days = append(days, admin.MissingDay{
-			App: app.String(), Day: timeOf(record.At), KeptOneOf: 1 << halvings,
+			App: app.String(), Day: timeOf(at), KeptOneOf: 1 << halvings, RoomsKeptOneOf: 1 << t.halvings(app, at+uint64(ofRooms)),
 			MissingUsers: int(math.Round(users.count() * (1 - math.Exp2(-float64(halvings))))),
 			UserMissing:  f.User != "" && !isKept(r.userHash(app, f.User), halvings) && !slices.ContainsFunc(found, onDay),
 		})

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
@@ -49,6 +50,8 @@ type Recorder struct {
 
 	mu              sync.Mutex // guards the fields below, and is never held during I/O
 	latest          time.Time
+	run             run
+	lastChunk       uint64 // the At of the last chunk
 	apps            map[wire.AppID]*app
 	chunks          []*chunk // unwritten, oldest first
 	unwritten       int      // bytes of the chunks
@@ -58,8 +61,10 @@ type Recorder struct {
 	failedWrites    uint64
 	lastFailure     time.Time
 
-	flushing  sync.Mutex // keeps the records in order
-	lastChunk uint64     // the At of the last chunk
+	flushing sync.Mutex // keeps the records in order
+	failed   []record   // of the last flush, if it failed
+
+	deleting sync.Mutex // lets only one deletion wait for the file, so that other writes get their turn
 
 	replication
 }
@@ -83,7 +88,9 @@ func Open(cfg Config) (*Recorder, error) {
 		cfg.Log.Warn("replaced a damaged usage file; the node copies the records from its peers", "file", path)
 	}
 	s.db.NoSync = cfg.Path == ""
-	return &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}}, nil
+	r := &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}}
+	r.run = run{source: r.source, start: r.started}
+	return r, nil
 }
 
 // Run samples the gauges, writes the records and copies those of the peers. When ctx ends, it passes its last records to a
@@ -177,7 +184,24 @@ func dueAt(at time.Time) flushScope {
 func (r *Recorder) flush(scope flushScope) error {
 	r.flushing.Lock()
 	defer r.flushing.Unlock()
-	return r.store.write(r.takeRecords(scope))
+	records := append(r.failed, r.takeRecords(scope)...)
+	err := r.store.write(records)
+	if r.failed = nil; err != nil {
+		r.failed = latestOf(records)
+	}
+	return err
+}
+
+// latestOf returns the records that no later one replaces. It drops the oldest records beyond maxUnwritten.
+func latestOf(records []record) (latest []record) {
+	seen, size := map[string]bool{}, 0
+	for _, r := range slices.Backward(records) {
+		if key := string(keyOf(groupOf(r.App, r.Kind), r.At)); !seen[key] && size < maxUnwritten {
+			seen[key], size, latest = true, size+len(r.Data)+recordOverhead, append(latest, r)
+		}
+	}
+	slices.Reverse(latest)
+	return latest
 }
 
 func (r *Recorder) takeRecords(scope flushScope) (records []record) {
@@ -186,9 +210,10 @@ func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 	for _, c := range r.chunks {
 		// A cursor relies on rising times.
 		r.lastChunk = max(r.lastChunk+1, nanosOf(c.newest))
+		r.lastChunk += (r.lastChunk ^ uint64(c.class)) & 1
 		records = append(records, record{App: c.app, Kind: kindEvents, At: r.lastChunk, Data: c.b})
 		if a := r.apps[c.app]; a != nil {
-			a.chunk, a.unwritten = nil, 0
+			a.chunks, a.unwritten = [2]*chunk{}, 0
 		}
 	}
 	r.chunks, r.unwritten = nil, 0
@@ -201,7 +226,8 @@ func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 			delete(r.apps, id)
 		}
 	}
-	return append(records, run{r.source, r.started, r.now(), scope == flushLast}.record())
+	r.run.end, r.run.stopped = r.now(), r.run.stopped || scope == flushLast
+	return append(records, r.run.record(r.started))
 }
 
 func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records []record) {
@@ -238,7 +264,10 @@ func (r *Recorder) DeleteApp(app wire.AppID) error {
 
 func (r *Recorder) delete(deletion record) error {
 	deletion.Data = keyOf(nil, nanosOf(r.cfg.Now()))
-	if err := r.store.write([]record{deletion}); err != nil {
+	r.deleting.Lock()
+	err := r.store.write([]record{deletion})
+	r.deleting.Unlock()
+	if err != nil {
 		return fmt.Errorf("delete usage records: %w", err)
 	}
 	r.handOver(context.Background())

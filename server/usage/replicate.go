@@ -40,6 +40,7 @@ type pullResponse struct {
 	Origin  uint64
 	Records []record
 	More    bool
+	Trimmed map[string]uint64 // set for a request with All
 }
 
 // replication holds the state of copying records from peers.
@@ -79,8 +80,12 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	response, budget := pullResponse{Origin: r.store.origin}, maxPullBytes
 	err := r.store.view(func(t tx) error {
 		response.Records = t.since(r.store.origin, request.Seen[r.store.origin], &budget)
+		if !request.All {
+			return nil
+		}
+		response.Trimmed = t.allTrimmed()
 		for origin, seq := range t.allSeen() {
-			if request.All && origin != r.store.origin && seq > request.Seen[origin] {
+			if origin != r.store.origin && seq > request.Seen[origin] {
 				response.Records = append(response.Records, t.since(origin, request.Seen[origin], &budget)...)
 			}
 		}
@@ -126,7 +131,7 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 			return fmt.Errorf("decode usage records: %w", err)
 		}
 		r.origins.Store(peer.Node, response.Origin)
-		if err := r.store.write(response.Records); err != nil {
+		if err := cmp.Or(r.store.write(response.Records), r.store.adoptTrimmed(response.Trimmed)); err != nil {
 			r.report(err)
 			return err
 		}

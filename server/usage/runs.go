@@ -20,13 +20,15 @@ type run struct {
 	stopped    bool // the node has shut down, so no records are missing after end
 }
 
-func (r run) record() record {
+// record returns the record with the given At, which stays the same if the clock is set back.
+func (r run) record(at time.Time) record {
 	e := r.source.encoder()
+	e.number(nanosOf(r.start))
 	e.number(nanosOf(r.end))
 	if r.stopped {
 		e.number(1)
 	}
-	return record{Kind: kindRun, At: nanosOf(r.start), Data: e.b}
+	return record{Kind: kindRun, At: nanosOf(at), Data: e.b}
 }
 
 // coverage tells for which times the file has each node's records.
@@ -52,7 +54,7 @@ func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	nextStart := map[string]time.Time{}
 	for _, record := range slices.Backward(slices.Collect(t.records(wire.AppID{}, kindRun, 0, math.MaxUint64))) {
 		d := decoder{b: record.Data}
-		u := run{source: d.source(), start: timeOf(record.At), end: timeOf(d.number())}
+		u := run{source: d.source(), start: timeOf(d.number()), end: timeOf(d.number())}
 		u.stopped = d.more()
 		next, restarted := nextStart[u.node]
 		responds, hasLease := live[u.node]

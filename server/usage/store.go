@@ -26,11 +26,11 @@ type kind byte
 
 const (
 	kindEvents   kind = 'e' // At: the time of the newest event
-	kindMinute   kind = 'm' // At: the start of the period, as for the next four kinds
+	kindMinute   kind = 'm' // At: the start of the period, as for the next three kinds
 	kindHour     kind = 'h'
 	kindDay      kind = 'd'
 	kindUsers    kind = 'u'
-	kindHalvings kind = 'l' // Data: one byte N. The day's log keeps one of 2^N users
+	kindHalvings kind = 'l' // At: the result of budgetOf. Data: one byte, the result of tx.halvings
 
 	kindDeletedUser kind = 'x' // At: the user's hash. Data: the time of the deletion
 	kindDeletedApp  kind = 'X' // Data: the time of the deletion
@@ -52,14 +52,14 @@ type record struct {
 //	groups   group -> a bucket of At | Origin -> Seq | Data. The bucket's sequence number counts its bytes
 //	by-seq   Origin | Seq -> group | At
 //	origins  Origin -> the highest Seq that this node has seen
-//	days     app | day -> the bytes of the day's events
+//	budgets  app | result of budgetOf -> the bytes of the budget's events
 //	trimmed  group -> the At of the newest record that was deleted to save space
 //	rules    group | At -> empty, for a halving or deletion that has yet to be applied to the older records
 var (
 	bucketGroups  = []byte("groups")
 	bucketBySeq   = []byte("by-seq")
 	bucketOrigins = []byte("origins")
-	bucketDays    = []byte("days")
+	bucketBudgets = []byte("budgets")
 	bucketTrimmed = []byte("trimmed")
 	bucketRules   = []byte("rules")
 )
@@ -140,7 +140,7 @@ func (s *store) open() (err error) {
 		s.db.MaxSize = int(info.Size() + 2*s.batchBytes())
 	}
 	return s.update(func(t tx) error {
-		for _, name := range [][]byte{bucketGroups, bucketBySeq, bucketOrigins, bucketDays, bucketTrimmed, bucketRules} {
+		for _, name := range [][]byte{bucketGroups, bucketBySeq, bucketOrigins, bucketBudgets, bucketTrimmed, bucketRules} {
 			if _, err := t.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -249,11 +249,11 @@ func (t tx) put(r record) error {
 		err = errors.Join(err, group.Put(key, append(keyOf(nil, r.Seq), r.Data...)), bySeq.Put(keyOf(nil, r.Origin, r.Seq), keyOf(name, r.At)))
 	}
 	if r.Kind == kindEvents {
-		days, key := t.Bucket(bucketDays), keyOf(r.App[:], dayOf(r.At))
-		if size := numberOf(days.Get(key)) + uint64(grown); size > 0 {
-			err = errors.Join(err, days.Put(key, keyOf(nil, size)))
+		budgets, key := t.Bucket(bucketBudgets), keyOf(r.App[:], budgetOf(r.At))
+		if size := numberOf(budgets.Get(key)) + uint64(grown); size > 0 {
+			err = errors.Join(err, budgets.Put(key, keyOf(nil, size)))
 		} else {
-			err = errors.Join(err, days.Delete(key))
+			err = errors.Join(err, budgets.Delete(key))
 		}
 	}
 	if size := group.Sequence() + uint64(grown); size > 0 {

@@ -289,7 +289,7 @@ func TestUserFoundByNameIsNotReportedAsMissing(t *testing.T) {
 	for i := range 40 {
 		nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventJoined, User: userName(i), Name: fmt.Sprint("name ", i)})
 	}
-	c.check(nodes[0].store.write([]record{{App: game, Kind: kindHalvings, At: nanosOf(monday), Data: []byte{1}}}))
+	c.check(nodes[0].store.write([]record{{App: game, Kind: kindHalvings, At: nanosOf(monday) + uint64(ofUsers), Data: []byte{1}}}))
 	for _, e := range nodes[0].events(game, admin.EventQuery{}).Events {
 		if list := nodes[0].events(game, admin.EventQuery{User: e.Name}); list.Missing[0].UserMissing {
 			t.Errorf("%s has events, but is reported as missing", e.Name)

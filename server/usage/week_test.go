@@ -79,6 +79,9 @@ func (w *week) play(c *cluster, from, to int) {
 		w.peak[minute] = w.peak[max(minute-1, 0)] + len(w.starts[minute]) - len(w.ends[minute])
 		if c.advance(59*time.Second, time.Minute); minute%120 == 119 {
 			c.replicate()
+			for _, n := range c.nodes {
+				c.check(n.store.expire(c.now))
+			}
 		}
 	}
 }

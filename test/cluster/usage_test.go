@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestUsageOfADeadNodeSurvives(t *testing.T) {
@@ -59,5 +60,24 @@ func TestNodeWithUsageOffServesClientsAndSaysSo(t *testing.T) {
 	harness.WaitNext(t, "the join", &ann.Connects)
 	if _, err := n.AdminAPI().Events(t.Context(), admin.EventQuery{}); err == nil || !strings.Contains(err.Error(), "--usage off") {
 		t.Errorf("got %v, want an error that names the flag", err)
+	}
+}
+
+func TestCloseReasonOfABackendIsNotRecorded(t *testing.T) {
+	t.Parallel()
+	n, app := harness.NewServe(t).Start(), harness.NewApp("game")
+	codes := map[string]wire.Code{"ann": 1009, "bob": 4999}
+	app.StartBackend(t, sdk.Handlers{Join: func(_ *sdk.Room, s *sdk.Session) error {
+		return &sdk.CloseError{Code: codes[s.User()], Reason: "checkmate"}
+	}}, n.Tunnel)
+	for user := range codes {
+		app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + n.Client}, Room: "lobby", Token: app.IssueToken(t, n, user)})
+		harness.Retry(t, 30*time.Second, func() error {
+			list, err := n.AdminAPI().Events(t.Context(), admin.EventQuery{User: user, Kinds: []string{"left"}})
+			if len(list.Events) == 0 || strings.Contains(list.Events[0].Reason, "checkmate") {
+				return fmt.Errorf("%s has the events %+v (%v), want an end without the backend's text", user, list.Events, err)
+			}
+			return nil
+		})
 	}
 }
