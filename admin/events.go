@@ -101,7 +101,7 @@ const CursorStart = "start"
 // EventQuery holds the parameters of GET /v1/events. Empty filters match everything.
 type EventQuery struct {
 	App      string
-	User     string    // user ID or display name
+	User     string    // user ID, or display name in any case
 	Room     string    // room name or ID
 	Backend  string    // backend name; matches Event.Backend and Event.Previous
 	Kinds    []string  // ?kind=, separated by commas

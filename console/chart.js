@@ -59,6 +59,12 @@ function line(values, { xs, top, stepped }, className) {
     h(`polyline.${className}`, { points: [run[0], ...run].join(" "), class: run.length === 1 && "single" }));
 }
 
+/** Draws the way to the last value dotted, so that an unfinished sum does not look like an outage. */
+const growingLine = (values, scale, color) => [
+  line(values.with(-1, null), scale, `color-${color}`),
+  line(values.map((value, i) => i >= values.length - 2 ? value : null), scale, `growing.color-${color}`),
+];
+
 /** Returns the series that get a color, in their original order. */
 function largest(series) {
   const kept = series.toSorted((a, b) => b.total - a.total).slice(0, COLORS);
@@ -79,9 +85,10 @@ function valueTable({ times, step, series, unit }) {
 /**
  * Draws each `{ name, values, total, before, totalBefore }` of `series` as a line. `values` and the optional `before` have a number
  * or null for each of the `times`. Each value covers `step` milliseconds from its time. With `stepped`, it lasts until the next.
+ * With `growing`, the last value is a sum whose step has not ended.
  */
 export function lineChart(chart) {
-  const { title, times, step = 0, stepped, series, unit, empty = "Nothing was recorded in this range." } = chart;
+  const { title, times, step = 0, stepped, growing, series, unit, empty = "Nothing was recorded in this range." } = chart;
   const axis = chart.axis ?? { from: times[0], to: times.at(-1) + (step || 1) };
   const shown = largest(series);
   const known = shown.flatMap(({ values, before = [] }) => [...values, ...before]).filter((value) => value !== null);
@@ -99,7 +106,7 @@ export function lineChart(chart) {
     plot({ ...chart, id: title, axis, height: HEIGHT, describe },
       h("svg", STRETCHED,
         ticks.map((tick) => line([tick, tick], { xs: [0, 100], top: ticks[0] }, "grid")),
-        shown.map(({ values, before = [] }, i) => [line(before, scale, `before.color-${i}`), line(values, scale, `color-${i}`)])),
+        shown.map(({ values, before = [] }, i) => [line(before, scale, `before.color-${i}`), growing ? growingLine(values, scale, i) : line(values, scale, `color-${i}`)])),
       !known.length && h("text.empty", { x: "50%", y: "45%" }, empty)),
     h("div.legend",
       shown.map((one, color) => entry(one, color, one.total, one.totalBefore)),

@@ -31,7 +31,7 @@ function userTable(title, users) {
       User: userLabel,
       App: severalApps && (({ appId }) => appName(appId)),
       Room: roomLink,
-      "Last seen": ({ time }) => timestamp(time),
+      Time: ({ time }) => timestamp(time),
       "Last event": ({ text }) => text,
     }, "No user has joined or left in this range."));
 }
@@ -71,7 +71,7 @@ function roundTripChart(connections, axis, silent) {
     return { name, values, total: values.findLast((value) => value !== null) };
   });
   return lineChart({
-    title: "Round trip", note: "at each event", axis, times, series, silent, stepped: true, unit: "milliseconds", empty: "Not measured.",
+    title: "Round trip", note: "at each event; changes below 20 ms cause no event", axis, times, series, silent, stepped: true, unit: "milliseconds", empty: "Not measured.",
   });
 }
 

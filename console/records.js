@@ -85,8 +85,9 @@ export function chartSection(chart, width = "half") {
   const { stat, unit } = series[0] ?? {};
   const note = chart.note ?? { peak: `peak of each ${usage.step}`, sum: `per ${usage.step}` }[stat];
   const times = usage.times.map(Date.parse);
+  const growing = stat === "sum" && times.at(-1) + STEPS[usage.step] > Date.now();
   return h("section", { class: width },
-    lineChart({ ...chart, note, times, step: STEPS[usage.step], series, unit, silent: usage.silent, csv: usage.csv }));
+    lineChart({ ...chart, note: growing ? `${note}, the current one dotted` : note, growing, times, step: STEPS[usage.step], series, unit, silent: usage.silent, csv: usage.csv }));
 }
 
 /** Shows one large number. */

@@ -54,7 +54,7 @@ func roomID(app wire.AppID, text string) wire.RoomID {
 
 func (f sessionFilter) matches(s client.SessionInfo) bool {
 	return (f.App.IsZero() || f.App == s.App) &&
-		(f.User == "" || f.User == s.User || f.User == s.Name) &&
+		(f.User == "" || f.User == s.User || strings.EqualFold(f.User, s.Name)) &&
 		(f.Room == "" || s.Room != "" && roomID(s.App, f.Room) == roomID(s.App, s.Room))
 }
 

@@ -57,10 +57,10 @@ func (r runner) banner(addrs map[string][]string) string {
 	for _, other := range r.dev.nodes[1:] {
 		line(other.NodeID, "region "+other.Region, other.BindAddr...)
 	}
-	_ = bannerExamples.Execute(&out, map[string]string{ // writing to memory cannot fail
+	_ = bannerExamples.Execute(&out, map[string]any{ // writing to memory cannot fail
 		"App": wire.AppIDOf(DevSecret).String(), "Secret": DevSecret, "CA": r.caFile, "TLS": r.cfg.TLS,
 		"Client": localAddr(addrs["client"][0]), "Host": hostOf(localAddr(addrs["client"][0])),
-		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0],
+		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0], "Bots": r.dev.bots != nil,
 	})
 	return out.String()
 }
@@ -96,6 +96,9 @@ Shell:
   trunkline status{{$admin}}
   trunkline token{{$admin}}
   trunkline connect lobby{{$admin}}
+{{- if .Bots}}
+  trunkline connect arena-1 --app bots --user Ann{{$admin}}
+{{- end}}
 
 Ctrl-C stops it. Press it twice to skip the drain.
 `))

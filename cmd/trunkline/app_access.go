@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -12,7 +13,7 @@ import (
 
 // appSecretFlag lets an app's developer run a command without the admin token.
 type appSecretFlag struct {
-	AppSecretFile string `help:"File (mode 0600) with an app's secret or a share link's token. It selects the app, and replaces the admin token." placeholder:"FILE"`
+	AppSecretFile string `help:"File (mode 0600) with an app's secret or a share link. It selects the app, and replaces the admin token." placeholder:"FILE"`
 }
 
 func (f *appSecretFlag) appSecretFile() string { return f.AppSecretFile }
@@ -22,6 +23,9 @@ func useAppSecret(ctx context.Context, clients []*admin.Client, file string) (*a
 	secret, err := readOptionalSecret("--app-secret-file", file)
 	if err != nil {
 		return nil, "", err
+	}
+	if _, token, isLink := strings.Cut(secret, "/#share="); isLink {
+		secret = token
 	}
 	for i, c := range clients {
 		clients[i] = c.WithToken(wire.Secret(secret))

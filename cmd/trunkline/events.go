@@ -50,6 +50,9 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 		q.After, q.Limit = list.Cursor, admin.DefaultPage
 		return followEvents(ctx, &eventFollower{w: w, clients: clients, client: client}, q, out)
 	}
+	if len(list.Events) == 0 && !c.JSON && !c.CSV {
+		writeRow(w.stderr, "No event matches. Check the filters, or look further back with --since 30d.")
+	}
 	if list.More {
 		writeRow(w.stderr, fmt.Sprintf("warning: listed only the newest %d events; raise --limit, or filter with --user, --room or --to", len(list.Events)))
 	}

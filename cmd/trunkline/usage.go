@@ -24,7 +24,10 @@ func (f *timeFlag) UnmarshalText(text []byte) (err error) {
 			return nil
 		}
 	}
-	return fmt.Errorf("invalid time %q: use 2026-03-14, '2026-03-14 14:05' in local time, or 2026-03-14T14:05:00Z", text)
+	if f.time, err = time.ParseInLocation("2006-01-02 15:04", time.Now().Format("2006-01-02 ")+string(text), time.Local); err == nil {
+		return nil
+	}
+	return fmt.Errorf("invalid time %q: use 2026-03-14, 14:05 or '2026-03-14 14:05' in local time, or 2026-03-14T14:05:00Z", text)
 }
 
 // reportFlags holds the flags that the usage and events commands share.
@@ -35,7 +38,7 @@ type reportFlags struct {
 	outputFlags
 	CSV   bool            `name:"csv" help:"Whether to print CSV instead of text."`
 	Since server.Duration `help:"Length of the range, such as 90m or 30d." placeholder:"TIME"`
-	From  timeFlag        `help:"Start of the range: 2026-03-14 in UTC, '2026-03-14 14:05' in local time, or RFC 3339." placeholder:"DATE"`
+	From  timeFlag        `help:"Start of the range: 2026-03-14 in UTC, 14:05 or '2026-03-14 14:05' in local time, or RFC 3339." placeholder:"DATE"`
 	To    timeFlag        `help:"End of the range, in the format of --from. Default: now." placeholder:"DATE"`
 }
 
@@ -147,10 +150,14 @@ func writeUsageSteps(t io.Writer, u admin.Usage) {
 		header = append(header, "SILENT NODES")
 	}
 	writeRow(t, header...)
+	recorded := false // the steps before the first record are omitted
 	for i, start := range u.Times {
 		row := []any{formatStep(u.Step, start)}
 		for _, s := range u.Series {
-			row = append(row, formatValue(s.Values[i], s.Unit))
+			row, recorded = append(row, formatValue(s.Values[i], s.Unit)), recorded || s.Values[i] != nil
+		}
+		if recorded = recorded || len(u.SilentAt(i)) > 0; !recorded {
+			continue
 		}
 		if len(u.Silent) > 0 {
 			row = append(row, strings.Join(u.SilentAt(i), ", "))

@@ -217,6 +217,9 @@ func (a *app) count(e *admin.Event, hash uint64) {
 		t.add("moves", 1, "backend", e.Previous)
 		t.observe("failover_gap", time.Duration(e.WaitedMillis*float64(time.Millisecond)), "backend", e.Previous)
 	}
+	if e.User != "" && e.Backend != "" && e.Kind != admin.EventRefused { // the samples can miss a short session
+		t.of(seriesKey{"players", "backend", e.Backend}).raise(0, 1)
+	}
 }
 
 func (a *app) addPlayer(transport string, hash uint64) {

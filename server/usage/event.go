@@ -32,6 +32,7 @@ func (e *loggedEvent) encode(to *encoder) {
 	to.fixed(e.hash)
 	to.fixed(uint64(e.Time.UnixNano()))
 	to.text(e.Region)
+	to.text(strings.ToLower(e.Name)) // lets a search skip chunks without decoding them
 	texts, integers, decimals := e.fields()
 	for _, s := range texts {
 		to.text(*s)
@@ -47,6 +48,7 @@ func (e *loggedEvent) encode(to *encoder) {
 func (e *loggedEvent) decode(from *decoder) {
 	*e = loggedEvent{hash: from.fixed()}
 	e.Time, e.Region = timeOf(from.fixed()), from.text()
+	from.text()
 	texts, integers, decimals := e.fields()
 	for _, s := range texts {
 		*s = from.text()

@@ -107,6 +107,7 @@ func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuer
 		if err != nil {
 			return err
 		}
+		t.raiseRecentPeaks(apps, &q, now, found)
 		t.readUsers(apps, &q, now, found)
 		out.Silent = covered.silent
 		for _, m := range q.metrics {
@@ -181,6 +182,25 @@ func (t tx) readTotals(apps []wire.AppID, q *query) (lines, error) {
 		}
 	}
 	return found, nil
+}
+
+// raiseRecentPeaks adds the more frequent samples of the last hour's minutes, so that a new cluster has the right peaks at once.
+func (t tx) raiseRecentPeaks(apps []wire.AppID, q *query, now time.Time, found lines) {
+	recent := query{by: q.by, step: minuteStep, from: now.Truncate(time.Minute).Add(-time.Hour), count: 61}
+	recent.to, recent.metrics = recent.start(recent.count), slices.DeleteFunc(slices.Clone(q.metrics), func(m admin.Metric) bool { return !isGauge(m.Name) })
+	if q.step == minuteStep || len(recent.metrics) == 0 {
+		return
+	}
+	minutes, _ := t.readTotals(apps, &recent) // the longer steps have peaks without them
+	for metric, labels := range minutes {
+		for label, l := range labels {
+			for i, c := range l[:recent.count] {
+				if at := recent.start(i); len(c) > 0 && !at.Before(q.from) && at.Before(q.to) {
+					found.of(q, metric, label)[q.index(nanosOf(at))].raise(0, slices.Max(c))
+				}
+			}
+		}
+	}
 }
 
 // series computes a statistic. A step without a record is zero if isKnown returns true for it.

@@ -73,7 +73,7 @@ func (f *eventFilter) room(app wire.AppID) string {
 
 // chunks returns the chunks that may have matching events, oldest first, and the cursor for the end of the range.
 func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []record, end cursor) {
-	end = maps.Clone(after)
+	end, name := maps.Clone(after), strings.ToLower(f.User)
 	for _, app := range apps {
 		room := f.room(app)
 		for r := range t.records(app, kindEvents, nanosOf(f.From), nanosOf(f.To)+uint64(2*maxChunkSpan)) {
@@ -82,7 +82,7 @@ func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []re
 			}
 			end[r.Origin] = max(end[r.Origin], r.At)
 			has := func(text string) bool { return bytes.Contains(r.Data, []byte(text)) }
-			if has(f.User) && has(room) && has(f.Backend) && (len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, has)) {
+			if (has(f.User) || has(name)) && has(room) && has(f.Backend) && (len(f.Kinds) == 0 || slices.ContainsFunc(f.Kinds, has)) {
 				chunks = append(chunks, r)
 			}
 		}
@@ -95,7 +95,7 @@ func (f *eventFilter) matching(chunk record) (events []admin.Event) {
 	app, room := chunk.App.String(), f.room(chunk.App)
 	for e := range decodeEvents(chunk.Data) {
 		if !e.Time.Before(f.From) && e.Time.Before(f.To) &&
-			(f.User == "" || f.User == e.User || f.User == e.Name) &&
+			(f.User == "" || f.User == e.User || strings.EqualFold(f.User, e.Name)) &&
 			(room == "" || room == e.Room) &&
 			(f.Backend == "" || f.Backend == e.Backend || f.Backend == e.Previous) &&
 			(len(f.Kinds) == 0 || slices.Contains(f.Kinds, e.Kind)) {

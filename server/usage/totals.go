@@ -29,9 +29,9 @@ var (
 	steps      = []step{minuteStep, hourStep, dayStep}
 )
 
-// slotOf returns the interval between the samples of a gauge. The total of players is worth the space for every minute.
+// slotOf returns the interval between the samples of a gauge. Only backends are too many for a sample per minute.
 func (s step) slotOf(key seriesKey) time.Duration {
-	if key == (seriesKey{metric: "players"}) {
+	if key.by != "backend" {
 		return min(s.slot, time.Minute)
 	}
 	return s.slot
@@ -171,17 +171,23 @@ func (t *totals) merge(other *totals) {
 	}
 }
 
-// encode writes each series as its key and pairs of position and value, without the zeros.
+// encode writes each series as its key and its runs of equal cells. A run is its length, its offset after the previous run, and
+// its value. Runs of zeros are omitted.
 func (t *totals) encode(from source) []byte {
 	e := from.encoder()
 	for key, c := range t.series {
 		e.text(key.metric)
 		e.text(key.by)
 		e.text(key.label)
-		for i, n := range *c {
-			if n > 0 {
-				e.number(uint64(i + 1))
-				e.number(n)
+		for start, end, written := 0, 0, 0; start < len(*c); start = end {
+			for end < len(*c) && (*c)[end] == (*c)[start] {
+				end++
+			}
+			if (*c)[start] > 0 {
+				e.number(uint64(end - start))
+				e.number(uint64(start - written))
+				e.number((*c)[start])
+				written = end
 			}
 		}
 		e.number(0)
@@ -197,11 +203,15 @@ func decodeTotals(data []byte, f func(source, seriesKey, cells)) error {
 	for d.more() {
 		key := seriesKey{d.text(), d.text(), d.text()}
 		c = c[:0]
-		for position := d.number(); position > 0; position = d.number() {
-			if position > maxCells {
+		for length := d.number(); length > 0; length = d.number() {
+			offset, value := d.number(), d.number()
+			if length > maxCells || offset > maxCells || uint64(len(c))+offset+length > maxCells {
 				return errMalformed
 			}
-			*c.at(int(position - 1)) = d.number()
+			c = append(c, make(cells, offset)...)
+			for range length {
+				c = append(c, value)
+			}
 		}
 		f(from, key, c)
 	}

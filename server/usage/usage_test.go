@@ -258,8 +258,8 @@ func TestRecordsKeepTheirBytes(t *testing.T) {
 	(&loggedEvent{admin.Event{Time: monday, Kind: "left", User: "ann", Name: "ann", Code: 1000, RTTMillis: 1.5}, 7}).encode(&events)
 	from := source{"n1", "eu"}
 	got := fmt.Sprintf("%x %x %x", totals.encode(from), (&userSample{noLimit, []uint32{5, 7}}).encode(from), events.b)
-	if want := "046e310465750a6a6f696e73000701ac0200 046e3104657580808080100502 " +
-		"00000000000000071887aca43336000000086c65667406616e6e05010101010101010101010100e807dc0b000000"; got != want {
+	if want := "046e310465750a6a6f696e7300070100ac0200 046e3104657580808080100502 " +
+		"00000000000000071887aca4333600000006616e6e086c6566740303010101010101010101010100e807dc0b000000"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
@@ -293,6 +293,38 @@ func TestUserFoundByNameIsNotReportedAsMissing(t *testing.T) {
 	for _, e := range nodes[0].events(game, admin.EventQuery{}).Events {
 		if list := nodes[0].events(game, admin.EventQuery{User: e.Name}); list.Missing[0].UserMissing {
 			t.Errorf("%s has events, but is reported as missing", e.Name)
+		}
+	}
+}
+
+func TestLongerStepNeverHasALowerPeak(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	check := func() {
+		t.Helper()
+		for _, s := range steps {
+			got, _ := nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"backends"}, Step: s.name, From: monday, To: monday.Add(5 * time.Minute)})
+			if peak := got["backends peak"].Total; peak == nil || *peak != 2 {
+				t.Errorf("at %v, the peak by %s is not 2: %v", c.now, s.name, valuesOf(got["backends peak"]))
+			}
+		}
+	}
+	for _, at := range []time.Duration{70 * time.Second, 2 * time.Minute} {
+		c.now = monday.Add(at)
+		for _, n := range nodes {
+			n.sampleGauges([]Backend{{App: game, Name: n.cfg.Node, Attached: true}})
+		}
+		check()
+	}
+	c.now = monday.Add(3 * time.Hour)
+	check()
+}
+
+func TestNameMatchesInAnyCase(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventJoined, User: "Id", Name: "Zoë McKay"})
+	for user, want := range map[string]int{"ZOË mckay": 1, "Id": 1, "id": 0} {
+		if got := len(nodes[0].events(game, admin.EventQuery{User: user}).Events); got != want {
+			t.Errorf("%q has %d events, want %d", user, got, want)
 		}
 	}
 }
