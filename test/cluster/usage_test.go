@@ -40,16 +40,23 @@ func TestUsageOfADeadNodeSurvives(t *testing.T) {
 		})
 	}
 	awaitStory(leader, "joined at "+victim.Name)
+	checkJoins := func() {
+		t.Helper()
+		harness.Retry(t, 30*time.Second, func() error {
+			usage, err := leader.AdminAPI().Usage(t.Context(), admin.UsageQuery{Metrics: []string{"joins"}, By: "node"})
+			if s := usage.Series; len(s) != 1 || s[0].Label != victim.Name || *s[0].Total != 1 {
+				return fmt.Errorf("the joins are %+v (%v), want one at %s", s, err, victim.Name)
+			}
+			return nil
+		})
+	}
+	checkJoins() // the query also makes the leader copy the totals
 	victim.Kill()
 	awaitStory(other, "joined at "+victim.Name, "resumed at "+other.Name)
 	if len(silent) != 1 || silent[0].NodeID != victim.Name {
 		t.Errorf("the silent nodes are %+v, want %s", silent, victim.Name)
 	}
-	usage, err := leader.AdminAPI().Usage(t.Context(), admin.UsageQuery{Metrics: []string{"joins"}, By: "node"})
-	harness.Check(t, err)
-	if s := usage.Series; len(s) != 1 || s[0].Label != victim.Name || *s[0].Total != 1 {
-		t.Errorf("the joins are %+v, want one at %s", s, victim.Name)
-	}
+	checkJoins()
 }
 
 func TestNodeWithUsageOffServesClientsAndSaysSo(t *testing.T) {
