@@ -79,7 +79,7 @@ type EventList struct {
 	More    bool         `json:"more"`
 	Cursor  string       `json:"cursor"` // the value of EventQuery.After for the events that follow
 	Missing []MissingDay `json:"missing"`
-	// KeptSince is set if the node has deleted events of the range to stay within --usage-size.
+	// KeptSince is set if the node has deleted events of the range, because of their age or of --usage-size.
 	KeptSince time.Time `json:"keptSince,omitzero"`
 	Silent    []Silence `json:"silent"`
 }

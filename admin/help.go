@@ -20,7 +20,7 @@ var metricHelp = withUsageHelp(map[string]string{
 	"otlp_events_dropped_total": "Events dropped because the queue for --otlp-endpoint was full or a request failed.",
 	"webhook_events_total":      "Events for each app's webhook, by result: delivered or dropped.",
 	"webhook_failures_total":    "Failed requests to each app's webhook.",
-	"webhook_queued":            "Events that wait for each app's webhook.",
+	"webhook_queued":            "Events queued for each app's webhook.",
 
 	"control_calls_total":           "RPCs sent to other nodes.",
 	"control_calls_failed_total":    "RPCs to other nodes that failed or timed out.",

@@ -65,7 +65,7 @@ const (
 type Sample struct {
 	Time             time.Time      `json:"time"`
 	Sessions         int            `json:"sessions"`
-	SessionsByRegion map[string]int `json:"sessionsByRegion"`
+	SessionsByRegion map[string]int `json:"sessionsByRegion"` // lacks a region without a responding node
 	Rooms            int            `json:"rooms"`
 	Backends         int            `json:"backends"`
 	PerSecond        *Rates         `json:"perSecond,omitempty"` // missing in the stream of one app, and in the first sample after a pause

@@ -26,6 +26,6 @@ export function view({ app, room, user }, list) {
       field("user", "User name or ID", { value: user }),
       field("room", "Room name or ID", { value: room }),
       h("button", "Filter")),
-    table(list.disconnects, COLUMNS, room || user ? "No recent disconnect matches the filter." : "No client has disconnected yet."),
+    table(list.disconnects, COLUMNS, room || user ? "No recent disconnect matches the filter." : "No client has disconnected since the nodes started."),
     omissions(list.disconnects.length, list, "trunkline disconnects"));
 }

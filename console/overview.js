@@ -50,7 +50,7 @@ function eventList(events) {
 function regionChart({ nodes, samples }) {
   const regions = [...new Set(nodes.map(({ region }) => region))].sort();
   const series = regions.map((name) => {
-    const values = samples.map(({ sessionsByRegion }) => sessionsByRegion?.[name] ?? 0);
+    const values = samples.map(({ sessionsByRegion }) => sessionsByRegion?.[name] ?? null); // absent while the region is silent
     return { name, values, total: values.at(-1) };
   });
   return lineChart({ title: "Players by region", times: samples.map(({ time }) => Date.parse(time)), series, zoomable: false });

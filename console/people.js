@@ -50,19 +50,20 @@ const CONNECTION_COLUMNS = {
 };
 
 function lane(connection) {
-  const { from, to, nodeId, transport, rttMillis, room, roomName, holds } = connection;
+  const { from, to, nodeId, transport, rttMillis, room, roomName, holds, silent, next } = connection;
   const duration = (span) => formatValue(span.to - span.from, "milliseconds");
   return {
     label: [nodeId, transport, rttMillis && formatRoundTrip(rttMillis), `room ${roomName || room}`].filter(Boolean).join(" · "),
     spans: [
       { from, to, kind: "color-1", text: `${duration(connection)} at ${nodeId}; end: ${endText(connection)}` },
+      ...silent && next ? [{ from: to, to: next.from, kind: "unknown", text: `no records from ${nodeId}` }] : [],
       ...holds.map((hold) => ({ ...hold, kind: "held", text: `held for ${duration(hold)}` })),
     ],
   };
 }
 
 /** Draws one line per node. An event reports each large change, so a round trip is valid until the connection's next one. */
-function roundTripChart(connections, axis, silent) {
+function roundTripChart(connections, axis, { silent, csv }) {
   const changes = connections.flatMap(({ events, to }) => [...events.map(({ time }) => Date.parse(time)), to, to + 1]);
   const times = [...new Set([axis.from, ...changes, axis.to])].filter((time) => axis.from <= time && time <= axis.to).sort((a, b) => a - b);
   const series = [...Map.groupBy(connections, ({ nodeId }) => nodeId)].map(([name, own]) => {
@@ -71,7 +72,8 @@ function roundTripChart(connections, axis, silent) {
     return { name, values, total: values.findLast((value) => value !== null) };
   });
   return lineChart({
-    title: "Round trip", note: "at each event; changes below 20 ms cause no event", axis, times, series, silent, stepped: true, unit: "milliseconds", empty: "Not measured.",
+    title: "Round trip", note: "at each event; changes below 20 ms cause no event", axis, times, series, silent, csv,
+    stepped: true, unit: "milliseconds", empty: "Not measured.",
   });
 }
 
@@ -79,13 +81,13 @@ function story(range, list) {
   const all = connectionsOf(list, Math.min(range.to, Date.now()));
   const connections = all.filter(({ to }) => to >= range.from);
   const axis = fitAxis(range, connections);
-  const legend = { "color-1": "connected", held: "held: the room had no backend" };
+  const legend = { "color-1": "connected", held: "held: the room had no backend", ...all.some(({ silent }) => silent) && { unknown: "not recorded" } };
   const steps = stepsOf(list.events.filter(({ time }) => Date.parse(time) >= range.from), all);
   return [
     connections.length > 0 && h("section",
       timeline({ title: "Sessions", axis, lanes: connections.map(lane), legend, silent: list.silent, csv: list.csv },
         () => table(connections, CONNECTION_COLUMNS)),
-      roundTripChart(connections, axis, list.silent)),
+      roundTripChart(connections, axis, list)),
     h("section", h("h2", "What happened"), steps.length ? stepList(steps) : h("p.muted", "Nothing changed in this range.")),
   ];
 }

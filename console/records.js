@@ -130,7 +130,7 @@ export function missingEvents({ events, more, missing, keptSince, silent }) {
     missing.map(budget),
     silent.map(({ nodeId, from, to }) =>
       h("p.bad", `Node ${nodeId} was silent from `, timestamp(from), " to ", timestamp(to), ". Its events of that time are missing.")),
-    keptSince && h("p.muted", "Events before ", timestamp(keptSince), " were deleted to stay within --usage-size."),
+    keptSince && h("p.muted", "Events before ", timestamp(keptSince), " are deleted. Events are kept for 30 days, or less at --usage-size."),
     more && h("p.muted", `Based on the latest ${count(events.length, "event")}. Zoom in or run 'trunkline events' for earlier ones.`),
   ];
 }

@@ -26,6 +26,7 @@ export function connectionsOf({ events, silent }, until) {
     connection.next = next;
     connection.open = !end && !next && !silence;
     connection.to = end ? timeOf(end) : Math.max(last, Math.min(until, next?.from ?? until, silence ? Date.parse(silence.from) : until));
+    connection.silent = !end && Boolean(silence) && Date.parse(silence.from) <= connection.to;
     connection.holds = holdsOf(own, connection.to);
     connection.rttMillis = own.findLast(({ rttMillis }) => rttMillis)?.rttMillis;
   });
@@ -59,7 +60,9 @@ export function stepsOf(events, connections) {
     step.details.unshift(`from node ${nodeId}`, cause);
     steps.delete(end);
   }
-  return joinRetries([...steps.values()]);
+  const silences = connections.filter(({ silent, to }) => silent && events.some((event) => timeOf(event) <= to)).map(({ nodeId, to }) =>
+    ({ time: to, kind: "silent", warning: true, text: `Node ${nodeId} stopped responding. Its last seconds are not recorded.`, details: [] }));
+  return joinRetries([...steps.values(), ...silences].sort((a, b) => new Date(a.time) - new Date(b.time)));
 }
 
 /** Replaces each run of equal refusals with its first step, because a refused client retries. */

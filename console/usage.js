@@ -20,7 +20,7 @@ export function load(parameters) {
     rooms: { title: "Rooms", metric: "rooms", by: by === "transport" ? undefined : by },
     out: { title: "Traffic to clients", metric: "bytes_out", by },
     in: { title: "Traffic from clients", metric: "bytes_in", by },
-    users: { title: "Daily users", note: "days start at midnight UTC", metric: "users,newcomers,returning", minDays: 14 },
+    users: { title: "Daily users", note: `${by ? "not split; " : ""}days start at midnight UTC`, metric: "users,newcomers,returning", minDays: 14 },
     retention: {
       title: "Retention", note: "share of a day's newcomers who played again", metric: "retention_1,retention_7,retention_30", minDays: 60,
       empty: "Needs a second day.",

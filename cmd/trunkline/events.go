@@ -20,7 +20,7 @@ type eventsCommand struct {
 	Room    string   `help:"Name or ID of the room to filter by. Default: all rooms." placeholder:"ROOM"`
 	Backend string   `help:"Name of the backend to filter by. Default: all backends." placeholder:"NAME"`
 	Kind    []string `help:"Kinds of events to list, such as joined,left. Default: all kinds." placeholder:"KIND"`
-	Limit   int      `help:"Number of the newest events to list, from 1 to 10000." placeholder:"N" default:"100"`
+	Limit   int      `help:"Maximum number of events, from 1 to 10000." placeholder:"N" default:"100"`
 	Follow  bool     `short:"f" help:"Whether to keep printing new events. With --json, each line is one event."`
 }
 
@@ -195,7 +195,7 @@ func warnOfMissingEvents(w *cli, list admin.EventList, known map[string]bool) (s
 		warn(fmt.Sprint(s.NodeID, s.From), describeSilence(s))
 	}
 	if !list.KeptSince.IsZero() {
-		warn("size", "the node has deleted the events before "+list.KeptSince.Local().Format(time.Stamp)+" to stay within --usage-size")
+		warn("size", "the events before "+list.KeptSince.Local().Format(time.Stamp)+" are deleted; events are kept for 30 days, or less at --usage-size")
 	}
 	return subjects
 }

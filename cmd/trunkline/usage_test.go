@@ -89,6 +89,9 @@ func TestUsageAndEventsOfARealNode(t *testing.T) {
 			t.Errorf("%s: want an error with %q, got %q", command, want, term.err.String())
 		}
 	}
+	if term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL()); runCLI(t, term, "users", "delete", "--yes", "--", "=Ann") == exitOK {
+		t.Error("deleting by a display name reports success")
+	}
 	if out := a.mustRun(t, "delete\n", "users", "delete", "ann"); !strings.Contains(out, "ban stays") {
 		t.Errorf("the deletion does not mention the ban: %s", out)
 	}

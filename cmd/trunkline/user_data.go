@@ -49,6 +49,9 @@ func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	} else if err != nil {
 		return err
 	}
+	if data.Login == nil && len(data.Disconnects)+len(all.Events) == 0 {
+		writeRow(w.stderr, "warning: "+errNoUserData(data.App, c.User).Error())
+	}
 	defer warnIfIncomplete(w, 0, 0, data.Unresponsive)
 	defer warnOfMissingEvents(w, all, nil)
 	return printJSON(w.stdout, userExport{c.User, data, all.Events, all.Missing, all.KeptSince, all.Silent})
@@ -87,6 +90,7 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if err := c.confirm(w, warning, "'delete'", "delete"); err != nil {
 		return err
 	}
+	found := mayHaveData(ctx, client, app, c.User)
 	result, err := client.DeleteUser(ctx, app, c.User)
 	if err != nil {
 		return err
@@ -98,10 +102,28 @@ func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 	if result.OpenSessions > 0 {
 		writeRow(w.stderr, fmt.Sprintf("warning: the nodes keep recording the user's open sessions (%d); repeat the command after they end", result.OpenSessions))
 	}
+	if !found && len(result.Unresponsive) == 0 {
+		return errNoUserData(app, c.User)
+	}
 	return c.print(w, result, func(t io.Writer) {
 		writeRow(t, fmt.Sprintf("deleted the data of user %q in app %s", c.User, shortID(app)))
 		if result.Ban != nil {
 			writeRow(t, "The user's ban stays until "+result.Ban.Expires.Format(time.RFC3339)+". Lift it with 'trunkline users unban'.")
 		}
 	})
+}
+
+// mayHaveData returns false if the app certainly has no login, event or disconnect of a user ID.
+func mayHaveData(ctx context.Context, client *admin.Client, app appID, user string) bool {
+	data, err := client.UserData(ctx, app, user)
+	if err != nil || data.Login != nil || len(data.Disconnects) > 0 {
+		return true
+	}
+	all, err := allEventsOf(ctx, client, admin.EventQuery{App: app, User: user})
+	return err != nil || len(all.Events)+len(all.Missing) > 0
+}
+
+func errNoUserData(app appID, user string) error {
+	return fmt.Errorf("app %s has no login, event or disconnect of the user ID %q; check --app, or find a name's ID with 'trunkline events --user NAME'",
+		shortID(app), user)
 }

@@ -44,7 +44,9 @@ func (f *feed) newSample(now time.Time, state State) admin.Sample {
 	sample := admin.Sample{Time: now, Rooms: state.TotalRooms, Backends: len(state.AllBackends), SessionsByRegion: map[string]int{}}
 	for _, node := range state.Nodes {
 		sample.Sessions += node.Sessions
-		sample.SessionsByRegion[node.Region] += node.Sessions
+		if node.Status != admin.NodeSilent && node.Status != admin.NodeGone {
+			sample.SessionsByRegion[node.Region] += node.Sessions
+		}
 	}
 	// The counters include every app, so the feed of one app must not reveal them.
 	if f.app == allApps && f.state.Counters != nil {

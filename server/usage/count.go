@@ -23,7 +23,7 @@ const (
 	maxLimitedSubjects    = 200_000
 )
 
-// app holds the state of one app that is not final yet.
+// app holds one app's open periods and unwritten events.
 type app struct {
 	players map[string]uint64 // open sessions, by transport
 

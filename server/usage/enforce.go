@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// dayBudgetDivisor divides the file's size into the budget for the events of one app's users on one day.
+	// The events of one app's users may take 1/dayBudgetDivisor of the file per day.
 	dayBudgetDivisor = 16
 	maxHalvings      = 20
 	// fillPercent leaves room for bbolt's copies of changed pages.
@@ -60,7 +60,7 @@ func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 // filter returns the data of a record without the parts that halvings and deletions exclude. It returns nil if nothing is left.
 func (t tx) filter(r record) []byte {
 	switch r.Kind {
-	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun:
+	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun, kindOutage:
 		return r.Data
 	}
 	if r.At <= t.deletedAt(r.App, kindDeletedApp, 0, 0) {

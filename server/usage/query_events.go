@@ -51,7 +51,7 @@ type eventFilter struct{ admin.EventQuery }
 func parseEventQuery(q admin.EventQuery, now time.Time) (eventFilter, error) {
 	for _, k := range q.Kinds {
 		if !slices.Contains(admin.EventKinds(), k) {
-			return eventFilter{}, admin.BadRequest.Errorf("unknown kind %.64q; use %s", k, strings.Join(admin.EventKinds(), ", "))
+			return eventFilter{}, admin.BadRequest.Errorf("unknown event kind %.64q; use %s", k, strings.Join(admin.EventKinds(), ", "))
 		}
 	}
 	q.From = cmp.Or(q.From, cmp.Or(q.To, now).Add(-day))
@@ -162,7 +162,12 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 		}
 		out.Events, out.Cursor = append([]admin.Event{}, out.Events...), end.String()
 		sortEvents(out.Events)
-		out.Silent, out.Missing = r.coverage(t, failed, f.From, f.To).silent, []admin.MissingDay{}
+		covered := r.coverage(t, failed, f.From, f.To)
+		out.Silent, out.Missing = covered.silent, []admin.MissingDay{}
+		expiry := covered.now.Add(-eventRetention)
+		if f.From.Before(expiry) && slices.ContainsFunc(covered.runs, func(u run) bool { return u.start.Before(expiry) }) {
+			out.KeptSince = expiry.UTC()
+		}
 		for _, app := range apps {
 			out.Missing = append(out.Missing, r.missingDays(t, app, &f, out.Events)...)
 			if until := timeOf(t.trimmedUntil(app, kindEvents)); until.After(f.From) && until.After(out.KeptSince) && until.Unix() > 0 {
@@ -175,6 +180,10 @@ func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuer
 }
 
 func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter, found []admin.Event) (days []admin.MissingDay) {
+	user := f.User
+	if i := slices.IndexFunc(found, func(e admin.Event) bool { return e.App == app.String() }); user != "" && i >= 0 {
+		user = found[i].User // the query may have a name
+	}
 	for record := range t.records(app, kindHalvings, dayOf(nanosOf(f.From)), nanosOf(f.To.Add(-1))) {
 		at := dayOf(record.At)
 		if len(days) > 0 && nanosOf(days[len(days)-1].Day) == at {
@@ -182,11 +191,10 @@ func (r *Recorder) missingDays(t tx, app wire.AppID, f *eventFilter, found []adm
 		}
 		halvings := t.halvings(app, at+uint64(ofUsers))
 		users, _ := t.readDay(app, at, "")
-		onDay := func(e admin.Event) bool { return dayOf(nanosOf(e.Time)) == at } // a name has found these events
 		days = append(days, admin.MissingDay{
 			App: app.String(), Day: timeOf(at), KeptOneOf: 1 << halvings, RoomsKeptOneOf: 1 << t.halvings(app, at+uint64(ofRooms)),
 			MissingUsers: int(math.Round(users.count() * (1 - math.Exp2(-float64(halvings))))),
-			UserMissing:  f.User != "" && !isKept(r.userHash(app, f.User), halvings) && !slices.ContainsFunc(found, onDay),
+			UserMissing:  user != "" && !isKept(r.userHash(app, user), halvings),
 		})
 	}
 	return days

@@ -11,7 +11,6 @@ import (
 
 var retentionDays = map[string]uint64{"retention_1": 1, "retention_7": 7, "retention_30": 30}
 
-// samples holds samples by label.
 type samples map[string]*userSample
 
 func (s samples) of(key string) *userSample {

@@ -51,7 +51,8 @@ type Recorder struct {
 	mu              sync.Mutex // guards the fields below, and is never held during I/O
 	latest          time.Time
 	run             run
-	lastChunk       uint64 // the At of the last chunk
+	outages         map[string]*run // of the peers that fail now, by name
+	lastChunk       uint64          // the At of the last chunk
 	apps            map[wire.AppID]*app
 	chunks          []*chunk // unwritten, oldest first
 	unwritten       int      // bytes of the chunks
@@ -88,7 +89,7 @@ func Open(cfg Config) (*Recorder, error) {
 		cfg.Log.Warn("replaced a damaged usage file; the node copies the records from its peers", "file", path)
 	}
 	s.db.NoSync = cfg.Path == ""
-	r := &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}}
+	r := &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}, outages: map[string]*run{}}
 	r.run = run{source: r.source, start: r.started}
 	return r, nil
 }
@@ -226,8 +227,13 @@ func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 			delete(r.apps, id)
 		}
 	}
+	for _, outage := range r.outages {
+		if outage.end.Sub(outage.start) >= minOutage {
+			records = append(records, outage.record(kindOutage, outage.start))
+		}
+	}
 	r.run.end, r.run.stopped = r.now(), r.run.stopped || scope == flushLast
-	return append(records, r.run.record(r.started))
+	return append(records, r.run.record(kindRun, r.started))
 }
 
 func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records []record) {

@@ -153,6 +153,7 @@ func (r *Recorder) pullAll(ctx context.Context, peers []Peer, all int, flush flu
 			failed = append(failed, peers[i])
 		}
 	}
+	r.noteOutages(failed)
 	return failed
 }
 

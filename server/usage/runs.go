@@ -13,6 +13,9 @@ import (
 // maxSilence ends the silence of a node that has not returned. By default, the cluster removes such a node after a day.
 const maxSilence = day
 
+// minOutage exceeds the time for which a node has a lease but no recorder during a restart.
+const minOutage = 30 * time.Second
+
 // A run is the time in which one process of a node has recorded.
 type run struct {
 	source
@@ -21,14 +24,37 @@ type run struct {
 }
 
 // record returns the record with the given At, which stays the same if the clock is set back.
-func (r run) record(at time.Time) record {
+func (r run) record(k kind, at time.Time) record {
 	e := r.source.encoder()
 	e.number(nanosOf(r.start))
 	e.number(nanosOf(r.end))
 	if r.stopped {
 		e.number(1)
 	}
-	return record{Kind: kindRun, At: nanosOf(at), Data: e.b}
+	return record{Kind: k, At: nanosOf(at), Data: e.b}
+}
+
+// runs returns the runs or the outages of all nodes, oldest first.
+func (t tx) runs(k kind) (runs []run) {
+	for r := range t.records(wire.AppID{}, k, 0, math.MaxUint64) {
+		d := decoder{b: r.Data}
+		runs = append(runs, run{source: d.source(), start: timeOf(d.number()), end: timeOf(d.number())})
+		runs[len(runs)-1].stopped = d.more()
+	}
+	return runs
+}
+
+// noteOutages tracks since when each peer has failed. A node with --usage off writes no record, so its peers note that time.
+func (r *Recorder) noteOutages(failed []Peer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	outages := map[string]*run{}
+	for i, peer := range failed {
+		// The start is the record's key, so it must differ between peers.
+		outage := cmp.Or(r.outages[peer.Node], &run{source: source{peer.Node, peer.Region}, start: r.now().Add(-time.Duration(i))})
+		outage.end, outages[peer.Node] = r.now(), outage
+	}
+	r.outages = outages
 }
 
 // coverage tells for which times the file has each node's records.
@@ -40,43 +66,68 @@ type coverage struct {
 
 // coverage returns the runs and silences that overlap a range. failed are the peers that did not respond just now.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
-	now := r.cfg.Now()
-	c := coverage{silent: []admin.Silence{}, now: now}
+	now, runs, gaps := r.cfg.Now(), t.runs(kindRun), []run(nil)
 	live := map[string]bool{r.cfg.Node: true}
 	for _, peer := range r.cfg.Peers() {
 		live[peer.Node] = !slices.ContainsFunc(failed, func(p Peer) bool { return p.Node == peer.Node })
 	}
-	addSilence := func(node source, start, end time.Time) {
-		if start.Before(end) && start.Before(to) && end.After(from) {
-			c.silent = append(c.silent, admin.Silence{NodeID: node.node, Region: node.region, From: start.UTC(), To: end.UTC()})
-		}
-	}
 	nextStart := map[string]time.Time{}
-	for _, record := range slices.Backward(slices.Collect(t.records(wire.AppID{}, kindRun, 0, math.MaxUint64))) {
-		d := decoder{b: record.Data}
-		u := run{source: d.source(), start: timeOf(d.number()), end: timeOf(d.number())}
-		u.stopped = d.more()
+	for i, u := range slices.Backward(runs) {
 		next, restarted := nextStart[u.node]
 		responds, hasLease := live[u.node]
-		switch {
+		switch nextStart[u.node] = u.start; {
 		case !restarted && responds:
-			u.end = now
+			runs[i].end = now
 		case !restarted && hasLease:
-			addSilence(u.source, u.end, now)
+			gaps = append(gaps, run{source: u.source, start: u.end, end: now})
 		case !u.stopped:
-			addSilence(u.source, u.end, slices.MinFunc([]time.Time{cmp.Or(next, now), u.end.Add(maxSilence)}, time.Time.Compare))
-		}
-		if nextStart[u.node] = u.start; u.start.Before(to) && !u.end.Before(from) {
-			c.runs = append(c.runs, u)
+			gaps = append(gaps, run{source: u.source, start: u.end, end: earlier(cmp.Or(next, now), u.end.Add(maxSilence))})
 		}
 	}
-	for _, peer := range failed {
-		if _, known := nextStart[peer.Node]; !known {
-			addSilence(source{peer.Node, peer.Region}, from, now)
+	outages := t.runs(kindOutage)
+	for i := range outages {
+		outages[i].end = earlier(outages[i].end.Add(2*sampleInterval), now) // the record was written before the outage ended
+	}
+	r.mu.Lock()
+	for _, outage := range r.outages {
+		outages = append(outages, run{source: outage.source, start: outage.start, end: now})
+	}
+	r.mu.Unlock()
+	for _, outage := range outages {
+		gaps = append(gaps, outage.without(runs)...)
+	}
+	outside := func(u run) bool { return !u.start.Before(to) || u.end.Before(from) }
+	return coverage{slices.DeleteFunc(runs, outside), silencesOf(slices.DeleteFunc(gaps, outside)), now}
+}
+
+func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
+
+// without returns the parts of an outage that no run of its node covers. The runs must be sorted.
+func (r run) without(runs []run) (parts []run) {
+	for _, u := range runs {
+		if u.node == r.node && u.end.After(r.start) {
+			parts = append(parts, run{source: r.source, start: r.start, end: earlier(u.start, r.end)})
+			r.start = u.end
 		}
 	}
-	slices.SortFunc(c.silent, func(a, b admin.Silence) int { return cmp.Or(a.From.Compare(b.From), cmp.Compare(a.NodeID, b.NodeID)) })
-	return c
+	return append(parts, r)
+}
+
+// silencesOf joins the overlapping gaps of each node, and drops the empty ones.
+func silencesOf(gaps []run) []admin.Silence {
+	slices.SortFunc(gaps, func(a, b run) int { return cmp.Or(a.start.Compare(b.start), cmp.Compare(a.node, b.node)) })
+	silent, latest := []admin.Silence{}, map[string]int{}
+	for _, gap := range gaps {
+		switch i, found := latest[gap.node]; {
+		case !gap.start.Before(gap.end):
+		case !found || gap.start.After(silent[i].To):
+			latest[gap.node] = len(silent)
+			silent = append(silent, admin.Silence{NodeID: gap.node, Region: gap.region, From: gap.start.UTC(), To: gap.end.UTC()})
+		case gap.end.After(silent[i].To):
+			silent[i].To = gap.end.UTC()
+		}
+	}
+	return silent
 }
 
 // covers reports whether the absence of records in a range means zero. A node with the label must have recorded during a part

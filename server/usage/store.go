@@ -35,6 +35,7 @@ const (
 	kindDeletedUser kind = 'x' // At: the user's hash. Data: the time of the deletion
 	kindDeletedApp  kind = 'X' // Data: the time of the deletion
 	kindRun         kind = 'r' // At: the start of the process. The app is zero
+	kindOutage      kind = 'o' // At: the time since which a peer has not responded. The app is zero
 )
 
 // A record is the unit of storage and replication. A record replaces its origin's earlier record with the same app, kind and At.
@@ -284,7 +285,7 @@ func (t tx) apps(only wire.AppID) (apps []wire.AppID) {
 		return []wire.AppID{only}
 	}
 	_ = t.Bucket(bucketGroups).ForEachBucket(func(name []byte) error { // the function returns no error
-		if app, k := parseGroup(name); k != kindRun {
+		if app, _ := parseGroup(name); !app.IsZero() {
 			apps = append(apps, app)
 		}
 		return nil

@@ -123,7 +123,7 @@ func (s *store) expire(now time.Time) error {
 	for _, app := range apps {
 		for k, retention := range map[kind]time.Duration{
 			kindMinute: minuteStep.retention, kindHour: hourStep.retention, kindDay: dayStep.retention, kindUsers: dayStep.retention,
-			kindEvents: eventRetention, kindHalvings: eventRetention + day, kindRun: 2 * dayStep.retention,
+			kindEvents: eventRetention, kindHalvings: eventRetention + day, kindRun: 2 * dayStep.retention, kindOutage: 2 * dayStep.retention,
 		} {
 			err = errors.Join(err, s.rewrite(app, k, 0, nanosOf(now.Add(-retention-time.Hour)), func(tx, record) []byte { return nil }))
 		}

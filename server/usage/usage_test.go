@@ -188,8 +188,8 @@ func TestOldMinutesExpireAndDaysStay(t *testing.T) {
 		got, _ := n.usage(game, admin.UsageQuery{Step: step, From: monday, To: monday.Add(time.Minute)})
 		checkValues(t, got["joins sum"], want)
 	}
-	if list := n.events(game, admin.EventQuery{From: monday}); len(list.Events) > 0 {
-		t.Errorf("events have not expired: %+v", list.Events)
+	if list := n.events(game, admin.EventQuery{From: monday}); len(list.Events) > 0 || list.KeptSince.IsZero() {
+		t.Errorf("got %+v, want no events and the time of their expiry", list)
 	}
 }
 
@@ -264,7 +264,35 @@ func TestRecordsKeepTheirBytes(t *testing.T) {
 	}
 }
 
-func TestNodeThatStopsRecordingIsSilent(t *testing.T) {
+func TestNodeIsSilentExactlyWhileItDoesNotRecord(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "ap")
+	wait := func() {
+		for range 12 {
+			for _, n := range nodes {
+				n.follow(t.Context())
+				c.check(n.flush(flushMinutes))
+			}
+			c.advance(sampleInterval, day)
+		}
+	}
+	wait()
+	off, from := c.start("us", ""), c.now
+	off.unreachable = true // runs with --usage off
+	wait()
+	got, _ := nodes[0].usage(game, admin.UsageQuery{From: monday})
+	checkValues(t, got["joins sum"], 0, 0, unknown, unknown)
+
+	off.kill()
+	on := c.start("us", "")
+	wait()
+	got, silent := on.usage(game, admin.UsageQuery{From: monday})
+	checkValues(t, got["joins sum"], 0, 0, unknown, unknown, 0, 0)
+	if len(silent) != 1 || !silent[0].From.Equal(from) {
+		t.Errorf("silences are %+v, want one from %v", silent, from)
+	}
+}
+
+func TestNodeThatStopsRecordingIsSilentAtOnce(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	c.check(nodes[1].close(t.Context()))
 	nodes[1].unreachable = true // restarted with --usage off

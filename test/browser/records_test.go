@@ -25,7 +25,15 @@ func TestConsoleShowsThePast(t *testing.T) {
 	t.Run("silent node", func(t *testing.T) {
 		tab := browser.OpenWindow(t, consoleURL(nodes[1], "people?user=user-1"))
 		tab.WaitText(".story", "Joined room arena at node n1")
+		bob := browser.OpenWindow(t, consoleURL(nodes[1], "people?user=bob"))
+		_, err := nodes[0].AdminAPI().DrainNode(t.Context(), nodes[0].Name, admin.NodeDrainRequest{Cancel: true})
+		harness.Check(t, err)
+		app := harness.DevApp
+		harness.Backend{App: app, Name: "gamma"}.Attach(t, nodes[1])
+		app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + nodes[0].Client}, Room: "hall", Token: app.IssueToken(t, nodes[0], "bob")})
+		bob.WaitText(".story", "Joined room hall at node n1")
 		nodes[0].Kill()
+		bob.WaitText(".story", "Node n1 stopped responding")
 		tab.WaitText("p.bad", "Node n1 was silent")
 		tab.WaitText(".story", "Joined room arena at node n1")
 		tab.Click("nav a", "Usage")
