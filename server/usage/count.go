@@ -28,7 +28,8 @@ type app struct {
 	players map[string]uint64 // open sessions, by transport
 
 	minute     time.Time // the minute of recent
-	recent     totals    // not yet added to periods
+	clockSteps uint64
+	recent     totals // not yet added to periods
 	periods    map[periodKey]*period
 	sinceStart totals // for Prometheus
 	gauges     totals // the latest samples
@@ -44,6 +45,9 @@ type periodKey struct {
 
 type period struct {
 	totals
+	// at exceeds the start by a nanosecond for each time that the clock was set back. A reopened period thus adds a record,
+	// instead of replacing the finished one.
+	at                  uint64
 	users               *userSample // only for a day
 	changed, usersAdded bool
 }
@@ -68,6 +72,7 @@ func (r *Recorder) now() time.Time {
 		r.latest = t
 	case r.latest.Sub(t) > time.Minute:
 		r.latest, r.lastChunk = t, 0
+		r.clockSteps++
 		if t.Before(r.run.start) {
 			r.run.start = t
 		}
@@ -89,13 +94,14 @@ func (r *Recorder) app(id wire.AppID) *app {
 		a.addRecent()
 		a.minute = minute
 	}
+	a.clockSteps = r.clockSteps
 	return a
 }
 
 func (a *app) period(s step) *period {
 	key := periodKey{s, a.minute.Truncate(s.length).Unix()}
 	if a.periods[key] == nil {
-		a.periods[key] = &period{users: newSample()}
+		a.periods[key] = &period{at: nanosOf(time.Unix(key.start, 0)) + a.clockSteps, users: newSample()}
 	}
 	return a.periods[key]
 }
@@ -334,17 +340,21 @@ func (r *Recorder) sampleGauges(backends []Backend) {
 		}
 	}
 	at := r.now().Truncate(sampleInterval)
+	repeated := at.Before(r.sampledAt) // the clock was set back, and two samples of one moment would be added
+	if !repeated {
+		r.sampledAt = at
+	}
 	for id, a := range r.apps {
 		a.gauges = *of(id)
-		r.app(id).addSamples(at)
+		r.app(id).addSamples(at, repeated)
 	}
 }
 
-func (a *app) addSamples(at time.Time) {
+func (a *app) addSamples(at time.Time, repeated bool) {
 	for key, value := range a.gauges.series {
 		a.recent.of(key).raise(0, value.get(0))
 		for _, s := range steps {
-			if offset := at.Sub(a.minute.Truncate(s.length)); offset >= 0 && offset%s.slotOf(key) == 0 {
+			if offset := at.Sub(a.minute.Truncate(s.length)); !repeated && offset >= 0 && offset%s.slotOf(key) == 0 {
 				a.period(s).of(key).raise(1+int(offset/s.slotOf(key)), value.get(0))
 			}
 		}

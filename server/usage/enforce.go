@@ -121,24 +121,30 @@ func (s *store) enforce(written []record) error {
 // applyRules filters the records that were stored before a halving or a deletion. It continues after a crash.
 func (s *store) applyRules() error {
 	for {
-		var rule []byte
+		var group []byte
+		var ats []uint64 // all deleted users of an app share one scan
 		err := s.view(func(t tx) error {
-			key, _ := t.Bucket(bucketRules).Cursor().First()
-			rule = bytes.Clone(key)
+			c := t.Bucket(bucketRules).Cursor()
+			for key, _ := c.First(); key != nil && bytes.HasPrefix(key, group); key, _ = c.Next() {
+				group, ats = bytes.Clone(key[:groupSize]), append(ats, numberOf(key[groupSize:]))
+				if _, k := parseGroup(group); k != kindDeletedUser {
+					break
+				}
+			}
 			return nil
 		})
-		if err != nil || rule == nil {
+		if err != nil || group == nil {
 			return err
 		}
-		app, k := parseGroup(rule)
-		at := numberOf(rule[groupSize:])
+		app, k := parseGroup(group)
+		at := ats[0]
 		kinds, from, to, affects := dataKinds, uint64(0), uint64(math.MaxUint64), func(record) bool { return true }
 		switch k {
 		case kindHalvings:
 			kinds, from, to = []kind{kindEvents}, at, dayOf(at)+uint64(day)-1
 			affects = func(r record) bool { return budgetOf(r.At) == at }
 		case kindDeletedUser:
-			kinds, affects = []kind{kindEvents, kindUsers}, func(r record) bool { return hasUser(r, at) }
+			kinds, affects = []kind{kindEvents, kindUsers}, hasAnyUser(ats)
 		}
 		for _, k := range kinds {
 			err = errors.Join(err, s.rewrite(app, k, from, to, func(t tx, r record) []byte {
@@ -149,11 +155,43 @@ func (s *store) applyRules() error {
 			}))
 		}
 		if err == nil {
-			err = s.updateOrTrim(func(t tx) error { return t.Bucket(bucketRules).Delete(rule) })
+			err = s.updateOrTrim(func(t tx) (err error) {
+				for _, at := range ats {
+					err = errors.Join(err, t.Bucket(bucketRules).Delete(keyOf(group, at)))
+				}
+				return err
+			})
 		}
 		if err != nil {
 			return err
 		}
+	}
+}
+
+// hasAnyUser returns a function that reports whether a chunk or a sample may have one of the ascending hashes.
+func hasAnyUser(hashes []uint64) func(record) bool {
+	if len(hashes) <= 8 { // a few searches are faster than the loop below
+		return func(r record) bool {
+			return slices.ContainsFunc(hashes, func(hash uint64) bool { return hasUser(r, hash) })
+		}
+	}
+	var hasPrefix [1 << 16]bool
+	for _, hash := range hashes {
+		hasPrefix[hash>>48] = true
+	}
+	return func(r record) bool {
+		if r.Kind != kindEvents {
+			return true
+		}
+		window := uint64(0) // the last eight bytes
+		for _, b := range r.Data {
+			if window = window<<8 | uint64(b); hasPrefix[window>>48] {
+				if _, found := slices.BinarySearch(hashes, window); found {
+					return true
+				}
+			}
+		}
+		return false
 	}
 }
 

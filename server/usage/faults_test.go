@@ -129,3 +129,70 @@ func BenchmarkDeleteUser(b *testing.B) {
 		c.check(n.DeleteUser(game, rand.N(time.Hour).String()))
 	}
 }
+
+func TestClockThatReopensADayKeepsItsTotals(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.event(game, admin.EventJoined, "ann")
+	n.event(game, admin.EventJoined, "bob")
+	c.now = monday.Add(day - 2*time.Minute)
+	c.advance(130*time.Second, sampleInterval)
+	c.replicate()
+	c.now = c.now.Add(-90 * time.Second)
+	n.event(game, admin.EventJoined, "cleo")
+	c.advance(time.Minute, sampleInterval)
+	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"joins", "users", "players"}, From: monday, To: monday.Add(day)})
+	for _, series := range got {
+		checkValues(t, series, 3)
+	}
+}
+
+// A record grows with each flush, so bbolt keeps freeing pages and needs longer rows of them.
+func TestGrowingRecordsOfAFullFileSpareOtherApps(t *testing.T) {
+	if raceEnabled {
+		t.Skip("the writes are too slow with the race detector")
+	}
+	c, nodes := newCluster(t, "eu")
+	s, data, random := nodes[0].store, make([]byte, 80<<10), rand.New(rand.NewPCG(1, 2))
+	for i := range 100 {
+		c.check(s.write([]record{{App: otherGame, Kind: kindEvents, At: nanosOf(monday.AddDate(0, 0, -1-i)), Data: data[:8<<10]}}))
+	}
+	seq := uint64(0)
+	for minute := 0; minute < 4*24*60; minute += 10 {
+		now := monday.Add(time.Duration(minute) * time.Minute)
+		for origin := range uint64(3) {
+			var records []record
+			add := func(k kind, at time.Time, size int) {
+				seq++
+				records = append(records, record{Origin: 2 + 2*origin, Seq: seq, App: game, Kind: k, At: nanosOf(at), Data: data[:size]})
+			}
+			for i := range time.Duration(10) {
+				add(kindMinute, now.Add(i*time.Minute), 11_000)
+				add(kindEvents, now.Add(i*time.Minute), 50+random.IntN(120))
+			}
+			add(kindHour, now.Truncate(time.Hour), 11_000+600*(minute%60))
+			add(kindDay, now.Truncate(day), 11_000+42*(minute%1440))
+			c.check(s.write(records))
+		}
+	}
+	if since := nodes[0].events(otherGame, admin.EventQuery{From: timeOf(1), Kinds: []string{admin.EventHeld}}).KeptSince; !since.IsZero() {
+		t.Errorf("the quiet app has lost its events before %v", since)
+	}
+}
+
+func TestManyDeletionsAtOnceRemoveExactlyTheirUsers(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n, deletions := nodes[0], []record(nil)
+	for i := range 100 {
+		n.event(game, admin.EventJoined, userName(i))
+		deletions = append(deletions, record{App: game, Kind: kindDeletedUser, At: n.userHash(game, userName(i)), Data: keyOf(nil, nanosOf(c.now))})
+	}
+	c.replicate()
+	c.check(n.store.write(deletions[1:]))
+	c.advance(time.Minute, day)
+	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"users"}, From: monday})
+	checkValues(t, got["users distinct"], 1)
+	if events := n.events(game, admin.EventQuery{}).Events; len(events) != 1 || events[0].User != userName(0) {
+		t.Errorf("the log has %d events, want only that of the first user", len(events))
+	}
+}

@@ -23,7 +23,7 @@ func (s samples) of(key string) *userSample {
 // readDay returns the sample of a day, and its parts by label.
 func (t tx) readDay(app wire.AppID, at uint64, by string) (*userSample, samples) {
 	all, parts := newSample(), samples{}
-	for r := range t.records(app, kindUsers, at, at) {
+	for r := range t.records(app, kindUsers, at, at+uint64(day)-1) {
 		if from, s, err := decodeSample(r.Data); err == nil {
 			all.merge(s)
 			parts.of(from.label(by)).merge(s)
@@ -52,7 +52,7 @@ func (t tx) readUsers(apps []wire.AppID, q *query, now time.Time, found lines) {
 func (t tx) readUsersOf(app wire.AppID, q *query, today uint64, add func(metric, label string, step int, values ...float64)) {
 	var days []uint64
 	for r := range t.records(app, kindUsers, 0, max(nanosOf(q.to), 1)-1) {
-		days = append(days, r.At)
+		days = append(days, dayOf(r.At))
 	}
 	// Below limit, seen has every user of the earlier days.
 	seen, limit := map[uint32]bool{}, uint64(noLimit)

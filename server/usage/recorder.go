@@ -50,6 +50,8 @@ type Recorder struct {
 
 	mu              sync.Mutex // guards the fields below, and is never held during I/O
 	latest          time.Time
+	clockSteps      uint64 // how often the clock was set back
+	sampledAt       time.Time
 	run             run
 	outages         map[string]*run // of the peers that fail now, by name
 	lastChunk       uint64          // the At of the last chunk
@@ -245,10 +247,10 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 			continue
 		}
 		if p.changed {
-			records = append(records, record{App: id, Kind: key.step.kind, At: nanosOf(start), Data: p.encode(r.source)})
+			records = append(records, record{App: id, Kind: key.step.kind, At: p.at, Data: p.encode(r.source)})
 		}
 		if p.usersAdded {
-			records = append(records, record{App: id, Kind: kindUsers, At: nanosOf(start), Data: p.users.encode(r.source)})
+			records = append(records, record{App: id, Kind: kindUsers, At: p.at, Data: p.users.encode(r.source)})
 		}
 		if p.changed, p.usersAdded = false, false; finished {
 			delete(a.periods, key)

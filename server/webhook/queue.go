@@ -2,6 +2,7 @@ package webhook
 
 import (
 	"context"
+	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -10,8 +11,9 @@ import (
 )
 
 const (
-	maxBatch   = 100 // keeps a typical body below 100 KB, the default limit of Express
-	batchDelay = 250 * time.Millisecond
+	maxBatch      = 100
+	maxBatchBytes = 64 << 10 // keeps a body below 100 KB, the default limit of Express
+	batchDelay    = 250 * time.Millisecond
 
 	minBackoff = time.Second
 	maxBackoff = time.Minute
@@ -60,14 +62,13 @@ func (s *Sender) work(ctx context.Context, q *queue) {
 			return
 		}
 		for more := true; more; {
-			data := s.take(q)
-			if len(data.Events) == 0 {
+			var data admin.WebhookData
+			if data, more = s.take(q); len(data.Events) == 0 {
 				break
 			}
 			if !s.deliver(ctx, q, data) {
 				return
 			}
-			more = len(data.Events) == maxBatch
 		}
 	}
 }
@@ -85,13 +86,17 @@ func (s *Sender) wait(ctx context.Context, d time.Duration, early <-chan struct{
 	return true
 }
 
-func (s *Sender) take(q *queue) admin.WebhookData {
+func (s *Sender) take(q *queue) (data admin.WebhookData, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	q.sending = min(len(q.events), maxBatch)
-	data := admin.WebhookData{App: q.app, NodeID: s.cfg.NodeID, Dropped: q.unreported, Events: slices.Clone(q.events[:q.sending])}
+	q.sending = 0
+	for size := 0; q.sending < min(len(q.events), maxBatch) && size < maxBatchBytes; q.sending++ {
+		encoded, _ := json.Marshal(q.events[q.sending]) // events have only finite numbers
+		size += len(encoded)
+	}
+	data = admin.WebhookData{App: q.app, NodeID: s.cfg.NodeID, Dropped: q.unreported, Events: slices.Clone(q.events[:q.sending])}
 	q.remove(q.sending)
-	return data
+	return data, len(q.events) > 0
 }
 
 // deliver retries a message until the receiver accepts it or retryFor has passed. It reports whether the worker should continue.

@@ -260,3 +260,14 @@ func TestShutdownMakesALastAttemptInBoundedTime(t *testing.T) {
 		r.expect(t, "hanging", 0, 0, 250)
 	})
 }
+
+func TestLongNamesKeepARequestBelow100KB(t *testing.T) {
+	q := &queue{}
+	for range maxBatch {
+		q.events = append(q.events, admin.Event{Name: strings.Repeat("<", 256)})
+	}
+	data, more := New(Config{}).take(q)
+	if size := len(newMessage("events", data).body); size > 100_000 || !more {
+		t.Errorf("the body has %d bytes, and more is %v", size, more)
+	}
+}
