@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -195,4 +196,12 @@ func TestManyDeletionsAtOnceRemoveExactlyTheirUsers(t *testing.T) {
 	if events := n.events(game, admin.EventQuery{}).Events; len(events) != 1 || events[0].User != userName(0) {
 		t.Errorf("the log has %d events, want only that of the first user", len(events))
 	}
+}
+
+func TestRejoiningNodeWaitsForItsEarlierRunToCloseTheFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, nodes := newCluster(t, "eu")
+		time.AfterFunc(10*time.Second, func() { _ = nodes[0].store.db.Close() }) // a slow disk delays the last write
+		c.start("eu", nodes[0].store.path)
+	})
 }
