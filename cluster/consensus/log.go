@@ -24,7 +24,7 @@ type logStore struct {
 	dir  string
 	open func(path string, size int64) (File, error)
 
-	mu       sync.Mutex // held while the log is modified and synced
+	mu       diskLock   // held while the log is modified and synced
 	segments []*segment // oldest first
 	writeErr error
 	buf      []byte

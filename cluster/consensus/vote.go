@@ -10,7 +10,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"sync"
 
 	"github.com/trunkline-edge/trunkline/osfile"
 )
@@ -36,7 +35,7 @@ type stableStore struct {
 	disk  *diskMonitor
 	abort func(error) error // called after a failed write
 
-	mu       sync.Mutex
+	mu       diskLock
 	values   map[string][]byte
 	writeErr error
 }
