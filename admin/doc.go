@@ -3,8 +3,9 @@
 // The server handles authentication, health checks, metrics, profiles and forwarding to other nodes (?node=NAME). It holds
 // no node state. Package server supplies the /v1 endpoints in [Config.Endpoints].
 //
-// If a token is configured, a request needs the token, an app's secret or a login cookie. Plain health checks, the console's
-// files and its login are public. An app's secret opens only [Config.AppRoutes] and the live stream, for that app.
+// If a token is configured, a request needs the token, an app's secret, a share link or a login cookie. Plain health checks,
+// the console's files and its login are public. An app's secret opens only [Config.AppRoutes] and the live stream, for that app.
+// A share link can only read those routes.
 //
 // Without a token, the server listens only on loopback and requires a loopback Host header. Cross-origin writes from browsers
 // are always rejected.

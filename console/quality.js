@@ -1,4 +1,4 @@
-// Whether the game is slow or broken, and for whom.
+// Join times, round trips, loss, reasons of ends and failover gaps.
 
 import { h } from "./dom.js";
 import { iso, MINUTE, rangeOf } from "./range.js";

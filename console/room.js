@@ -67,7 +67,7 @@ export function view(parameters, { why, list }) {
   ];
 }
 
-/** Lists the users of the events who have no session now. */
+/** Lists the users who appear in the events and have no session now. */
 function visitors(events, sessions) {
   const latest = new Map(events.filter(({ user }) => user).map((event) => [event.user, event]));
   for (const { user } of sessions) latest.delete(user);

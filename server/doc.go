@@ -11,6 +11,7 @@
 //	rpc.go        calls to and from other nodes
 //	admin.go      the table of admin endpoints
 //	metrics.go    the components that report metrics
+//	usage.go      the events of sessions, rooms and backends
 //
 // Each component runs in its own goroutine. Serve and Dev wait for all of them, unless the shutdown times out or is forced.
 package server

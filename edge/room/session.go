@@ -32,11 +32,11 @@ type Session struct {
 	channel      Channel         // nil until the join completes
 	closeReason  *client.Refusal // why the session ended, or nil
 	accepted     bool            // set once the backend accepts the session; only accepted sessions receive broadcasts
-	everAccepted bool
-	held         bool          // Registry.OnHold has reported that the session waits
-	wake         chan struct{} // wakes the client's reader; nil until the reader first waits
-	index        int           // position in Room.sessions
-	next         *Session      // the same user's next session
+	everAccepted bool            // some backend has accepted the session, so its join is complete
+	held         bool            // Registry.OnHold has reported that the session waits
+	wake         chan struct{}   // wakes the client's reader; nil until the reader first waits
+	index        int             // position in Room.sessions
+	next         *Session        // the same user's next session
 	delivery
 	numbering
 

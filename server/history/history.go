@@ -3,6 +3,8 @@
 // Every node applies the same log, so every node has the same assignments and causes. Times come from the node's own clock, and
 // pauses from its own sessions. [Merge] combines the histories of several nodes.
 //
+// The history also reports each change as an event for the usage log.
+//
 // A history is in memory, and is bounded per room, per app and per node. An app only ever drops its own rooms. The package
 // starts no goroutines, and is never called for a message.
 package history

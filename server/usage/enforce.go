@@ -49,7 +49,7 @@ func (t tx) halvings(app wire.AppID, budget uint64) (halvings int) {
 
 func isKept(hash uint64, halvings int) bool { return bits.TrailingZeros64(hash) >= halvings }
 
-// deletedAt returns the time of the latest deletion whose At is in the range, or 0.
+// deletedAt returns the time of the latest deletion with from <= At <= to, or 0.
 func (t tx) deletedAt(app wire.AppID, k kind, from, to uint64) (at uint64) {
 	for r := range t.records(app, k, from, to) {
 		at = max(at, numberOf(r.Data))

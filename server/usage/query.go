@@ -90,7 +90,7 @@ func parseQuery(in admin.UsageQuery, now time.Time) (q query, err error) {
 	return q, nil
 }
 
-// Usage answers a query for the whole cluster. A zero app selects all apps.
+// Usage returns the metrics of the whole cluster. A zero app selects all apps.
 func (r *Recorder) Usage(ctx context.Context, app wire.AppID, in admin.UsageQuery) (admin.Usage, error) {
 	now := r.cfg.Now()
 	q, err := parseQuery(in, now)

@@ -142,7 +142,7 @@ func (f *eventFilter) next(chunks []record, c cursor) (events []admin.Event, mor
 	return events, false
 }
 
-// Events answers a query for the whole cluster. A zero app selects all apps.
+// Events returns the matching events of the whole cluster. A zero app selects all apps.
 func (r *Recorder) Events(ctx context.Context, app wire.AppID, q admin.EventQuery) (out admin.EventList, err error) {
 	f, err := parseEventQuery(q, r.cfg.Now())
 	if err != nil {

@@ -21,7 +21,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// kind is the type of a record. It determines the meaning of record.At and record.Data.
+// kind is the type of a record. It determines the meaning of record.At and record.Data. At also encodes the class of a chunk,
+// and the clock steps before a period: see budgetOf and period.at.
 type kind byte
 
 const (
