@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -305,5 +306,19 @@ func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
 		time.Sleep(greetingPause)
 		synctest.Wait()
 		checkReceived(t, "then", b.takeFrames(), "open 1 ann")
+	})
+}
+
+// A deploy script may move a room to a new backend as soon as that backend is ready.
+func TestBackendCanReceiveARoomOnceItIsReady(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		tun, ready := newFakeTunnel(tunnel.Native), make(chan error, 1)
+		tun.onFlush = sync.OnceFunc(func() { // the first flush sends the confirmation
+			ready <- w.r.AcceptHandover(Handover{Key: room7, To: w.r.env.Table.Backends(room7.App)[0].ID})
+		})
+		w.attach(tun, secret, "new")
+		if err := <-ready; err != nil {
+			w.t.Error(err)
+		}
 	})
 }

@@ -59,6 +59,7 @@ func BenchmarkAnswer(b *testing.B) {
 		b.Fatal(err)
 	}
 	t.Confirm(7, 1)
+	t.Flush()
 	in := &replyCounter{sink: sink{&tunnelNode{eventLog: newEventLog()}}, due: sessions, all: make(chan struct{}, 1)}
 	go func() { ended <- t.Run(ctx, in) }()
 	lines, open := make([]tunnel.Downlink, rooms), make([]tunnel.Session, sessions)

@@ -181,6 +181,7 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		default:
 		}
 		tun.Confirm(7, gen)
+		tun.Flush()
 		wg.Go(func() {
 			defer close(a.ended)
 			_ = tun.Run(ctx, &sink{c})

@@ -50,6 +50,7 @@ func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.
 			_, tun, err := Accept(ctx, newPipeConn(&p.nodeConn, cfg), cfg)
 			if err == nil {
 				tun.Confirm(1, 1)
+				tun.Flush()
 				err = tun.Run(ctx, p.sink)
 			}
 			p.nodeEnd <- err

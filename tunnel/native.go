@@ -36,7 +36,6 @@ func (t *native) Confirm(backend wire.BackendID, gen wire.Gen) {
 		b = wire.AppendFrame(b, &wire.Frame{Type: wire.Registered, Payload: body.Append(nil)})
 	}
 	t.w.Release(b)
-	t.Flush()
 }
 
 // appendHello appends the hello that must precede all frames. The caller holds the write lock.

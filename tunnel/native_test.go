@@ -368,6 +368,7 @@ func TestNativeSilenceEndsTheTunnel(t *testing.T) {
 		t.Fatal(err)
 	}
 	tun.Confirm(1, 1)
+	tun.Flush()
 	run := runInBackground(t, func(ctx context.Context) error { return tun.Run(ctx, newRecorder()) })
 	if reason := run.awaitReason(t); reason != ReasonIdle {
 		t.Fatal(reason)

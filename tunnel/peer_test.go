@@ -253,6 +253,7 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 		t.Fatal(err)
 	}
 	p.node.Confirm(11, 3)
+	p.node.Flush()
 	if err := <-attached; err != nil {
 		t.Fatal(err)
 	}

@@ -86,7 +86,8 @@ type End interface {
 // Tunnel is the node's end of a backend's connection. All methods except Run are safe for concurrent use.
 type Tunnel interface {
 	End
-	// Confirm accepts the registration. Call it once, before sending any frame. It does nothing on a legacy tunnel.
+	// Confirm queues the frame that accepts the registration. Call it once, before sending any other frame. It does nothing on a
+	// legacy tunnel.
 	Confirm(backend wire.BackendID, gen wire.Gen)
 	// SendConnected sends the legacy CONNECTED frame. Hathora's server SDK 0.5.0 requires this frame, but other versions may crash
 	// on receiving it. SendConnected does nothing on a native tunnel.

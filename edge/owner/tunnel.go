@@ -57,7 +57,6 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
 	}
-	t.Conn.Flush()
 	if greet && !b.Native {
 		t.Conn.SendConnected(b.App.String())
 		time.Sleep(greetingPause)
@@ -69,6 +68,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 			t.Conn.Close(wire.CodeGoingAway.String())
 		}
 	}
+	t.Conn.Flush() // must follow attach, because a confirmed backend reports that it is ready for rooms
 	t.warnOfOtherStore()
 	reason = tunnel.ReasonOf(t.Conn.Run(ctx, t))
 }
