@@ -21,7 +21,6 @@ const (
 )
 
 // A class is a part of an app's events with its own daily budget, so that a user who opens many rooms pushes out no other user.
-// The lowest bit of a chunk's At is its class.
 type class uint64
 
 const (
@@ -29,11 +28,17 @@ const (
 	ofRooms       // also backends, and refusals without a user
 )
 
+// classOf returns the class in a chunk's At or in a budget. The class is the lowest bit, which allows only two classes.
+func classOf(at uint64) class { return class(at & 1) }
+
+// withClass returns the first number from at on that has class c.
+func withClass(at uint64, c class) uint64 { return at + uint64(classOf(at)^c) }
+
 // budgetOf returns the start of a chunk's day plus its class. That number names the chunk's budget.
-func budgetOf(at uint64) uint64 { return dayOf(at) + at&1 }
+func budgetOf(at uint64) uint64 { return withClass(dayOf(at), classOf(at)) }
 
 func (s *store) budgetBytes(budget uint64) uint64 {
-	if class(budget&1) == ofRooms {
+	if classOf(budget) == ofRooms {
 		return uint64(s.maxBytes / dayBudgetDivisor / 4)
 	}
 	return uint64(s.maxBytes / dayBudgetDivisor)

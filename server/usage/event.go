@@ -48,7 +48,7 @@ func (e *loggedEvent) encode(to *encoder) {
 func (e *loggedEvent) decode(from *decoder) {
 	*e = loggedEvent{hash: from.fixed()}
 	e.Time, e.Region = timeOf(from.fixed()), from.text()
-	from.text()
+	from.text() // skip the lowercase name
 	texts, integers, decimals := e.fields()
 	for _, s := range texts {
 		*s = from.text()

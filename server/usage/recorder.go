@@ -211,9 +211,7 @@ func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.chunks {
-		// A cursor relies on rising times.
-		r.lastChunk = max(r.lastChunk+1, nanosOf(c.newest))
-		r.lastChunk += (r.lastChunk ^ uint64(c.class)) & 1
+		r.lastChunk = withClass(max(r.lastChunk+1, nanosOf(c.newest)), c.class) // a cursor relies on rising times
 		records = append(records, record{App: c.app, Kind: kindEvents, At: r.lastChunk, Data: c.b})
 		if a := r.apps[c.app]; a != nil {
 			a.chunks, a.unwritten = [2]*chunk{}, 0

@@ -64,7 +64,7 @@ type coverage struct {
 	now    time.Time
 }
 
-// coverage returns the runs and silences that overlap a range. failed are the peers that did not respond just now.
+// coverage returns the runs and silences that overlap a range. The peers in failed did not respond to this query.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	now, runs, gaps := r.cfg.Now(), t.runs(kindRun), []run(nil)
 	live := map[string]bool{r.cfg.Node: true}

@@ -3,6 +3,7 @@ package usage
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -153,6 +154,27 @@ func TestBusyAppLosesOnlyItsOwnOldestEvents(t *testing.T) {
 	}
 	if list := n.events(otherGame, admin.EventQuery{From: monday}); len(list.Events) != 1 || !list.KeptSince.IsZero() {
 		t.Errorf("the quiet app has %+v", list)
+	}
+}
+
+func TestBusyAppTakesHalfOfAFullFile(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	for _, app := range []wire.AppID{otherGame, game} {
+		for d := range 14 {
+			for i := range 1200 {
+				n.Record(app, &admin.Event{Time: c.now, Kind: admin.EventHeld, User: fmt.Sprintf("%d-%0300d", d, i)})
+			}
+			c.replicate()
+			c.advance(day, day)
+		}
+	}
+	daysKept := func(app wire.AppID, lastDay int) float64 {
+		since := n.events(app, admin.EventQuery{From: monday, Limit: 1}).KeptSince
+		return float64(lastDay) - float64(since.Sub(monday))/float64(day)
+	}
+	if quiet, busy := daysKept(otherGame, 14), daysKept(game, 28); quiet < 1 || math.Abs(quiet-busy) > 2 {
+		t.Errorf("the file keeps %.1f days of the quiet app, and %.1f days of the busy app", quiet, busy)
 	}
 }
 
