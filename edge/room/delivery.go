@@ -14,8 +14,8 @@ import (
 // node resends those of other clients.
 //
 // Clients without an SDK cannot handle a gap, so the node closes them with code 4409 if a message is lost. They stay connected
-// if the backend resends the room's whole state. Every backend resends the state after the room has moved. A legacy backend
-// also resends it after each SUBSCRIBE.
+// if the backend resends the room's whole state. The node assumes that the app's Join handler does so after the room has moved.
+// It assumes the same of a legacy backend after each SUBSCRIBE.
 
 // IsolationTimeout is the longest time that a caller waits for, or holds, a backend's isolation semaphore. After backends
 // crash, the semaphore makes the node retry messages and rooms one at a time, to identify the cause.
