@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"math/rand/v2"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -14,65 +13,7 @@ const (
 	maxKeep = 32 << 20
 	// maxChannels limits the channels of one session, because each gets a copy of every message.
 	maxChannels = 4
-	// maxChunk is the size up to which several messages of a session share one allocation.
-	maxChunk = 4 << 10
 )
-
-// sentMessages holds a session's unacknowledged messages. Room.mu guards it.
-type sentMessages struct {
-	kept  [][]byte // the newest messages, oldest first; all recipients of a broadcast share its bytes
-	size  int      // size of kept, including messageOverhead
-	last  uint64   // sequence number of the last message
-	acked uint64   // sequence number of the last acknowledged message
-	chunk []byte   // backs the copies of small messages
-
-	beforeChannel uint64 // sequence number of the last message before the newest channel started
-}
-
-// renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
-// reports a gap. The numbers stay exact in JavaScript.
-func (m *sentMessages) renumber() {
-	start := 1<<40 + rand.Uint64N(1<<28)*wire.SequenceStride - 1
-	*m = sentMessages{last: start, acked: start}
-}
-
-// first returns the sequence number of the oldest kept message, or of the next message if none is kept.
-func (m *sentMessages) first() uint64 { return m.last + 1 - uint64(len(m.kept)) }
-
-// copy returns a copy of data.
-func (m *sentMessages) copy(data []byte) []byte {
-	if cap(m.chunk)-len(m.chunk) < len(data) {
-		m.chunk = make([]byte, 0, max(len(data), min(2*cap(m.chunk), maxChunk)))
-	}
-	m.chunk = append(m.chunk, data...)
-	return m.chunk[len(m.chunk)-len(data):]
-}
-
-// add numbers a message and keeps it. It drops the oldest messages while the size exceeds limit.
-func (m *sentMessages) add(data []byte, limit int) {
-	m.last++
-	m.kept = append(m.kept, data)
-	for m.size += len(data) + messageOverhead; m.size > limit; {
-		m.dropOldest()
-	}
-}
-
-// ack drops the messages up to seq.
-func (m *sentMessages) ack(seq uint64) {
-	if seq <= m.acked || seq > m.last {
-		return
-	}
-	for m.acked = seq; m.first() <= seq; {
-		m.dropOldest()
-	}
-}
-
-func (m *sentMessages) dropOldest() {
-	m.size -= len(m.kept[0]) + messageOverhead
-	if m.kept[0], m.kept = nil, m.kept[1:]; len(m.kept) == 0 {
-		m.kept, m.chunk = nil, nil
-	}
-}
 
 // keepLimit returns the size of each session's send buffer. The caller holds r.mu.
 func (r *Room) keepLimit() int {
@@ -90,8 +31,8 @@ func (s *Session) openChannels() []uint32 {
 	return s.channels
 }
 
-// sendReliable keeps a message, and sends it on all channels of the session. Every node of the client then counts the same
-// messages. The caller holds s.room.mu, and must not modify data afterwards.
+// sendReliable keeps a copy of a message, and sends it on all channels of the session. Every node of the client then counts
+// the same messages. The caller holds s.room.mu.
 func (s *Session) sendReliable(data []byte) {
 	s.sent.add(data, s.room.keepLimit())
 	for _, channel := range s.openChannels() {
@@ -144,8 +85,10 @@ func (r *Room) resend(e *event) {
 func (s *Session) resendFrom(channel uint32, seq uint64) {
 	seq = min(max(seq, s.sent.first()), s.sent.last+1)
 	s.room.up.Sequence(channel, seq, seq)
-	for i, data := range s.sent.kept[seq-s.sent.first():] {
-		s.room.up.ToSession(channel, seq+uint64(i), data, false)
+	for kept, data := range s.sent.all {
+		if kept >= seq {
+			s.room.up.ToSession(channel, kept, data, false)
+		}
 	}
 }
 

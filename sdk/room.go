@@ -159,7 +159,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 			switch {
 			case s == except || !s.isPresent():
 			case s.joined: // the node broadcasts only to sessions that have joined
-				s.sent.add(shared, limit)
+				s.sent.addShared(shared, limit)
 			default:
 				s.sendReliable(shared)
 			}

@@ -230,7 +230,7 @@ func (s *Session) send(data []byte, unreliable bool) error {
 // sendLocked sends one message. The caller holds s.room.mu.
 func (s *Session) sendLocked(data []byte, unreliable bool) {
 	if !unreliable {
-		s.sendReliable(s.sent.copy(data))
+		s.sendReliable(data)
 	} else if len(s.openChannels()) > 0 {
 		s.room.up.ToSession(s.channel, 0, data, true)
 	}

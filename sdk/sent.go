@@ -1,0 +1,152 @@
+package sdk
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math/rand/v2"
+	"weak"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxInline is the size of the largest message that sentMessages copies into its log.
+	maxInline = 4 << 10
+	// sharedMarker replaces the size of a message that is in sentMessages.shared.
+	sharedMarker = maxInline + 1
+)
+
+// sentMessages holds a session's unacknowledged messages, oldest first. A busy session reuses its memory, so small messages
+// cause no allocation. Room.mu guards it.
+type sentMessages struct {
+	log    queue[byte]   // each message as a 2-byte size and its bytes, or as sharedMarker
+	shared queue[[]byte] // large messages, and broadcasts, whose recipients share the bytes
+	count  int           // number of kept messages
+	size   int           // size of the kept messages, including messageOverhead
+	last   uint64        // sequence number of the last message
+	acked  uint64        // sequence number of the last acknowledged message
+
+	beforeChannel uint64 // sequence number of the last message before the newest channel started
+}
+
+// renumber drops all messages and continues at a random number. A client's count from before then fits no message, so the node
+// reports a gap. The numbers stay exact in JavaScript.
+func (m *sentMessages) renumber() {
+	start := 1<<40 + rand.Uint64N(1<<28)*wire.SequenceStride - 1
+	*m = sentMessages{last: start, acked: start}
+}
+
+// first returns the sequence number of the oldest kept message, or of the next message if none is kept.
+func (m *sentMessages) first() uint64 { return m.last + 1 - uint64(m.count) }
+
+// add numbers a message and keeps a copy. It drops the oldest messages while the size exceeds limit.
+func (m *sentMessages) add(data []byte, limit int) {
+	if len(data) > maxInline {
+		m.addShared(bytes.Clone(data), limit)
+		return
+	}
+	m.log.items = append(binary.LittleEndian.AppendUint16(m.log.buffer(), uint16(len(data))), data...)
+	m.added(len(data), limit)
+}
+
+// addShared is like add, but keeps data itself. The caller must not modify data afterwards.
+func (m *sentMessages) addShared(data []byte, limit int) {
+	m.log.items = binary.LittleEndian.AppendUint16(m.log.buffer(), sharedMarker)
+	m.shared.items = append(m.shared.buffer(), data)
+	m.added(len(data), limit)
+}
+
+func (m *sentMessages) added(size, limit int) {
+	m.last++
+	m.count++
+	if m.size += size + messageOverhead; m.size > limit {
+		for m.size > limit {
+			m.dropOldest()
+		}
+		m.compact()
+	}
+}
+
+// ack drops the messages up to seq.
+func (m *sentMessages) ack(seq uint64) {
+	if seq <= m.acked || seq > m.last {
+		return
+	}
+	for m.acked = seq; m.first() <= seq; {
+		m.dropOldest()
+	}
+	m.compact()
+}
+
+func (m *sentMessages) dropOldest() {
+	size := int(binary.LittleEndian.Uint16(m.log.take(2)))
+	if size == sharedMarker {
+		entry := m.shared.take(1)
+		size, entry[0] = len(entry[0]), nil
+	} else {
+		m.log.take(size)
+	}
+	m.count--
+	m.size -= size + messageOverhead
+}
+
+func (m *sentMessages) compact() {
+	m.log.compact()
+	m.shared.compact()
+}
+
+// all yields each kept message with its sequence number. The bytes are valid until m changes.
+func (m *sentMessages) all(yield func(seq uint64, data []byte) bool) {
+	log, shared := m.log, m.shared // take changes only these copies
+	for seq := m.first(); seq <= m.last; seq++ {
+		var data []byte
+		if size := int(binary.LittleEndian.Uint16(log.take(2))); size == sharedMarker {
+			data = shared.take(1)[0]
+		} else {
+			data = log.take(size)
+		}
+		if !yield(seq, data) {
+			return
+		}
+	}
+}
+
+// queue is a first-in, first-out queue that reuses its memory. The garbage collector frees the memory of an empty queue.
+type queue[T any] struct {
+	items []T // the queue is items[head:]
+	head  int
+	spare weak.Pointer[[]T] // the memory of items while the queue is empty
+}
+
+// buffer returns the slice that the caller appends to and stores in q.items.
+func (q *queue[T]) buffer() []T {
+	if q.items == nil {
+		if spare := q.spare.Value(); spare != nil {
+			return *spare
+		}
+	}
+	return q.items
+}
+
+// take removes and returns the n oldest items. They are valid until compact is called.
+func (q *queue[T]) take(n int) []T {
+	q.head += n
+	return q.items[q.head-n : q.head]
+}
+
+// compact reclaims the space of removed items once they are a third of all items.
+func (q *queue[T]) compact() {
+	used, rest := len(q.items), q.items[q.head:]
+	if q.head == 0 || 2*q.head < len(rest) {
+		return
+	}
+	if q.head = 0; cap(q.items) > 4*used { // the queue has grown during a backlog
+		q.items = append([]T(nil), rest...)
+	} else {
+		q.items = q.items[:copy(q.items, rest)]
+		clear(q.items[len(rest):used])
+	}
+	if len(rest) == 0 {
+		q.items, q.spare = nil, weak.Make(new(q.items))
+	}
+}
