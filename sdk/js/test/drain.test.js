@@ -19,6 +19,12 @@ async function request(path, body) {
   return (await fetch(`http://${first.admin}/v1/${path}`, options)).json();
 }
 
+/** Returns the ID of the app's backend once the second node knows it. Until then, that node lacks the app's key. */
+async function awaitBackend(app) {
+  const { backends } = await (await fetch(`http://${second.admin}/v1/backends?app=${app.id}`)).json();
+  return backends?.[0]?.backend ?? awaitBackend(app);
+}
+
 /** Starts a backend at the first node and a client at the second. `drain` asks the backend to leave, until the test ends. */
 async function start(t, ...otherAddresses) {
   const app = new App(t, second), state = { loads: 0 };
@@ -26,13 +32,13 @@ async function start(t, ...otherAddresses) {
     load: (room) => void (state.room = room, state.loads++),
     message: (_, session, message) => session.send(message),
   }, { nodes: [first.tunnel, ...otherAddresses] }).ready;
+  const backend = await awaitBackend(app);
   const client = app.connect("lobby");
   const echo = async (text) => {
     client.send(text);
     await until(() => client.received.includes(text));
   };
   await echo("before");
-  const [{ backend }] = (await request(`backends?app=${app.id}`)).backends;
   t.after(() => request("members/n1/drain", { cancel: true }));
   return { app, state, echo, drain: () => request("members/n1/drain", { backend }) };
 }
