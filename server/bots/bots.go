@@ -116,7 +116,7 @@ func (b backend) run(ctx context.Context, node Node, onAttached func()) error {
 
 func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (downtime time.Duration, err error) {
 	broadcast := func(room *sdk.Room, _ *sdk.Session, data []byte) { _ = room.Broadcast(data) }
-	server, err := sdk.NewBackend(cfg, sdk.Handlers{Message: broadcast})
+	server, err := sdk.NewBackend(cfg, sdk.Handlers{Message: broadcast, Save: saveNothing})
 	if err != nil {
 		return 0, err
 	}
@@ -132,6 +132,9 @@ func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (
 		return 0, err
 	}
 }
+
+// saveNothing lets a room move on command. The bots' rooms have no state.
+func saveNothing(*sdk.Room) ([]byte, error) { return nil, nil }
 
 func runPlayer(ctx context.Context, index int, node Node) error {
 	user := sdk.UserToken{User: fmt.Sprintf("bot-%d", index+1), Name: playerNames[index%len(playerNames)]}
