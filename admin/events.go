@@ -16,6 +16,7 @@ const (
 	EventHeld         = "held"         // the room's backend has stopped serving the session, and the client stays connected
 	EventMoved        = "moved"        // another backend serves the held session
 	EventContinued    = "continued"    // the same backend serves the held session again
+	EventUnserved     = "unserved"     // the held session's connection has ended before a backend served it again
 	EventResumed      = "resumed"      // the client has a new connection for its session, possibly to another node
 	EventRTTChanged   = "rtt-changed"  // the round trip has changed by half, and by at least 20 ms
 	EventDisconnected = "disconnected" // the connection has ended, and the SDK client may resume its session
@@ -33,7 +34,7 @@ const (
 // EventKinds returns the values of Event.Kind.
 func EventKinds() []string {
 	return []string{
-		EventJoined, EventRefused, EventHeld, EventMoved, EventContinued, EventResumed, EventRTTChanged,
+		EventJoined, EventRefused, EventHeld, EventMoved, EventContinued, EventUnserved, EventResumed, EventRTTChanged,
 		EventDisconnected, EventLeft,
 		EventRoomAssigned, EventRoomUnassigned, EventBackendAttached, EventBackendEnded, EventLimited,
 	}

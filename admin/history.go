@@ -85,6 +85,9 @@ var causeSentences = map[Cause]string{
 // Sentence explains the cause in plain words. It returns the name of a cause that this version does not know.
 func (c Cause) Sentence() string { return cmp.Or(causeSentences[c], string(c)) }
 
+// IsTimeout reports whether the nodes detect the failure by a timeout. The clients then wait longer than the measured pause.
+func (c Cause) IsTimeout() bool { return c == CauseSilent || c == CauseNodeLost }
+
 // SessionPath describes a session and the hops from its node to the room's backend. A round trip of 0 is not measured.
 type SessionPath struct {
 	Session

@@ -69,7 +69,7 @@ func Metrics() []Metric {
 		{"ends", "count", sum, []string{"transport", "reason", "fault"}, false, "Ended connections."},
 		{"refusals", "count", sum, []string{"transport", "reason", "fault"}, false, "Refused joins."},
 		{"moves", "count", sum, backend, false, "Sessions that stayed connected while their room changed its backend."},
-		{"failover_gap", "milliseconds", percentiles, backend, false, "Time that a session waited between two backends."},
+		{"failover_gap", "milliseconds", percentiles, backend, false, "Time that a session waited for another backend, after a node had noticed the failure."},
 		{"tunnel_rtt", "milliseconds", percentiles, backend, false, "Round trip between a backend and its owner node."},
 		{"tunnel_queue", "bytes", peak, backend, false, "Bytes that wait for a backend to read them."},
 		{"users", "count", distinct, nil, true, "Different users."},

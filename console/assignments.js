@@ -40,7 +40,11 @@ function merge(recent, events) {
   return assignments;
 }
 
-const formatPause = ({ pauseMillis }) => formatValue(pauseMillis || null, "milliseconds");
+/** Formats a wait. After a timeout, the players had already waited before a node noticed the failure. */
+export const formatWait = (millis, cause) =>
+  (millis && ["backend-silent", "node-lost"].includes(cause) ? "over " : "") + formatValue(millis || null, "milliseconds");
+
+const formatPause = ({ pauseMillis, cause }) => formatWait(pauseMillis, cause);
 
 /** Adds the times of each bar. Without the event of a move, a pause ends with the next assignment. */
 function withSpans(assignments, range) {

@@ -1,5 +1,6 @@
 // Join times, round trips, loss, reasons of ends and failover gaps.
 
+import { formatWait } from "./assignments.js";
 import { h } from "./dom.js";
 import { iso, MINUTE, rangeOf } from "./range.js";
 import { chartSection, loadCharts, loadEvents, missingEvents, seriesOf, toolbar, totalFigure } from "./records.js";
@@ -28,9 +29,9 @@ export async function load(parameters) {
       refusals: { title: "Refused joins by fault", metric: "refusals", by: "fault", empty: "No join was refused." },
       endReasons: { metric: "ends", by: "reason" },
       refusalReasons: { metric: "refusals", by: "reason" },
-      gaps: { title: "Failover gaps", note: "a player's wait between two backends", metric: "failover_gap", empty: "No room with players moved." },
+      gaps: { title: "Failover gaps", note: "a player's wait after a node noticed the failure", metric: "failover_gap", empty: "No room with players moved." },
     }, range, parameters),
-    loadEvents({ kind: "moved" }, range),
+    loadEvents({ kind: "moved,unserved" }, range),
   ]);
   return { ...charts, moves };
 }
@@ -51,7 +52,7 @@ function reasonSection(title, chart) {
 
 /** Returns the longest wait of each move of a room, with the number of its players. */
 function worstGaps(events) {
-  const moves = Map.groupBy(events, ({ appId, room, epoch }) => `${appId} ${room} ${epoch}`);
+  const moves = Map.groupBy(events, ({ appId, room, epoch, kind }) => `${appId} ${room} ${epoch} ${kind}`);
   const longestFirst = (a, b) => (b.waitedMillis ?? 0) - (a.waitedMillis ?? 0);
   return [...moves.values()].map((group) => ({ ...group.sort(longestFirst)[0], players: group.length })).sort(longestFirst).slice(0, MAX_GAPS);
 }
@@ -61,9 +62,10 @@ const around = (time) => ({ from: iso(Date.parse(time) - MINUTE), to: iso(Date.p
 const GAP_COLUMNS = {
   Time: ({ time }) => timestamp(time),
   Room: (move) => roomLink(move, around(move.time)),
-  Gap: ({ waitedMillis }) => formatValue(waitedMillis, "milliseconds"),
+  Gap: ({ waitedMillis, cause }) => formatWait(waitedMillis, cause),
   Players: ({ players }) => players,
-  Backends: ({ appId, previousBackend, backend }) => [backendLink(appId, previousBackend), " → ", backendLink(appId, backend)],
+  Backends: ({ appId, kind, previousBackend, backend }) =>
+    [backendLink(appId, previousBackend), " → ", kind === "unserved" ? h("span.bad", "none") : backendLink(appId, backend)],
 };
 
 export function view(parameters, data) {

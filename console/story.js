@@ -37,7 +37,7 @@ function stepOf(event) {
   const { appId, time, kind, text, fault, joinMillis, rttMillis, lossPercent, room, backend } = event;
   const faulty = fault && fault !== "none";
   return {
-    time, kind, text, warning: kind === "held" || kind === "refused" || faulty,
+    time, kind, text, warning: ["held", "unserved", "refused"].includes(kind) || faulty,
     details: [
       (isStart(event) || kind === "refused") && room && ["room ", roomLink(event)],
       backend && !isEnd(event) && ["backend ", backendLink(appId, backend)],

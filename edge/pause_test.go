@@ -97,3 +97,20 @@ func TestHoldIsReportedAtItsStartAndEndAndNeverForAMessage(t *testing.T) {
 		checkReceived(t, "a moved room", seen.takeFrames(), "served after 1.001s, moved true")
 	})
 }
+
+func TestHoldThatTimesOutIsReported(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		var seen fakeOut
+		m.clients.r.rooms.OnHold = func(h Hold) {
+			if !h.Until.IsZero() {
+				seen.record(fmt.Sprint(len(h.Sessions), " waited ", h.Until.Sub(h.Since).Truncate(10*time.Second), " for epoch ", h.Next))
+			}
+		}
+		m.join(plainJoin, "ann").send("one")
+		m.accept(0)
+		m.nodes[1].breakTunnel(m.backends[1])
+		m.nodes[0].breakTunnel(m.backends[0])
+		time.Sleep(2 * Default().Hold)
+		checkReceived(t, "the recorder", seen.takeFrames(), "1 waited 30s for epoch 0")
+	})
+}

@@ -57,7 +57,8 @@ type Deps struct {
 	// OnPause, if set, is called with the time for which a room's sessions on this node waited after an epoch had ended. It
 	// runs under the room's lock, and must not block.
 	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
-	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again. It must not block.
+	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
+	// It must not block.
 	OnHold func(Hold)
 	// Follow, if set, calls MoveRoom with a backend in the region of the room's users, or returns ErrNoTarget.
 	Follow func(context.Context, FollowRequest) error

@@ -109,7 +109,11 @@ func (n *node) recordHold(h edge.Hold) {
 		e.Epoch, e.Backend = uint64(h.Epoch), before.BackendName
 		if !h.Until.IsZero() {
 			e.Kind, e.Time, e.WaitedMillis = admin.EventContinued, h.Until, millis(h.Until.Sub(h.Since))
-			if h.Next != h.Epoch {
+			switch h.Next {
+			case h.Epoch:
+			case 0:
+				e.Kind, e.Backend, e.Previous, e.Cause = admin.EventUnserved, "", before.BackendName, before.Cause
+			default:
 				e.Kind, e.Epoch, e.Backend = admin.EventMoved, uint64(h.Next), after.BackendName
 				e.Previous, e.Cause = before.BackendName, cmp.Or(before.Cause, admin.CauseUnknown)
 			}

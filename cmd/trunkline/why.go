@@ -97,7 +97,7 @@ func formatPause(a admin.Assignment) string {
 	switch {
 	case pause == 0:
 		return "-"
-	case a.Cause == admin.CauseSilent || a.Cause == admin.CauseNodeLost: // the clients waited before any node noticed the failure
+	case a.Cause.IsTimeout():
 		return "over " + text
 	}
 	return text

@@ -15,7 +15,7 @@ type Hold struct {
 	Since    time.Time
 	Epoch    wire.Epoch // served the sessions until Since
 	Until    time.Time  // zero at the start
-	Next     wire.Epoch // serves the sessions from Until, and may equal Epoch
+	Next     wire.Epoch // serves the sessions from Until, and may equal Epoch; 0 if the sessions have ended instead
 }
 
 // pause measures how long a room's sessions wait between two backends. Unlike Room.heldSince, it also covers moves on command,
@@ -59,13 +59,17 @@ func (r *Room) reportHold(until time.Time) {
 	if r.registry.OnHold == nil {
 		return
 	}
-	hold := Hold{App: r.App, Room: r.ID, Since: r.pause.since, Epoch: r.pause.epoch, Until: until, Next: r.row.Epoch}
 	var clients []client.Out
 	for _, s := range r.sessions {
 		if s.held || until.IsZero() {
 			s.held, clients = until.IsZero(), append(clients, s.out)
 		}
 	}
+	r.callOnHold(until, r.row.Epoch, clients...)
+}
+
+func (r *Room) callOnHold(until time.Time, next wire.Epoch, clients ...client.Out) {
+	hold := Hold{App: r.App, Room: r.ID, Since: r.pause.since, Epoch: r.pause.epoch, Until: until, Next: next}
 	r.AfterUnlock(func() { // Info makes a system call
 		for _, out := range clients {
 			hold.Sessions = append(hold.Sessions, out.Info())

@@ -261,6 +261,9 @@ func (s *Session) remove(why *client.Refusal) {
 	}
 	s.closeReason = why
 	s.room.removeSession(s)
+	if s.held {
+		s.room.callOnHold(time.Now(), 0, s.out)
+	}
 	env.Wake(s.wake)
 	if s.channel != nil { // the channel is nil if Route.Open panicked during the join
 		s.channel.Close(why.Code)

@@ -221,6 +221,8 @@ func (a *app) count(e *admin.Event, hash uint64) {
 		t.add("refusals", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
 	case admin.EventMoved:
 		t.add("moves", 1, "backend", e.Previous)
+		fallthrough
+	case admin.EventUnserved:
 		t.observe("failover_gap", time.Duration(e.WaitedMillis*float64(time.Millisecond)), "backend", e.Previous)
 	}
 	if e.User != "" && e.Backend != "" && e.Kind != admin.EventRefused { // the samples can miss a short session

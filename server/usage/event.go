@@ -86,9 +86,11 @@ func describe(e *admin.Event) string {
 		return fmt.Sprintf("Held, because backend %s stopped serving room %s. The client stayed connected.", backend, room)
 	case admin.EventMoved:
 		return fmt.Sprintf("Continued on backend %s after %s. The room had left %s, because %s.",
-			backend, formatMillis(e.WaitedMillis), cmp.Or(e.Previous, "its backend"), e.Cause.Sentence())
+			backend, formatWait(e), cmp.Or(e.Previous, "its backend"), e.Cause.Sentence())
 	case admin.EventContinued:
 		return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
+	case admin.EventUnserved:
+		return fmt.Sprintf("Waited %s, and no backend served room %s before the connection ended.", formatWait(e), room)
 	case admin.EventResumed:
 		return fmt.Sprintf("Resumed room %s at node %s over %s.", room, e.NodeID, e.Transport)
 	case admin.EventRTTChanged:
@@ -114,6 +116,13 @@ func describe(e *admin.Event) string {
 func capitalize(s string) string {
 	_, size := utf8.DecodeRuneInString(s)
 	return strings.ToUpper(s[:size]) + s[size:]
+}
+
+func formatWait(e *admin.Event) string {
+	if e.Cause.IsTimeout() {
+		return "more than " + formatMillis(e.WaitedMillis)
+	}
+	return formatMillis(e.WaitedMillis)
 }
 
 func formatMillis(millis float64) string {

@@ -178,6 +178,24 @@ func TestBusyAppTakesHalfOfAFullFile(t *testing.T) {
 	}
 }
 
+func TestWaitWithoutANextBackendCountsAsAFailoverGap(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventUnserved, User: "ann", Previous: "alpha", WaitedMillis: 30_000})
+	c.advance(time.Minute, sampleInterval)
+	got, _ := nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"failover_gap"}, From: monday})
+	if gaps := valuesOf(got["failover_gap p99"]); len(gaps) != 1 || math.Abs(gaps[0]-30_000) > 3000 {
+		t.Errorf("the gaps are %v ms, want 30 s", gaps)
+	}
+}
+
+func TestWaitForASilentBackendIsALowerBound(t *testing.T) {
+	for cause, want := range map[admin.Cause]string{admin.CauseSilent: "after more than 1.0 s", admin.CauseDisconnected: "after 1.0 s"} {
+		if text := describe(&admin.Event{Kind: admin.EventMoved, Cause: cause, WaitedMillis: 1000}); !strings.Contains(text, want) {
+			t.Errorf("the event reads %q, want %q", text, want)
+		}
+	}
+}
+
 func TestReconnectingUserCannotFillTheLog(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]

@@ -22,6 +22,7 @@ func TestConsoleShowsThePast(t *testing.T) {
 	}
 	t.Run("pages", func(t *testing.T) { testRecordPages(t, browser, nodes[1]) })
 	t.Run("zoom, comparison, table and export", func(t *testing.T) { testChartControls(t, browser, nodes[1]) })
+	t.Run("wait without a next backend", func(t *testing.T) { testUnservedPlayer(t, browser) })
 	t.Run("silent node", func(t *testing.T) {
 		tab := browser.OpenWindow(t, consoleURL(nodes[1], "people?user=user-1"))
 		tab.WaitText(".story", "Joined room arena at node n1")
@@ -99,6 +100,19 @@ Left room arena\. The client left \(code 1000\)\.$`)
 	tab.WaitText(".timeline text", "n1 · websocket")
 	tab.WaitText(".timeline text", "n2 · websocket")
 	checkFitsPhone(tab)
+}
+
+func testUnservedPlayer(t *testing.T, browser *harness.Browser) {
+	app, node := harness.DevApp, harness.NewLocalDev(t, "--hold=2s").Start()
+	alpha := harness.Backend{App: app, Name: "alpha"}.Attach(t, node)
+	client := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "hall", Token: app.IssueToken(t, node, "bob")})
+	client.SendText(t, "hello")
+	harness.WaitNext(t, "a reply", &client.Messages)
+	alpha.Kill()
+	tab := browser.OpenWindow(t, consoleURL(node, "people?user=bob"))
+	tab.WaitText(".story", "no backend served room hall before the connection ended")
+	tab.Click("nav a", "Quality")
+	tab.WaitText("[data-heading=Backends]", "alpha → none")
 }
 
 func testRecordPages(t *testing.T, browser *harness.Browser, node *harness.Node) {
