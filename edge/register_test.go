@@ -312,13 +312,20 @@ func TestGreetingComesAloneBeforeTheFirstUser(t *testing.T) {
 // A deploy script may move a room to a new backend as soon as that backend is ready.
 func TestBackendCanReceiveARoomOnceItIsReady(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
-		tun, ready := newFakeTunnel(tunnel.Native), make(chan error, 1)
-		tun.onFlush = sync.OnceFunc(func() { // the first flush sends the confirmation
-			ready <- w.r.AcceptHandover(Handover{Key: room7, To: w.r.env.Table.Backends(room7.App)[0].ID})
-		})
-		w.attach(tun, secret, "new")
-		if err := <-ready; err != nil {
-			w.t.Error(err)
+		attach := func() *fakeTunnel {
+			tun := newFakeTunnel(tunnel.Native)
+			tun.onFlush = sync.OnceFunc(func() { // the first flush sends the confirmation
+				if err := w.r.AcceptHandover(Handover{Key: room7, To: w.r.env.Table.Backends(room7.App)[0].ID}); err != nil {
+					w.t.Error(err)
+				}
+			})
+			w.attach(tun, secret, "s1")
+			return tun
 		}
+		first := attach()
+		ann := w.join(secret, 7, "ann")
+		w.breakTunnel(first)
+		ann.leave() // the next tunnel starts with this notification
+		attach()
 	})
 }

@@ -204,7 +204,9 @@ func (as *Accounts) SendLeaves(p Process, onlyRoom *wire.RoomID) {
 		return
 	}
 	if t := o.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
-		as.sendLeavesOnTunnel(t, onlyRoom)
+		if as.queueLeaves(t, onlyRoom) {
+			t.Conn.Flush()
+		}
 	} else if o.Remote.Reachable(&entry) {
 		var sessions []tunnel.Session
 		as.SendUnsent(p, onlyRoom, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
@@ -212,15 +214,14 @@ func (as *Accounts) SendLeaves(p Process, onlyRoom *wire.RoomID) {
 	}
 }
 
-// sendLeavesOnTunnel implements SendLeaves for a tunnel on this node. It queues the notifications while holding as.mu, so
-// that they cannot arrive after the user's next SUBSCRIBE.
-func (as *Accounts) sendLeavesOnTunnel(t *Tunnel, onlyRoom *wire.RoomID) {
+// queueLeaves queues the pending notifications on a tunnel of this node, and reports whether there were any. It holds as.mu
+// meanwhile, so that they cannot arrive after the user's next SUBSCRIBE. The caller must flush the tunnel.
+func (as *Accounts) queueLeaves(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
 	if t.syncing.Load() {
-		return
+		return false
 	}
-	sent := false
 	as.SendUnsent(t.backend.Process, onlyRoom, t.Attachment, func(s *tunnel.Session) {
-		sent = true
+		queued = true
 		if t.backend.Native {
 			SendNativeLeave(t.Conn, t.Gen, t.channels.Add(nil), s)
 			return
@@ -229,9 +230,7 @@ func (as *Accounts) sendLeavesOnTunnel(t *Tunnel, onlyRoom *wire.RoomID) {
 		downlink.Close(s, s.Next, wire.CodeGoingAway)
 		downlink.End()
 	})
-	if sent {
-		t.Conn.Flush()
-	}
+	return queued
 }
 
 // SendUnsent calls send, with as.mu held, for each leave notification that the given tunnel has not carried yet. It deletes
