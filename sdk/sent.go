@@ -41,16 +41,23 @@ func (m *sentMessages) first() uint64 { return m.last + 1 - uint64(m.count) }
 
 // add numbers a message and keeps a copy. It drops the oldest messages while the size exceeds limit.
 func (m *sentMessages) add(data []byte, limit int) {
-	if len(data) > maxInline {
+	switch {
+	case limit == 0 && m.count == 0:
+		m.last++
+	case len(data) > maxInline:
 		m.addShared(bytes.Clone(data), limit)
-		return
+	default:
+		m.log.items = append(binary.LittleEndian.AppendUint16(m.log.buffer(), uint16(len(data))), data...)
+		m.added(len(data), limit)
 	}
-	m.log.items = append(binary.LittleEndian.AppendUint16(m.log.buffer(), uint16(len(data))), data...)
-	m.added(len(data), limit)
 }
 
 // addShared is like add, but keeps data itself. The caller must not modify data afterwards.
 func (m *sentMessages) addShared(data []byte, limit int) {
+	if limit == 0 && m.count == 0 {
+		m.last++
+		return
+	}
 	m.log.items = binary.LittleEndian.AppendUint16(m.log.buffer(), sharedMarker)
 	m.shared.items = append(m.shared.buffer(), data)
 	m.added(len(data), limit)
