@@ -71,7 +71,7 @@ func (r *Recorder) now() time.Time {
 	case t.After(r.latest):
 		r.latest = t
 	case r.latest.Sub(t) > time.Minute:
-		r.latest, r.lastChunk = t, 0
+		r.latest = t
 		r.clockSteps++
 		if t.Before(r.run.start) {
 			r.run.start = t
@@ -342,6 +342,9 @@ func (r *Recorder) sampleGauges(backends []Backend) {
 		}
 	}
 	at := r.now().Truncate(sampleInterval)
+	if at.Before(r.sampledSince) || at.Sub(r.sampledAt) > time.Minute { // the clock has jumped to a time without samples
+		r.sampledSince, r.sampledAt = at, at
+	}
 	repeated := at.Before(r.sampledAt) // the clock was set back, and two samples of one moment would be added
 	if !repeated {
 		r.sampledAt = at

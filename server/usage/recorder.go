@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -50,7 +51,8 @@ type Recorder struct {
 
 	mu              sync.Mutex // guards the fields below, and is never held during I/O
 	latest          time.Time
-	clockSteps      uint64 // how often the clock was set back
+	clockSteps      uint64    // how often the clock was set back
+	sampledSince    time.Time // the start of the uninterrupted samples that end at sampledAt
 	sampledAt       time.Time
 	run             run
 	outages         map[string]*run // of the peers that fail now, by name
@@ -210,7 +212,11 @@ func latestOf(records []record) (latest []record) {
 func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	future := nanosOf(r.now().Add(time.Minute))
 	for _, c := range r.chunks {
+		if r.lastChunk > future && nanosOf(c.newest) <= future { // the clock was set back
+			r.lastChunk = 0
+		}
 		r.lastChunk = withClass(max(r.lastChunk+1, nanosOf(c.newest)), c.class) // a cursor relies on rising times
 		records = append(records, record{App: c.app, Kind: kindEvents, At: r.lastChunk, Data: c.b})
 		if a := r.apps[c.app]; a != nil {
@@ -260,16 +266,22 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 // DeleteUser deletes a user's past events and removes the user from the daily samples. Each other node does the same when it
 // copies this node's records.
 func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
-	return r.delete(record{App: app, Kind: kindDeletedUser, At: r.userHash(app, user)})
+	until := nanosOf(r.cfg.Now())
+	_ = r.store.view(func(t tx) error { // delete reports a damaged file
+		for chunk := range t.records(app, kindEvents, until, math.MaxUint64) { // from a clock that is or was ahead
+			until = chunk.At
+		}
+		return nil
+	})
+	return r.delete(record{App: app, Kind: kindDeletedUser, At: r.userHash(app, user), Data: keyOf(nil, until)})
 }
 
 // DeleteApp is like DeleteUser, but deletes all past records of an app.
 func (r *Recorder) DeleteApp(app wire.AppID) error {
-	return r.delete(record{App: app, Kind: kindDeletedApp})
+	return r.delete(record{App: app, Kind: kindDeletedApp, Data: keyOf(nil, nanosOf(r.cfg.Now()))})
 }
 
 func (r *Recorder) delete(deletion record) error {
-	deletion.Data = keyOf(nil, nanosOf(r.cfg.Now()))
 	r.deleting.Lock()
 	err := r.store.write([]record{deletion})
 	r.deleting.Unlock()

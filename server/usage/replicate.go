@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -45,8 +46,9 @@ type pullResponse struct {
 
 // replication holds the state of copying records from peers.
 type replication struct {
-	origins sync.Map // the latest origin of each peer, by name
-	round   int      // owned by the goroutine that calls follow
+	origins   sync.Map    // the latest origin of each peer, by name
+	copiedAll atomic.Bool // whether a peer has supplied the records of dead nodes and earlier runs
+	round     int         // owned by the goroutine that calls follow
 
 	eventSyncs, totalSyncs syncs
 	readers                sync.Map // a mutex for each app
@@ -75,7 +77,10 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, r.pull(ctx, peers[i], pullRequest{})
 	}
 	if request.Flush != flushNothing {
-		r.report(r.flush(min(request.Flush, flushTotals)))
+		if err := r.flush(min(request.Flush, flushTotals)); err != nil { // the peer then reports this node as silent
+			r.report(err)
+			return nil, err
+		}
 	}
 	response, budget := pullResponse{Origin: r.store.origin}, maxPullBytes
 	err := r.store.view(func(t tx) error {
@@ -137,6 +142,9 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 		}
 		more = response.More
 	}
+	if request.All {
+		r.copiedAll.Store(true)
+	}
 	return nil
 }
 
@@ -167,7 +175,7 @@ func (r *Recorder) follow(ctx context.Context) {
 	r.pullAll(ctx, peers, r.round%max(len(peers), 1), flushNothing)
 }
 
-// read makes the file current, and calls f with the peers whose latest records it lacks. The queries of one app run one at a
+// read makes the file current, and calls f with the nodes whose latest records it lacks. The queries of one app run one at a
 // time, so an app takes at most one processor.
 func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f func(t tx, failed []Peer) error) error {
 	failed := r.sync(ctx, scope)
@@ -193,11 +201,18 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	}
 	time.Sleep(time.Until(s.nextAt))
 	s.startedAt = time.Now()
-	r.report(r.flush(scope))
+	err := r.flush(scope)
+	r.report(err)
 	s.nextAt = s.startedAt.Add(min(max(minSyncInterval, 5*time.Since(s.startedAt)), flushInterval))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pullTimeout)
 	defer cancel()
-	s.failed = r.pullAll(ctx, r.cfg.Peers(), -1, scope)
+	all := -1
+	if !r.copiedAll.Load() {
+		all = 0
+	}
+	if s.failed = r.pullAll(ctx, r.cfg.Peers(), all, scope); err != nil {
+		s.failed = append(s.failed, Peer{Node: r.cfg.Node})
+	}
 	return s.failed
 }
 

@@ -64,12 +64,15 @@ type coverage struct {
 	now    time.Time
 }
 
-// coverage returns the runs and silences that overlap a range. The peers in failed did not respond to this query.
+// coverage returns the runs and silences that overlap a range. The file lacks the latest records of the nodes in failed.
 func (r *Recorder) coverage(t tx, failed []Peer, from, to time.Time) coverage {
 	now, runs, gaps := r.cfg.Now(), t.runs(kindRun), []run(nil)
 	live := map[string]bool{r.cfg.Node: true}
 	for _, peer := range r.cfg.Peers() {
-		live[peer.Node] = !slices.ContainsFunc(failed, func(p Peer) bool { return p.Node == peer.Node })
+		live[peer.Node] = true
+	}
+	for _, peer := range failed {
+		live[peer.Node] = false
 	}
 	nextStart := map[string]time.Time{}
 	for i, u := range slices.Backward(runs) {

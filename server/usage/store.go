@@ -101,7 +101,8 @@ type store struct {
 	maxBytes int64
 	origin   uint64
 	damaged  atomic.Bool
-	writing  sync.Mutex // makes a write and the following cleanup one step
+	reading  sync.RWMutex // held for reading during each view
+	writing  sync.Mutex   // makes a write and the following cleanup one step
 }
 
 // openStore replaces a damaged file, because the other nodes have its records.
@@ -162,8 +163,23 @@ func (s *store) recoverDamage(panicOnFault bool, err *error) {
 	}
 }
 
-func (s *store) update(f func(tx) error) error { return s.transact(s.db.Update, f) }
-func (s *store) view(f func(tx) error) error   { return s.transact(s.db.View, f) }
+// update runs f in a write transaction, possibly twice. An open view keeps bbolt from reusing freed pages, so the file counts as
+// full only if f also fails without views.
+func (s *store) update(f func(tx) error) error {
+	if err := s.transact(s.db.Update, f); !errors.Is(err, bolterrors.ErrMaxSizeReached) {
+		return err
+	}
+	s.reading.Lock()
+	defer s.reading.Unlock()
+	return s.transact(s.db.Update, f)
+}
+
+// view runs f in a read transaction. f must not start another transaction.
+func (s *store) view(f func(tx) error) error {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
+	return s.transact(s.db.View, f)
+}
 
 func (s *store) transact(begin func(func(*bbolt.Tx) error) error, f func(tx) error) (err error) {
 	if s.damaged.Load() {

@@ -49,9 +49,12 @@ func (s *store) trim(target int64) error {
 			return errors.Join(t.putAll(oldest), t.Bucket(bucketTrimmed).Put(groupOf(app, k), keyOf(nil, at)))
 		})
 		// bbolt copies the remaining records of a changed page, and needs adjacent free pages for large ones.
-		if errors.Is(err, bolterrors.ErrMaxSizeReached) && atOnce < s.maxBytes {
+		switch {
+		case err == nil:
+			atOnce = s.batchBytes() / 2
+		case errors.Is(err, bolterrors.ErrMaxSizeReached) && atOnce < s.maxBytes:
 			atOnce *= 2
-		} else if err != nil {
+		default:
 			return err
 		}
 	}
