@@ -2,122 +2,206 @@ package usage
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// This file tests slow queries, failed writes and wrong clocks.
-
-// A query keeps the file from reusing freed pages, so the file looks full to a deletion that rewrites many records.
-func TestSlowQueryDuringADeletionLosesNoRecords(t *testing.T) {
+func TestRecreatedAppKeepsItsBudgetAndShowsNoFalseZero(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	n := nodes[0]
-	n.event(otherGame, admin.EventJoined, "ann")
-	for d := range 14 {
-		for i := range 1000 {
-			if i%64 == 0 {
-				c.now = c.now.Add(time.Minute)
-				n.event(game, admin.EventHeld, "regular")
-			}
-			n.event(game, admin.EventHeld, fmt.Sprintf("%d-%0300d", d, i))
+	c.advance(time.Minute, day)
+	c.check(n.DeleteApp(game))
+	c.advance(time.Minute, day)
+	for i := range 1000 {
+		n.event(game, admin.EventJoined, fmt.Sprintf("%01000d", i))
+	}
+	if list := n.events(game, admin.EventQuery{}); len(list.Missing) != 1 || len(list.Events) == 0 {
+		t.Errorf("the log has %d events, and reports %+v", len(list.Events), list.Missing)
+	}
+	got, _ := n.usage(game, admin.UsageQuery{From: monday, Step: admin.StepHour})
+	checkValues(t, got["joins sum"], unknown)
+}
+
+func TestRoomsOfOneUserPushOutNoOtherUser(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	for i := range 100 {
+		n.event(game, admin.EventJoined, userName(i))
+	}
+	for i := range 15_000 {
+		n.Record(game, &admin.Event{Time: c.now, Kind: admin.EventRoomAssigned, Room: fmt.Sprint(i)})
+	}
+	list := n.events(game, admin.EventQuery{Kinds: []string{admin.EventJoined}})
+	if len(list.Events) != 100 || len(list.Missing) != 1 || list.Missing[0].KeptOneOf != 1 || list.Missing[0].RoomsKeptOneOf == 1 {
+		t.Errorf("the log has %d of 100 users, and reports %+v", len(list.Events), list.Missing)
+	}
+}
+
+func TestNewNodeKnowsWhichMinutesWereTrimmed(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	for range 80 {
+		for i := range 100 {
+			nodes[0].RecordTraffic(game, Traffic{Backend: fmt.Sprint(i, strings.Repeat("b", 1000)), BytesIn: 1})
+		}
+		c.advance(time.Minute, day)
+	}
+	c.replicate()
+	late := c.start("us", "")
+	c.replicate()
+	got, _ := late.usage(game, admin.UsageQuery{Metrics: []string{"bytes_in"}, From: monday, To: monday.Add(time.Minute)})
+	checkValues(t, got["bytes_in sum"], unknown)
+}
+
+func TestEventsAreTrimmedBeforeDailyUsers(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n, users := nodes[0], newSample()
+	for range sampleSize {
+		users.add(rand.Uint32())
+	}
+	for d := range 280 {
+		c.check(n.store.write([]record{{App: game, Kind: kindUsers, At: nanosOf(monday.AddDate(0, 0, d-280)), Data: users.encode(n.source)}}))
+	}
+	for range 10 {
+		for i := range 400 {
+			n.event(game, admin.EventHeld, fmt.Sprintf("%01000d", i))
 		}
 		c.replicate()
 		c.advance(day, day)
 	}
-	before, deleted := n.store.usedBytes(), make(chan error, 1)
-	c.check(n.store.view(func(tx) error {
-		go func() { deleted <- n.DeleteUser(game, "regular") }()
-		// The limit ends the query if the deletion waits inside bbolt instead.
-		for start := time.Now(); len(deleted) == 0 && !n.store.waitsForReaders() && time.Since(start) < 10*time.Second; {
-			time.Sleep(time.Millisecond)
+	c.check(n.store.view(func(x tx) error {
+		if x.trimmedUntil(game, kindUsers) > 0 || x.trimmedUntil(game, kindEvents) == 0 {
+			t.Error("the node did not trim the events alone")
 		}
 		return nil
 	}))
-	c.check(<-deleted)
-	if after := n.store.usedBytes(); after < before*9/10 {
-		t.Errorf("the records have shrunk from %d to %d bytes", before, after)
-	}
-	if list := n.events(otherGame, admin.EventQuery{From: monday}); len(list.Events) != 1 {
-		t.Errorf("the small app has %+v", list)
-	}
 }
 
-func (s *store) waitsForReaders() bool {
-	if !s.reading.TryRLock() {
-		return true
-	}
-	s.reading.RUnlock()
-	return false
-}
-
-func TestNodeThatCannotWriteIsSilent(t *testing.T) {
-	c, nodes := newCluster(t, "eu", "us")
+func TestRecordingFollowsAClockThatIsSetBack(t *testing.T) {
+	c := &cluster{t: t, now: monday.Add(3 * time.Hour), maxBytes: MinBytes}
+	n := c.start("eu", "")
+	n.event(game, admin.EventJoined, "bob")
 	c.replicate()
-	nodes[1].store.db.MaxSize = 1
-	for i := range 200 { // needs more than the file's free pages
-		nodes[1].event(game, admin.EventJoined, fmt.Sprintf("%01000d", i))
+	c.now = monday
+	for range 70 {
+		n.event(game, admin.EventJoined, "ann")
+		c.advance(time.Minute, day)
 	}
-	c.advance(5*time.Minute, sampleInterval)
-	for _, n := range nodes {
-		if _, silent := n.usage(game, admin.UsageQuery{Metrics: []string{"joins"}, From: monday}); len(silent) != 1 || silent[0].NodeID != "us" {
-			t.Errorf("%s reports the silences %v", n.cfg.Node, silent)
+	got, _ := n.usage(game, admin.UsageQuery{From: monday, Step: admin.StepHour})
+	checkValues(t, got["joins sum"], 60, 10)
+	if list := n.events(game, admin.EventQuery{From: monday, To: c.now}); len(list.Events) != 70 {
+		t.Errorf("found %d of 70 events", len(list.Events))
+	}
+}
+
+func TestFailedWriteIsRetried(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.event(game, admin.EventJoined, "ann")
+	c.advance(time.Minute, day)
+	n.store.damaged.Store(true) // fails like a full disk
+	if n.flush(flushTotals) == nil {
+		t.Fatal("the write succeeded")
+	}
+	n.store.damaged.Store(false)
+	got, _ := n.usage(game, admin.UsageQuery{From: monday})
+	checkValues(t, got["joins sum"], 1)
+	if list := n.events(game, admin.EventQuery{}); !slices.ContainsFunc(list.Events, func(e admin.Event) bool { return e.User == "ann" }) {
+		t.Errorf("the events are %+v", list.Events)
+	}
+}
+
+// BenchmarkDeleteUser measures how long a deletion blocks the file, with a year of samples from three nodes.
+func BenchmarkDeleteUser(b *testing.B) {
+	c := &cluster{t: b, now: monday, maxBytes: 512 << 20}
+	n, users := c.start("eu", ""), newSample()
+	for range 4 * sampleSize {
+		users.add(rand.Uint32())
+	}
+	for d := range 3 * 365 {
+		c.check(n.store.write([]record{{App: game, Kind: kindUsers, At: nanosOf(monday.AddDate(0, 0, -d)), Data: users.encode(n.source)}}))
+	}
+	for b.Loop() {
+		c.check(n.DeleteUser(game, rand.N(time.Hour).String()))
+	}
+}
+
+func TestClockThatReopensADayKeepsItsTotals(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.event(game, admin.EventJoined, "ann")
+	n.event(game, admin.EventJoined, "bob")
+	c.now = monday.Add(day - 2*time.Minute)
+	c.advance(130*time.Second, sampleInterval)
+	c.replicate()
+	c.now = c.now.Add(-90 * time.Second)
+	n.event(game, admin.EventJoined, "cleo")
+	c.advance(time.Minute, sampleInterval)
+	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"joins", "users", "players"}, From: monday, To: monday.Add(day)})
+	for _, series := range got {
+		checkValues(t, series, 3)
+	}
+}
+
+// A record grows with each flush, so bbolt keeps freeing pages and needs longer rows of them.
+func TestGrowingRecordsOfAFullFileSpareOtherApps(t *testing.T) {
+	if raceEnabled {
+		t.Skip("the writes are too slow with the race detector")
+	}
+	c, nodes := newCluster(t, "eu")
+	s, data, random := nodes[0].store, make([]byte, 80<<10), rand.New(rand.NewPCG(1, 2))
+	for i := range 100 {
+		c.check(s.write([]record{{App: otherGame, Kind: kindEvents, At: nanosOf(monday.AddDate(0, 0, -1-i)), Data: data[:8<<10]}}))
+	}
+	seq := uint64(0)
+	for minute := 0; minute < 4*24*60; minute += 10 {
+		now := monday.Add(time.Duration(minute) * time.Minute)
+		for origin := range uint64(3) {
+			var records []record
+			add := func(k kind, at time.Time, size int) {
+				seq++
+				records = append(records, record{Origin: 2 + 2*origin, Seq: seq, App: game, Kind: k, At: nanosOf(at), Data: data[:size]})
+			}
+			for i := range time.Duration(10) {
+				add(kindMinute, now.Add(i*time.Minute), 11_000)
+				add(kindEvents, now.Add(i*time.Minute), 50+random.IntN(120))
+			}
+			add(kindHour, now.Truncate(time.Hour), 11_000+600*(minute%60))
+			add(kindDay, now.Truncate(day), 11_000+42*(minute%1440))
+			c.check(s.write(records))
 		}
 	}
+	if since := nodes[0].events(otherGame, admin.EventQuery{From: timeOf(1), Kinds: []string{admin.EventHeld}}).KeptSince; !since.IsZero() {
+		t.Errorf("the quiet app has lost its events before %v", since)
+	}
 }
 
-func TestFirstQueryOfANewNodeIncludesDeadNodes(t *testing.T) {
-	c, nodes := newCluster(t, "eu", "us")
-	nodes[1].event(game, admin.EventJoined, "ann")
-	c.advance(time.Minute, sampleInterval)
-	c.replicate()
-	nodes[1].kill()
-	c.advance(time.Minute, sampleInterval)
-	got, _ := c.start("asia", "").usage(game, admin.UsageQuery{Metrics: []string{"joins"}, From: monday})
-	checkValues(t, got["joins sum"], 1, unknown)
-}
-
-func TestEventsAreFoundAfterTheClockIsSetBack(t *testing.T) {
+func TestManyDeletionsAtOnceRemoveExactlyTheirUsers(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
-	n := nodes[0]
-	c.now = monday.Add(time.Hour)
-	n.event(otherGame, admin.EventJoined, "bob") // still unwritten when the clock changes
-	c.now = monday
-	c.advance(5*time.Minute, sampleInterval)
+	n, deletions := nodes[0], []record(nil)
+	for i := range 100 {
+		n.event(game, admin.EventJoined, userName(i))
+		deletions = append(deletions, record{App: game, Kind: kindDeletedUser, At: n.userHash(game, userName(i)), Data: keyOf(nil, nanosOf(c.now))})
+	}
 	c.replicate()
-	n.event(game, admin.EventJoined, "ann")
-	c.replicate()
-	c.advance(2*time.Hour, time.Minute)
-	if list := n.events(game, admin.EventQuery{From: monday, To: monday.Add(10 * time.Minute)}); len(list.Events) != 1 {
-		t.Errorf("the first ten minutes have %+v", list)
+	c.check(n.store.write(deletions[1:]))
+	c.advance(time.Minute, day)
+	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"users"}, From: monday})
+	checkValues(t, got["users distinct"], 1)
+	if events := n.events(game, admin.EventQuery{}).Events; len(events) != 1 || events[0].User != userName(0) {
+		t.Errorf("the log has %d events, want only that of the first user", len(events))
 	}
 }
 
-func TestSamplesContinueAfterTheClockWasAhead(t *testing.T) {
-	c, nodes := newCluster(t, "eu", "us")
-	c.advance(time.Minute, sampleInterval)
-	c.now = monday.Add(day)
-	nodes[0].sampleGauges(nil)
-	c.now = monday.Add(time.Hour)
-	for i := range 10 {
-		nodes[i%2].event(game, admin.EventJoined, userName(i))
-	}
-	c.advance(5*time.Minute, sampleInterval)
-	got, _ := nodes[1].usage(game, admin.UsageQuery{Metrics: []string{"players"}, From: c.now.Add(-2 * time.Minute)})
-	checkValues(t, got["players peak"], 10, 10)
-}
-
-func TestDeletionCoversEventsFromBeforeTheClockWasSetBack(t *testing.T) {
-	c, nodes := newCluster(t, "eu")
-	n := nodes[0]
-	c.now = monday.Add(time.Hour)
-	n.event(game, admin.EventJoined, "ann")
-	c.replicate()
-	c.now = monday
-	c.check(n.DeleteUser(game, "ann"))
-	c.advance(2*time.Hour, time.Hour)
-	if list := n.events(game, admin.EventQuery{User: "ann"}); len(list.Events) > 0 {
-		t.Errorf("%d events survive", len(list.Events))
-	}
+func TestRejoiningNodeWaitsForItsEarlierRunToCloseTheFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, nodes := newCluster(t, "eu")
+		time.AfterFunc(10*time.Second, func() { _ = nodes[0].store.db.Close() }) // a slow disk delays the last write
+		c.start("eu", nodes[0].store.path)
+	})
 }
