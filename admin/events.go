@@ -54,11 +54,11 @@ type Event struct {
 	Transport string `json:"transport,omitempty"`
 
 	Room     string `json:"room,omitempty"`
-	RoomName string `json:"roomName,omitempty"`     // set only for a session that has named its room
-	Epoch    uint64 `json:"epoch,omitempty,string"` // a string, because JavaScript would round the number
-	Backend  string `json:"backend,omitempty"`      // the backend's name; for EventMoved, the new backend
-	Previous string `json:"previousBackend,omitempty"`
-	Cause    Cause  `json:"cause,omitempty"` // why the room has left its backend, or why the backend has ended
+	RoomName string `json:"roomName,omitempty"`        // set only for a session that has named its room
+	Epoch    uint64 `json:"epoch,omitempty,string"`    // a string, because JavaScript would round the number
+	Backend  string `json:"backend,omitempty"`         // the backend's name; for EventMoved, the new backend
+	Previous string `json:"previousBackend,omitempty"` // for EventMoved and EventUnserved, the backend before the hold
+	Cause    Cause  `json:"cause,omitempty"`           // why the room has left its backend, or why the backend has ended
 
 	NodeID string `json:"nodeId,omitempty"` // the client's node, or else the backend's owner node
 	Region string `json:"region,omitempty"`

@@ -65,7 +65,7 @@ const GAP_COLUMNS = {
   Gap: ({ waitedMillis, cause }) => formatWait(waitedMillis, cause),
   Players: ({ players }) => players,
   Backends: ({ appId, kind, previousBackend, backend }) =>
-    [backendLink(appId, previousBackend), " → ", kind === "unserved" ? h("span.bad", "none") : backendLink(appId, backend)],
+    [backendLink(appId, previousBackend), " → ", kind === "unserved" ? "the connection ended first" : backendLink(appId, backend)],
 };
 
 export function view(parameters, data) {

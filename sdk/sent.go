@@ -47,7 +47,8 @@ func (m *sentMessages) add(data []byte, limit int) {
 	case len(data) > maxInline:
 		m.addShared(bytes.Clone(data), limit)
 	default:
-		m.log.items = append(binary.LittleEndian.AppendUint16(m.log.buffer(), uint16(len(data))), data...)
+		m.log.push(byte(len(data)), byte(len(data)>>8))
+		m.log.push(data...)
 		m.added(len(data), limit)
 	}
 }
@@ -58,8 +59,8 @@ func (m *sentMessages) addShared(data []byte, limit int) {
 		m.last++
 		return
 	}
-	m.log.items = binary.LittleEndian.AppendUint16(m.log.buffer(), sharedMarker)
-	m.shared.items = append(m.shared.buffer(), data)
+	m.log.push(sharedMarker&0xff, sharedMarker>>8)
+	m.shared.push(data)
 	m.added(len(data), limit)
 }
 
@@ -125,14 +126,13 @@ type queue[T any] struct {
 	spare weak.Pointer[[]T] // the memory of items while the queue is empty
 }
 
-// buffer returns the slice that the caller appends to and stores in q.items.
-func (q *queue[T]) buffer() []T {
+func (q *queue[T]) push(items ...T) {
 	if q.items == nil {
 		if spare := q.spare.Value(); spare != nil {
-			return *spare
+			q.items = *spare
 		}
 	}
-	return q.items
+	q.items = append(q.items, items...)
 }
 
 // take removes and returns the n oldest items. They are valid until compact is called.
@@ -154,6 +154,7 @@ func (q *queue[T]) compact() {
 		clear(q.items[len(rest):used])
 	}
 	if len(rest) == 0 {
-		q.items, q.spare = nil, weak.Make(new(q.items))
+		spare := q.items
+		q.items, q.spare = nil, weak.Make(&spare)
 	}
 }

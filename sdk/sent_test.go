@@ -82,7 +82,7 @@ func TestSessionFreesItsMemoryAfterABacklog(t *testing.T) {
 		t.Errorf("the session uses %d bytes after its client has returned", n)
 	}
 	m.ack(m.last)
-	if runtime.GC(); cap(m.log.buffer()) > 0 {
+	if runtime.GC(); m.log.items != nil || m.log.spare.Value() != nil {
 		t.Error("the idle session has kept its memory")
 	}
 }

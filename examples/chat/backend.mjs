@@ -20,5 +20,5 @@ serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain:
     appendFileSync(file(room), line);
     room.broadcast(room.data += line);
   },
-  save() {}, // allows moves on command; the file already has every line
+  save() {}, // allows moves between backends on this machine, which share the file
 });

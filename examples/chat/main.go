@@ -40,7 +40,7 @@ func main() {
 			fmt.Fprintf(room.Data.(*os.File), "%s: %s\n", from.User(), data)
 			show(room)
 		},
-		Save: func(*sdk.Room) ([]byte, error) { return nil, nil }, // allows moves on command; the file already has every line
+		Save: func(*sdk.Room) ([]byte, error) { return nil, nil }, // allows moves between backends on this machine, which share the file
 		Gone: func(room *sdk.Room) { room.Data.(*os.File).Close() },
 	})
 	if err != nil {

@@ -31,7 +31,7 @@ const (
 // classOf returns the class in a chunk's At or in a budget. The class is the lowest bit, which allows only two classes.
 func classOf(at uint64) class { return class(at & 1) }
 
-// withClass returns the first number from at on that has class c.
+// withClass returns the smallest number of class c that is not less than at.
 func withClass(at uint64, c class) uint64 { return at + uint64(classOf(at)^c) }
 
 // budgetOf returns the start of a chunk's day plus its class. That number names the chunk's budget.

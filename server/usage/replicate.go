@@ -206,11 +206,11 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	s.nextAt = s.startedAt.Add(min(max(minSyncInterval, 5*time.Since(s.startedAt)), flushInterval))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pullTimeout)
 	defer cancel()
-	all := -1
+	supplier := -1 // the index of the peer that supplies the records of all origins
 	if !r.copiedAll.Load() {
-		all = 0
+		supplier = 0
 	}
-	if s.failed = r.pullAll(ctx, r.cfg.Peers(), all, scope); err != nil {
+	if s.failed = r.pullAll(ctx, r.cfg.Peers(), supplier, scope); err != nil {
 		s.failed = append(s.failed, Peer{Node: r.cfg.Node})
 	}
 	return s.failed

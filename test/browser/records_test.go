@@ -112,7 +112,7 @@ func testUnservedPlayer(t *testing.T, browser *harness.Browser) {
 	tab := browser.OpenWindow(t, consoleURL(node, "people?user=bob"))
 	tab.WaitText(".story", "no backend served room hall before the connection ended")
 	tab.Click("nav a", "Quality")
-	tab.WaitText("[data-heading=Backends]", "alpha → none")
+	tab.WaitText("[data-heading=Backends]", "alpha → the connection ended first")
 }
 
 func testRecordPages(t *testing.T, browser *harness.Browser, node *harness.Node) {

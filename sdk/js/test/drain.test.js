@@ -21,8 +21,8 @@ async function request(path, body) {
 
 /** Returns the ID of the app's backend once the second node knows it. Until then, that node lacks the app's key. */
 async function awaitBackend(app) {
-  const { backends } = await (await fetch(`http://${second.admin}/v1/backends?app=${app.id}`)).json();
-  return backends?.[0]?.backend ?? awaitBackend(app);
+  const list = async () => (await fetch(`http://${second.admin}/v1/backends?app=${app.id}`)).json();
+  return until(async () => (await list()).backends?.[0]?.backend);
 }
 
 /** Starts a backend at the first node and a client at the second. `drain` asks the backend to leave, until the test ends. */

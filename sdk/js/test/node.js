@@ -16,8 +16,11 @@ import { connect, createRoom } from "../client/client.js";
 
 export const BINARY = fileURLToPath(new URL("../../../bin/trunkline", import.meta.url));
 
+/** Returns the first truthy result of the condition, which may be asynchronous. */
 export async function until(condition) {
-  for (const deadline = Date.now() + 60_000; !condition(); await sleep(2)) {
+  for (const deadline = Date.now() + 60_000; ; await sleep(2)) {
+    const result = await condition();
+    if (result) return result;
     if (Date.now() > deadline) throw new Error(`timed out waiting for ${condition}`);
   }
 }
