@@ -114,3 +114,20 @@ func TestHoldThatTimesOutIsReported(t *testing.T) {
 		checkReceived(t, "the recorder", seen.takeFrames(), "1 waited 30s for epoch 0")
 	})
 }
+
+func TestSessionThatTheNextBackendRejectsIsNotUnserved(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		m.clients.r.rooms.OnHold = func(h Hold) {
+			if !h.Until.IsZero() && h.Next == 0 {
+				t.Error("the hold reports that no backend has served the session")
+			}
+		}
+		ann := m.join(plainJoin, "ann")
+		ann.send("one")
+		m.accept(0)
+		m.nodes[0].breakTunnel(m.backends[0])
+		time.Sleep(Default().Grace + time.Millisecond)
+		ann.send("two")
+		m.nodes[1].fromBackend(m.backends[1], func(s tunnel.Sink) { s.CloseSession(m.channel, wire.CodePolicy, nil) })
+	})
+}

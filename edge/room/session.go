@@ -261,7 +261,7 @@ func (s *Session) remove(why *client.Refusal) {
 	}
 	s.closeReason = why
 	s.room.removeSession(s)
-	if s.held {
+	if s.held && !why.ByBackend && !s.room.isServed(s) {
 		s.room.callOnHold(time.Now(), 0, s.out)
 	}
 	env.Wake(s.wake)

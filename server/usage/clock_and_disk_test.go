@@ -2,6 +2,7 @@ package usage
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -119,5 +120,51 @@ func TestDeletionCoversEventsFromBeforeTheClockWasSetBack(t *testing.T) {
 	c.advance(2*time.Hour, time.Hour)
 	if list := n.events(game, admin.EventQuery{User: "ann"}); len(list.Events) > 0 {
 		t.Errorf("%d events survive", len(list.Events))
+	}
+}
+
+func TestDeletedUserIsRecordedAgainAfterTheClockWasAhead(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	c.now = monday.Add(20 * day)
+	n.event(game, admin.EventJoined, "bob")
+	c.replicate()
+	c.now = monday
+	c.check(n.DeleteUser(game, "ann"))
+	c.advance(time.Hour, time.Hour)
+	n.event(game, admin.EventJoined, "ann")
+	if list := n.events(game, admin.EventQuery{User: "ann"}); len(list.Events) != 1 {
+		t.Errorf("ann has %d events, want 1", len(list.Events))
+	}
+}
+
+func TestPeakCountsOnceIfTheClockStartedAhead(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	c.now = monday.Add(20 * time.Minute)
+	for i := range 10 {
+		n.event(game, admin.EventJoined, userName(i))
+	}
+	c.advance(5*time.Minute, sampleInterval)
+	c.replicate()
+	c.now = monday
+	c.advance(10*time.Minute, sampleInterval)
+	c.replicate()
+	c.advance(20*time.Minute, sampleInterval)
+	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"players"}, From: monday})
+	if peak := slices.Max(valuesOf(got["players peak"])); peak != 10 {
+		t.Errorf("the peak is %v, want 10", peak)
+	}
+}
+
+func TestDeletingAnAppDeletesItsUnwrittenEvents(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.event(game, admin.EventJoined, "ann")
+	c.check(n.DeleteApp(game))
+	c.advance(time.Second, time.Second)
+	n.event(game, admin.EventJoined, "bob")
+	if events := n.events(game, admin.EventQuery{From: monday}).Events; len(events) != 1 || events[0].User != "bob" {
+		t.Errorf("the app has the events %+v", events)
 	}
 }

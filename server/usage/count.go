@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -342,17 +343,29 @@ func (r *Recorder) sampleGauges(backends []Backend) {
 		}
 	}
 	at := r.now().Truncate(sampleInterval)
-	if at.Before(r.sampledSince) || at.Sub(r.sampledAt) > time.Minute { // the clock has jumped to a time without samples
-		r.sampledSince, r.sampledAt = at, at
-	}
-	repeated := at.Before(r.sampledAt) // the clock was set back, and two samples of one moment would be added
-	if !repeated {
-		r.sampledAt = at
-	}
+	repeated := r.markSampled(at)
 	for id, a := range r.apps {
 		a.gauges = *of(id)
 		r.app(id).addSamples(at, repeated)
 	}
+}
+
+// A span is a time of uninterrupted samples.
+type span struct{ first, last time.Time }
+
+// markSampled reports whether the recorder has sampled a moment before, because the clock was set back. A query would add
+// both samples. The caller must hold r.mu.
+func (r *Recorder) markSampled(at time.Time) (repeated bool) {
+	const maxSpans = 16
+	if slices.ContainsFunc(r.sampled, func(s span) bool { return !at.Before(s.first) && !at.After(s.last) }) {
+		return true
+	}
+	if i := slices.IndexFunc(r.sampled, func(s span) bool { return at.After(s.last) && at.Sub(s.last) <= time.Minute }); i >= 0 {
+		r.sampled[i].last = at
+	} else {
+		r.sampled = append(r.sampled[max(len(r.sampled)-maxSpans+1, 0):], span{at, at})
+	}
+	return false
 }
 
 func (a *app) addSamples(at time.Time, repeated bool) {

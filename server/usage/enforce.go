@@ -68,7 +68,8 @@ func (t tx) filter(r record) []byte {
 	case kindDeletedUser, kindDeletedApp, kindHalvings, kindRun, kindOutage:
 		return r.Data
 	}
-	if r.At <= t.deletedAt(r.App, kindDeletedApp, 0, 0) {
+	appDeletedAt := t.deletedAt(r.App, kindDeletedApp, 0, 0)
+	if r.At <= appDeletedAt {
 		return nil
 	}
 	hasDeletions := t.group(r.App, kindDeletedUser) != nil
@@ -83,10 +84,11 @@ func (t tx) filter(r record) []byte {
 		s.hashes = slices.DeleteFunc(s.hashes, func(hash uint32) bool { return deleted[hash] })
 		return s.encode(from)
 	}
-	if halvings := t.halvings(r.App, budgetOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0) {
+	if halvings := t.halvings(r.App, budgetOf(r.At)); r.Kind == kindEvents && (hasDeletions || halvings > 0 || appDeletedAt > 0) {
 		var kept encoder
 		for e := range decodeEvents(r.Data) {
-			if isKept(e.hash, halvings) && (!hasDeletions || nanosOf(e.Time) > t.deletedAt(r.App, kindDeletedUser, e.hash, e.hash)) {
+			at := nanosOf(e.Time)
+			if isKept(e.hash, halvings) && at > appDeletedAt && (!hasDeletions || at > t.deletedAt(r.App, kindDeletedUser, e.hash, e.hash)) {
 				e.encode(&kept)
 			}
 		}

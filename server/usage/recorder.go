@@ -51,9 +51,8 @@ type Recorder struct {
 
 	mu              sync.Mutex // guards the fields below, and is never held during I/O
 	latest          time.Time
-	clockSteps      uint64    // how often the clock was set back
-	sampledSince    time.Time // the start of the uninterrupted samples that end at sampledAt
-	sampledAt       time.Time
+	clockSteps      uint64 // how often the clock was set back
+	sampled         []span // one for each jump of the clock
 	run             run
 	outages         map[string]*run // of the peers that fail now, by name
 	lastChunk       uint64          // the At of the last chunk
@@ -266,14 +265,16 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 // DeleteUser deletes a user's past events and removes the user from the daily samples. Each other node does the same when it
 // copies this node's records.
 func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
-	until := nanosOf(r.cfg.Now())
+	hash, until := r.userHash(app, user), nanosOf(r.cfg.Now())
 	_ = r.store.view(func(t tx) error { // delete reports a damaged file
 		for chunk := range t.records(app, kindEvents, until, math.MaxUint64) { // from a clock that is or was ahead
-			until = chunk.At
+			if hasUser(chunk, hash) {
+				until = chunk.At
+			}
 		}
 		return nil
 	})
-	return r.delete(record{App: app, Kind: kindDeletedUser, At: r.userHash(app, user), Data: keyOf(nil, until)})
+	return r.delete(record{App: app, Kind: kindDeletedUser, At: hash, Data: keyOf(nil, until)})
 }
 
 // DeleteApp is like DeleteUser, but deletes all past records of an app.
