@@ -61,8 +61,8 @@ type Out interface {
 	// message, because the client will resend that message.
 	RepeatPending() bool
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
-	// does not time out.
-	Heartbeat()
+	// does not time out. It returns the connection's first error.
+	Heartbeat() error
 	// Flush writes the queued frames. If the socket's send buffer is full, writing continues in the background.
 	Flush()
 	// Close sends the queued messages and then closes the connection with code and reason. An empty reason defaults to
@@ -145,6 +145,9 @@ func (v *Claims) allowsRoom(room wire.RoomID) bool {
 	only, err := wire.RoomOf(v.App, v.Room)
 	return err == nil && only == room
 }
+
+// ErrConnectionLost is returned by Session.Down if a heartbeat fails while the message waits.
+var ErrConnectionLost = errors.New("the client's connection is lost")
 
 // ErrKeysOutdated is returned by an Authenticator that may be missing a token's signing key. The server then asks the client
 // to retry.

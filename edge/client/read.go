@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"time"
 	"unicode/utf8"
 
@@ -347,11 +348,11 @@ func (c *client) forward(payload []byte) bool {
 	if !c.stackGrown.Load() {
 		c.stackGrown.Store(true)
 	}
-	if err := c.session.Down(payload); err != nil {
+	err := c.session.Down(payload)
+	if err != nil && !errors.Is(err, ErrConnectionLost) {
 		c.Close(wire.CodeGoingAway, "")
-		return false
 	}
-	return true
+	return err == nil
 }
 
 // flushAfterRead flushes the messages and replies that the last read produced.
@@ -421,7 +422,7 @@ func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.throttled.Add(1)
 	for ; wait > 0 && c.closeCode.Load() == 0; wait -= time.Second {
 		c.srv.sleep(context.Background(), min(wait, time.Second))
-		c.Heartbeat()
+		_ = c.Heartbeat()
 	}
 }
 

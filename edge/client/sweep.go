@@ -81,7 +81,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 		c.measure()
 	}
 	if c.midMessage.Swap(false) {
-		c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
+		_ = c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}
 	if c.pc.Pending() > 0 {
 		c.Flush() // disconnects a slow client even without new messages

@@ -146,9 +146,9 @@ func (n *native) rewind(next uint64) { n.repeatFrom.Store(next) }
 
 func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
 
-func (c *client) Heartbeat() {
+func (c *client) Heartbeat() error {
 	c.RequestAck()
-	c.Flush()
+	return c.w.Flush()
 }
 
 // queueControl queues a control frame for a native client. It does nothing for legacy clients.

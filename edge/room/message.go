@@ -86,7 +86,9 @@ func (s *Session) Down(payload []byte) error {
 			return errClosed
 		}
 		s.Flush()
-		s.waitToRetry(&a)
+		if !s.waitToRetry(&a) {
+			return client.ErrConnectionLost
+		}
 	}
 	return nil
 }
@@ -174,8 +176,8 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 }
 
 // waitToRetry blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
-// the client's heartbeats.
-func (s *Session) waitToRetry(a *Attempt) {
+// the client's heartbeats. It returns false if an SDK client's connection is lost. That client resends the message if it resumes.
+func (s *Session) waitToRetry(a *Attempt) (connected bool) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
@@ -185,7 +187,9 @@ func (s *Session) waitToRetry(a *Attempt) {
 	for {
 		select {
 		case <-heartbeat.C:
-			s.out.Heartbeat()
+			if s.out.Heartbeat() != nil && s.usesSDK {
+				return false
+			}
 			continue
 		case a.isolation <- struct{}{}:
 			s.beginIsolation(a.isolation)
@@ -198,7 +202,7 @@ func (s *Session) waitToRetry(a *Attempt) {
 			a.Refusal = Refusal(wire.CodeRestart)
 		}
 		a.Space, a.isolation, a.timeout = nil, nil, 0
-		return
+		return true
 	}
 }
 

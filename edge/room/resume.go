@@ -63,7 +63,7 @@ func (s *Session) Sweep() {
 	switch {
 	case s.unconfirmed.Swap(0) == 0:
 	case s.usesSDK:
-		s.out.Heartbeat()
+		_ = s.out.Heartbeat()
 	default:
 		s.Received(s.delivered.Load())
 	}

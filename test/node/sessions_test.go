@@ -127,3 +127,20 @@ func (f *sessionsFixture) deadNode(t *testing.T) {
 		t.Errorf("unresponsive nodes are %v, want [n2]", list.Unresponsive)
 	}
 }
+
+// The node does not read from a client whose message waits for a backend. Only a failed heartbeat shows that the client is gone.
+func TestClientThatQuitsDuringAHoldIsNotTheBackendsFault(t *testing.T) {
+	t.Parallel()
+	f := &sessionsFixture{nodes: harness.Cluster{harness.NewDev(t).Start()}, app: harness.NewApp("quit")}
+	node := f.nodes[0]
+	backend := f.app.StartBackend(t, sdk.Handlers{
+		Join: func(_ *sdk.Room, s *sdk.Session) error { f.joined.Add(s.User()); return nil },
+	}, node.Tunnel)
+	bob := f.join(t, node, "bob", "lobby")
+	backend.Stop()
+	harness.WaitFor(t, "the backend to be gone", func() bool { return node.Metric("trunkline_edge_backends_gone_total") > 0 })
+	harness.Check(t, bob.send([]byte("held")))
+	harness.WaitFor(t, "the message to wait", func() bool { return node.Metric(`trunkline_edge_reader_waits_total{reason="hold"}`) > 0 })
+	bob.leave()
+	f.expectOutput(t, `bob .* 1006 +network`, "disconnects")
+}
