@@ -2,6 +2,7 @@
 
 import { fitAxis, timeline } from "./chart.js";
 import { h } from "./dom.js";
+import { iso } from "./range.js";
 import { stepList } from "./records.js";
 import { backendLink, formatValue, table, timestamp } from "./widgets.js";
 
@@ -27,8 +28,8 @@ const compareEpochs = (a, b) => Number(BigInt(a.epoch ?? 0) - BigInt(b.epoch ?? 
 /** Returns one admin.Assignment for each epoch. The nodes' memory has the recent ones, and the events survive a restart. */
 function merge(recent, events) {
   const byEpoch = new Map(recent.map((assignment) => [assignment.epoch, { ...assignment }]));
-  for (const { kind, epoch, time, backend, nodeId, cause } of events.filter((event) => event.kind.startsWith("room-"))) {
-    const recorded = kind === "room-assigned" ? { start: time } : { end: time, cause };
+  for (const { kind, epoch, time, backend, nodeId, cause, waitedMillis = 0 } of events.filter((event) => event.kind.startsWith("room-"))) {
+    const recorded = kind === "room-assigned" ? { start: time } : { end: iso(Date.parse(time) - waitedMillis), cause };
     const known = byEpoch.get(epoch);
     byEpoch.set(epoch, { epoch, backendName: backend, nodeId, ...known, ...recorded });
   }
@@ -36,6 +37,10 @@ function merge(recent, events) {
   for (const move of events.filter(({ kind }) => kind === "moved")) {
     const left = assignments.findLast((other) => compareEpochs(other, move) < 0 && other.backendName === move.previousBackend);
     if (left) Object.assign(left, { pauseMillis: Math.max(left.pauseMillis ?? 0, move.waitedMillis ?? 0), pauseEnd: move.time });
+  }
+  for (const { epoch, time, waitedMillis = 0 } of events.filter(({ kind }) => kind === "unserved")) {
+    const left = byEpoch.get(epoch);
+    if (left?.end && !left.pauseEnd) left.unserved = { from: Date.parse(time) - waitedMillis, to: Date.parse(time) };
   }
   return assignments;
 }
@@ -46,14 +51,15 @@ export const formatWait = (millis, cause) =>
 
 const formatPause = ({ pauseMillis, cause }) => formatWait(pauseMillis, cause);
 
-/** Adds the times of each bar. Without the event of a move, a pause ends with the next assignment. */
+/** Adds the times of each bar. Without an event of the players, a pause ends with the next assignment. */
 function withSpans(assignments, range) {
   return assignments.map((assignment, i) => {
     const nextStart = Date.parse(assignments[i + 1]?.start);
     const to = Date.parse(assignment.end) || nextStart || Math.max(Math.min(range.to, Date.now()), Date.parse(assignment.start) || 0);
     const pauseEnd = Date.parse(assignment.pauseEnd) || nextStart || to;
-    const pause = assignment.pauseMillis && { from: pauseEnd - assignment.pauseMillis, to: pauseEnd };
-    return { ...assignment, from: Date.parse(assignment.start) || range.from, to, pause };
+    const { unserved, pauseMillis = unserved && unserved.to - unserved.from } = assignment;
+    const pause = pauseMillis && (unserved ?? { from: pauseEnd - pauseMillis, to: pauseEnd });
+    return { ...assignment, pauseMillis, from: Date.parse(assignment.start) || range.from, to, pause };
   });
 }
 
@@ -66,9 +72,9 @@ function lane(assignment) {
 }
 
 function steps(app, assignment) {
-  const { start, end, backendName, nodeId, cause, pause } = assignment;
+  const { start, end, backendName, nodeId, cause, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
-  const waited = pause && ` The players waited ${formatPause(assignment)}.`;
+  const waited = pause && ` The players waited ${formatPause(assignment)}${unserved ? ", until their connections ended" : ""}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
     end && { time: end, text: ["Left backend ", link, `: ${causeText(cause)}.`, waited], warning: Boolean(pause) },

@@ -29,7 +29,7 @@ export async function load(parameters) {
       if (error.status !== 404) throw error;
       return { room: { status: "removed" }, assignments: [], sessions: [] }; // the events may still have the room
     }),
-    orError(loadEvents({ app, room, kind: "room-assigned,room-unassigned,moved,joined" }, withLeadIn(range))),
+    orError(loadEvents({ app, room, kind: "room-assigned,room-unassigned,moved,unserved,joined" }, withLeadIn(range))),
   ]);
   return { why, list };
 }

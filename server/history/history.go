@@ -93,9 +93,14 @@ func (h *History) observe(e placement.Event) {
 	}
 	a := assignmentOf(e.Epoch, &e.Backend, e.Node)
 	report := func(kind, room string) {
-		if h.caughtUp && a.Cause != admin.CauseAppDeleted {
-			h.onEvent(e.App, admin.Event{Time: at, Kind: kind, Room: room, Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause})
+		if !h.caughtUp || a.Cause == admin.CauseAppDeleted {
+			return
 		}
+		event := admin.Event{Time: at, Kind: kind, Room: room, Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause}
+		if !a.End.IsZero() {
+			event.WaitedMillis = float64(at.Sub(a.End).Milliseconds())
+		}
+		h.onEvent(e.App, event)
 	}
 	switch e.Kind {
 	case placement.Assigned:

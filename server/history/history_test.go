@@ -114,6 +114,26 @@ func TestHistoryNamesWhyABackendEnded(t *testing.T) {
 	}
 }
 
+// A room keeps its row until another backend takes it, which may be long after its backend has ended.
+func TestEventOfARoomSaysWhenItsBackendEnded(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		var waited float64
+		w.onEvent = func(_ wire.AppID, e admin.Event) {
+			if e.Kind == admin.EventRoomUnassigned {
+				waited = e.WaitedMillis
+			}
+		}
+		alpha, beta := w.register(appA, "alpha", w.n1), w.register(appA, "beta", w.n2)
+		epoch := w.create(appA, 7, alpha)
+		w.apply(endBackend(alpha, placement.EndDisconnected))
+		time.Sleep(39 * time.Second)
+		w.apply(&placement.Move{App: appA, Room: 7, Expect: epoch, To: beta})
+		if waited != 40_000 {
+			w.t.Errorf("the event follows the backend's end by %v ms, want 40 s", waited)
+		}
+	})
+}
+
 func TestHistoryNamesWhyARoomLeftALiveBackend(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)

@@ -102,6 +102,9 @@ func describe(e *admin.Event) string {
 	case admin.EventRoomAssigned:
 		return fmt.Sprintf("Room %s was assigned to backend %s.", room, backend)
 	case admin.EventRoomUnassigned:
+		if since := time.Duration(e.WaitedMillis) * time.Millisecond; since >= time.Second {
+			return fmt.Sprintf("Room %s had lost backend %s %v earlier, because %s.", room, backend, since.Round(time.Second), e.Cause.Sentence())
+		}
 		return fmt.Sprintf("Room %s left backend %s, because %s.", room, backend, e.Cause.Sentence())
 	case admin.EventBackendAttached:
 		return fmt.Sprintf("Backend %s attached to node %s.", backend, e.NodeID)

@@ -113,6 +113,11 @@ func testUnservedPlayer(t *testing.T, browser *harness.Browser) {
 	tab.WaitText(".story", "no backend served room hall before the connection ended")
 	tab.Click("nav a", "Quality")
 	tab.WaitText("[data-heading=Backends]", "alpha → the connection ended first")
+	harness.Backend{App: app, Name: "beta"}.Attach(t, node)
+	tab.Click("td a", "hall")
+	tab.WaitText(".story", "Assigned to backend beta")
+	tab.WaitText(".story", "until their connections ended")
+	tab.WaitUntil(`Date.parse($$(".story time")[2]?.dateTime) - Date.parse($$(".story time")[1]?.dateTime) > 100`) // alpha ended earlier
 }
 
 func testRecordPages(t *testing.T, browser *harness.Browser, node *harness.Node) {
