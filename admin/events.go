@@ -70,7 +70,7 @@ type Event struct {
 	RTTMillis    float64 `json:"rttMillis,omitempty"`
 	LossPercent  float64 `json:"lossPercent,omitempty"`  // since the connection began
 	JoinMillis   float64 `json:"joinMillis,omitempty"`   // the time that the join took
-	WaitedMillis float64 `json:"waitedMillis,omitempty"` // the time for which the session was held, or since the room's backend ended
+	WaitedMillis float64 `json:"waitedMillis,omitempty"` // the session's hold; for EventRoomUnassigned, the time since the backend ended
 }
 
 // EventList is the response to GET /v1/events.

@@ -51,7 +51,7 @@ export const formatWait = (millis, cause) =>
 
 const formatPause = ({ pauseMillis, cause }) => formatWait(pauseMillis, cause);
 
-/** Adds the times of each bar. Without an event of the players, a pause ends with the next assignment. */
+/** Adds the times of each bar. Without a `moved` or `unserved` event, a pause ends with the next assignment. */
 function withSpans(assignments, range) {
   return assignments.map((assignment, i) => {
     const nextStart = Date.parse(assignments[i + 1]?.start);
@@ -74,7 +74,9 @@ function lane(assignment) {
 function steps(app, assignment) {
   const { start, end, backendName, nodeId, cause, pause, unserved } = assignment;
   const link = backendLink(app, backendName);
-  const waited = pause && ` The players waited ${formatPause(assignment)}${unserved ? ", until their connections ended" : ""}.`;
+  const waited = unserved
+    ? ` A connection ended after a wait of ${formatWait(unserved.to - unserved.from, cause)}.`
+    : pause && ` The players waited ${formatPause(assignment)}.`;
   return [
     start && { time: start, text: ["Assigned to backend ", link, nodeId && ` at ${nodeId}`, "."] },
     end && { time: end, text: ["Left backend ", link, `: ${causeText(cause)}.`, waited], warning: Boolean(pause) },

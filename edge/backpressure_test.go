@@ -3,6 +3,7 @@ package edge
 import (
 	"bytes"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -191,5 +192,22 @@ func TestLeavingUnderBackPressureLosesNothing(t *testing.T) {
 		if n := w[0].r.env.Stats.RemoteSessions.Load(); n != 0 {
 			t.Errorf("%d remote sessions are left", n)
 		}
+	})
+}
+
+func TestSlowBackendGetsTheLastMessageOfAClientThatHasQuit(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b, full := w.attachBackend(tunnel.Native, secret, "s1"), make(chan struct{})
+		ann := w.joinSDK(secret, 7, "ann")
+		b.takeFrames()
+		b.block(full, 0)
+		ann.writeErr = net.ErrClosed
+		ann.send("save")
+		time.Sleep(5 * time.Second)
+		b.block(nil, 0)
+		close(full)
+		synctest.Wait()
+		checkReceived(w.t, "the backend", b.takeFrames(), `data 7 ann 1 "save"`)
+		ann.leave()
 	})
 }

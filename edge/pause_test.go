@@ -115,11 +115,12 @@ func TestHoldThatTimesOutIsReported(t *testing.T) {
 	})
 }
 
-func TestSessionThatTheNextBackendRejectsIsNotUnserved(t *testing.T) {
+func TestHoldEndsIfTheNextBackendRejectsTheSession(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
+		var seen fakeOut
 		m.clients.r.rooms.OnHold = func(h Hold) {
-			if !h.Until.IsZero() && h.Next == 0 {
-				t.Error("the hold reports that no backend has served the session")
+			if !h.Until.IsZero() {
+				seen.record(fmt.Sprint("waited ", h.Until.Sub(h.Since), " for epoch ", h.Next))
 			}
 		}
 		ann := m.join(plainJoin, "ann")
@@ -129,5 +130,6 @@ func TestSessionThatTheNextBackendRejectsIsNotUnserved(t *testing.T) {
 		time.Sleep(Default().Grace + time.Millisecond)
 		ann.send("two")
 		m.nodes[1].fromBackend(m.backends[1], func(s tunnel.Sink) { s.CloseSession(m.channel, wire.CodePolicy, nil) })
+		checkReceived(t, "the recorder", seen.takeFrames(), "waited 1.001s for epoch 0")
 	})
 }

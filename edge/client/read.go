@@ -342,7 +342,7 @@ func (n *native) partialSize() int {
 	return cap(n.part)
 }
 
-// forward passes one message to the session. It returns false if the session has ended.
+// forward passes one message to the session. It returns false if the session has ended or the connection is lost.
 func (c *client) forward(payload []byte) bool {
 	c.sessionNeedsFlush = true
 	if !c.stackGrown.Load() {

@@ -176,8 +176,9 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 }
 
 // waitToRetry blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
-// the client's heartbeats. It returns false if an SDK client's connection is lost. That client resends the message if it resumes.
-func (s *Session) waitToRetry(a *Attempt) (connected bool) {
+// the client's heartbeats. It returns false if an SDK client's connection is lost during a hold. That client resends the
+// message if it resumes.
+func (s *Session) waitToRetry(a *Attempt) (retry bool) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
@@ -187,7 +188,7 @@ func (s *Session) waitToRetry(a *Attempt) (connected bool) {
 	for {
 		select {
 		case <-heartbeat.C:
-			if s.out.Heartbeat() != nil && s.usesSDK {
+			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets the message
 				return false
 			}
 			continue

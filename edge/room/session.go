@@ -261,8 +261,10 @@ func (s *Session) remove(why *client.Refusal) {
 	}
 	s.closeReason = why
 	s.room.removeSession(s)
-	if s.held && !why.ByBackend && !s.room.isServed(s) {
-		s.room.callOnHold(time.Now(), 0, s.out)
+	if r := s.room; s.held && r.isServed(s) { // the room's hold lasts until its first session is served
+		r.callOnHold(time.Now(), r.row.Epoch, s.out)
+	} else if s.held {
+		r.callOnHold(time.Now(), 0, s.out)
 	}
 	env.Wake(s.wake)
 	if s.channel != nil { // the channel is nil if Route.Open panicked during the join

@@ -90,7 +90,7 @@ func describe(e *admin.Event) string {
 	case admin.EventContinued:
 		return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
 	case admin.EventUnserved:
-		return fmt.Sprintf("Waited %s, and no backend served room %s before the connection ended.", formatWait(e), room)
+		return fmt.Sprintf("Waited %s in room %s. The connection ended before a backend accepted the session again.", formatWait(e), room)
 	case admin.EventResumed:
 		return fmt.Sprintf("Resumed room %s at node %s over %s.", room, e.NodeID, e.Transport)
 	case admin.EventRTTChanged:

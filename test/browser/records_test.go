@@ -110,13 +110,13 @@ func testUnservedPlayer(t *testing.T, browser *harness.Browser) {
 	harness.WaitNext(t, "a reply", &client.Messages)
 	alpha.Kill()
 	tab := browser.OpenWindow(t, consoleURL(node, "people?user=bob"))
-	tab.WaitText(".story", "no backend served room hall before the connection ended")
+	tab.WaitText(".story", "in room hall. The connection ended before a backend accepted")
 	tab.Click("nav a", "Quality")
 	tab.WaitText("[data-heading=Backends]", "alpha → the connection ended first")
 	harness.Backend{App: app, Name: "beta"}.Attach(t, node)
 	tab.Click("td a", "hall")
 	tab.WaitText(".story", "Assigned to backend beta")
-	tab.WaitText(".story", "until their connections ended")
+	tab.WaitText(".story", "A connection ended after a wait of")
 	tab.WaitUntil(`Date.parse($$(".story time")[2]?.dateTime) - Date.parse($$(".story time")[1]?.dateTime) > 100`) // alpha ended earlier
 }
 
