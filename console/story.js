@@ -61,7 +61,7 @@ export function stepsOf(events, connections) {
     steps.delete(end);
   }
   const silences = connections.filter(({ silent, to }) => silent && events.some((event) => timeOf(event) <= to)).map(({ nodeId, to }) =>
-    ({ time: to, kind: "silent", warning: true, text: `Node ${nodeId} stopped responding. Its last seconds are not recorded.`, details: [] }));
+    ({ time: to, kind: "silent", warning: true, text: `The records of node ${nodeId} end here. It became silent some seconds later.`, details: [] }));
   return joinRetries([...steps.values(), ...silences].sort((a, b) => new Date(a.time) - new Date(b.time)));
 }
 

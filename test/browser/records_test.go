@@ -34,7 +34,7 @@ func TestConsoleShowsThePast(t *testing.T) {
 		app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + nodes[0].Client}, Room: "hall", Token: app.IssueToken(t, nodes[0], "bob")})
 		bob.WaitText(".story", "Joined room hall at node n1")
 		nodes[0].Kill()
-		bob.WaitText(".story", "Node n1 stopped responding")
+		bob.WaitText(".story", "The records of node n1 end here")
 		tab.WaitText("p.bad", "Node n1 was silent")
 		tab.WaitText(".story", "Joined room arena at node n1")
 		tab.Click("nav a", "Usage")
