@@ -20,7 +20,7 @@ const (
 // cause no allocation. Room.mu guards it.
 type sentMessages struct {
 	log    queue[byte]   // each message as a 2-byte size and its bytes, or as sharedMarker
-	shared queue[[]byte] // large messages, and broadcasts, whose recipients share the bytes
+	shared queue[[]byte] // large messages and broadcasts; the recipients of a broadcast share its bytes
 	count  int           // number of kept messages
 	size   int           // size of the kept messages, including messageOverhead
 	last   uint64        // sequence number of the last message

@@ -146,7 +146,7 @@ func (v *Claims) allowsRoom(room wire.RoomID) bool {
 	return err == nil && only == room
 }
 
-// ErrConnectionLost is returned by Session.Down if a heartbeat fails while the message waits.
+// ErrConnectionLost is returned by Session.Down if a heartbeat to an SDK client fails during a hold.
 var ErrConnectionLost = errors.New("the client's connection is lost")
 
 // ErrKeysOutdated is returned by an Authenticator that may be missing a token's signing key. The server then asks the client

@@ -57,7 +57,7 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	b.owner.Accounts.queueLeaves(t, nil) // must precede reopening the sessions, or it could remove a user who has rejoined
+	b.owner.Accounts.queueLeaves(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
 			return false

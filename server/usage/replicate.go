@@ -175,7 +175,7 @@ func (r *Recorder) follow(ctx context.Context) {
 	r.pullAll(ctx, peers, r.round%max(len(peers), 1), flushNothing)
 }
 
-// read makes the file current, and calls f with the nodes whose latest records it lacks. The queries of one app run one at a
+// read makes the file current, and calls f with the nodes that failed to sync. The queries of one app run one at a
 // time, so an app takes at most one processor.
 func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f func(t tx, failed []Peer) error) error {
 	failed := r.sync(ctx, scope)

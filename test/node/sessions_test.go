@@ -128,7 +128,7 @@ func (f *sessionsFixture) deadNode(t *testing.T) {
 	}
 }
 
-// The node does not read from a client whose message waits for a backend. Only a failed heartbeat shows that the client is gone.
+// The node stops reading from a client while its message waits for a backend. Only a failed heartbeat shows that the client is gone.
 func TestClientThatQuitsDuringAHoldIsNotTheBackendsFault(t *testing.T) {
 	t.Parallel()
 	f := &sessionsFixture{nodes: harness.Cluster{harness.NewDev(t).Start()}, app: harness.NewApp("quit")}
