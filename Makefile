@@ -7,7 +7,7 @@ SHELL       := /bin/bash
 MAKEFLAGS += --no-print-directory
 
 # All targets use the same flags, so dependencies compile only twice: with and without the race detector.
-export GOFLAGS += -trimpath -buildvcs=false -vet=off
+export GOFLAGS += -trimpath -buildvcs=false -vet=off -tags=e2e
 export CGO_ENABLED = 0
 
 # The go command cannot read the revision of a clone that belongs to another user, so make passes it in.
