@@ -1,0 +1,11 @@
+//go:build e2e
+
+package real
+
+import (
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
