@@ -11,7 +11,8 @@ import (
 //	1: version 0.1.0
 //	2: backend versions, bans, moves, rooms that follow their players, resending to clients, reasons for a backend's end,
 //	   and revocations that wait for the lease
-const MaxLevel = 2
+//	3: apps whose rooms end with their backend
+const MaxLevel = 3
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
 const ResumeLevel = 2
