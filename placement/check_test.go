@@ -2,6 +2,7 @@ package placement
 
 import (
 	"fmt"
+	"reflect"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -59,12 +60,13 @@ func (c *tableState) checkInvariants() error {
 	if err := c.checkRecords(); err != nil {
 		return err
 	}
-	idle, apps := 0, 0
+	idle, apps, listed := 0, 0, newListedApps()
 	for _, e := range c.apps.values() {
 		if e == nil {
 			continue
 		}
 		apps++
+		listed.add(e)
 		if e.idleSince != 0 {
 			idle++
 		}
@@ -74,6 +76,9 @@ func (c *tableState) checkInvariants() error {
 		if e.isUnused() && (e.deleting || e.idleSince == 0) {
 			return fmt.Errorf("app %s: nothing is left of it and it is not forgotten", e.id)
 		}
+	}
+	if !reflect.DeepEqual(listed, c.listed) {
+		return fmt.Errorf("the listed apps are %v, indexed %v", listed, c.listed)
 	}
 	if idle != c.idleApps || apps != c.appIndex.live {
 		return fmt.Errorf("%d idle of %d apps, counted %d of %d", idle, apps, c.idleApps, c.appIndex.live)

@@ -47,6 +47,7 @@ const (
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
 	KindSetFollowingApp   Kind = 50
+	KindSetEndingApp      Kind = 51
 
 	KindRegisterAttempt Kind = 31
 	KindReleaseAttached Kind = 47

@@ -41,8 +41,10 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 		e = c.addApp(s.App)
 	}
 	c.clearIdle(e)
+	c.listed.remove(e)
 	e.listed, e.version = true, index
 	e.secrets, e.settings = s.Secrets, s.Settings
+	c.listed.add(e)
 	c.recordChange(Change{Kind: AppChanged, App: s.App})
 	return Result{Outcome: Done}
 }
@@ -71,8 +73,11 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: Stale}
 	}
 	c.clearIdle(e)
+	c.listed.remove(e)
 	e.deleting, e.listed, e.secrets, e.settings = true, false, nil, AppSettings{}
-	c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })
+	if c.bans.appCounts[d.App] > 0 {
+		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })
+	}
 	c.recordChange(Change{Kind: AppRemoved, App: d.App})
 	live := slices.Clone(e.live)
 	for _, slot := range live {

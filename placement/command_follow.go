@@ -21,7 +21,10 @@ func (s *SetFollowingApp) apply(c *tableState, index uint64) Result {
 
 // Command returns the command that stores all of s.Settings.
 func (s *SetApp) Command() Command {
-	if s.Settings.FollowPlayers {
+	switch {
+	case s.Settings.RoomsEndWithBackend:
+		return &SetEndingApp{*s}
+	case s.Settings.FollowPlayers:
 		return &SetFollowingApp{*s}
 	}
 	return s

@@ -74,6 +74,7 @@ type tableState struct {
 	records   map[string]Record
 	locks     map[string]wire.LeaseID // holders by lock name
 	bans      banSet
+	listed    listedApps
 	idleApps  int
 	rows      int
 
@@ -98,6 +99,7 @@ func newTableState() *tableState {
 		records:   map[string]Record{},
 		locks:     map[string]wire.LeaseID{},
 		bans:      banSet{byUser: map[banKey]Ban{}, appCounts: map[wire.AppID]int{}},
+		listed:    newListedApps(),
 	}
 }
 

@@ -223,6 +223,9 @@ func (s *restorer) readApp(in *reader) error {
 	if s.c.level >= FollowLevel {
 		st.settings.FollowPlayers = in.bool()
 	}
+	if s.c.level >= EndingLevel {
+		st.settings.RoomsEndWithBackend = in.bool()
+	}
 	if in.failed {
 		return snapshotError("malformed app %s", id)
 	}
@@ -231,6 +234,7 @@ func (s *restorer) readApp(in *reader) error {
 	}
 	e := s.c.addApp(id)
 	e.appData = st
+	s.c.listed.add(e)
 	if st.idleSince != 0 {
 		s.c.idleApps++
 	}

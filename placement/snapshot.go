@@ -200,6 +200,9 @@ func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 			if s.level >= FollowLevel {
 				b = appendBool(b, e.settings.FollowPlayers)
 			}
+			if s.level >= EndingLevel {
+				b = appendBool(b, e.settings.RoomsEndWithBackend)
+			}
 		}
 		o.writeSection(sectionApps, b)
 	}

@@ -266,6 +266,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindClaim:             func() Command { return new(Claim) },
 	KindSetApp:            func() Command { return new(SetApp) },
 	KindSetFollowingApp:   func() Command { return new(SetFollowingApp) },
+	KindSetEndingApp:      func() Command { return new(SetEndingApp) },
 	KindDeleteApp:         func() Command { return new(DeleteApp) },
 	KindForm:              func() Command { return new(Form) },
 	KindOpenLease:         func() Command { return new(OpenLease) },

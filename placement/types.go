@@ -116,8 +116,10 @@ type AppSettings struct {
 	Greeting    bool   // send a CONNECTED frame to each legacy backend that registers
 	URLTokens   Switch // whether legacy clients may pass their token in the URL
 	PinnedLogin json.RawMessage
-	// FollowPlayers lets rooms move to the region of their users. Only SetFollowingApp stores it.
+	// FollowPlayers lets rooms move to the region of their users. A plain SetApp does not store it.
 	FollowPlayers bool
+	// RoomsEndWithBackend ends the rooms of a backend that is gone, instead of moving them. Only SetEndingApp stores it.
+	RoomsEndWithBackend bool
 }
 
 // Secret holds the public values derived from an app secret.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"container/heap"
-	"crypto/subtle"
 	"encoding/json"
 	"iter"
 	"slices"
@@ -111,24 +110,6 @@ func (t *Table) Apps() []App {
 // DeletingApps returns the apps that are being deleted and still have rows.
 func (t *Table) DeletingApps() []App {
 	return t.apps(func(e *appEntry) bool { return e.deleting })
-}
-
-// AppBySecret returns the listed app that has a secret with the given SHA-256 hash. The hash may come from an
-// unauthenticated peer, so AppBySecret compares every secret in constant time.
-func (t *Table) AppBySecret(hash [32]byte) (app wire.AppID, ok bool) {
-	c, done := t.readLock()
-	defer done()
-	for _, e := range c.apps.values() {
-		if e == nil || !e.listed || e.deleting {
-			continue
-		}
-		for i := range e.secrets {
-			if subtle.ConstantTimeCompare(e.secrets[i].Hash[:], hash[:]) == 1 {
-				app, ok = e.id, true
-			}
-		}
-	}
-	return app, ok
 }
 
 func (t *Table) apps(want func(*appEntry) bool) []App {
