@@ -226,6 +226,12 @@ func (as *Accounts) queueLeaves(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) 
 			SendNativeLeave(t.Conn, t.Gen, t.channels.Add(nil), s)
 			return
 		}
+		if t.hasEnded(s.Room, s.Epoch) {
+			return
+		}
+		if !t.known.has(s.Room) {
+			t.known.setLastUnknown(time.Now())
+		}
 		downlink := t.Conn.Downlink(s.Room, s.Epoch)
 		downlink.Close(s, s.Next, wire.CodeGoingAway)
 		downlink.End()

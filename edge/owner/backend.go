@@ -23,6 +23,7 @@ type backend struct {
 	owner         *Owner
 	id            wire.BackendID
 	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
+	lastGen       atomic.Uint32          // of the last tunnel to this node
 	runningGraces atomic.Int32
 	shuttingDown  atomic.Bool // the backend has announced its shutdown
 	wasSilent     atomic.Bool // the node closed the last tunnel, because the backend stopped sending or reading
@@ -57,6 +58,11 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
+	// A legacy backend that returns to the same node may have restarted. One that left another node has probably not, because
+	// that node would have ended it in detach.
+	if uint32(t.Gen) > b.lastGen.Swap(uint32(t.Gen))+1 {
+		t.known.inheritedUpTo.Store(b.owner.env.Table.Index())
+	}
 	b.owner.Accounts.queueLeaves(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
@@ -83,7 +89,8 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.CallWithRecover(t.Flush)
-	if !b.Native && reason == tunnel.ReasonPeer && !e.Stopped() {
+	died := !b.Native && reason == tunnel.ReasonPeer && !e.Stopped()
+	if died {
 		t.recordCrash()
 	}
 	b.wasSilent.Store(reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled)
@@ -96,6 +103,8 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	switch {
 	case e.Stopped() || !b.isCurrent(t.Gen):
 	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
+		b.markGone(ctx, t.Gen)
+	case died && b.owner.roomsEnd(b.App): // nothing is left that a grace period could keep
 		b.markGone(ctx, t.Gen)
 	case !e.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)

@@ -40,6 +40,9 @@ func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []by
 		done(wire.CodeTooBig)
 		return
 	}
+	if !t.backend.Native {
+		t.addKnownRoom(id)
+	}
 	t.creates.Add(id, epoch, done)
 	downlink := t.Conn.Downlink(id, epoch)
 	downlink.New(user, data)

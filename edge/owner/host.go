@@ -23,6 +23,7 @@ type Host struct {
 	tunnel    *Tunnel        // nil while the members are paused
 	downlink  *room.Downlink // nil while the members are paused
 	load      *roomLoad      // not nil while a legacy backend loads the room
+	unknown   bool           // the legacy backend may not have the room; see knownRooms
 	members   map[memberKey]*Member
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
@@ -94,13 +95,12 @@ func (h *Host) SwitchTunnel() {
 	}
 	h.tunnel = t
 	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
-	members := h.membersInJoinOrder()
 	if h.backend.Native {
-		for _, m := range members {
+		for _, m := range h.membersInJoinOrder() {
 			m.open(true)
 		}
-	} else if len(members) > 0 {
-		h.startLoad(members[0])
+	} else if len(h.members) > 0 {
+		h.startLoad()
 	}
 }
 

@@ -5,30 +5,18 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file works around two flaws of legacy backends.
-//
 // A backend from Hathora's builder loads a room on the first SUBSCRIBE. If a second SUBSCRIBE arrives meanwhile, the backend
 // loads the room again and forgets the first user. The host therefore announces one user, and announces the others after the
 // backend's first message.
-//
-// Some backends crash on a SUBSCRIBE for a room that they do not have. If a backend dies while taking over rooms, the next
-// backend loads those rooms one at a time. If the second backend dies too, the node removes the room that was loading. After
-// a third crash, the node removes all rooms that were loading.
 
-const (
-	// loadTimeout is how long the host waits for the backend's first message before assuming that the room has loaded. Some
-	// backends stay silent until a client sends a message.
-	loadTimeout     = time.Second
-	crashTTL        = 10 * time.Minute
-	maxCrashedRooms = 100_000
-)
+// loadTimeout is how long the host waits for the backend's first message before assuming that the room has loaded. Some
+// backends stay silent until a client sends a message.
+const loadTimeout = time.Second
 
 // roomLoad tracks a room that a legacy backend is loading. The room's lock guards all fields.
 type roomLoad struct {
-	takeover bool          // the room already had users on an earlier tunnel
 	started  bool          // the first user has been announced
 	finished bool          // the backend has replied, or the node has stopped waiting
 	done     chan struct{} // closed when finished is set
@@ -42,12 +30,22 @@ func (l *roomLoad) finish() {
 	}
 }
 
-func (h *Host) startLoad(first *Member) {
-	t, l := h.tunnel, &roomLoad{takeover: first.info.Resumed || first.announced, done: make(chan struct{})}
-	h.load = l
+func (h *Host) startLoad() {
+	t, l := h.tunnel, &roomLoad{done: make(chan struct{})}
+	h.load, h.unknown = l, !t.known.has(h.room.ID)
 	h.owner.Accounts.setLoading(h.backend.Process, h.room.ID, true)
-	crashes, _ := h.owner.crashes.Get(h.room.Key)
-	suspect := crashes == 1
+	if t.hasEnded(h.room.ID, h.epoch) {
+		h.owner.env.Go(func(context.Context) { // the caller is still adding a member
+			h.room.Update(func() {
+				if h.load == l {
+					h.removeRoom()
+				}
+			})
+		})
+		return
+	}
+	crashes, _ := h.owner.crashes.rooms.Get(h.room.Key)
+	suspect := crashes.count == 1
 	h.owner.env.Go(func(ctx context.Context) {
 		if suspect {
 			select {
@@ -92,7 +90,7 @@ func (h *Host) announceOtherUsers(l *roomLoad) {
 		return
 	}
 	defer h.endLoad() // leave notifications stay queued until all users have been announced
-	h.owner.crashes.Take(h.room.Key)
+	h.owner.crashes.rooms.Take(h.room.Key)
 	subscribed := make(map[string]bool)
 	for _, m := range h.membersInJoinOrder() {
 		if m.state == memberWaiting {
@@ -112,44 +110,4 @@ func (h *Host) endLoad() {
 		h.load = nil
 		h.owner.Accounts.setLoading(h.backend.Process, h.room.ID, false)
 	}
-}
-
-// recordCrash counts the backend's crash against each room that the backend was taking over. It removes a room that had
-// started loading and was also involved in an earlier crash.
-func (t *Tunnel) recordCrash() {
-	var fatal []*Host
-	for _, h := range t.backend.allHosts() {
-		h.room.Lock()
-		if l := h.load; h.tunnel == t && l != nil && l.takeover && !l.finished {
-			crashes := t.owner.crashes.Take(h.room.Key) + 1
-			t.owner.crashes.Add(h.room.Key, crashes, crashTTL)
-			if l.started && crashes > 1 {
-				fatal = append(fatal, h)
-			}
-		}
-		h.room.Unlock()
-	}
-	// Remove the rooms in a second pass. Each removal lets another room start loading, and the first pass would wrongly
-	// blame that room for the crash.
-	for _, h := range fatal {
-		t.env.Log.Warn("removing a room: several backends died while loading it", "app", h.room.App.String(), "room", h.room.ID.String())
-		h.room.Update(h.removeCrashingRoom)
-	}
-}
-
-func (h *Host) removeCrashingRoom() {
-	o, r, refusal := h.owner, h.room, room.Refusal(wire.CodeRoomNotFound)
-	if h.ended.Load() || r.Frozen() {
-		return
-	}
-	o.rooms.Deny(r.Key)
-	for _, m := range h.members {
-		m.Discard()
-		m.Kick(refusal.Code, refusal.Reason)
-	}
-	o.freezeWhile(r, refusal, func(ctx context.Context) {
-		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
-			o.env.LogFailedProposal("release", r.App, r.ID, err)
-		}
-	})
 }

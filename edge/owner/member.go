@@ -85,7 +85,7 @@ func (h *Host) Add(m *Member) {
 	switch {
 	case h.tunnel == nil || h.load != nil || h.move != nil:
 	case first && !h.backend.Native:
-		h.startLoad(m)
+		h.startLoad()
 	default:
 		m.open(true)
 	}
@@ -127,6 +127,7 @@ func (m *Member) open(sendFrame bool) {
 			m.info.Region = lease.Region
 		}
 		h.sendHandover()
+		h.noteFrame()
 		h.downlink.Open(m.info)
 		h.room.FlushLater(h.downlink.Conn)
 	}
@@ -178,6 +179,7 @@ func (m *Member) Close(code wire.Code) {
 	case !wasOpen || h.load != nil || h.tunnel.syncing.Load():
 		accounts.LeaveLater(h.room, p, m.info)
 	case accounts.Leave(p, m.info, h.tunnel.Attachment):
+		h.noteFrame()
 		h.downlink.Close(m.info, m.progress.Sent+1, code)
 		h.room.FlushLater(h.downlink.Conn)
 	}

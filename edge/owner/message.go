@@ -43,6 +43,7 @@ func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 			return
 		}
 	}
+	m.host.noteFrame()
 	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }
 
@@ -89,6 +90,9 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 		return
 	}
 	defer h.room.Unlock()
+	if h.unknown {
+		h.markKnown()
+	}
 	found := false
 	for _, a := range h.audiences {
 		found = a.ToUser(&t.batch, user, payload) || found

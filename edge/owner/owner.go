@@ -84,8 +84,8 @@ type Owner struct {
 	env            *env.Env
 	rooms          *room.Registry
 	lastMember     atomic.Uint64
-	withoutLeaseAt atomic.Pointer[time.Time]            // the last Sweep at which this node had no lease
-	crashes        env.Expiring[room.Key, int]          // how many backends died while loading each room
+	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
+	crashes        crashLog
 	duplicates     env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
 	handovers *handovers
@@ -116,7 +116,9 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 		tentative:     make(map[room.Key]time.Time),
 	}
 	o.Accounts.owner, o.Accounts.ledgers = o, make(map[Process]*ledger)
-	o.crashes.Limit, o.duplicates.Limit = maxCrashedRooms, maxDuplicates
+	o.crashes.init(e)
+	o.duplicates.Limit = maxDuplicates
+	o.duplicates.ShareBy(e, func(p Process) wire.AppID { return p.App })
 	return o
 }
 
@@ -131,7 +133,7 @@ func (o *Owner) Sweep() {
 	o.followPlayers()
 	o.Accounts.sweep()
 	o.handovers.sweep()
-	o.crashes.Sweep()
+	o.crashes.sweep()
 	o.duplicates.Sweep()
 	for _, id := range o.Backends() {
 		if b := o.find(id); b != nil {

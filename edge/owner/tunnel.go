@@ -29,6 +29,7 @@ type Tunnel struct {
 	store      wire.StoreID
 	channels   room.Channels[Member]
 	creates    PendingCreates
+	known      knownRooms // empty for a native backend
 	superseded atomic.Bool
 	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.IsolationTimeout
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused

@@ -47,6 +47,9 @@ func (r *Room) reconcile() bool {
 	case r.Host != nil && r.Host.TunnelChanged():
 		r.Host.SwitchTunnel()
 
+	case r.route == nil && len(r.sessions) > 0 && r.endedWithBackend():
+		r.closeSessions(Refusal(wire.CodeRoomNotFound))
+
 	// Limit how long sessions wait for a backend.
 	case held && r.heldSince.IsZero():
 		r.heldSince = time.Now()
@@ -73,6 +76,15 @@ func (r *Room) reconcile() bool {
 		return false
 	}
 	return true
+}
+
+// endedWithBackend reports whether the backend of the room's sessions has ended, in an app whose rooms end with their backend.
+func (r *Room) endedWithBackend() bool {
+	if app, _ := r.env.Table.App(r.App); !app.Settings.RoomsEndWithBackend {
+		return false
+	}
+	_, live := r.env.LiveBackend(r.row.Backend)
+	return !live || r.gracefulShutdown
 }
 
 // tryOpenRoute opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.

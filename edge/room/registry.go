@@ -87,6 +87,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 		goneSince: make(map[wire.BackendID]time.Time),
 	}
 	g.denied.Limit = maxDenied
+	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
 	for i := range g.shards {
 		g.shards[i].rooms = make(map[Key]*Room)
 	}

@@ -3,6 +3,9 @@ package env
 import (
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Expiring is a bounded map with a time to live for each entry. It is safe for concurrent use.
@@ -12,9 +15,16 @@ type Expiring[K comparable, V any] struct {
 	// OnRemove, if set, is called for each entry that leaves the map. It must not call the map's methods.
 	OnRemove func(K, V)
 
+	env   *Env
+	appOf func(K) wire.AppID // nil unless apps share the map
+
 	mu      sync.Mutex
 	entries map[K]entry[V]
+	perApp  ratelimit.Quota[wire.AppID]
 }
+
+// ShareBy gives each app a [ratelimit.Share] of the map. It must be called before the map is used.
+func (e *Expiring[K, V]) ShareBy(env *Env, appOf func(K) wire.AppID) { e.env, e.appOf = env, appOf }
 
 type entry[V any] struct {
 	value   V
@@ -33,6 +43,14 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 		e.entries = make(map[K]entry[V])
 	}
 	e.removeLocked(k)
+	if e.appOf != nil {
+		id := e.appOf(k)
+		app, _ := e.env.Table.App(id)
+		if !(ratelimit.Share{Capacity: e.Limit, Used: len(e.entries), Held: e.perApp.Used(id), Listed: app.Listed}).HasRoom() {
+			return false
+		}
+		e.perApp.Acquire(id, 0)
+	}
 	e.entries[k] = entry[V]{v, now.Add(ttl)}
 	return true
 }
@@ -68,8 +86,12 @@ func (e *Expiring[K, V]) Sweep() {
 }
 
 func (e *Expiring[K, V]) removeLocked(k K) {
-	if x, ok := e.entries[k]; ok && e.OnRemove != nil {
+	x, ok := e.entries[k]
+	if ok && e.OnRemove != nil {
 		e.OnRemove(k, x.value)
+	}
+	if ok && e.appOf != nil {
+		e.perApp.Release(e.appOf(k))
 	}
 	delete(e.entries, k)
 }

@@ -1,0 +1,21 @@
+package ratelimit
+
+// Share describes one app's use of a table that all apps share.
+//
+// Anyone can make up unlisted apps, so they find room only in the first half of the table. The last tenth of the room that is
+// open to an app is kept for the apps that have few entries: a thousandth of the table, or one entry.
+type Share struct {
+	Capacity int  // maximum number of entries in the table
+	Used     int  // entries of all apps
+	Held     int  // entries of this app
+	Listed   bool // an operator has created the app
+}
+
+// HasRoom reports whether the app may add an entry.
+func (s Share) HasRoom() bool {
+	open := s.Capacity
+	if !s.Listed {
+		open /= 2
+	}
+	return s.Used < open-open/10 || s.Used < open && s.Held < max(1, s.Capacity/1000)
+}
