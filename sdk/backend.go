@@ -46,6 +46,11 @@ type Handlers struct {
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)
+
+	// NewState is like NewRoom, but never replaces a nil Load.
+	//
+	// Deprecated: Use NewRoom.
+	NewState func(r *Room, user string, data []byte) error
 }
 
 // BackendConfig configures a backend.
@@ -97,6 +102,11 @@ type BackendConfig struct {
 	Store store.Bucket
 	// Log receives connection events and handler panics. The default is slog.Default().
 	Log *slog.Logger
+
+	// StoreID identifies this backend within its app.
+	//
+	// Deprecated: Use BackendName.
+	StoreID string
 }
 
 // Secret is an app's secret. It prints as *** to keep it out of logs.

@@ -58,6 +58,9 @@ type Backend struct {
 
 // NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
 func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
+	if err := cfg.applyDeprecated(&h); err != nil {
+		return nil, err
+	}
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: BackendConfig.Addrs is empty; add a node's tunnel address, such as localhost:7147")
 	}

@@ -72,6 +72,11 @@ type ClientConfig struct {
 	Keep int
 	// Log receives connection failures and disconnects. The default is slog.Default().
 	Log *slog.Logger
+
+	// State is a room ID in base 36, in either case.
+	//
+	// Deprecated: Use Room.
+	State string
 }
 
 // Connected describes a newly established connection.
@@ -82,6 +87,11 @@ type Connected struct {
 	Room wire.RoomID
 	// Resumed is true for every connection after the client's first.
 	Resumed bool
+
+	// State equals Room.
+	//
+	// Deprecated: Use Room.
+	State wire.RoomID
 }
 
 // Gap describes messages that were lost or may have been lost.
@@ -145,6 +155,9 @@ type pendingMessage struct {
 
 // NewClient validates the configuration and returns a client. Call [Client.Run] to connect.
 func NewClient(cfg ClientConfig) (*Client, error) {
+	if err := cfg.applyDeprecated(); err != nil {
+		return nil, err
+	}
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: ClientConfig.Addrs is empty; add a node's URL, such as wss://edge.example.com")
 	}

@@ -166,7 +166,7 @@ func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr s
 	c.lastReceived, c.lastUnreliable = max(reply.Down, 1)-1, 0
 	c.cfg.Log.Debug("connected", "addr", addr, "room", reply.Room.String())
 	if c.cfg.OnConnected != nil {
-		c.cfg.OnConnected(Connected{Addr: addr, Room: reply.Room, Resumed: resumed})
+		c.cfg.OnConnected(Connected{Addr: addr, Room: reply.Room, State: reply.Room, Resumed: resumed})
 	}
 	if gap != (Gap{}) {
 		c.reportGap(gap)

@@ -88,6 +88,10 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	reg, credit, err := readNativeRegistration(r, &cfg)
 	if err != nil {
 		t := newNative(c, hello, window)
+		if errors.Is(err, wire.ErrOldSDK) {
+			t.sendCloseCode(wire.CodeVersion, wire.ErrOldSDK.Error())
+			return nil, nil, newError(ReasonVersion, wire.ErrOldSDK)
+		}
 		t.sendClose(refusalCode(err).String())
 		return nil, nil, err
 	}

@@ -45,12 +45,14 @@ func (t *native) appendHello(b []byte) []byte {
 }
 
 // sendClose sends a CLOSE frame for the whole tunnel.
-func (t *native) sendClose(reason string) {
+func (t *native) sendClose(reason string) { t.sendCloseCode(closeCodeFor(reason), reason) }
+
+func (t *native) sendCloseCode(code wire.Code, reason string) {
 	b := t.w.Acquire()
 	if !t.helloSent {
 		b = t.appendHello(b)
 	}
-	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Close, Code: closeCodeFor(reason), Payload: []byte(reason)})
+	b = wire.AppendFrame(b, &wire.Frame{Type: wire.Close, Code: code, Payload: []byte(reason)})
 	t.w.Release(b)
 	t.Flush()
 }

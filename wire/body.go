@@ -69,7 +69,7 @@ func (b *RegisterBody) Decode(p []byte) error {
 		Secret: r.field(), BackendName: r.field(), Region: r.field(), Login: r.field(), Version: r.field(),
 	}
 	if err := r.finish(); err != nil {
-		return err
+		return explainOldLayout(err, p, oldRegisterFixed, oldRegisterFields)
 	}
 	return b.Check()
 }
@@ -192,7 +192,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 		}
 	}
 	if err := r.finish(); err != nil {
-		return err
+		return explainOldLayout(err, p, oldConnectFixed, oldConnectFields)
 	}
 	return b.Check()
 }

@@ -67,6 +67,8 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:
 		n.c.Close(wire.CodeVersion, "")
+	case errors.Is(err, wire.ErrOldSDK):
+		n.c.Close(wire.CodeVersion, err.Error())
 	case errors.Is(err, wire.ErrRoomName):
 		n.c.Close(wire.CodeBadRoomID, err.Error())
 	case err != nil:

@@ -1,0 +1,68 @@
+package sdk
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the names of release 06d001e9. Its struct fields are at the end of Handlers, BackendConfig, ClientConfig and
+// Connected.
+
+// State is a room.
+//
+// Deprecated: Use [Room].
+type State = Room
+
+// States returns the number of rooms on this backend.
+//
+// Deprecated: Use [Backend.Rooms].
+func (b *Backend) States() int { return b.Rooms() }
+
+// State returns the room that the client joined.
+//
+// Deprecated: Use [Session.Room].
+func (s *Session) State() *Room { return s.Room() }
+
+// Stream returns the client's ID.
+//
+// Deprecated: Use [Session.ClientID].
+func (s *Session) Stream() wire.ClientID { return s.ClientID() }
+
+// applyDeprecated moves the deprecated fields of a backend to their successors.
+func (cfg *BackendConfig) applyDeprecated(h *Handlers) error {
+	if cfg.StoreID != "" {
+		if cfg.BackendName != "" && cfg.BackendName != cfg.StoreID {
+			return errors.New("sdk: BackendConfig.StoreID differs from BackendName; remove StoreID")
+		}
+		cfg.BackendName = cfg.StoreID
+	}
+	if h.NewState == nil {
+		return nil
+	}
+	if h.NewRoom != nil {
+		return errors.New("sdk: Handlers.NewState and NewRoom are both set; remove NewState")
+	}
+	h.NewRoom = h.NewState
+	if h.Load == nil { // unlike NewRoom, NewState runs only for a create request
+		h.Load = func(*Room) error { return nil }
+	}
+	return nil
+}
+
+// applyDeprecated moves State to Room. State is always an ID, so "00AB" means the room "ab", and is not a name to be hashed.
+func (cfg *ClientConfig) applyDeprecated() error {
+	if cfg.State == "" {
+		return nil
+	}
+	id, err := wire.ParseRoomID(cfg.State)
+	if err != nil {
+		return fmt.Errorf("sdk: invalid ClientConfig.State: %w; use ClientConfig.Room for a name", err)
+	}
+	if cfg.Room != "" && cfg.Room != id.String() {
+		return errors.New("sdk: ClientConfig.State differs from Room; remove State")
+	}
+	cfg.Room = id.String()
+	return nil
+}

@@ -1,0 +1,72 @@
+package wire
+
+import "errors"
+
+// This file holds the names of release 06d001e9, and recognizes the handshakes of programs that were built with it.
+
+// StateID identifies a room.
+//
+// Deprecated: Use [RoomID].
+type StateID = RoomID
+
+// StreamID identifies an SDK client.
+//
+// Deprecated: Use [ClientID].
+type StreamID = ClientID
+
+// ErrStateID is returned by ParseStateID for invalid input.
+//
+// Deprecated: Use [ErrRoomID].
+var ErrStateID = ErrRoomID
+
+// ParseStateID parses a room ID.
+//
+// Deprecated: Use [ParseRoomID].
+func ParseStateID(s string) (RoomID, error) { return ParseRoomID(s) }
+
+const (
+	// CodeStateNotFound is 4000.
+	//
+	// Deprecated: Use [CodeRoomNotFound].
+	CodeStateNotFound = CodeRoomNotFound
+	// CodeNoInstance is 4001.
+	//
+	// Deprecated: Use [CodeNoBackend].
+	CodeNoInstance = CodeNoBackend
+	// CodeBadStateID is 4003.
+	//
+	// Deprecated: Use [CodeBadRoomID].
+	CodeBadStateID = CodeBadRoomID
+	// MaxStoreID is the maximum size of a backend's name.
+	//
+	// Deprecated: Use [MaxBackendName].
+	MaxStoreID = MaxBackendName
+)
+
+// ErrOldSDK means that a Register or Connect frame has the layout of release 06d001e9, which has the same protocol version.
+// The text is the close reason, so it must fit in MaxReason bytes.
+var ErrOldSDK = errors.New("this program uses the protocol of Trunkline 06d001e9; rebuild with the current SDK")
+
+// The bodies of 06d001e9 begin with a fixed number of bytes, and end with a fixed number of fields.
+const (
+	oldRegisterFixed, oldRegisterFields = 28, 4
+	oldConnectFixed, oldConnectFields   = 64, 2
+)
+
+// explainOldLayout returns an error that also wraps ErrOldSDK if the body p has exactly the given layout, and err otherwise.
+func explainOldLayout(err error, p []byte, fixed, fields int) error {
+	r := reader{b: p}
+	r.take(fixed)
+	for range fields {
+		r.field()
+	}
+	if r.finish() != nil {
+		return err
+	}
+	return oldLayoutError{err}
+}
+
+type oldLayoutError struct{ cause error }
+
+func (oldLayoutError) Error() string     { return ErrOldSDK.Error() }
+func (e oldLayoutError) Unwrap() []error { return []error{ErrOldSDK, e.cause} }
