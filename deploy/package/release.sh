@@ -1,6 +1,6 @@
 #!/bin/bash
-# Builds a release into dist: an archive for each platform, packages for Linux, and checksums. `make release` runs it.
-# The same commit and the same version of Go give the same bytes.
+# Builds a release into dist: an archive for each platform, packages for Linux, both npm packages, and checksums.
+# `make release` runs it. The same commit and the same versions of Go and Node give the same bytes.
 #
 #   release.sh VERSION NFPM PLATFORM...      such as linux_amd64
 set -eu -o pipefail
@@ -44,5 +44,11 @@ for platform in "$@"; do
 	case $platform in
 	linux_*) for format in deb rpm; do "$nfpm" package -f deploy/package/nfpm.yaml -p $format -t dist/; done ;;
 	esac
+done
+for package in client backend; do
+	cp -r "sdk/js/$package" "$build/$package"
+	cp LICENSE "$build/$package"
+	(cd "$build/$package" && npm pkg set version="$VERSION")
+	npm pack --loglevel warn --pack-destination dist "$build/$package"
 done
 cd dist && sha256sum -- * >SHA256SUMS && cat SHA256SUMS

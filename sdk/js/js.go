@@ -26,7 +26,7 @@ var (
 )
 
 var (
-	imports = regexp.MustCompile(`(?m)^(import .*|/\*\* @import .*)\n`)
+	imports = regexp.MustCompile(`(?m)^(import .*|/\*\* @(import |typedef \{import\().*)\n`)
 	exports = regexp.MustCompile(`(?m)^export `)
 )
 

@@ -5,10 +5,12 @@
 
 /// <reference types="node" preserve="true" />
 
+/// <reference types="node" preserve="true" />
+
 import { randomBytes, randomInt } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GO_AWAY } from "../codec.js";
+import { GO_AWAY } from "./codec.js";
 import { Room, Session } from "./api.js";
 import { encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";

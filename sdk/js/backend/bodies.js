@@ -1,6 +1,6 @@
 // Encodes and decodes the bodies of the frames that only backends use. See `go doc ./wire` for the layouts.
 
-import { FRAGMENT, HELLO, HOLD, REGISTER, encode } from "../codec.js";
+import { FRAGMENT, HELLO, HOLD, REGISTER, encode } from "./codec.js";
 
 /** The frame types of a move. They are defined here to keep them out of the client's bundle. */
 export const ROOM_STORE = 29, HANDLED = 30;

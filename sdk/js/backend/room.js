@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "../codec.js";
+import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "./codec.js";
 import { Room } from "./api.js";
 import { HANDLED, ROOM_STORE, SEQUENCE, decodeJoin } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
@@ -7,7 +7,7 @@ import { Queue } from "./queue.js";
 import { Channel, SessionState } from "./session.js";
 import { StoredRoom } from "./stored.js";
 import { Uplink } from "./uplink.js";
-/** @import { Frame } from "../codec.js" */
+/** @import { Frame } from "./codec.js" */
 /** @import { Session } from "./api.js" */
 /** @import { Data } from "./checks.js" */
 /** @import { Router } from "./router.js" */

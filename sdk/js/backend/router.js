@@ -1,9 +1,9 @@
-import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_RELEASE, ROOM_RELEASED } from "../codec.js";
+import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
 import { HANDLED, ROOM_STORE } from "./bodies.js";
 import { Lease } from "./lease.js";
 import { RoomState } from "./room.js";
 import { Uplink } from "./uplink.js";
-/** @import { Frame } from "../codec.js" */
+/** @import { Frame } from "./codec.js" */
 /** @import { Handlers, Log } from "./backend.js" */
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */

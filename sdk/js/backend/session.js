@@ -1,9 +1,9 @@
-import { ACCEPT, ACK, CLOSE, DATA, GAP, REPEAT, UNRELIABLE } from "../codec.js";
+import { ACCEPT, ACK, CLOSE, DATA, GAP, REPEAT, UNRELIABLE } from "./codec.js";
 import { Session } from "./api.js";
 import { SEQUENCE } from "./bodies.js";
 import { encodeReason } from "./checks.js";
 import { SentMessages } from "./sent.js";
-/** @import { Frame } from "../codec.js" */
+/** @import { Frame } from "./codec.js" */
 /** @import { Info } from "./bodies.js" */
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Uplink } from "./uplink.js" */

@@ -1,11 +1,11 @@
 import net from "node:net";
 import tls from "node:tls";
-import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "../codec.js";
+import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
 import { FEATURE_RESUME, decodeRegistered } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
 /** @import { Lease, Moment } from "./lease.js" */
-/** @import { Frame } from "../codec.js" */
+/** @import { Frame } from "./codec.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Uplink } from "./uplink.js" */
 

@@ -1,8 +1,8 @@
-import { CLOSE, CONT, CREDIT, FRAGMENT, MORE, UNRELIABLE, encode } from "../codec.js";
+import { CLOSE, CONT, CREDIT, FRAGMENT, MORE, UNRELIABLE, encode } from "./codec.js";
 import { WINDOW } from "./bodies.js";
 import { Queue } from "./queue.js";
 import { HIGH_WATER } from "./tunnel.js";
-/** @import { Frame } from "../codec.js" */
+/** @import { Frame } from "./codec.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 

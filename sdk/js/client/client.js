@@ -1,11 +1,15 @@
-import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "../codec.js";
+import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
 import { addresses, createRoom, login } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError } from "./events.js";
 import { Connection } from "./connection.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
-/** @import { App } from "./api.js" */
-/** @import { Events, Reconnect, Status, Why } from "./events.js" */
-/** @import { Frame } from "../codec.js" */
+/** @typedef {import("./api.js").App} App */
+/** @typedef {import("./codec.js").Frame} Frame */
+/** @typedef {import("./events.js").Events} Events */
+/** @typedef {import("./events.js").Reconnect} Reconnect */
+/** @typedef {import("./events.js").Status} Status */
+/** @typedef {import("./events.js").Why} Why */
+/** @typedef {import("./transport.js").Pipe} Pipe */
 
 export { createRoom, login, Message, RoomError };
 

@@ -1,5 +1,5 @@
-import { CLOSE, CONNECTED, CONT, DATA, HEARTBEAT, HEARTBEAT_ACK, HELLO, MORE, UNRELIABLE, decode, encode } from "../codec.js";
-/** @import { Frame } from "../codec.js" */
+import { CLOSE, CONNECTED, CONT, DATA, HEARTBEAT, HEARTBEAT_ACK, HELLO, MORE, UNRELIABLE, decode, encode } from "./codec.js";
+/** @import { Frame } from "./codec.js" */
 /** @import { Pipe } from "./transport.js" */
 
 const JOIN_TIME = 10_000; // timeout for joining the room

@@ -1,0 +1,71 @@
+import type { Info } from "./bodies.js";
+import type { Data } from "./checks.js";
+import type { RoomState } from "./room.js";
+import type { SessionState } from "./session.js";
+/** @import { Info } from "./bodies.js" */
+/** @import { Data } from "./checks.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { SessionState } from "./session.js" */
+/** A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend. */
+export declare class Room {
+    #private;
+    /** The room's ID in base 36. Use it as the key for stored rooms. */
+    id: string;
+    /** The name that clients use for the room, or else the ID. */
+    name: string;
+    /** The number of this assignment of the room. A later backend has a higher epoch, so a database can use it as a fencing token. */
+    epoch: bigint;
+    /** Aborts when the room leaves this backend. */
+    signal: AbortSignal;
+    /** The application's state for the room. @type {any} */
+    data: any;
+    /** The stored content during `load`, if the option `store` is set and the room has a commit. @type {Buffer | undefined} */
+    saved: Buffer | undefined;
+    /** @param {RoomState} state */
+    constructor(state: RoomState);
+    /** Whether the room waits for the backend's lease. Handlers and `do` continue after a renewal. */
+    get paused(): boolean;
+    /** The room's sessions. During `join`, the list includes the joining session. @returns {Session[]} */
+    get sessions(): Session[];
+    /**
+     * Sends a copy of `data` to every session. The result and the errors are the same as for `Session.send`.
+     * @param {Data} data
+     * @param {{ except?: Session, unreliable?: boolean }} [options]
+     */
+    broadcast(data: Data, { except, unreliable }?: {
+        except?: Session;
+        unreliable?: boolean;
+    }): boolean;
+    /**
+     * Runs a function between two handlers. Use it in timers. Awaiting the result inside one of the room's handlers deadlocks.
+     * @param {() => unknown} action
+     * @returns {Promise<boolean>} false if the room has left this backend or the function threw
+     */
+    do(action: () => unknown): Promise<boolean>;
+    /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
+    release(): void;
+}
+/** One client's membership of a room. */
+export declare class Session {
+    #private;
+    /** The user's ID from the token. */
+    user: string;
+    info: Info;
+    /** The application's state for the session. @type {any} */
+    data: any;
+    /** The user's display name from the token. */
+    name: string;
+    /** @param {SessionState} state @param {string} user @param {Info} info */
+    constructor(state: SessionState, user: string, info: Info);
+    /**
+     * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
+     * @param {Data} data
+     * @param {{ unreliable?: boolean }} [options] an unreliable message is dropped under congestion, and has at most 32 KiB
+     * @returns {boolean} false if the message was dropped. A reliable message is dropped only after the session has ended
+     */
+    send(data: Data, { unreliable }?: {
+        unreliable?: boolean;
+    }): boolean;
+    /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */
+    close(code?: number, reason?: string): void;
+}

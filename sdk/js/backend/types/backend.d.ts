@@ -1,0 +1,118 @@
+/// <reference types="node" preserve="true" />
+/// <reference types="node" preserve="true" />
+import { Room, Session } from "./api.js";
+import { CloseError } from "./checks.js";
+export { CloseError, Room, Session };
+export { directoryBucket, s3Bucket } from "./buckets.js";
+export { FencedError, openStore } from "./store.js";
+export { issueToken } from "./token.js";
+export type Log = Pick<Console, "info" | "warn" | "error">;
+export type Options = {
+    /**
+     * tunnel addresses as "host:port". The backend tries them in turn
+     */
+    nodes: string | string[];
+    /**
+     * the app's secret
+     */
+    secret: string;
+    /**
+     * whether to connect without TLS
+     */
+    plain?: boolean;
+    /**
+     * TLS options, such as `ca`
+     */
+    tls?: import("node:tls").ConnectionOptions;
+    /**
+     * the backend's unique name within its app. The default is the host name with a random suffix
+     */
+    name?: string;
+    /**
+     * the backend's region
+     */
+    region?: string;
+    /**
+     * the version of your program, which clients can require
+     */
+    version?: string;
+    /**
+     * a soft limit on the number of sessions and of rooms, for placing new rooms
+     */
+    capacity?: number;
+    /**
+     * the app's login providers, such as `{ nickname: {} }`
+     */
+    login?: object;
+    /**
+     * the size limit for messages in bytes, 15 MiB by default
+     */
+    maxMessage?: number;
+    /**
+     * the milliseconds that a session has to resume after a broken connection, 10,000 by default
+     */
+    rejoinWait?: number;
+    /**
+     * the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
+     */
+    keep?: number;
+    /**
+     * the bucket for the content of the app's rooms. It requires the handler `save`
+     */
+    store?: import("./store.js").Bucket;
+    /**
+     * the logger for connection events and exceptions, `console` by default
+     */
+    log?: Log;
+};
+export type Handlers = {
+    /**
+     * initializes a room that a user has created. The default is `load`
+     */
+    create?: (room: Room, user: string, data: Buffer) => unknown;
+    /**
+     * initializes any other room, for example after a crash. The default is `create`
+     */
+    load?: (room: Room) => unknown;
+    /**
+     * admits a session, or throws a CloseError
+     */
+    join?: (room: Room, session: Session) => unknown;
+    /**
+     * runs when an admitted session ends
+     */
+    leave?: (room: Room, session: Session) => unknown;
+    /**
+     * handles a message, which is then acknowledged
+     */
+    message?: (room: Room, session: Session, message: Buffer) => unknown;
+    /**
+     * returns the room's content for `store`. Without `store`, it runs only before a
+     * move on command, and must store the content itself. If it throws, the room does not move
+     */
+    save?: (room: Room) => unknown;
+    /**
+     * frees the room's resources. Another backend may already have the room
+     */
+    release?: (room: Room) => unknown;
+};
+/**
+ * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
+ * @param {Options} options
+ * @param {Handlers} handlers
+ */
+export declare function serve(options: Options, handlers: Handlers): Backend;
+/** A running backend, as returned by `serve`. */
+export declare class Backend {
+    #private;
+    /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
+    ready: Promise<void>;
+    /** Resolves after `close`. It rejects if the store is unusable at the start, or if a node rejects the backend permanently. */
+    closed: Promise<void>;
+    /** @param {Options} options @param {Handlers} handlers */
+    constructor(options: Options, handlers: Handlers);
+    /** The rooms on this backend. */
+    get rooms(): Room[];
+    /** Handles the waiting messages for up to five seconds, and then lets the rooms move to other backends. */
+    close(): Promise<void>;
+}

@@ -1,0 +1,75 @@
+/** The frame types of a move. They are defined here to keep them out of the client's bundle. */
+export declare const ROOM_STORE = 29, HANDLED = 30;
+/** The frame that states the number of a session's next message, and the feature that allows the frame. */
+export declare const SEQUENCE = 31, FEATURE_RESUME = 16;
+/** The credit in bytes that the backend grants each room. */
+export declare const WINDOW: number;
+export type Registration = {
+    /**
+     * 16 random bytes that identify this backend process
+     */
+    incarnation: Buffer;
+    capacity: number;
+    maxMessage: number;
+    savesRooms: boolean;
+    /**
+     * 0 without a store
+     */
+    storeID: number;
+    /**
+     * the secret, name, region, login configuration and version
+     */
+    texts: Buffer[];
+};
+/**
+ * Returns the first bytes of a tunnel: the hello, the Register frame, and the Hold frames for the rooms in memory.
+ * @param {Registration} registration
+ * @param {{ id: bigint, epoch: bigint }[]} rooms
+ */
+export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, texts }: Registration, rooms: {
+    id: bigint;
+    epoch: bigint;
+}[]): Buffer<ArrayBuffer>;
+/** @param {Uint8Array} payload */
+export declare function decodeRegistered(payload: Uint8Array): {
+    heartbeatMs: number;
+    window: number;
+    leaseMs: number;
+};
+export type Info = {
+    /**
+     * the `data` of the client's token, if any
+     */
+    data: any;
+    /**
+     * the client's IP address
+     */
+    address: string;
+    /**
+     * such as "websocket" or "quic"
+     */
+    transport: string;
+    /**
+     * the round-trip time to the client's node in milliseconds, measured at connect time, or 0
+     */
+    rtt: number;
+    /**
+     * the version of the client's program
+     */
+    version: string;
+};
+/**
+ * Details of a client's most recent connection.
+ * @typedef {object} Info
+ * @property {any} data the `data` of the client's token, if any
+ * @property {string} address the client's IP address
+ * @property {string} transport such as "websocket" or "quic"
+ * @property {number} rtt the round-trip time to the client's node in milliseconds, measured at connect time, or 0
+ * @property {string} version the version of the client's program
+ */
+/** @param {Uint8Array} payload @returns {{ roomName: string, userName: string, info: Info }} */
+export declare function decodeJoin(payload: Uint8Array): {
+    roomName: string;
+    userName: string;
+    info: Info;
+};

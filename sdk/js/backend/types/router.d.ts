@@ -1,0 +1,38 @@
+import { Lease } from "./lease.js";
+import { RoomState } from "./room.js";
+import type { Frame } from "./codec.js";
+import type { Handlers, Log } from "./backend.js";
+import type { Bucket } from "./store.js";
+import type { Tunnel } from "./tunnel.js";
+export type Limits = {
+    maxMessage: number;
+    keep: number;
+    rejoinWait: number;
+};
+/** Holds the backend's rooms, and passes each frame to its room. */
+export declare class Router {
+    #private;
+    store: Bucket | undefined;
+    handlers: Handlers;
+    log: Log;
+    limits: Limits;
+    /** @type {Map<bigint, RoomState>} */
+    rooms: Map<bigint, RoomState>;
+    /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
+    stopping: boolean;
+    /** Handlers start only while the lease is held. */
+    lease: Lease;
+    /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
+    constructor(handlers: Handlers, log: Log, limits: Limits, store?: Bucket);
+    get sessionCount(): number;
+    /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
+    handle(tunnel: Tunnel, frame: Required<Frame>): void;
+    /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
+    resume(tunnel: Tunnel): void;
+    /** @param {RoomState} room */
+    remove(room: RoomState): void;
+    /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
+    flush(): Promise<void>;
+    /** Evicts all rooms and waits for their handlers. */
+    evictAll(): Promise<void>;
+}

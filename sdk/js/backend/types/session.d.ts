@@ -1,0 +1,77 @@
+import { Session } from "./api.js";
+import { SentMessages } from "./sent.js";
+import type { Frame } from "./codec.js";
+import type { Info } from "./bodies.js";
+import type { RoomState, Task } from "./room.js";
+import type { Uplink } from "./uplink.js";
+/** The delivery state of one session. It outlives the client's connections and the backend's tunnels. */
+export declare class SessionState {
+    #private;
+    room: RoomState;
+    key: string;
+    /** @type {Session} */
+    api: Session;
+    /** The open channels, oldest first. A client has two while it switches nodes. @type {Channel[]} */
+    channels: Channel[];
+    /** The channel of the client's newest connection. It is undefined until the session resumes. @type {Channel | undefined} */
+    channel: Channel | undefined;
+    /** Identifies the client's most recent connection to a node. */
+    connection: string;
+    sent: SentMessages;
+    lastHandled: number;
+    lastSaved: number;
+    hasMessages: boolean;
+    joined: boolean;
+    closed: boolean;
+    /** Ends the session unless the client reconnects first. @type {NodeJS.Timeout | undefined} */
+    resumeTimer: NodeJS.Timeout | undefined;
+    /** @param {RoomState} room @param {string} key @param {string} user @param {Info} info */
+    constructor(room: RoomState, key: string, user: string, info: Info);
+    /** The last message that the backend may acknowledge. */
+    get lastCompleted(): number;
+    /** @param {Channel} channel */
+    addChannel(channel: Channel): void;
+    /** Switches to the newest remaining channel, if any. @param {Channel} channel */
+    removeChannel(channel: Channel): void;
+    /**
+     * Sends a message. A reliable one is kept and uses all channels, so that every node of the client counts the same messages.
+     * @param {Uint8Array} payload must not change afterwards @param {boolean} unreliable
+     */
+    send(payload: Uint8Array, unreliable: boolean): boolean;
+    /** Acknowledges on all channels, because any of them may belong to a dead connection. */
+    scheduleAck(): void;
+}
+/** One connection of a client, on one tunnel. */
+export declare class Channel {
+    #private;
+    uplink: Uplink;
+    session: SessionState;
+    id: number;
+    connection: string;
+    firstSeq: number;
+    lastUnreliable: number;
+    closeSent: boolean;
+    /** The task that admits the session, while the task is queued. @type {Task | undefined} */
+    joinTask: Task | undefined;
+    /** @param {Uplink} uplink @param {SessionState} session @param {Required<Frame>} open */
+    constructor(uplink: Uplink, session: SessionState, open: Required<Frame>);
+    /** Stops passing the tunnel's frames to this channel. */
+    unregister(): void;
+    /** Reports whether `seq` is the next message number. Otherwise it acknowledges a duplicate or requests a resend. @param {number} seq */
+    checkSequence(seq: number): boolean;
+    scheduleAck(): void;
+    /** Sends the scheduled acknowledgement, if any. */
+    acknowledge(): void;
+    accept(): void;
+    /** @param {number} seq @param {Uint8Array} payload */
+    send(seq: number, payload: Uint8Array, flags?: number): boolean;
+    /** Tells the node how many messages the session has been sent. An older node is sent a gap instead, if a message may be missing. */
+    start(): void;
+    /** Sends the session's messages again. If the oldest ones were dropped, the node reports a gap. @param {number} from */
+    resend(from: number): void;
+    /** Resends the messages that the node may lack. Call it before `close`, because the node's Repeat would arrive too late. */
+    resendUnconfirmed(): void;
+    reportGap(): void;
+    /** Closes the backend's end after the queued messages. Only the first call has an effect. */
+    close(code?: number, reason?: string): void;
+}

@@ -1,0 +1,36 @@
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+import type { SessionState } from "./session.js";
+import type { Bucket } from "./store.js";
+/** The part of a room that exists only with the option `store`. Its async methods must run as tasks of the room. */
+export declare class StoredRoom {
+    #private;
+    /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
+    abandoned: boolean;
+    /** @param {RoomState} room @param {Router} router @param {Bucket} bucket */
+    constructor(room: RoomState, router: Router, bucket: Bucket);
+    /**
+     * Fences the room's earlier backends, and returns a copy of the stored content. Any client can make up a room, so the store gets a
+     * folder only at the first commit.
+     */
+    open(): Promise<Buffer<ArrayBuffer> | undefined>;
+    /** Reports whether an error of `open` means that a few more assignments give the room a high enough epoch. @param {unknown} error */
+    needsHigherEpoch(error: unknown): boolean;
+    /** Records that a handler runs, and schedules a commit. */
+    markDirty(): void;
+    /**
+     * Records a message for the next commit, and reports whether its handler should run.
+     * @param {SessionState} session @param {number} [seq] omitted if unreliable
+     */
+    admit(session: SessionState, seq?: number): boolean;
+    /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
+    recordFailure(session: SessionState, seq: number): Promise<void>;
+    /** Calls the handler `save`, commits the content with the numbers of the handled messages, and acknowledges those messages. */
+    save(): Promise<void>;
+    /** Blocks the room until its changes are committed, or until the room must end. */
+    saveWithRetries(): Promise<void>;
+    /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+    saveForRelease(): Promise<void>;
+    /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+    saveLast(): Promise<void>;
+}

@@ -1,0 +1,41 @@
+export type UserToken = {
+    /**
+     * the user's ID, 1 to 255 bytes
+     */
+    user: string;
+    /**
+     * the display name, at most 256 bytes
+     */
+    name?: string;
+    /**
+     * the only room that the token is valid for. By default, the token is valid for all rooms
+     */
+    room?: string;
+    /**
+     * a value for `session.info.data`, at most 1 KiB as JSON
+     */
+    data?: unknown;
+    /**
+     * the token's lifetime in seconds, one hour by default and at most 24 hours
+     */
+    lifetime?: number;
+    /**
+     * the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+     */
+    app?: string;
+};
+/**
+ * @typedef {object} UserToken
+ * @property {string} user the user's ID, 1 to 255 bytes
+ * @property {string} [name] the display name, at most 256 bytes
+ * @property {string} [room] the only room that the token is valid for. By default, the token is valid for all rooms
+ * @property {unknown} [data] a value for `session.info.data`, at most 1 KiB as JSON
+ * @property {number} [lifetime] the token's lifetime in seconds, one hour by default and at most 24 hours
+ * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+ */
+/**
+ * Returns a client token without contacting a node. Call it only on a server, because the secret must stay hidden from users.
+ * @param {string} secret the app's secret
+ * @param {UserToken} claims
+ */
+export declare function issueToken(secret: string, { user, name, room, data, lifetime, app }: UserToken): string;

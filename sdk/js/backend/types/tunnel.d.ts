@@ -1,0 +1,88 @@
+import tls from "node:tls";
+import type { Lease } from "./lease.js";
+import type { Frame } from "./codec.js";
+import type { Channel } from "./session.js";
+import type { Uplink } from "./uplink.js";
+/** @import { Lease, Moment } from "./lease.js" */
+/** @import { Frame } from "./codec.js" */
+/** @import { Channel } from "./session.js" */
+/** @import { Uplink } from "./uplink.js" */
+/** The number of unsent bytes at which rooms start to queue their frames. */
+export declare const HIGH_WATER: number;
+export type TunnelEvents = {
+    /**
+     * the backend's lease, which the tunnel renews and ends
+     */
+    lease: Lease;
+    /**
+     * returns the registration
+     */
+    connected: () => Uint8Array;
+    attached: () => void;
+    /**
+     * runs as soon as an attached tunnel has ended
+     */
+    detached: () => void;
+    frame: (frame: Required<Frame>) => void;
+    /**
+     * returns the load to report
+     */
+    heartbeat: () => {
+        sessions: number;
+        permille: number;
+    };
+};
+/**
+ * @typedef {object} TunnelEvents
+ * @property {Lease} lease the backend's lease, which the tunnel renews and ends
+ * @property {() => Uint8Array} connected returns the registration
+ * @property {() => void} attached
+ * @property {() => void} detached runs as soon as an attached tunnel has ended
+ * @property {(frame: Required<Frame>) => void} frame
+ * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
+ */
+/** One connection to a node. It handles the handshake, framing, batched writes and heartbeats. */
+export declare class Tunnel {
+    #private;
+    /** Resolves with the cause when the connection has ended. @type {Promise<Error>} */
+    closed: Promise<Error>;
+    /** Resolves with whether the node has accepted the registration. @type {Promise<boolean>} */
+    opened: Promise<boolean>;
+    /** @type {Map<number, Channel>} */
+    channels: Map<number, Channel>;
+    /** Channels with handled messages that the next write acknowledges. @type {Set<Channel>} */
+    unacknowledged: Set<Channel>;
+    /** Uplinks with queued frames, in round-robin order. @type {Set<Uplink>} */
+    waiting: Set<Uplink>;
+    /** The credit that the node grants each room. It is 0 until the node has accepted the registration. */
+    window: number;
+    /** The total size of the messages that are partly sent. */
+    unfinishedBytes: number;
+    /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
+    resumes: boolean;
+    /** Whether the node's grants no longer extend the lease. */
+    ignoresGrants: boolean;
+    /**
+     * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number }} target
+     * @param {TunnelEvents} events
+     */
+    constructor({ host, port, tls: options, timeout }: {
+        host: string;
+        port: number;
+        tls?: tls.ConnectionOptions;
+        timeout: number;
+    }, events: TunnelEvents);
+    /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
+    nextGoAway(): Promise<boolean>;
+    /** Ends the tunnel at once, because the node may never close its end. */
+    abandon(): void;
+    get unsentBytes(): number;
+    /** Sends a frame ahead of the rooms' queues. @param {Frame} frame */
+    send(frame: Frame): void;
+    /** @param {Uint8Array} bytes */
+    write(bytes: Uint8Array): void;
+    /** Schedules one write for all the output of this turn of the event loop. */
+    scheduleFlush(): void;
+    /** Writes the pending output and ends the connection. */
+    close(): undefined;
+}

@@ -1,0 +1,48 @@
+import type { Frame } from "./codec.js";
+import type { Channel } from "./session.js";
+import type { Tunnel } from "./tunnel.js";
+export type Outgoing = {
+    bytes: Uint8Array;
+    cost: number;
+    messageSize: number;
+};
+/**
+ * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment.
+ * @typedef {{ bytes: Uint8Array, cost: number, messageSize: number }} Outgoing
+ */
+/** One room's share of one tunnel. It orders the room's frames, tracks credit in both directions, and handles fragments. */
+export declare class Uplink {
+    #private;
+    tunnel: Tunnel;
+    ended: boolean;
+    /** @type {Set<Channel>} */
+    channels: Set<Channel>;
+    /** @param {Tunnel} tunnel @param {bigint} room */
+    constructor(tunnel: Tunnel, room: bigint);
+    get congested(): boolean;
+    /** Resolves when the queue is empty. Only one caller may wait at a time. @returns {Promise<void>} */
+    drained(): Promise<void>;
+    /** Throws if the queue has no space for a message. @param {number} size */
+    checkSpace(size: number): void;
+    /** Sends a frame in order with the room's messages. @param {Frame} frame */
+    send(frame: Frame, cost?: number, messageSize?: number): void;
+    /** Sends a message, and returns false if it was unreliable and dropped. @param {Frame & { flags: number, payload: Uint8Array }} frame */
+    sendMessage(frame: Frame & {
+        flags: number;
+        payload: Uint8Array;
+    }): boolean;
+    /** Writes the first queued frame if the credit allows, and moves this uplink to the end of the round robin. */
+    sendQueuedFrame(): void;
+    /** @param {number} size */
+    addCredit(size: number): void;
+    /**
+     * Returns a copy of the message that a frame completes, if any. Call `consume` after handling a reliable message.
+     * @param {Required<Frame>} frame
+     * @param {number} limit
+     */
+    assemble({ flags, size, payload }: Required<Frame>, limit: number): Buffer<ArrayBuffer> | undefined;
+    /** Gives the node back the credit for a reliable message. @param {number} size */
+    consume(size: number): void;
+    /** Drops the queued frames and ignores further frames. Queued Close frames are still sent, because they free their channels. */
+    end(): void;
+}

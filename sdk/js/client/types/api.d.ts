@@ -1,0 +1,36 @@
+export type App = {
+    /**
+     * one or more nodes, such as "https://eu.example.com". They are tried in turn
+     */
+    nodes: string | string[];
+    /**
+     * the app ID, 64 hex digits
+     */
+    app: string;
+};
+/**
+ * The address of an app.
+ * @typedef {object} App
+ * @property {string | string[]} nodes one or more nodes, such as "https://eu.example.com". They are tried in turn
+ * @property {string} app the app ID, 64 hex digits
+ */
+/** @param {string | string[]} nodes */
+export declare const addresses: (nodes: string | string[]) => string[];
+/**
+ * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user.
+ * @param {App & { nickname?: string }} options
+ * @returns {Promise<string>}
+ */
+export declare function login({ nickname, ...app }: App & {
+    nickname?: string;
+}): Promise<string>;
+/**
+ * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set.
+ * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string }} options
+ * @returns {Promise<string>}
+ */
+export declare function createRoom({ token, data, backendVersion, ...app }: App & {
+    token: string;
+    data?: string | Uint8Array;
+    backendVersion?: string;
+}): Promise<string>;

@@ -1,0 +1,34 @@
+import type { Frame } from "./codec.js";
+import type { Pipe } from "./transport.js";
+/** Exchanges frames over a pipe. It reassembles messages and closes if the node stops responding. */
+export declare class Connection {
+    #private;
+    /** The last round trip in milliseconds. */
+    rtt: number;
+    /**
+     * @param {Pipe} pipe
+     * @param {object} on
+     * @param {(frame: Required<Frame>) => void} on.frame receives reassembled messages and all other frames except heartbeats
+     * @param {(why: { code: number, reason: string }) => void} on.end is called once
+     * @param {() => number} on.backlog returns how many bytes the node may have to read before it can answer
+     */
+    constructor(pipe: Pipe, on: {
+        frame: (frame: Required<Frame>) => void;
+        end: (why: {
+            code: number;
+            reason: string;
+        }) => void;
+        backlog: () => number;
+    });
+    get transport(): "websocket" | "webtransport";
+    /** @param {Frame} frame */
+    send(frame: Frame): void;
+    /** Sends a message, or drops it if it would have to wait. @param {Uint8Array} payload */
+    sendUnreliable(payload: Uint8Array): void;
+    /** Sends a heartbeat unless one is pending. */
+    ping(): void;
+    /** Closes the connection without calling `on.end`. */
+    leave(): void;
+    /** @param {number} code @param {string} reason */
+    end(code: number, reason: string): void;
+}

@@ -1,0 +1,78 @@
+export type Status = "connecting" | "connected" | "reconnecting" | "closed";
+export type Why = {
+    code: number;
+    reason: string;
+    final: boolean;
+};
+export type Events = {
+    message: (message: Message, info: {
+        unreliable: boolean;
+    }) => void;
+    status: (status: Status, why?: Why) => void;
+    /**
+     * messages from the backend are missing, or may be if
+     * `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
+     */
+    gap: (gap: {
+        from: number;
+        to: number;
+        certain: boolean;
+    }) => void;
+    /**
+     * messages with these numbers, which `send` returned, will not be
+     * handled
+     */
+    lost: (lost: {
+        from: number;
+        to: number;
+    }) => void;
+    /**
+     * the client switched to another node or transport
+     */
+    moved: (to: {
+        node: string;
+        transport: string;
+    }) => void;
+};
+/** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
+/**
+ * The reason a connection ended or failed. If `final` is true, the client does not reconnect.
+ * @typedef {{ code: number, reason: string, final: boolean }} Why
+ */
+/**
+ * @typedef {object} Events
+ * @property {(message: Message, info: { unreliable: boolean }) => void} message
+ * @property {(status: Status, why?: Why) => void} status
+ * @property {(gap: { from: number, to: number, certain: boolean }) => void} gap messages from the backend are missing, or may be if
+ *   `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
+ * @property {(lost: { from: number, to: number }) => void} lost messages with these numbers, which `send` returned, will not be
+ *   handled
+ * @property {(to: { node: string, transport: string }) => void} moved the client switched to another node or transport
+ */
+/** The bytes of a message. `String(message)` is its text. */
+export declare class Message extends Uint8Array {
+    toString(): string;
+}
+/** A permanent failure to join or stay in a room. See docs/close-codes.md for the codes. */
+export declare class RoomError extends Error {
+    code: number;
+    /** @param {Why} why */
+    constructor({ code, reason }: Why);
+}
+export type Reconnect = "now" | "elsewhere" | "later" | "never";
+/**
+ * A reconnect policy: immediately to the same node ("now"), immediately to another node ("elsewhere"), after a backoff
+ * ("later"), or "never".
+ * @typedef {"now" | "elsewhere" | "later" | "never"} Reconnect
+ */
+/**
+ * Returns the reconnect policy for a close code, including codes defined by backends. See docs/close-codes.md.
+ * @param {number} code
+ * @returns {Reconnect}
+ */
+export declare const reconnect: (code: number) => Reconnect;
+/**
+ * Maps an HTTP status to a close code.
+ * @param {number} status
+ */
+export declare const codeOfStatus: (status: number) => 1006 | 1013 | 4002;

@@ -1,0 +1,4 @@
+// The entry point of the package at the root of the repository. npm installs that package under any name that it is given with a
+// git URL, and npm 11 also does so for a URL that ends in `#path:sdk/js/client`.
+throw new Error('This package is the whole repository of Trunkline. Import "@trunkline/client" or "@trunkline/backend". '
+  + "To get both, uninstall it and run `npm install GIT-URL`, with no name before the URL and no `#path:` after it.");
