@@ -84,7 +84,7 @@ func (s *Server) readOptions(q *query, msg *dns.Msg) (code int) {
 		}
 	}
 	q.maxSize = min(max(int(opt.UDPSize()), dns.MinMsgSize), maxUDP)
-	q.answer.SetEdns0(maxUDP, false)
+	q.answer.SetEdns0(maxUDP, opt.Do()) // RFC 3225 §3: the answer copies the DO bit
 	if opt.Version() != 0 {
 		return dns.RcodeBadVers
 	}

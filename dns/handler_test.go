@@ -275,3 +275,26 @@ func FuzzServeDNS(f *testing.F) {
 		}
 	})
 }
+
+func TestAnswerCopiesTheDNSSECOKBit(t *testing.T) {
+	w := startServer(t, config(), threeRegions())
+	for _, name := range []string{"play.example.com.", "missing.play.example.com.", "other.example.com."} {
+		for _, do := range []bool{false, true} {
+			m := new(dns.Msg).SetQuestion(name, dns.TypeA).SetEdns0(1232, do)
+			if got := w.ask(t, m, "udp").IsEdns0().Do(); got != do {
+				t.Errorf("%s: the answer has DO=%t, and the query DO=%t", name, got, do)
+			}
+		}
+	}
+}
+
+func TestEmptyAnswerIsValidForAllClients(t *testing.T) {
+	nodes := threeRegions()
+	for i := range nodes {
+		nodes[i].IPv6 = netip.Addr{}
+	}
+	m := startServer(t, config(), nodes).ask(t, newQuery("play.example.com.", dns.TypeAAAA, clientSubnet("10.1.0.0/24")), "udp")
+	if len(m.Answer) != 0 || answerScope(t, m) != 0 {
+		t.Errorf("got %v", m)
+	}
+}

@@ -107,6 +107,9 @@ func (s *Server) resolve(q *query) {
 	}
 	if len(q.answer.Answer) == 0 {
 		q.answer.Ns = []dns.RR{s.soa(v)}
+		if q.subnet != nil {
+			q.subnet.SourceScope = 0 // RFC 7871 §7.4: resolvers cache a negative answer for all clients
+		}
 	}
 }
 
