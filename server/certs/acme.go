@@ -144,11 +144,19 @@ func (a *ACME) initCertmagic() (*certmagicState, error) {
 		r.cache.Stop()
 		return nil, err
 	}
-	r.issuer = certmagic.NewACMEIssuer(r.config, template)
-	r.config.Issuers = []certmagic.Issuer{r.issuer}
+	r.issuer = setIssuer(r.config, template)
 	template.DNS01Solver = dnsSolver{a.cfg.Table}
-	r.zoneConfig.Issuers = []certmagic.Issuer{certmagic.NewACMEIssuer(r.zoneConfig, template)}
+	setIssuer(r.zoneConfig, template)
 	return r, nil
+}
+
+// setIssuer makes config order from the template's server alone. By default, certmagic retries a failed order at the staging
+// server of Let's Encrypt, and stores that challenge under a name at which the other nodes do not look.
+func setIssuer(config *certmagic.Config, template certmagic.ACMEIssuer) *certmagic.ACMEIssuer {
+	issuer := certmagic.NewACMEIssuer(config, template)
+	issuer.TestCA = "" // in the template, an empty value selects the default
+	config.Issuers = []certmagic.Issuer{issuer}
+	return issuer
 }
 
 func splitAddr(addr string) (host string, port int, err error) {
