@@ -1,19 +1,15 @@
 // Package otlp pushes a node's metrics and events to an OpenTelemetry receiver, as OTLP/JSON over HTTP.
 //
-// It encodes the few messages itself, because the OpenTelemetry SDK would add 15 modules to the build. It never
-// retries: metrics are cumulative, and lost events are counted. [Exporter.Run] owns the only goroutines.
+// It encodes the few messages itself, because the OpenTelemetry SDK would add 15 modules to the build. It retries
+// the failures that OTLP/HTTP calls retryable, and counts the events that it drops. [Exporter.Run] owns the only goroutines.
 package otlp
 
 import (
-	"bytes"
-	"compress/gzip"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"maps"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -23,6 +19,7 @@ import (
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
+	"golang.org/x/time/rate"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
@@ -33,9 +30,12 @@ const (
 	requestTimeout  = 10 * time.Second
 	shutdownTimeout = 2 * time.Second
 
-	maxQueued        = 10_000
-	maxQueuedPerApp  = 2_500
-	maxResponseBytes = 16 << 10
+	firstBackoff   = 2 * time.Second
+	maxBackoff     = 30 * time.Second
+	retryEventsFor = 10 * time.Minute
+
+	maxQueued       = 10_000
+	maxQueuedPerApp = 2_500
 )
 
 // Config configures an Exporter.
@@ -57,6 +57,7 @@ type Exporter struct {
 	started time.Time
 
 	failures, dropped atomic.Uint64
+	warnings          rate.Sometimes // limits the log of the receiver's warnings
 
 	mu     sync.Mutex
 	events []admin.Event
@@ -85,7 +86,7 @@ func New(cfg Config) *Exporter {
 		Transport: http.DefaultTransport.(*http.Transport).Clone(), Timeout: requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a redirect could leak the headers
 	}
-	return &Exporter{cfg: cfg, client: client, started: time.Now(), perApp: map[string]int{}}
+	return &Exporter{cfg: cfg, client: client, started: time.Now(), perApp: map[string]int{}, warnings: rate.Sometimes{Interval: time.Hour}}
 }
 
 // Run exports until ctx is canceled. A last export then takes at most two seconds.
@@ -102,13 +103,14 @@ func (x *Exporter) Run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// repeat exports at once, at each interval, and once more after stop is closed. It logs failures at most once a minute.
+// repeat exports at once, at each interval, and once more after stop is closed. After a retryable failure, it waits as long
+// as the receiver has asked, and at least for its own backoff. It logs failures at most once a minute.
 func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval time.Duration, export func(context.Context) error) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	var logged time.Time
+	backoff := firstBackoff
 	for last := false; ; {
-		if err := export(ctx); err != nil {
+		err := export(ctx)
+		if err != nil {
 			x.failures.Add(1)
 			if time.Since(logged) >= time.Minute {
 				logged = time.Now()
@@ -118,8 +120,15 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 		if last {
 			return
 		}
+		wait := interval
+		if retry, ok := errors.AsType[retryable](err); ok {
+			wait = max(retry.after, backoff/2+rand.N(backoff/2))
+			backoff = min(2*backoff, maxBackoff)
+		} else {
+			backoff = firstBackoff
+		}
 		select {
-		case <-ticker.C:
+		case <-time.After(wait):
 		case <-stop:
 			last = true
 		}
@@ -130,12 +139,36 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 func (x *Exporter) Enqueue(e admin.Event) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.enqueueLocked(e)
+}
+
+func (x *Exporter) enqueueLocked(e admin.Event) {
 	if len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp {
 		x.dropped.Add(1)
 		return
 	}
 	x.events = append(x.events, e)
 	x.perApp[e.App]++
+}
+
+func (x *Exporter) takeLocked() []admin.Event {
+	events := x.events
+	x.events = nil
+	clear(x.perApp)
+	return events
+}
+
+// requeue puts the events of a failed request before the newer ones, unless they have been retried for long enough.
+func (x *Exporter) requeue(failed []admin.Event) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, e := range append(failed, x.takeLocked()...) {
+		if time.Since(e.Time) > retryEventsFor {
+			x.dropped.Add(1)
+		} else {
+			x.enqueueLocked(e)
+		}
+	}
 }
 
 // Collect emits the exporter's own metrics.
@@ -151,9 +184,7 @@ func (x *Exporter) exportMetrics(ctx context.Context) error {
 
 func (x *Exporter) exportEvents(ctx context.Context) error {
 	x.mu.Lock()
-	events := x.events
-	x.events = nil
-	clear(x.perApp)
+	events := x.takeLocked()
 	x.mu.Unlock()
 	if len(events) == 0 {
 		return nil
@@ -163,33 +194,12 @@ func (x *Exporter) exportEvents(ctx context.Context) error {
 		records[i] = encodeEvent(e)
 	}
 	err := x.post(ctx, "v1/logs", x.envelope("Logs", "logRecords", records))
-	if err != nil {
+	if partial, ok := errors.AsType[partialSuccess](err); ok {
+		x.dropped.Add(min(partial.rejected, uint64(len(events))))
+	} else if _, ok := errors.AsType[retryable](err); ok {
+		x.requeue(events)
+	} else if err != nil {
 		x.dropped.Add(uint64(len(events)))
 	}
 	return err
-}
-
-func (x *Exporter) post(ctx context.Context, path string, message object) error {
-	var body bytes.Buffer
-	compressor, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed) // fails only for an invalid level
-	if err := errors.Join(json.NewEncoder(compressor).Encode(message), compressor.Close()); err != nil {
-		return fmt.Errorf("encode /%s: %w", path, err)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, x.cfg.Endpoint.JoinPath(path).String(), &body)
-	if err != nil {
-		return err
-	}
-	maps.Copy(req.Header, x.cfg.Header)
-	req.Header.Set("Content-Type", "application/json")
-	req.Header.Set("Content-Encoding", "gzip")
-	resp, err := x.client.Do(req)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	_, _ = io.CopyN(io.Discard, resp.Body, maxResponseBytes) // lets the next request reuse the connection
-	if resp.StatusCode/100 != 2 {
-		return fmt.Errorf("post /%s: status %d", path, resp.StatusCode)
-	}
-	return nil
 }

@@ -1,0 +1,99 @@
+package otlp
+
+import (
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strconv"
+	"time"
+)
+
+const (
+	maxResponseBytes = 16 << 10
+	maxRetryAfter    = 5 * time.Minute
+)
+
+// retryable is a failure after which OTLP/HTTP asks the client to send the same data again.
+type retryable struct {
+	error
+	after time.Duration // from the header Retry-After
+}
+
+// partialSuccess reports that the receiver has rejected a part of a request, which must not be sent again.
+type partialSuccess struct {
+	path, message string
+	rejected      uint64
+}
+
+func (p partialSuccess) Error() string {
+	return fmt.Sprintf("post /%s: the receiver has rejected %d items: %.200q", p.path, p.rejected, p.message)
+}
+
+func (x *Exporter) post(ctx context.Context, path string, message object) error {
+	var body bytes.Buffer
+	compressor, _ := gzip.NewWriterLevel(&body, gzip.BestSpeed) // fails only for an invalid level
+	if err := errors.Join(json.NewEncoder(compressor).Encode(message), compressor.Close()); err != nil {
+		return fmt.Errorf("encode /%s: %w", path, err)
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, x.cfg.Endpoint.JoinPath(path).String(), &body)
+	if err != nil {
+		return err
+	}
+	maps.Copy(req.Header, x.cfg.Header)
+	req.Header.Set("Content-Type", "application/json")
+	req.Header.Set("Content-Encoding", "gzip")
+	resp, err := x.client.Do(req)
+	if err != nil {
+		return retryable{error: err}
+	}
+	defer func() { _ = resp.Body.Close() }()
+	response, _ := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
+	if resp.StatusCode/100 == 2 {
+		return x.checkPartialSuccess(path, response)
+	}
+	err = fmt.Errorf("post /%s: status %d", path, resp.StatusCode)
+	switch resp.StatusCode {
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return retryable{err, parseRetryAfter(resp.Header.Get("Retry-After"))}
+	}
+	return err
+}
+
+// checkPartialSuccess returns an error if the response counts rejected items. A message without a count is only a warning.
+func (x *Exporter) checkPartialSuccess(path string, response []byte) error {
+	var parsed struct {
+		PartialSuccess struct {
+			RejectedDataPoints, RejectedLogRecords json.Number // OTLP/JSON allows a number or a string
+			ErrorMessage                           string
+		}
+	}
+	_ = json.Unmarshal(response, &parsed) // some receivers confirm with an empty body
+	p := parsed.PartialSuccess
+	if rejected, _ := strconv.ParseUint(string(cmp.Or(p.RejectedDataPoints, p.RejectedLogRecords)), 10, 64); rejected > 0 {
+		return partialSuccess{path, p.ErrorMessage, rejected}
+	}
+	if p.ErrorMessage != "" {
+		x.warnings.Do(func() {
+			x.cfg.Log.Warn("the OpenTelemetry receiver has accepted the export with a warning", "path", path, "warning", fmt.Sprintf("%.200s", p.ErrorMessage))
+		})
+	}
+	return nil
+}
+
+// parseRetryAfter reads a number of seconds or a date. It returns 0 for anything else.
+func parseRetryAfter(value string) time.Duration {
+	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
+		return min(time.Duration(seconds)*time.Second, maxRetryAfter)
+	}
+	if at, err := http.ParseTime(value); err == nil {
+		return min(time.Until(at), maxRetryAfter)
+	}
+	return 0
+}
