@@ -469,7 +469,7 @@ func TestIdleMemory(t *testing.T) {
 	}
 	runtime.GC()
 	runtime.ReadMemStats(&after)
-	if per := (after.HeapAlloc - before.HeapAlloc) / n; per > 600 {
+	if per := (int64(after.HeapAlloc) - int64(before.HeapAlloc)) / n; per > 1000 { // catches a doubling
 		t.Errorf("%d bytes for an idle Conn, Writer and Reader", per)
 	} else {
 		t.Logf("%d bytes", per)

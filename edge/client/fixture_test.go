@@ -181,7 +181,7 @@ func (c *manualClock) advance(d time.Duration) {
 
 // fixture is a running Server with fake dependencies.
 type fixture struct {
-	t       *testing.T
+	t       testing.TB
 	srv     *Server
 	router  *fakeRouter
 	http    net.Addr
@@ -211,7 +211,7 @@ func (l *logBuffer) String() string {
 type option func(*Config, *Deps, *fakeRouter)
 
 // newFixture starts a Server on loopback.
-func newFixture(t *testing.T, options ...option) *fixture {
+func newFixture(t testing.TB, options ...option) *fixture {
 	t.Helper()
 	return startServer(t, func() net.Listener {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -250,7 +250,7 @@ func dialAddr(addr net.Addr) (net.Conn, error) {
 	return client, nil
 }
 
-func startServer(t *testing.T, listen func() net.Listener, options []option) *fixture {
+func startServer(t testing.TB, listen func() net.Listener, options []option) *fixture {
 	t.Helper()
 	w := &fixture{t: t, router: newFakeRouter(), log: &logBuffer{}, stopped: make(chan error, 3)}
 	cfg := Default()
@@ -333,7 +333,7 @@ func (w *fixture) metric(name string, labels ...string) float64 {
 	return sum
 }
 
-func eventually(t *testing.T, what string, f func() bool) {
+func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
 	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
@@ -342,7 +342,7 @@ func eventually(t *testing.T, what string, f func() bool) {
 	}
 }
 
-func (s *fakeSession) nextMessage(t *testing.T) string {
+func (s *fakeSession) nextMessage(t testing.TB) string {
 	t.Helper()
 	select {
 	case m := <-s.got:
@@ -364,7 +364,7 @@ func (s *fakeSession) awaitLeave(t *testing.T) {
 
 // wsConn is a minimal WebSocket client that can send invalid frames.
 type wsConn struct {
-	t *testing.T
+	t testing.TB
 	net.Conn
 	br *bufio.Reader
 }

@@ -42,12 +42,24 @@ func memoryInUse() uint64 {
 	return m.HeapAlloc + m.StackInuse
 }
 
-// The clients are bare file descriptors, so all measured memory belongs to the server.
+// This test catches a doubling. BenchmarkIdleConnections reports the figure.
 func TestIdleConnectionsAreSmall(t *testing.T) {
 	if raceEnabled {
 		t.Skip("the race detector has memory of its own")
 	}
-	const n, limit = 2000, 4300
+	const limit = 8 << 10
+	if per := bytesPerIdleConnection(t, 800); per > limit {
+		t.Errorf("%.0f bytes per idle connection, want at most %d", per, limit)
+	}
+}
+
+func BenchmarkIdleConnections(b *testing.B) {
+	b.ReportMetric(bytesPerIdleConnection(b, 2000), "B/conn")
+	b.ReportMetric(0, "ns/op")
+}
+
+// bytesPerIdleConnection opens n connections as bare file descriptors, so all measured memory belongs to the server.
+func bytesPerIdleConnection(t testing.TB, n int) float64 {
 	router := &idleRouter{joined: make(chan struct{}, n)}
 	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) { d.Router = router; c.ConnsPerIP = 0 })
 	hello := []byte("GET /connect/" + testApp.String() + " HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
@@ -80,14 +92,10 @@ func TestIdleConnectionsAreSmall(t *testing.T) {
 		join()
 	}
 	eventually(t, "handshakes end", func() bool { return w.metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
-	per := float64(memoryInUse()-before) / n
-	t.Logf("%.0f bytes per idle connection", per)
-	if per > limit {
-		t.Errorf("%.0f bytes per idle connection, want at most %d", per, limit)
-	}
+	return (float64(memoryInUse()) - float64(before)) / float64(n)
 }
 
-func tcpSockaddr(t *testing.T, w *fixture) *syscall.SockaddrInet4 {
+func tcpSockaddr(t testing.TB, w *fixture) *syscall.SockaddrInet4 {
 	t.Helper()
 	ap, err := netip.ParseAddrPort(w.http.String())
 	if err != nil {

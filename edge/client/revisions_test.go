@@ -289,7 +289,7 @@ func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {
 }
 
 type nativeClient struct {
-	t *testing.T
+	t testing.TB
 	r io.Reader
 }
 
