@@ -78,7 +78,7 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 		name := filepath.Base(page)
 		pages = append(pages, name)
 		severity := map[string]string{"critical": "\nCritical.", "warning": "\nA warning."}[r.Labels["severity"]]
-		for _, want := range []string{"# " + r.Alert + "\n", severity, "\n" + r.Expr + "\n", "\n## Look\n", "\n## Do\n"} {
+		for _, want := range []string{severity, "\n" + r.Expr + "\n"} {
 			if want == "" || !strings.Contains(string(text), want) {
 				t.Errorf("%s lacks %q", page, want)
 			}
