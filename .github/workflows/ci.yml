@@ -9,10 +9,10 @@ jobs:
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts.
     container: {image: "golang:1.26-bookworm", options: --privileged}
-    timeout-minutes: 120
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v6
-        with: {fetch-depth: 0} # a test builds the last release
+        with: {fetch-depth: 0} # tests build earlier releases
       - uses: actions/setup-node@v6
         with: {node-version: 20}
       - run: .ci/run

@@ -184,7 +184,7 @@ func startEcho(t *testing.T, a *testNode) {
 // start.
 func TestDevStartsWithinASecond(t *testing.T) {
 	if info, _ := debug.ReadBuildInfo(); slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		t.Skip("the race detector slows the start; 'make unit' reruns this test without it")
+		t.Skip("the race detector slows the start")
 	}
 	var took []time.Duration
 	for range 20 {

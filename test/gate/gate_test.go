@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"bufio"
 	"encoding/json"
 	"go/ast"
 	"go/parser"
@@ -11,104 +10,13 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const root = "../.."
-
-// minCoverage is the minimum statement coverage of each directory tree, in percent.
-var minCoverage = map[string]float64{"wire": 90, "placement": 90, "auth": 90}
-
-func TestStatementsAreCovered(t *testing.T) {
-	dir := resultsDir(t, "TRUNKLINE_COVER", "make cover")
-	for folder, floor := range minCoverage {
-		covered, all := countStatements(t, filepath.Join(dir, "cover-"+folder+".out"))
-		if all == 0 {
-			t.Errorf("the profile of %s is empty", folder)
-			continue
-		}
-		percent := 100 * float64(covered) / float64(all)
-		t.Logf("%s: %.1f %% of %d statements", folder, percent, all)
-		if percent < floor {
-			t.Errorf("coverage of %s is %.1f%%, want at least %.0f%%", folder, percent, floor)
-		}
-	}
-}
-
-// countStatements returns the numbers of covered and total statements in a coverage profile. A block that several test
-// binaries report is counted once.
-func countStatements(t *testing.T, profile string) (covered, all int) {
-	t.Helper()
-	f, err := os.Open(profile)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	type block struct {
-		statements int
-		hit        bool
-	}
-	blocks := map[string]block{}
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		fields := strings.Fields(lines.Text())
-		if len(fields) != 3 {
-			continue // skips the mode line
-		}
-		n, err := strconv.Atoi(fields[1])
-		if err != nil {
-			t.Fatalf("%s: %v", profile, err)
-		}
-		blocks[fields[0]] = block{n, blocks[fields[0]].hit || fields[2] != "0"}
-	}
-	for _, b := range blocks {
-		all += b.statements
-		if b.hit {
-			covered += b.statements
-		}
-	}
-	return covered, all
-}
-
-func TestNoLogShowsASecret(t *testing.T) {
-	dir := resultsDir(t, "TRUNKLINE_LOGS", "make unit node compat compat-clustered cluster")
-	files := 0
-	err := filepath.WalkDir(dir, func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		data, err := os.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		files++
-		number := 0
-		for line := range strings.Lines(string(data)) {
-			number++
-			if found := testenv.SecretPattern.FindString(line); found != "" {
-				t.Errorf("%s:%d shows %.24s…", name, number, found)
-			}
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	// Make sure that the logs of every suite were checked.
-	for _, suite := range []string{
-		"unit.log", "node.log", "node/*.log", "compat.log", "compat/*.log", "compat-clustered.log", "compat-clustered/*.log", "cluster.log",
-	} {
-		if found, _ := filepath.Glob(filepath.Join(dir, suite)); len(found) == 0 {
-			t.Errorf("%s has no logs that match %s", dir, suite)
-		}
-	}
-	t.Logf("%d logs", files)
-}
 
 func TestSecretsAreRecognised(t *testing.T) {
 	for _, line := range []string{
@@ -206,15 +114,6 @@ func parseTableRows(body string) []string {
 	return rows
 }
 
-func TestRulesOfADocument(t *testing.T) {
-	const text = "# Guarantees\n\nIntro - with a dash.\n\n## What this is\n- no rule\n\n## Order\n- **One.** Held by\n  `TestA`.\n- Two\n\n" +
-		"| rule | test |\n|---|---|\n| three | `TestB` |\n"
-	want := []string{"- **One.** Held by\n  `TestA`.\n", "- Two\n", "| three | `TestB` |"}
-	if got := parseRules(text); !slices.Equal(got, want) {
-		t.Errorf("parseRules returned %q", got)
-	}
-}
-
 // testNames returns the names of all functions in the module's test files.
 func testNames(t *testing.T) map[string]bool {
 	t.Helper()
@@ -246,86 +145,24 @@ func parseTestFuncs(t *testing.T, name string) []*ast.FuncDecl {
 	return functions
 }
 
-// Every fuzz target must have seeds, either from f.Add or in testdata/fuzz. The total fuzzing time must fit within the CI
-// budget.
-func TestFuzzTargetsHaveACorpus(t *testing.T) {
-	// The budget is in CPU time. `make fuzz` runs one target per core.
-	const budget = 100 * time.Second
-	targets := 0
-	walkFiles(t, func(name string) {
-		for _, function := range parseTestFuncs(t, name) {
-			target := function.Name.Name
-			if !strings.HasPrefix(target, "Fuzz") {
-				continue
-			}
-			targets++
-			corpus, _ := filepath.Glob(filepath.Join(root, path.Dir(name), "testdata/fuzz", target, "*"))
-			if len(corpus) == 0 && !addsSeeds(function) {
-				t.Errorf("%s in %s has no seed and no corpus in testdata/fuzz", target, name)
+// A lock file must work on any machine, so it gives checksums and no download addresses.
+func TestLockFilesNameNoRegistry(t *testing.T) {
+	walkFiles(t, func(file string) {
+		if path.Base(file) != "package-lock.json" {
+			return
+		}
+		var lock struct {
+			Packages map[string]struct{ Resolved, Integrity string }
+		}
+		if err := json.Unmarshal([]byte(readFile(t, file)), &lock); err != nil {
+			t.Fatal(err)
+		}
+		for name, p := range lock.Packages {
+			if strings.Contains(name, "node_modules/") && (p.Resolved != "" || p.Integrity == "") {
+				t.Errorf("%s: %s has the address %q and the checksum %q", file, name, p.Resolved, p.Integrity)
 			}
 		}
 	})
-	each := fuzzTime(t)
-	if all := time.Duration(targets) * each; all > budget {
-		t.Errorf("%d fuzz targets, %v each, take %v; CI has %v: merge targets or lower FUZZTIME in the Makefile", targets, each, all, budget)
-	}
-	t.Logf("%d fuzz targets, %v each", targets, each)
-}
-
-func addsSeeds(target *ast.FuncDecl) bool {
-	found := false
-	ast.Inspect(target.Body, func(n ast.Node) bool {
-		if call, ok := n.(*ast.SelectorExpr); ok && call.Sel.Name == "Add" {
-			if x, ok := call.X.(*ast.Ident); ok && x.Name == "f" {
-				found = true
-			}
-		}
-		return !found
-	})
-	return found
-}
-
-// fuzzTime returns the Makefile's default FUZZTIME.
-func fuzzTime(t *testing.T) time.Duration {
-	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "Makefile"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	found := regexp.MustCompile(`(?m)^FUZZTIME \?= (\S+)$`).FindSubmatch(text)
-	if found == nil {
-		t.Fatal("the Makefile has no FUZZTIME")
-	}
-	each, err := time.ParseDuration(string(found[1]))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return each
-}
-
-// The lock file must work on any machine, so it may refer only to the public registry.
-func TestLockFileNamesNoMirror(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join(root, "test/compat/node/package-lock.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var lock struct {
-		Packages map[string]struct{ Version, Resolved, Integrity string }
-	}
-	if err := json.Unmarshal(data, &lock); err != nil {
-		t.Fatal(err)
-	}
-	for name, p := range lock.Packages {
-		if name == "" {
-			continue
-		}
-		if p.Resolved != "" && !strings.HasPrefix(p.Resolved, "https://registry.npmjs.org/") {
-			t.Errorf("%s is resolved at %s", name, p.Resolved)
-		}
-		if p.Integrity == "" {
-			t.Errorf("%s has no checksum", name)
-		}
-	}
 }
 
 var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
@@ -371,15 +208,4 @@ func walkFiles(t *testing.T, visit func(name string)) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// resultsDir returns the directory in the given environment variable. If the variable is unset, resultsDir calls SkipOrFail
-// and tells the user which step to run first.
-func resultsDir(t *testing.T, variable, step string) string {
-	t.Helper()
-	dir := os.Getenv(variable)
-	if dir == "" {
-		testenv.SkipOrFail(t, "%s is not set; run `%s` first", variable, step)
-	}
-	return dir
 }

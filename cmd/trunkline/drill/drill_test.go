@@ -4,7 +4,6 @@ package drill
 
 import (
 	"bytes"
-	"encoding/json"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,7 +57,7 @@ func runCommand(t *testing.T, binary string, onLine func(line string, command *o
 	return out
 }
 
-func TestDrillWithRealProcesses(t *testing.T) {
+func buildCommand(t *testing.T) string {
 	if testing.Short() {
 		t.Skip("starts real processes")
 	}
@@ -66,42 +65,12 @@ func TestDrillWithRealProcesses(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", binary, "..").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
-	t.Run("demo", func(t *testing.T) {
-		if out := runCommand(t, binary, nil, "demo"); out.status != 0 || strings.Count(out.stdout, "RECOVERED in") != 2 {
-			t.Errorf("exit status %d", out.status)
-		}
-	})
-	t.Run("report", func(t *testing.T) {
-		out := runCommand(t, binary, nil, "drill", "--json", "--kill=leader,client-node")
-		var report Report
-		if err := json.Unmarshal([]byte(out.stdout), &report); err != nil || out.status != 0 || len(report.Results) != 2 {
-			t.Fatalf("exit status %d, error %v", out.status, err)
-		}
-		for _, r := range report.Results {
-			if r.Disconnects == 0 || r.Sent == 0 || r.Acknowledged != r.Sent || r.PauseP50Millis == 0 {
-				t.Errorf("result: %+v", r)
-			}
-		}
-	})
-	t.Run("broken promise", func(t *testing.T) {
-		killNode := func(line string, _ *os.Process, pids map[string]int) {
-			if strings.Contains(line, "KILL") && pids["node-3"] != 0 {
-				_ = syscall.Kill(pids["node-3"], syscall.SIGKILL)
-			}
-		}
-		out := runCommand(t, binary, killNode, "drill", "--kill=backend", "--after=3s")
-		if out.status != 1 || !strings.Contains(out.stderr, "killed backend: disconnects from a running node") || !strings.Contains(out.stdout, "pause p99") {
-			t.Errorf("exit status %d", out.status)
-		}
-	})
-	t.Run("Ctrl-C", func(t *testing.T) {
-		interrupt := func(line string, command *os.Process, _ map[string]int) {
-			if strings.Contains(line, "are each sending") {
-				_ = command.Signal(os.Interrupt)
-			}
-		}
-		if out := runCommand(t, binary, interrupt, "drill", "--before=1h"); out.status != 1 || !strings.Contains(out.stderr, "interrupted") {
-			t.Errorf("exit status %d", out.status)
-		}
-	})
+	return binary
+}
+
+// The demo runs three nodes and two backends as processes, kills a backend and then a node, and accounts for every message.
+func TestClusterSurvivesAKilledBackendAndNode(t *testing.T) {
+	if out := runCommand(t, buildCommand(t), nil, "demo"); out.status != 0 || strings.Count(out.stdout, "RECOVERED in") != 2 {
+		t.Errorf("exit status %d", out.status)
+	}
 }

@@ -1,0 +1,39 @@
+# Runs the tests that take too long for every change. `make test-nightly` runs the same targets one after the other.
+name: Nightly
+on:
+  schedule: [{cron: "17 2 * * *"}]
+  workflow_dispatch:
+permissions: {contents: read}
+jobs:
+  test:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [simulation fuzz, mutants, terraform-test, soak-faults, soak-messages, soak]
+    runs-on: ubuntu-24.04
+    # Tests make network namespaces and mounts.
+    container: {image: "golang:1.26-bookworm", options: --privileged}
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v6
+        with: {fetch-depth: 0} # tests build earlier releases
+      - uses: actions/setup-node@v6
+        with: {node-version: 20}
+      - if: matrix.target == 'terraform-test'
+        uses: opentofu/setup-opentofu@v1
+        with: {tofu_version: 1.11.5, tofu_wrapper: false}
+      - if: matrix.target == 'terraform-test'
+        run: apt-get update -q && apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq
+      - run: .ci/run ${{ matrix.target }} SOAK=5
+  node:
+    strategy:
+      matrix:
+        node: [22, 24]
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-go@v6
+        with: {go-version: "1.26"}
+      - uses: actions/setup-node@v6
+        with: {node-version: "${{ matrix.node }}"}
+      - run: make js

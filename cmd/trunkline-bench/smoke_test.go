@@ -1,0 +1,65 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+// TestMain calls main if the first argument is a subcommand. This lets TestSmoke run the test binary as trunkline-bench.
+func TestMain(m *testing.M) {
+	if len(os.Args) > 1 && !strings.HasPrefix(os.Args[1], "-") {
+		main()
+		return
+	}
+	m.Run()
+}
+
+// TestSmoke runs each benchmark briefly against real nodes and checks that every row has a result.
+func TestSmoke(t *testing.T) {
+	if testing.Short() || runtime.GOOS != "linux" {
+		t.Skip("starts real processes and reads /proc")
+	}
+	binary := filepath.Join(t.TempDir(), "trunkline")
+	if out, err := exec.Command("go", "build", "-o", binary, "../trunkline").CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, out)
+	}
+	const brief = " --duration 20ms --warmup 0s"
+	for line, wantRows := range map[string]int{
+		"echo --nodes 2" + brief: 3,
+		"transports --transport wss,tls,quic-datagrams,webtransport,udp-datagrams" + brief: 8,
+		"fanout --window 2" + brief:   2,
+		"isolation --nodes 1" + brief: 3,
+		"idle --duration 0s":          2,
+		"create --against " + binary:  2,
+	} {
+		args := append(strings.Fields(line), "--binary", binary, "--conns=3", "--rounds=1", "--json")
+		t.Run(args[0], func(t *testing.T) {
+			t.Parallel()
+			var progress bytes.Buffer
+			cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+			cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
+			cmd.Stderr = &progress
+			out, err := cmd.Output()
+			if err != nil {
+				t.Fatalf("%v\n%s", err, &progress)
+			}
+			var rows []row
+			if err := json.Unmarshal(out, &rows); err != nil || len(rows) != wantRows {
+				t.Fatalf("got %d rows, want %d (error: %v)\n%s", len(rows), wantRows, err, out)
+			}
+			for _, r := range rows {
+				if s := r.Samples[0]; s.P50Micros == 0 && s.MemoryMiB == 0 {
+					t.Errorf("row %q has no result", r.Name)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,55 @@
+//go:build nightly
+
+package mutants
+
+import (
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
+	for _, m := range allMutants {
+		t.Run(m.rule, func(t *testing.T) {
+			t.Parallel()
+			if strings.HasSuffix(m.file, ".js") {
+				m.checkJS(t)
+			} else if out := m.goTest(t, "./"+m.pkg, "-timeout", "1m", "-run", m.run); !strings.Contains(out, "--- FAIL") {
+				t.Errorf("no test failed:\n%.2000s", out)
+			}
+		})
+	}
+}
+
+// The simulation uses every timing that the node would accept at its start. So without an inequality, it runs unsafe timings.
+func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
+	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|progress): .*`)
+	for _, rule := range simulated {
+		t.Run(rule, func(t *testing.T) {
+			t.Parallel()
+			i := slices.IndexFunc(allMutants, func(m mutant) bool { return m.rule == rule })
+			if i < 0 {
+				t.Fatal("no mutant has this rule; update the list")
+			}
+			out := allMutants[i].goTest(t, "./test/simulation", "-run", "TestSchedules", "-schedules", "100000")
+			if t.Log(violation.FindString(out)); !violation.MatchString(out) {
+				t.Errorf("no invariant was violated:\n%.2000s", out)
+			}
+		})
+	}
+}
+
+// goTest runs go test on the mutated module, and returns the output.
+func (m mutant) goTest(t *testing.T, args ...string) string {
+	root, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	test := exec.Command("go", append([]string{"test", "-overlay", m.writeOverlay(t, root)}, args...)...)
+	test.Dir = root
+	out, _ := test.CombinedOutput()
+	return string(out)
+}
