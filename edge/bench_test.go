@@ -26,6 +26,7 @@ func (t nullTunnel) Run(ctx context.Context, sink tunnel.Sink) error {
 
 type nullOut struct{ client.Out }
 
+func (*nullOut) Waiting()             {}
 func (*nullOut) Registered()          {}
 func (*nullOut) Deliver([]byte, bool) {}
 func (*nullOut) Flush()               {}

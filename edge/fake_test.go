@@ -246,6 +246,7 @@ func (o *fakeOut) RequestAck()                          { o.record("confirm") }
 func (o *fakeOut) Charge(n int)                         { o.charged.Add(int64(n)) }
 func (o *fakeOut) Repeat(next uint64)                   { o.record(fmt.Sprintf("repeat %d", next)) }
 func (o *fakeOut) RepeatPending() bool                  { return false }
+func (o *fakeOut) Waiting()                             {}
 func (o *fakeOut) Heartbeat() error                     { o.heartbeats.Add(1); return o.writeErr }
 func (o *fakeOut) Queued() int                          { return 0 }
 func (o *fakeOut) Flush() {

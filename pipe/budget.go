@@ -63,6 +63,12 @@ func (b *Budget) Unreserve(owner uint64, n int) {
 	b.add(owner, -int64(n))
 }
 
+// HalfUsed reports whether half of the Budget is in use. Optional buffers should stop growing then.
+func (b *Budget) HalfUsed() bool {
+	used, _ := b.Used()
+	return b != nil && used >= b.max/2
+}
+
 // Used returns the number of bytes in use and the number of connections that the Budget has closed.
 func (b *Budget) Used() (bytes int64, evictions uint64) {
 	if b == nil {

@@ -52,6 +52,22 @@ func (rd *Reader) Unread(p []byte) {
 	rd.buf = b[:cap(b)]
 }
 
+// Sibling returns an empty Reader on the same connection. Only one of the two may call Fill at a time.
+func (rd *Reader) Sibling() *Reader { return NewReader(rd.c, rd.size) }
+
+// Append adds a copy of p after the unread bytes, as if it had come from the connection.
+func (rd *Reader) Append(p []byte) {
+	rd.need = rd.w - rd.r + len(p)
+	for len(p) > 0 {
+		rd.makeSpace()
+		n := copy(rd.buf[rd.w:], p)
+		rd.w, p = rd.w+n, p[n:]
+	}
+}
+
+// Truncate drops all but the first n unread bytes. The buffer stays valid.
+func (rd *Reader) Truncate(n int) { rd.w = rd.r + n }
+
 // readBlocking reads once from a connection without a file descriptor.
 func (rd *Reader) readBlocking() error {
 	if c, ok := rd.c.(*Conn); ok && rd.buf == nil && c.peeked < 0 {

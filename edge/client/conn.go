@@ -30,6 +30,7 @@ type client struct {
 	pc            *pipe.Conn // the connection underneath rd, w and any TLS layer
 	rd            *pipe.Reader
 	w             *pipe.Writer
+	ahead         *readAhead // nil unless the reader is or was just blocked; owned by the reader
 	session       Session
 	transportName string // for example "websocket"
 	addr          netip.Addr
@@ -39,6 +40,7 @@ type client struct {
 	measured      measured
 	maxMessage    int32 // in bytes
 	chargedBytes  int32 // bytes charged to the memory budget; owned by the reader
+	handled       int32 // bytes of rd up to the end of the WebSocket message being handled; owned by the reader
 	wheelIndex    int32 // position in the server's timing wheel; -1 if not in the wheel
 
 	rateLimited   bool
@@ -173,6 +175,7 @@ func (c *client) mayResume() bool {
 // teardown closes the connection and releases its resources. If the server sent a close frame, teardown first waits for the
 // client to close its end.
 func (c *client) teardown() {
+	c.ahead.close()
 	c.recordDisconnect()
 	for c.closeCode.Load() != 0 {
 		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown

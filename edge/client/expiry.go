@@ -12,6 +12,7 @@ type tokenExpiry struct {
 	room         wire.RoomID
 	expires      atomic.Int64 // Unix milliseconds, 0 for never
 	warnedExpiry int64        // the expiry that the client was last warned about; owned by the sweep
+	readerWaited atomic.Bool  // the reader was blocked since the last sweep
 }
 
 func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
@@ -51,8 +52,11 @@ func (c *client) checkExpiry(now time.Time) {
 	}
 	expires := c.expiry.expires.Load()
 	left := expires - now.UnixMilli()
+	waited := c.expiry.readerWaited.Swap(false)
 	switch {
 	case expires == 0: // the token never expires
+	case left <= 0 && waited: // the client may have sent a new token that the reader has not reached
+		c.Close(wire.CodeTryLater, "The token expired while the client's messages were waiting")
 	case left <= 0:
 		c.Close(wire.CodeTokenExpired, "")
 	case left < time.Minute.Milliseconds() && c.expiry.warnedExpiry != expires:

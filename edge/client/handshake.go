@@ -209,7 +209,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c, need, ok := hs.c, 1, true
 	for ok && hs.request.Out == nil {
 		if _, err := c.rd.Fill(need); err != nil {
-			c.closeWithLabel(wire.CodePolicy, "Timed out waiting for the first message", "silent")
+			c.closeWithLabel(wire.CodeGoingAway, "Timed out waiting for the first message", "silent")
 			break
 		}
 		need, ok = c.handleBuffered()
@@ -240,6 +240,9 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetOwner(c.app.Hash())
 	session, refusal := s.deps.Router.Join(ctx, hs.request)
+	if c.ahead != nil {
+		c.ahead.stop()
+	}
 	if refusal != nil {
 		details := newCloseDetails(refusal.Code, refusal.Reason)
 		details.kicked = refusal.ByBackend

@@ -39,7 +39,6 @@ func TestBadFrames(t *testing.T) {
 		"2^64-1 bytes":             {long(1<<64 - 1), wire.CodeTooBig},
 		"one byte too many":        {long(1<<20 + 1), wire.CodeTooBig},
 		"fragments too large":      {append(appendMasked(nil, 0x02, make([]byte, 1<<19)), append(binary.BigEndian.AppendUint64([]byte{0x80, 0xff}, 1<<19+1), 1, 2, 3, 4)...), wire.CodeTooBig},
-		"1025 fragments":           {append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, nil), 1024)...), wire.CodeTooBig},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ws, s := w.joinD()
@@ -61,10 +60,10 @@ func TestGoodFrames(t *testing.T) {
 	if m := s.nextMessage(t); m != "€" {
 		t.Errorf("fragments came as %q", m)
 	}
-	_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, []byte("x")), 1022)...))
+	_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, []byte("x")), 70_000)...))
 	c.send(0x80, "y")
-	if m := s.nextMessage(t); m != strings.Repeat("x", 1022)+"y" {
-		t.Errorf("1024 fragments came as %d bytes", len(m))
+	if m := s.nextMessage(t); m != strings.Repeat("x", 70_000)+"y" {
+		t.Errorf("small fragments came as %d bytes", len(m))
 	}
 	for _, n := range []int{0, 1, 125, 126, 127, 65_535, 65_536, 1 << 20} {
 		want := strings.Repeat("z", n)
@@ -169,7 +168,7 @@ func TestSlowHandshakesEnd(t *testing.T) {
 				t.Errorf("%s: got %q, %v", name, b, err)
 			}
 		}
-		w.dial("/connect/" + testApp.String()).expectClose(wire.CodePolicy) // the client sends nothing, so the handshake times out
+		w.dial("/connect/" + testApp.String()).expectClose(wire.CodeGoingAway) // the client sends nothing, so the handshake times out
 	})
 }
 

@@ -41,12 +41,16 @@ func (c *client) handleBuffered() (need int, ok bool) {
 	}
 	used, need, ok := c.transport.read(c.rd.Buffered())
 	c.rd.Discard(used)
+	c.handled = 0
 	c.chargePartial()
 	c.flushAfterRead()
 	if c.rateLimited && used > 0 {
 		if wait := c.throttle.charge(&c.srv.cfg, c.srv.deps.Clock.Now(), used); wait > 0 {
 			c.pauseReading(wait)
 		}
+	}
+	if c.ahead != nil {
+		c.ahead.resume(need)
 	}
 	return need, ok && c.closeCode.Load() == 0
 }
@@ -76,7 +80,12 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		}
 		used += n
 		switch in.op {
-		case opIncomplete, ws.OpPong:
+		case opIncomplete:
+			if n == shortHeadSize { // the size limit does not bound empty fragments
+				s.c.throttle.frames++
+			}
+		case ws.OpPong:
+			s.c.throttle.frames++
 		case ws.OpPing:
 			s.c.throttle.frames++
 			s.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, in.payload) })
@@ -85,6 +94,7 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 			s.handleClose(in.payload)
 			return used, 0, false
 		default:
+			s.c.handled = int32(used)
 			if !handle(in.op == ws.OpText, in.payload) {
 				return used, 0, false
 			}
@@ -124,7 +134,7 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 		}
 		size = int(long)
 	}
-	if !op.IsControl() && (len(f.part)+size > limit || f.fragments == maxFragments) {
+	if !op.IsControl() && len(f.part)+size > limit {
 		return in, 0, 0, wire.CodeTooBig
 	}
 	n = headSize + size
@@ -141,9 +151,9 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 func (f *wsDecoder) opAllowed(op ws.OpCode, fin bool, size int) bool {
 	switch op {
 	case ws.OpText, ws.OpBinary:
-		return f.fragments == 0
+		return !f.fragmented
 	case ws.OpContinuation:
-		return f.fragments > 0
+		return f.fragmented
 	case ws.OpPing, ws.OpPong, ws.OpClose:
 		return fin && size <= maxControl
 	}
@@ -157,16 +167,16 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 	case op.IsControl():
 		return wsMessage{op, payload}, 0
 	case !fin || op == ws.OpContinuation:
-		if f.fragments == 0 {
+		if !f.fragmented {
 			f.op = op
 			f.part = pipe.TakeBuffer(len(payload))
 		}
-		f.fragments++
+		f.fragmented = !fin
 		f.part = append(pipe.Grow(f.part, len(payload)), payload...)
 		if !fin {
 			return wsMessage{op: opIncomplete}, 0
 		}
-		f.fragments, op, payload = 0, f.op, f.part
+		op, payload = f.op, f.part
 	}
 	if op == ws.OpText && !utf8.Valid(payload) {
 		return wsMessage{}, wire.CodeBadData
@@ -176,7 +186,7 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 
 // releaseIfDone recycles the reassembly buffer, unless a fragmented message is still in progress.
 func (f *wsDecoder) releaseIfDone() {
-	if f.fragments == 0 && f.part != nil {
+	if !f.fragmented && f.part != nil {
 		f.release()
 	}
 }
@@ -416,11 +426,14 @@ func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 	return true
 }
 
-// pauseReading blocks the reader for the given time, so that TCP flow control slows the client down. It sends heartbeats in
-// the meantime, because a native client would otherwise time out.
+// pauseReading blocks the reader for the given time, so that TCP flow control slows the client down. The client gets
+// heartbeats and pongs in the meantime, because it would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.throttled.Add(1)
 	for ; wait > 0 && c.closeCode.Load() == 0; wait -= time.Second {
+		if c.hs == nil { // reading ahead would clear the deadline of the handshake
+			c.Waiting()
+		}
 		c.srv.sleep(context.Background(), min(wait, time.Second))
 		_ = c.Heartbeat()
 	}

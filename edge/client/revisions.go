@@ -32,7 +32,6 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	case r == routeRoom && !echo:
 		var ok bool
 		if claims, ok = hs.verifyURLToken(h.query); !ok {
-			hs.recordRejection(wire.CodeBadToken, "The URL has no valid token")
 			return
 		}
 		app = claims.App
@@ -77,17 +76,25 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 func (hs *handshake) verifyURLToken(query []byte) (claims Claims, ok bool) {
 	token, ok := tokenFromQuery(query)
 	if !ok || !hs.srv.cfg.URLTokens {
-		hs.countFailure("bad_token")
-		hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", "The URL has no token, or URL tokens are disabled.")
+		hs.rejectURLToken("The URL has no token, or URL tokens are disabled.")
 		return claims, false
 	}
 	claims, err := hs.srv.verifyToken([]byte(token))
-	if err != nil {
-		hs.countFailure("bad_token")
-		hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", "The token is invalid or expired. Log in again.")
-		return claims, false
+	switch {
+	case errors.Is(err, ErrKeysOutdated):
+		hs.countFailure(wire.CodeTryLater.String())
+		hs.rejectHTTP(http.StatusServiceUnavailable, "not_ready", "The node cannot verify the token yet. Try again.")
+		hs.recordRejection(wire.CodeTryLater, "The node may lack the token's signing key")
+	case err != nil:
+		hs.rejectURLToken("The token is invalid or expired. Log in again.")
 	}
-	return claims, true
+	return claims, err == nil
+}
+
+func (hs *handshake) rejectURLToken(message string) {
+	hs.countFailure("bad_token")
+	hs.rejectHTTP(http.StatusUnauthorized, "invalid_token", message)
+	hs.recordRejection(wire.CodeBadToken, "The URL has no valid token")
 }
 
 // echo sends a message back to a client that is measuring latency. Such a client never joins, so the handshake timeout
@@ -159,6 +166,7 @@ func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Claims,
 		return false
 	}
 	hs.releaseHalfOpenSlot()
+	hs.c.Waiting()
 	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: claims.App, User: claims.User, Data: data, Addr: hs.addr})
 	if refusal != nil {
 		hs.c.Close(refusal.Code, refusal.Reason)

@@ -11,16 +11,15 @@ import (
 )
 
 const (
-	maxFragments = 1024 // frames per WebSocket message
-	maxControl   = 125  // payload bytes per control frame
-	maxWSHeader  = 10   // header bytes of an outgoing frame
+	maxControl  = 125 // payload bytes per control frame
+	maxWSHeader = 10  // header bytes of an outgoing frame
 )
 
 // wsDecoder validates incoming WebSocket frames and reassembles messages. The zero value is ready to use.
 type wsDecoder struct {
-	op        ws.OpCode // opcode of the message being reassembled
-	fragments uint16    // fragments received so far; 0 between messages
-	part      []byte    // pooled reassembly buffer
+	op         ws.OpCode // opcode of the message being reassembled
+	fragmented bool      // the last data frame did not complete its message
+	part       []byte    // pooled reassembly buffer
 }
 
 // wsMessage is a complete message or a control frame. Its payload is valid until wsDecoder.next is called again.
@@ -34,7 +33,7 @@ const opIncomplete = ws.OpContinuation
 
 func (f *wsDecoder) release() {
 	pipe.ReturnBuffer(f.part)
-	f.part, f.fragments = nil, 0
+	f.part, f.fragmented = nil, false
 }
 
 // closeReplyCode returns the code to send in reply to a close frame, normally the client's own code. It returns CodeNormal

@@ -186,6 +186,7 @@ func (s *Session) waitToRetry(a *Attempt) (retry bool) {
 	heartbeat := time.NewTicker(heartbeatInterval)
 	defer heartbeat.Stop()
 	for {
+		s.out.Waiting()
 		select {
 		case <-heartbeat.C:
 			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets the message

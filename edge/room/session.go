@@ -130,6 +130,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 	if refusal != nil {
 		return refusal
 	}
+	s.out.Waiting()
 	select {
 	case <-wake:
 	case <-time.After(r.env.Config.BackendWait):

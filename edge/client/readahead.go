@@ -1,0 +1,188 @@
+package client
+
+import (
+	"encoding/binary"
+	"time"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+)
+
+const (
+	// readAheadDelay is how long the reader must be blocked before a second goroutine reads the socket.
+	readAheadDelay = 10 * time.Millisecond
+	// A readAhead stops reading once it holds the larger of minReadAhead and the client's message limit, plus readAheadMargin.
+	minReadAhead    = 1 << 20
+	readAheadMargin = 64 << 10
+	// pongInterval is the time between unsolicited pongs.
+	pongInterval = time.Second
+)
+
+// readAhead answers the pings of a WebSocket client whose reader is blocked by a hold, by backpressure or by a rate limit.
+//
+// A goroutine reads the client's frames into a bounded queue and answers the pings among them. It turns each answered ping
+// into a pong, which the reader later ignores. Pings behind a full queue are out of reach, so the client then gets unsolicited
+// pongs, which RFC 6455 §5.5.3 allows as a heartbeat.
+//
+// The reader stops that goroutine before it touches the queue or the socket, so no lock is needed.
+type readAhead struct {
+	c        *client
+	queue    *pipe.Reader // the input that follows the bytes in c.rd
+	scanned  int          // length of the whole frames at the start of the queue, whose pings are answered
+	lastPong time.Time
+
+	timer         *time.Timer   // starts the goroutine; nil while the readAhead is stopped
+	stopping, end chan struct{} // closed by the reader and by the goroutine
+}
+
+func (c *client) Waiting() {
+	if c.expiry != nil {
+		c.expiry.readerWaited.Store(true)
+	}
+	if !c.isWebSocket() {
+		return
+	}
+	if c.ahead == nil {
+		c.ahead = newReadAhead(c)
+	}
+	if a := c.ahead; a.timer == nil {
+		a.stopping, a.end = make(chan struct{}), make(chan struct{})
+		a.timer = time.AfterFunc(readAheadDelay, a.run)
+	}
+}
+
+func (c *client) isWebSocket() bool {
+	switch t := c.transport.(type) {
+	case *native:
+		return t.ws != nil
+	case *legacyTCP:
+		return false
+	}
+	return true
+}
+
+// newReadAhead answers the pings that the reader has already buffered. It moves an incomplete last frame to the queue, so
+// that the queue starts with a frame.
+func newReadAhead(c *client) *readAhead {
+	a := &readAhead{c: c, queue: c.rd.Sibling(), lastPong: time.Now()}
+	buffered := c.rd.Buffered()
+	whole := int(c.handled) + a.answerPings(buffered[c.handled:])
+	a.queue.Append(buffered[whole:])
+	c.rd.Truncate(whole)
+	return a
+}
+
+// run reads and scans input until the reader calls stop.
+func (a *readAhead) run() {
+	defer close(a.end)
+	defer a.c.closeOnPanic()
+	for !a.isFull() {
+		b, err := a.queue.Fill(len(a.queue.Buffered()) + 1)
+		if err != nil {
+			return // the reader gets the end of the connection from its own read
+		}
+		a.scanned += a.answerPings(b[a.scanned:])
+	}
+	for !a.c.keepAliveOnly {
+		select {
+		case <-a.stopping:
+			return
+		case <-time.After(time.Until(a.lastPong.Add(pongInterval))):
+			if a.queuePong(nil); a.c.w.Flush() != nil {
+				return
+			}
+		}
+	}
+}
+
+// isFull reports whether to stop reading. The queue must not cause evictions, so it stays small while memory is short.
+func (a *readAhead) isFull() bool {
+	size := len(a.queue.Buffered())
+	return size >= max(minReadAhead, int(a.c.maxMessage))+readAheadMargin ||
+		size >= sessionBufferSize && a.c.srv.deps.Memory.HalfUsed()
+}
+
+// answerPings answers the pings among the whole frames at the start of b, and returns the length of these frames. It leaves
+// all validation to the reader.
+func (a *readAhead) answerPings(b []byte) (whole int) {
+	answered := false
+	for {
+		frame := b[whole:]
+		headSize, size := frameSize(frame)
+		if len(frame) < headSize || size > uint64(len(frame)-headSize) {
+			break
+		}
+		if frame[0] == 0x80|byte(ws.OpPing) && frame[1]&0x80 != 0 && headSize == shortHeadSize {
+			payload := frame[headSize:][:size]
+			ws.Cipher(payload, [4]byte(frame[2:]), 0)
+			a.queuePong(payload)
+			frame[0], answered = 0x80|byte(ws.OpPong), true
+		}
+		whole += headSize + int(size)
+	}
+	if answered {
+		a.c.Flush()
+	}
+	return whole
+}
+
+// shortHeadSize is the header size of a masked frame with at most 125 bytes of payload.
+const shortHeadSize = 6
+
+// frameSize returns the header and payload sizes of the masked frame that starts b. The payload size is valid only if b holds
+// the whole header.
+func frameSize(b []byte) (headSize int, size uint64) {
+	switch {
+	case len(b) < shortHeadSize:
+		return shortHeadSize, 0
+	case b[1]&0x7f < 126:
+		return shortHeadSize, uint64(b[1] & 0x7f)
+	case b[1]&0x7f == 126:
+		return shortHeadSize + 2, uint64(binary.BigEndian.Uint16(b[2:]))
+	case len(b) < shortHeadSize+8:
+		return shortHeadSize + 8, 0
+	}
+	return shortHeadSize + 8, binary.BigEndian.Uint64(b[2:])
+}
+
+func (a *readAhead) queuePong(payload []byte) {
+	a.lastPong = time.Now()
+	a.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, payload) })
+}
+
+// stop ends the goroutine and waits for it. If the goroutine has run, stop also clears the read deadline.
+func (a *readAhead) stop() {
+	if a.timer != nil && !a.timer.Stop() {
+		close(a.stopping)
+		_ = a.c.pc.SetReadDeadline(time.Unix(1, 0))
+		<-a.end
+		_ = a.c.pc.SetReadDeadline(time.Time{})
+	}
+	a.timer = nil
+}
+
+// resume passes queued input to the reader, which needs need bytes to continue. It passes about one read's worth at a time,
+// so that the rate limits keep their effect. Once no scanned frame is left, the reader returns to the socket.
+func (a *readAhead) resume(need int) {
+	a.stop()
+	rd, queued := a.c.rd, a.queue.Buffered()
+	if a.scanned == 0 {
+		rd.Append(queued)
+		a.close()
+		return
+	}
+	n := min(a.scanned, max(need-len(rd.Buffered()), sessionBufferSize))
+	rd.Append(queued[:n])
+	a.queue.Discard(n)
+	a.scanned -= n
+}
+
+// close discards the queue and detaches a from its client. It does nothing if a is nil.
+func (a *readAhead) close() {
+	if a != nil {
+		a.stop()
+		a.queue.Close()
+		a.c.ahead = nil
+	}
+}

@@ -1,0 +1,208 @@
+package client
+
+import (
+	"bytes"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// withHold blocks each message until it can receive from release, as a room without a backend does.
+func withHold(release <-chan struct{}) option {
+	return func(_ *Config, _ *Deps, r *fakeRouter) {
+		r.onDown = func(s *fakeSession, payload []byte) error {
+			s.out.Waiting()
+			<-release
+			s.got <- string(payload)
+			return nil
+		}
+	}
+}
+
+func (c *wsConn) ping(payload string) {
+	c.t.Helper()
+	c.send(0x89, payload)
+	c.expect(0x8a, payload)
+}
+
+func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
+	cert, roots := testCertificate(t)
+	for name, wrap := range map[string]func(net.Conn) net.Conn{
+		"plain": func(c net.Conn) net.Conn { return c },
+		"TLS": func(c net.Conn) net.Conn {
+			return tls.Client(c, &tls.Config{RootCAs: roots, ServerName: "example.com"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			release := make(chan struct{})
+			w := newFixture(t, withHold(release), withTLS(cert))
+			c, _ := w.requestUpgrade(wrap(w.dialRaw(w.http)), "/agent/abc?token="+goodToken)
+			s := w.awaitSession()
+
+			// One write has the waiting message, a whole ping and half a ping.
+			split := appendMasked(nil, 0x89, []byte("split"))
+			_, _ = c.Write(append(appendMasked(appendMasked(nil, 0x81, []byte("first")), 0x89, []byte("whole")), split[:4]...))
+			c.expect(0x8a, "whole")
+			_, _ = c.Write(split[4:])
+			c.expect(0x8a, "split")
+			large := strings.Repeat("x", 1<<20)
+			c.send(0x81, large)
+			c.ping("behind a large message")
+			c.send(0x01, "frag")
+			c.ping("between fragments")
+			c.send(0x80, "ments")
+
+			for _, want := range []string{"first", large, "fragments"} {
+				c.ping("still waiting")
+				release <- struct{}{}
+				if got := s.nextMessage(t); got != want {
+					t.Fatalf("got %.20q, want %.20q", got, want)
+				}
+			}
+			c.ping("no ping was answered twice")
+		})
+	}
+}
+
+// The frames are cut at every offset, and the reader blocks again at every message.
+func TestReadingAheadKeepsMessagesAndPongsInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+			r.onDown = func(s *fakeSession, payload []byte) error {
+				s.out.Waiting()
+				time.Sleep(time.Duration(len(payload)%4) * readAheadDelay / 2)
+				s.got <- string(payload)
+				return nil
+			}
+		})
+		c, s := w.joinD()
+		const count = 300
+		message := func(i int) string { return strconv.Itoa(i) + strings.Repeat("m", i*i*i%(i%10*8000+200)) }
+		var input []byte
+		for i := range count {
+			input = appendMasked(appendMasked(input, 0x82, []byte(message(i))), 0x89, []byte(strconv.Itoa(i)))
+		}
+		go func() {
+			for i := 0; len(input) > 0; i++ {
+				n, _ := c.Write(input[:min(len(input), 1+i*i%9000)])
+				input = input[max(n, 1):]
+				time.Sleep(time.Duration(i%3) * time.Millisecond)
+			}
+		}()
+		for i := 0; i < count; {
+			if first, payload := c.readFrame(); first != 0x8a || payload != strconv.Itoa(i) {
+				t.Fatalf("got frame %#x %q, want pong %d", first, payload, i)
+			}
+			i++
+		}
+		for i := range count {
+			if got := s.nextMessage(t); got != message(i) {
+				t.Fatalf("message %d is %.20q with %d bytes", i, got, len(got))
+			}
+		}
+	})
+}
+
+func TestReadingAheadIsBounded(t *testing.T) {
+	for name, c := range map[string]struct {
+		budget *pipe.Budget
+		limit  int64
+	}{"by the message limit": {nil, 3 << 20}, "by the memory budget": {pipe.NewBudget(512 << 10), 512 << 10}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				release := make(chan struct{})
+				w := newMemoryFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = c.budget })
+				ws, s := w.joinD("Origin: x\r\n")
+				const count = 800
+				var sent atomic.Int64
+				go func() {
+					for i := range count {
+						n, _ := ws.Write(appendMasked(nil, 0x82, fmt.Appendf(nil, "%10000d", i)))
+						sent.Add(int64(n))
+					}
+				}()
+				ws.expect(0x8a, "") // pings are out of reach, so the pongs are unsolicited
+				ws.expect(0x8a, "")
+				if n := sent.Load(); n > c.limit {
+					t.Errorf("the server has read %d bytes", n)
+				}
+				close(release)
+				for i := range count {
+					if got := strings.TrimSpace(s.nextMessage(t)); got != strconv.Itoa(i) {
+						t.Fatalf("message %d is %q", i, got)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestPingsAreAnsweredAtARateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 })
+		c, s := w.joinD()
+		_, _ = c.Write(bytes.Repeat(appendMasked(nil, 0x82, []byte("early")), 60))
+		c.send(0x82, "late")
+		c.ping("paused")
+		if n := len(s.got); n != 60 {
+			t.Errorf("the pong came after %d messages, want it during the pause after 60", n)
+		}
+		for s.nextMessage(t) != "late" {
+		}
+	})
+}
+
+func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
+	admit := make(chan struct{})
+	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+		r.onJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
+	})
+	c := w.dial("/agent/abc?token=" + goodToken)
+	c.send(0x81, "early")
+	c.ping("no backend yet")
+	close(admit)
+	if got := w.awaitSession().nextMessage(t); got != "early" {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestEmptyFragmentsAreRateLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 100 })
+		c, s := w.joinD()
+		_, _ = c.Write(append(appendMasked(nil, 0x02, nil), bytes.Repeat(appendMasked(nil, 0x00, nil), 300)...))
+		c.send(0x80, "end")
+		if got := s.nextMessage(t); got != "end" || w.metric("client_paced_total") == 0 {
+			t.Errorf("got %q after %v pauses", got, w.metric("client_paced_total"))
+		}
+	})
+}
+
+// The client's new token may be queued behind the waiting message, so the client must be allowed to reconnect.
+func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := make(chan struct{})
+		defer close(release)
+		w := newMemoryFixture(t, withHold(release), func(_ *Config, d *Deps, _ *fakeRouter) {
+			d.Auth = fakeAuth{expires: time.Now().Add(time.Millisecond)}
+		})
+		c := w.dialRaw(w.tcp)
+		hello := connectFrame(0, wire.ConnectBody{Room: []byte("a"), Token: []byte(goodToken)})
+		_, _ = c.Write(wire.AppendFrame(hello, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("waits")}))
+		n := &nativeClient{t: t, r: c}
+		n.readHello()
+		n.readFrame()
+		if f := n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeTryLater {
+			t.Errorf("got %v %d", f.Type, f.Code)
+		}
+	})
+}
