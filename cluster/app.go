@@ -42,7 +42,9 @@ func (p *Proposer) SetApp(ctx context.Context, app wire.AppID, change func(*plac
 // placement.ErrFull if the app already has [placement.MaxSecrets] secrets.
 func (p *Proposer) AddSecret(ctx context.Context, app wire.AppID, secret placement.Secret) error {
 	return p.changeApp(ctx, app, func(a *placement.App) error {
-		if a.HasSecret(secret.Hash) {
+		if i := slices.IndexFunc(a.Secrets, func(s placement.Secret) bool { return s.Hash == secret.Hash }); i >= 0 {
+			a.Secrets = slices.Clone(a.Secrets)
+			a.Secrets[i] = secret // the table may lack the secret's public key
 			return nil
 		}
 		if len(a.Secrets) >= placement.MaxSecrets {
@@ -51,6 +53,15 @@ func (p *Proposer) AddSecret(ctx context.Context, app wire.AppID, secret placeme
 		a.Secrets = append(slices.Clone(a.Secrets), secret)
 		return nil
 	})
+}
+
+// fillKey stores the public key of an app's secret, if the table has only the secret's hash.
+func (p *Proposer) fillKey(ctx context.Context, app wire.AppID, secret placement.Secret) error {
+	if a, _ := p.table.App(app); !a.LacksKey(secret.Hash) || p.table.Level() < placement.FillKeyLevel {
+		return nil
+	}
+	_, err := p.commit(ctx, &placement.FillKey{App: app, Secret: secret}) // after any outcome, no key is missing
+	return wrapf(err, "store the public key of the app's secret")
 }
 
 // RemoveSecret removes the secret with the given SHA-256 hash from a listed app. The last secret cannot be removed.

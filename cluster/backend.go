@@ -43,6 +43,9 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 		ctx, cancel = context.WithTimeout(ctx, registerTimeout)
 		defer cancel()
 	}
+	if err := p.fillKey(ctx, r.App, r.Secret); err != nil {
+		return placement.Result{}, err
+	}
 	cmd := placement.Register{
 		App: r.App, Key: r.Key, BackendName: r.BackendName, Native: r.Native, Incarnation: r.Incarnation, Region: r.Region,
 		Capacity: r.Capacity, Login: r.Login, Node: p.node.LeaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,

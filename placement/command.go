@@ -48,6 +48,7 @@ const (
 	KindTransfer          Kind = 40
 	KindSetFollowingApp   Kind = 50
 	KindSetEndingApp      Kind = 51
+	KindFillKey           Kind = 52
 
 	KindRegisterAttempt Kind = 31
 	KindReleaseAttached Kind = 47

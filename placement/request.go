@@ -66,6 +66,7 @@ type PlaceRequest struct {
 type RegisterRequest struct {
 	App         wire.AppID
 	Key         [32]byte // public token key, stored only if the registration creates the app
+	Secret      Secret   // the secret that the backend has presented
 	BackendName string   // 1 to MaxBackendName bytes
 	Native      bool
 	Incarnation [16]byte // random for a native backend, zero for a legacy backend

@@ -65,10 +65,10 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 		return nil, snapshotError("read header: %v", err)
 	case string(magic[:7]) != snapshotMagic:
 		return nil, snapshotError("not a table snapshot")
-	case magic[7] < oldestVersion:
-		return nil, snapshotError("unsupported version %d (oldest supported version is %d)", magic[7], oldestVersion)
+	case magic[7] < oldestVersion && magic[7] != format1:
+		return nil, snapshotError("unsupported version %d, which no release has written", magic[7])
 	}
-	s.version, s.c.level = magic[7], max(1, uint16(magic[7]-oldestVersion))
+	s.version, s.c.level = magic[7], max(1, uint16(max(magic[7], oldestVersion)-oldestVersion))
 	if err := CheckLevel(s.c.level, known); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
@@ -77,6 +77,9 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 		tag, payload, err := s.nextSection()
 		if err != nil {
 			return nil, err
+		}
+		if s.version == format1 {
+			tag, payload = upgradeFormat1Section(tag, payload)
 		}
 		in := reader{b: payload}
 		if err := s.readSection(tag, &in); err != nil {
@@ -89,6 +92,9 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 	}
 	if n, _ := io.ReadFull(r, magic[:1]); n > 0 {
 		return nil, snapshotError("trailing bytes after the last section")
+	}
+	if s.version == format1 {
+		s.c.level = known // no older node can share this table, and its secrets need FillKey
 	}
 	return s.c, nil
 }

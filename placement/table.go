@@ -45,10 +45,14 @@ func NewWithMaxLevel(known uint16) *Table {
 // Apply applies the commands of one entry in order and appends their results to dst. Indexes must increase, but may have
 // gaps. After ErrEntry or ErrIndex the table is unchanged, and the caller must stop applying the log.
 func (t *Table) Apply(index uint64, entry []byte, dst []Result) ([]Result, error) {
+	return t.decodeAndApply(index, entry, dst, DecodeEntry)
+}
+
+func (t *Table) decodeAndApply(index uint64, entry []byte, dst []Result, decode func([]byte) ([]Command, error)) ([]Result, error) {
 	if last := t.Index(); index <= last || index > maxIndex {
 		return dst, fmt.Errorf("apply entry %d after %d: %w", index, last, ErrIndex)
 	}
-	commands, err := DecodeEntry(entry)
+	commands, err := decode(entry)
 	if err == nil {
 		err = t.checkLevels(commands)
 	}
@@ -267,6 +271,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindSetApp:            func() Command { return new(SetApp) },
 	KindSetFollowingApp:   func() Command { return new(SetFollowingApp) },
 	KindSetEndingApp:      func() Command { return new(SetEndingApp) },
+	KindFillKey:           func() Command { return new(FillKey) },
 	KindDeleteApp:         func() Command { return new(DeleteApp) },
 	KindForm:              func() Command { return new(Form) },
 	KindOpenLease:         func() Command { return new(OpenLease) },
@@ -311,13 +316,17 @@ func AppendCommand(dst []byte, c Command) []byte {
 
 // DecodeEntry returns the commands of an entry. The commands do not alias entry. All errors wrap ErrEntry.
 func DecodeEntry(entry []byte) ([]Command, error) {
+	return decodeEntry(entry, entryVersion, newCommand)
+}
+
+func decodeEntry(entry []byte, version byte, newCommand func(Kind) Command) ([]Command, error) {
 	switch {
 	case len(entry) > MaxEntry:
 		return nil, fmt.Errorf("%w: entry has %d bytes, limit is %d", ErrEntry, len(entry), MaxEntry)
 	case len(entry) == 0:
 		return nil, fmt.Errorf("%w: entry is empty", ErrEntry)
-	case entry[0] != entryVersion:
-		return nil, fmt.Errorf("%w: unsupported version %d, want %d; run the Trunkline version that wrote the data directory", ErrEntry, entry[0], entryVersion)
+	case entry[0] != version:
+		return nil, fmt.Errorf("%w: unsupported version %d, want %d; run the Trunkline version that wrote the data directory", ErrEntry, entry[0], version)
 	}
 	var commands []Command
 	for b := entry[1:]; len(b) > 0; {

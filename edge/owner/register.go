@@ -131,8 +131,8 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 	for _, h := range reg.Holds {
 		q.Holds = append(q.Holds, wire.Held(h))
 	}
-	if s := placement.SecretOf(string(reg.Secret)); s.Hash == app {
-		q.Key = s.Key
+	if q.Secret = placement.SecretOf(string(reg.Secret)); q.Secret.Hash == app {
+		q.Key = q.Secret.Key
 	}
 	for range registerAttempts {
 		previous, known := o.lookupProcess(p)
