@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/osfile"
@@ -32,8 +33,9 @@ const (
 
 // dataDir is a locked data directory. The zero value stands for a node that keeps everything in memory.
 type dataDir struct {
-	root string
-	lock *os.File
+	root   string
+	lock   *os.File
+	format string // content of the format file when the directory was opened
 }
 
 // path returns a path inside the directory, or "" if the node has no data directory.
@@ -80,7 +82,10 @@ func (d *dataDir) close() {
 func (d *dataDir) checkFormat() error {
 	path := d.path(raftDir, formatFile)
 	switch text, err := os.ReadFile(path); {
-	case err == nil && string(text) != formatText:
+	case err == nil && slices.Contains([]string{formatText, format1Text, migratingText}, string(text)):
+		d.format = string(text)
+		return nil
+	case err == nil:
 		return fmt.Errorf("%s has the unsupported format %.80q; use an empty data directory, or the Trunkline version that wrote it",
 			d.root, bytes.TrimSpace(text))
 	case !errors.Is(err, fs.ErrNotExist):
@@ -116,7 +121,9 @@ func (d *dataDir) readState() (*nodeState, error) {
 		return s, d.checkEmpty(path)
 	}
 	if err == nil {
-		err = json.Unmarshal(text, s)
+		if err = json.Unmarshal(text, s); err != nil {
+			err = d.explainFormat1State(text, err)
+		}
 	}
 	return s, wrapf(err, "read node state from %s", path)
 }

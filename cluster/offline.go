@@ -62,6 +62,15 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
 	defer o.dir.close()
+	if o.old != nil {
+		report, err := o.old.report()
+		if err == nil && cfg.Apply {
+			err = o.old.run()
+		}
+		if err != nil || !cfg.Apply {
+			return report, wrapf(err, "recover cluster")
+		}
+	}
 	if err := o.restoreAside(); err != nil {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
@@ -101,6 +110,11 @@ func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err e
 		return report, err
 	}
 	defer o.dir.close()
+	if o.old != nil {
+		if err := o.old.run(); err != nil {
+			return report, err
+		}
+	}
 	unreadable := func(err error) bool {
 		return errors.Is(err, consensus.ErrCorrupt) || errors.Is(err, errNoTable) || errors.Is(err, placement.ErrLevel)
 	}
@@ -136,6 +150,7 @@ func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err e
 type offlineNode struct {
 	dir   dataDir
 	state *nodeState
+	old   *migration // set if the directory has format 1
 	log   *slog.Logger
 	now   func() time.Time
 }
@@ -150,6 +165,11 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineN
 	}
 	err := o.dir.open()
 	if err == nil {
+		o.old, err = o.dir.readFormat1(o.log)
+	}
+	if o.old != nil {
+		o.state = o.old.state()
+	} else if err == nil {
 		o.state, err = o.dir.readState()
 	}
 	if err != nil {
