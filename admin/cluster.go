@@ -67,6 +67,8 @@ type NodeStatus struct {
 	Sessions      int    `json:"sessions"`
 	Tunnels       int    `json:"tunnels"`
 	Links         []Link `json:"links"`
+
+	SyncMillis float64 `json:"longestSyncMillis"` // longest sync of the log since the node started; 0 for a node before 0.3.0
 }
 
 // Link is the state of a node's connection to a peer. A node opens a link only when there is traffic for the peer.

@@ -89,13 +89,13 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 		NodeID: st.Node, Error: st.Error, LeaseID: uint64(st.Lease), Region: st.Region, Version: st.Version, Role: st.Role, Leader: st.Leader, Term: st.Term,
 		LastIndex: st.LastIndex, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, ContactMillis: st.LastContact,
 		LeaseHeld: st.LeaseLeft > 0, LeaseMillis: max(0, st.LeaseLeft), Level: st.Level,
-		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links),
+		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links), SyncMillis: extra.SyncMillis,
 	}
 }
 
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
-	extra := admin.NodeStatus{Draining: n.isDraining()}
+	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster)}
 	if n.joined.Load() {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}

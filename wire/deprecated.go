@@ -2,7 +2,7 @@ package wire
 
 import "errors"
 
-// This file holds the names of release 06d001e9, and recognizes the handshakes of programs that were built with it.
+// This file holds the names of the releases before 0.2.0, and recognizes the handshakes of programs built with 06d001e9.
 
 // StateID identifies a room.
 //
@@ -42,6 +42,11 @@ const (
 	// Deprecated: Use [MaxBackendName].
 	MaxStoreID = MaxBackendName
 )
+
+// Answer returns the response to a peer's Hello.
+//
+// Deprecated: Use [Hello.Negotiate].
+func (h Hello) Answer(theirs Hello) (Hello, error) { return h.Negotiate(theirs) }
 
 // ErrOldSDK means that a Register or Connect frame has the layout of release 06d001e9, which has the same protocol version.
 // The text is the close reason, so it must fit in MaxReason bytes.

@@ -119,19 +119,11 @@ func TestCommandErrorsSuggestFix(t *testing.T) {
 	}
 }
 
-func TestRenamedCommandsNameTheirSuccessors(t *testing.T) {
+func TestWhyNamesItsCommand(t *testing.T) {
 	t.Parallel()
-	for args, wantErr := range map[string]string{
-		"states":           "'trunkline states' is now 'trunkline rooms'",
-		"states --app dev": "'trunkline states' is now 'trunkline rooms'",
-		"help states":      "'trunkline states' is now 'trunkline rooms'",
-		"why lobby":        "did you mean 'trunkline rooms why'?",
-		"instances --json": "'trunkline instances' is now 'trunkline backends'",
-	} {
-		term := newTestCLI("")
-		if status := runCLI(t, term, strings.Fields(args)...); status != exitUsage || !strings.Contains(term.err.String(), wantErr) || term.out.String() != "" {
-			t.Errorf("%s: status %d, %s%s", args, status, term.out.String(), term.err.String())
-		}
+	term := newTestCLI("")
+	if status := runCLI(t, term, "why", "lobby"); status != exitUsage || !strings.Contains(term.err.String(), "did you mean 'trunkline rooms why'?") {
+		t.Errorf("status %d, %s%s", status, term.out.String(), term.err.String())
 	}
 }
 

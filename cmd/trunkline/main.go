@@ -87,14 +87,12 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	}()
 	parser, sources := newParser(new(commands), w)
 	command := expandAliases(args)
-	if successor := renamedCommands[command[0]]; successor != "" {
-		return reportError(w, usageErrorf("'trunkline %s' is now 'trunkline %s'", command[0], successor))
-	}
 	if command[0] == "why" { // the parser would suggest "key"
 		return reportError(w, usageErrorf("unknown command 'why'; did you mean 'trunkline rooms why'?"))
 	}
 	kctx, err := parser.Parse(command)
 	sources.warnUnknownVariables(w.stderr)
+	sources.warnDeprecatedNames(w, command)
 	if err != nil {
 		return reportError(w, usageError{sources.formatParseError(err)})
 	}
@@ -109,9 +107,6 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	}
 	return reportError(w, kctx.Run())
 }
-
-// renamedCommands maps former command names to their replacements.
-var renamedCommands = map[string]string{"states": "rooms", "instances": "backends"}
 
 // expandAliases translates "help", "-v", "--version" and an empty command line into arguments that the parser accepts.
 func expandAliases(args []string) []string {
@@ -156,6 +151,7 @@ func newParser(g *commands, w *cli) (*kong.Kong, *flagResolver) {
 		}
 	}
 	src.assignVariables(parser)
+	src.acceptDeprecatedNames(parser)
 	return parser, src
 }
 

@@ -30,7 +30,7 @@ func (l *outputFlags) print(w *cli, v any, rows func(table io.Writer)) error {
 	return t.Flush()
 }
 
-func printJSON(w io.Writer, v any) error { return writeJSON(w, v, "  ") }
+func printJSON(w io.Writer, v any) error { return writeJSON(w, withDeprecatedFields(v), "  ") }
 
 // terminalControls matches the control characters that package json leaves unescaped.
 var terminalControls = regexp.MustCompile(`[\x{7f}-\x{9f}\x{202a}-\x{202e}\x{2066}-\x{2069}]`)

@@ -132,6 +132,7 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	values := make(map[string]string, len(root.Content)/2)
 	for i := 0; i < len(root.Content); i += 2 {
 		key, node := root.Content[i], root.Content[i+1]
+		key.Value = currentKey(key.Value)
 		if !slices.Contains(known, key.Value) {
 			return nil, fmt.Errorf("line %d: unknown key %.64q; did you mean %q?", key.Line, key.Value, closestName(key.Value, known))
 		}

@@ -28,12 +28,17 @@ type client struct {
 	nodeKilled    bool // the drill has killed the client's node, so one disconnect is expected
 	backendKilled bool // the drill has killed the room's backend, so one move is expected
 	longestWait   time.Duration
+
+	room         string
+	connects     int
+	strayReplies int // replies to a message that the client has not sent
 }
 
 // countReply checks the order of replies. A room's next backend may repeat the replies to messages that were not committed.
 func (c *client) countReply(r reply, now time.Time) {
 	if r.Number > c.Sent || r.Epoch < c.latest.Epoch || r.Epoch == c.latest.Epoch && r.Number <= c.latest.Number {
 		c.RepliesOutOfOrder++
+		c.strayReplies += count(r.Number > c.Sent)
 		return
 	}
 	if c.latest.Epoch != 0 && r.Epoch != c.latest.Epoch {
@@ -113,14 +118,14 @@ func (cl *cluster) startClients(ctx context.Context) error {
 }
 
 func (cl *cluster) startClient(ctx context.Context, id int, cfg sdk.ClientConfig) error {
-	c, nodeByAddr := new(client), map[string]*node{}
+	c, nodeByAddr := &client{room: cfg.Room}, map[string]*node{}
 	cl.withLock(func() { cl.clients = append(cl.clients, c) })
 	for i := range nodeCount {
 		n := cl.nodes[(id+i)%nodeCount]
 		cfg.Addrs, nodeByAddr["ws://"+n.Client] = append(cfg.Addrs, "ws://"+n.Client), n
 	}
 	cfg.InOrder, cfg.Keep, cfg.Log = true, sendBuffer, slog.New(slog.DiscardHandler)
-	cfg.OnConnected = func(to sdk.Connected) { cl.withLock(func() { c.node = nodeByAddr[to.Addr] }) }
+	cfg.OnConnected = func(to sdk.Connected) { cl.withLock(func() { c.node, c.connects = nodeByAddr[to.Addr], c.connects+1 }) }
 	cfg.OnDisconnected = func(error) { cl.withLock(c.countDisconnect) }
 	cfg.OnGap = func(g sdk.Gap) { cl.withLock(func() { c.Gaps, c.dropped = c.Gaps+1, c.dropped+g.Lost }) }
 	cfg.OnMessage = func(data []byte) {

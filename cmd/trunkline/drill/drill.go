@@ -120,12 +120,16 @@ func Demo(ctx context.Context, o DemoOptions, out io.Writer) error {
 		if err := (Report{Results: []Result{r}}).Err(); err != nil || !o.Keep {
 			return err
 		}
-		cl.printf("app %s keeps running until you press Ctrl-C", cl.appID())
-		cl.withLock(func() { cl.stopped = false })
-		if err := cl.sleep(ctx, math.MaxInt64); !errors.Is(err, context.Canceled) {
-			return err
-		}
-		return nil
+		return cl.keepRunning(ctx)
 	})
 	return explainInterrupt(ctx, err)
+}
+
+func (cl *cluster) keepRunning(ctx context.Context) error {
+	cl.printf("app %s keeps running until you press Ctrl-C", cl.appID())
+	cl.withLock(func() { cl.stopped = false })
+	if err := cl.sleep(ctx, math.MaxInt64); !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return nil
 }

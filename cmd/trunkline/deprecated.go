@@ -1,0 +1,195 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/drill"
+	"github.com/trunkline-edge/trunkline/internal/oldjson"
+)
+
+// This file holds the commands, flags, variables and JSON fields of release 06d001e9. Help shows none of them.
+
+type deprecatedCommands struct {
+	Instances instancesCommand `cmd:"" hidden:"" help:"Deprecated: use 'trunkline backends'."`
+	States    statesCommand    `cmd:"" hidden:"" help:"Deprecated: use 'trunkline rooms'."`
+	Bench     benchCommand     `cmd:"" hidden:"" passthrough:"" help:"Deprecated: use the program trunkline-bench."`
+}
+
+// deprecatedFlags maps the name of a flag to its successor.
+var deprecatedFlags = map[string]string{"instance-wait": "backend-wait", "max-states": "max-rooms"}
+
+// currentKey returns the name of the flag that a key of the configuration file sets.
+func currentKey(key string) string { return cmp.Or(deprecatedFlags[key], key) }
+
+// acceptDeprecatedNames makes each deprecated flag and its variable set the successor. A variable with the current name wins.
+func (s *flagResolver) acceptDeprecatedNames(k *kong.Kong) {
+	s.env = maps.Clone(s.env)
+	for _, command := range k.Model.Leaves(false) {
+		for _, flag := range command.Flags {
+			for old, current := range deprecatedFlags {
+				if flag.Name != current {
+					continue
+				}
+				flag.Aliases = append(flag.Aliases, old)
+				if value, set := s.env[envName(old)]; set && s.variables[flag] != "" {
+					s.env[envName(current)] = cmp.Or(s.env[envName(current)], value)
+					delete(s.env, envName(old))
+				}
+			}
+		}
+	}
+}
+
+// warnDeprecatedNames prints a warning for each deprecated flag in args, and for its variable if the command reads that.
+func (s *flagResolver) warnDeprecatedNames(w *cli, args []string) {
+	for old, current := range deprecatedFlags {
+		if slices.ContainsFunc(args, func(arg string) bool { return strings.HasPrefix(arg+"=", "--"+old+"=") }) {
+			warnDeprecated(w, "--"+old, "--"+current)
+		}
+		if w.env[envName(old)] != "" && s.origin[current] != "" {
+			warnDeprecated(w, envName(old), envName(current))
+		}
+	}
+}
+
+func warnDeprecated(w *cli, old, current string) {
+	_, _ = fmt.Fprintf(w.stderr, "trunkline: warning: %s is deprecated; use %s\n", old, current)
+}
+
+// withDeprecatedFields returns a value that is encoded like the output v of --json, with its deprecated fields.
+func withDeprecatedFields(v any) any {
+	switch v := v.(type) {
+	case statusOutput, admin.App, admin.AppList, admin.CreatedApp, admin.RoomLocationList, interface{ describesSnapshot() }:
+		return oldjson.Common.Add(v)
+	case admin.MemberList:
+		return oldjson.Member.Add(v)
+	case cluster.RecoverReport:
+		return struct {
+			cluster.RecoverReport
+			HasCAKey bool `json:"hasCAKey"` // always false, because nodes pin their keys and have no CA
+		}{RecoverReport: v}
+	}
+	return v
+}
+
+// describesSnapshot marks snapshotOutput and the types that embed it.
+func (snapshotOutput) describesSnapshot() {}
+
+// instancesCommand and statesCommand keep their columns, which scripts count.
+type instancesCommand struct{ backendsCommand }
+
+func (c *instancesCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	warnDeprecated(w, "'trunkline instances'", "'trunkline backends'")
+	list, err := client.Backends(ctx, app)
+	if err != nil {
+		return err
+	}
+	return c.print(w, oldjson.Common.Replace(admin.BackendList{Backends: list}), func(t io.Writer) {
+		writeRow(t, "INSTANCE", "APP", "STORE", "KIND", "NODE", "REGION", "TUNNEL", "STATES", "SESSIONS", "LOAD", "RTT", "CAPACITY")
+		for _, b := range list {
+			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
+				formatOr("%.1f%%", float64(b.Load)/10, "-"), formatOr("%.1fms", b.RTTMillis, "-"), formatOr("%d", b.Capacity, "-"))
+		}
+	})
+}
+
+type statesCommand struct{ roomListCommand }
+
+func (c *statesCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	warnDeprecated(w, "'trunkline states'", "'trunkline rooms'")
+	if err := checkLimit(c.Limit); err != nil {
+		return err
+	}
+	list, err := client.Rooms(ctx, app, c.After, c.Limit)
+	if err != nil {
+		return err
+	}
+	return c.print(w, oldjson.Common.Replace(list), func(t io.Writer) {
+		writeRow(t, "STATE", "APP", "STATUS", "STORE", "INSTANCE", "NODE", "REGION", "SESSIONS", "EPOCH")
+		for _, s := range list.Rooms {
+			writeRow(t, s.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
+		}
+		if list.Next != "" {
+			writeRow(t, "more: --after "+list.Next)
+		}
+	})
+}
+
+// benchCommand runs trunkline-bench, from the folder of this program or from the PATH, to measure this program.
+type benchCommand struct {
+	Args []string `arg:"" optional:""`
+}
+
+const benchProgram = "trunkline-bench"
+
+const benchHelp = `Usage: trunkline bench BENCHMARK [flags]
+
+Deprecated: this command runs the program trunkline-bench, which must be beside trunkline or on the PATH.
+Build it with 'make build-bench', or with 'go install ./cmd/trunkline-bench' in a clone of Trunkline.
+`
+
+func (c *benchCommand) Run(ctx context.Context, w *cli) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	if len(c.Args) == 0 || slices.Contains([]string{"help", "-h", "--help"}, c.Args[0]) {
+		_, err := io.WriteString(w.stdout, benchHelp)
+		return err
+	}
+	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), benchProgram))
+	if err != nil {
+		path, err = exec.LookPath(benchProgram)
+	}
+	if err != nil {
+		return fmt.Errorf("%s is not installed\n%s", benchProgram, strings.TrimSpace(benchHelp))
+	}
+	warnDeprecated(w, "'trunkline bench'", benchProgram)
+	cmd := exec.CommandContext(ctx, path, benchArgs(self, c.Args)...)
+	cmd.Stdout, cmd.Stderr = w.stdout, w.stderr
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("run %s: %w", benchProgram, err)
+	}
+	return nil
+}
+
+// benchArgs translates the arguments of `trunkline bench`, which begin with the benchmark and may have flags with one dash.
+func benchArgs(binary string, args []string) []string {
+	out := []string{args[0], "--binary", binary}
+	for _, arg := range args[1:] {
+		if len(arg) > 2 && arg[0] == '-' && arg[1] >= 'a' && arg[1] <= 'z' {
+			arg = "-" + arg
+		}
+		switch arg {
+		case "--tls", "--tls=true":
+			out = append(out, "--transport=legacy-tls")
+		case "--tls=false":
+		default:
+			out = append(out, arg)
+		}
+	}
+	return out
+}
+
+// deprecatedDemoFlags is a part of demoCommand.
+type deprecatedDemoFlags struct {
+	JSON bool `name:"json" hidden:"" help:"Deprecated: use 'trunkline drill --json'."`
+}
+
+func (c *demoCommand) runWithJSON(ctx context.Context, w *cli) error {
+	warnDeprecated(w, "'trunkline demo --json'", "'trunkline drill --json'")
+	return drill.DemoJSON(ctx, c.DemoOptions, w.stderr, func(summary any) error { return printJSON(w.stdout, summary) })
+}
