@@ -1,0 +1,70 @@
+package usertext
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/osfile"
+)
+
+// maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.
+const maxSecretFileBytes = 1 << 20
+
+// Secret is the content of a file with a secret.
+type Secret struct {
+	// Text is the [Clean] text, without surrounding white space.
+	Text string
+	// Raw is the file's bytes without surrounding white space. Versions before 0.3.0 use it as the secret, so an existing app
+	// may have it.
+	Raw string
+}
+
+// ReadSecret reads a file with a secret. It rejects files that are empty or accessible to other users. If only the decoding
+// fails, the result has Raw.
+func ReadSecret(path string) (Secret, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return Secret{}, err
+	}
+	defer func() { _ = f.Close() }()
+	// Stat the open file and not the path, which could refer to a different file by now.
+	switch info, err := f.Stat(); {
+	case err != nil:
+		return Secret{}, err
+	case !info.Mode().IsRegular():
+		return Secret{}, fmt.Errorf("%s is not a regular file; check the path", path)
+	case !osfile.IsPrivate(info.Mode()):
+		return Secret{}, fmt.Errorf("file is accessible to other users (mode %04o); run 'chmod 600 %s'", info.Mode().Perm(), path)
+	}
+	data, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
+	if err != nil {
+		return Secret{}, err
+	}
+	if len(data) > maxSecretFileBytes {
+		return Secret{}, fmt.Errorf("%s is larger than %d bytes; check the path", path, maxSecretFileBytes)
+	}
+	text, err := Clean(data)
+	s := Secret{Text: Trim(text), Raw: strings.TrimSpace(string(data))}
+	switch {
+	case err != nil:
+		return s, fmt.Errorf("%s: %w", path, err)
+	case s.Text == "":
+		return Secret{}, fmt.Errorf("%s is empty; write the secret to this file", path)
+	}
+	return s, nil
+}
+
+// Difference names what Raw has and Text lacks, such as "a byte order mark (BOM)". It returns "" if they are equal.
+func (s Secret) Difference() string {
+	switch _, isUTF16 := detectUTF16([]byte(s.Raw)); {
+	case s.Raw == s.Text:
+		return ""
+	case isUTF16 || strings.Contains(s.Raw, "\x00"):
+		return "the encoding UTF-16"
+	case strings.HasPrefix(s.Raw, bom):
+		return "a byte order mark (BOM)"
+	}
+	return "invisible white space"
+}
