@@ -13,3 +13,58 @@ const BinaryMarker = 0xff
 func CutBinaryMarker(payload []byte) (message []byte, isBinary bool) {
 	return bytes.CutSuffix(payload, []byte{BinaryMarker})
 }
+
+// AgentControlVersion is the JoinBody.Version of an AgentTransport session whose node understands control messages.
+// The agent then begins the session with AgentHello. Until a node has that message from an agent, it sends the agent none.
+const AgentControlVersion = "agent-control-1"
+
+// controlMarker ends each control message of an AgentTransport session. The byte never occurs in UTF-8 text.
+const controlMarker = 0xfe
+
+// maxControlPayload is the limit of a WebSocket control frame.
+const maxControlPayload = 125
+
+// AgentControl is the kind of a control message between a client's node and the agent. The message consists of a payload, the
+// kind and the byte 0xFE.
+type AgentControl uint8
+
+// The kinds of control messages. Pings and pongs have their WebSocket opcodes, and travel as unreliable messages.
+const (
+	AgentHello AgentControl = 1 // the payload is one AgentMode
+	AgentPing  AgentControl = 9
+	AgentPong  AgentControl = 10
+)
+
+// AgentMode states what an agent does with its clients after a restart. It is 0 for an agent that sends no AgentHello.
+type AgentMode uint8
+
+// The values of the agent's flag --on-restart.
+const (
+	AgentKeeps AgentMode = 1 + iota
+	AgentReconnects
+)
+
+// AppendAgentControl appends a control message to dst.
+func AppendAgentControl(dst []byte, kind AgentControl, payload []byte) []byte {
+	return append(append(dst, payload...), byte(kind), controlMarker)
+}
+
+// CutAgentControl returns the kind and the payload of a control message. The kind is 0 for any other message.
+func CutAgentControl(message []byte) (kind AgentControl, payload []byte) {
+	n := len(message) - 2
+	if n < 0 || n > maxControlPayload || message[n+1] != controlMarker {
+		return 0, nil
+	}
+	if kind = AgentControl(message[n]); kind == AgentPing || kind == AgentPong || kind == AgentHello && n == 1 {
+		return kind, message[:n]
+	}
+	return 0, nil
+}
+
+// These codes describe how an AgentTransport client has ended its connection. No WebSocket close frame carries them.
+const (
+	// CodeNoStatus stands for a close frame without a code, in both directions.
+	CodeNoStatus Code = 1005
+	// CodeLost tells the agent that the connection ended without a close frame. Unlike CodeAbnormal, it ends the session at once.
+	CodeLost Code = 999
+)

@@ -1,0 +1,190 @@
+// Package wsdial opens WebSocket connections for the agent and the Go SDK. It accepts the responses that browsers accept.
+// The parsers of net/http and gobwas/ws reject some of those, so the package has its own.
+package wsdial
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha1"
+	"crypto/tls"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// maxResponse limits the bytes before the first frame, including interim responses.
+	maxResponse = 256 << 10
+	// acceptSuffix is the constant of RFC 6455 §1.3.
+	acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+)
+
+// StatusError is the status of a response that refuses the upgrade.
+type StatusError int
+
+func (e StatusError) Error() string {
+	return "unexpected HTTP response status: " + strconv.Itoa(int(e))
+}
+
+// HandshakeError describes a response that a browser would reject too.
+type HandshakeError string
+
+func (e HandshakeError) Error() string { return "invalid WebSocket handshake: " + string(e) }
+
+// Options are the optional parts of a request.
+type Options struct {
+	Header   http.Header
+	Protocol string // the subprotocol to offer
+	TLS      *tls.Config
+}
+
+// Conn is an upgraded connection. Read its frames from Reader, which may hold the first ones already.
+type Conn struct {
+	net.Conn
+	Reader   io.Reader
+	Protocol string // the subprotocol that the server has chosen, if any
+}
+
+// Addr returns the host and the port of a ws or wss URL.
+func Addr(u *url.URL) string {
+	port := "80"
+	if u.Scheme == "wss" {
+		port = "443"
+	}
+	return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), port))
+}
+
+// Dial connects to a ws or wss URL. ctx limits the dial and the handshake.
+func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
+	dial := new(net.Dialer).DialContext
+	if u.Scheme == "wss" {
+		dial = (&tls.Dialer{Config: o.TLS}).DialContext
+	} else if u.Scheme != "ws" {
+		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
+	}
+	nc, err := dial(ctx, "tcp", Addr(u))
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
+	conn, err := upgrade(nc, u, o)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = nc.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func upgrade(nc net.Conn, u *url.URL, o Options) (*Conn, error) {
+	var nonce [16]byte
+	rand.Read(nonce[:])
+	key := base64.StdEncoding.EncodeToString(nonce[:])
+	if _, err := nc.Write(request(u, key, o)); err != nil {
+		return nil, err
+	}
+	limited := &io.LimitedReader{R: nc, N: maxResponse}
+	r := bufio.NewReader(limited)
+	header, err := readResponse(r)
+	if err == io.EOF && limited.N == 0 {
+		err = HandshakeError("the response is longer than 256 KiB")
+	}
+	if err != nil {
+		return nil, err
+	}
+	protocol, err := checkResponse(header, key, o.Protocol)
+	early, _ := r.Peek(r.Buffered())
+	return &Conn{nc, io.MultiReader(bytes.NewReader(early), nc), protocol}, err
+}
+
+func request(u *url.URL, key string, o Options) []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "GET %s HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n", u.RequestURI(), u.Host)
+	fmt.Fprintf(&b, "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n", key)
+	if o.Protocol != "" {
+		fmt.Fprintf(&b, "Sec-WebSocket-Protocol: %s\r\n", o.Protocol)
+	}
+	_ = o.Header.Write(&b) // a buffer never fails
+	return append(b.Bytes(), "\r\n"...)
+}
+
+// readResponse returns the header of a response with status 101. It skips interim responses, and empty lines before a response.
+func readResponse(r *bufio.Reader) (http.Header, error) {
+	for {
+		line, err := r.ReadString('\n')
+		if err != nil {
+			return nil, err
+		}
+		words := append(strings.Fields(line), "")
+		if words[0] == "" {
+			continue
+		}
+		status, err := strconv.Atoi(words[1])
+		if err != nil || !strings.HasPrefix(strings.ToUpper(words[0]), "HTTP/") {
+			return nil, HandshakeError("the response is not HTTP")
+		}
+		if status/100 != 1 {
+			return nil, StatusError(status)
+		}
+		if header, err := readHeader(r); err != nil || status == http.StatusSwitchingProtocols {
+			return header, err
+		}
+	}
+}
+
+// readHeader returns the fields with their values split at commas. It ignores empty values and lines without a colon.
+func readHeader(r *bufio.Reader) (http.Header, error) {
+	header, name := http.Header{}, ""
+	for {
+		line, err := r.ReadString('\n')
+		if line = strings.TrimRight(line, "\r\n"); err != nil || line == "" {
+			return header, err
+		}
+		if line[0] != ' ' && line[0] != '\t' { // otherwise the line continues the previous field
+			name, line, _ = strings.Cut(line, ":")
+		}
+		for value := range strings.SplitSeq(line, ",") {
+			if value = strings.TrimSpace(value); value != "" {
+				header.Add(strings.TrimSpace(name), value)
+			}
+		}
+	}
+}
+
+// checkResponse applies RFC 6455 §4.1, and returns the chosen subprotocol.
+func checkResponse(header http.Header, key, offered string) (protocol string, err error) {
+	accept, protocol := sha1.Sum([]byte(key+acceptSuffix)), header.Get("Sec-WebSocket-Protocol")
+	switch {
+	case !hasToken(header, "Upgrade", "websocket"):
+		err = HandshakeError("the header Upgrade must be websocket")
+	case !hasToken(header, "Connection", "upgrade"):
+		err = HandshakeError("the header Connection must contain Upgrade")
+	case header.Get("Sec-WebSocket-Accept") != base64.StdEncoding.EncodeToString(accept[:]):
+		err = HandshakeError("the header Sec-WebSocket-Accept is missing or wrong")
+	case header.Get("Sec-WebSocket-Extensions") != "":
+		err = HandshakeError("the server chose an extension that was not offered")
+	case protocol != "" && protocol != offered:
+		err = HandshakeError("the server chose a subprotocol that was not offered")
+	}
+	return protocol, err
+}
+
+func hasToken(header http.Header, name, token string) bool {
+	for _, value := range header.Values(name) {
+		if strings.EqualFold(value, token) {
+			return true
+		}
+	}
+	return false
+}
