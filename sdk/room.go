@@ -82,8 +82,8 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 // ID returns the room's ID. Clients can use its string form as the room name.
 func (r *Room) ID() wire.RoomID { return r.id }
 
-// Name returns the name that clients use for the room, such as "Café №7". If no client has used a name, it returns the ID as
-// a string.
+// Name returns the name that clients use for the room, such as "Café №7". A stored room keeps its name. If no client has
+// used a name, Name returns the ID as a string. Code that admits users by the name must also check [Session.JoinedByID].
 func (r *Room) Name() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

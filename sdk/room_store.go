@@ -93,8 +93,11 @@ func (r *Room) restore() error {
 	st := r.stored
 	exists, err := store.Exists(ctx, r.b.cfg.Store, r.id)
 	if exists {
-		st.writer, st.committed, err = store.Open(ctx, r.b.cfg.Store, r.id, r.epoch)
+		st.writer, st.committed, err = store.Open(ctx, store.Checked{Bucket: r.b.cfg.Store}, r.id, r.epoch)
 	}
+	r.mu.Lock()
+	r.name = cmp.Or(st.committed.Name, r.name)
+	r.mu.Unlock()
 	for _, m := range st.committed.Handled {
 		st.markHandled(clientKey{m.User, m.Client}, m.Seq)
 	}
@@ -125,7 +128,7 @@ func (r *Room) commit(state store.State) error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
 	if r.stored.writer == nil {
-		writer, found, err := store.Open(ctx, r.b.cfg.Store, r.id, r.epoch)
+		writer, found, err := store.Open(ctx, store.Checked{Bucket: r.b.cfg.Store}, r.id, r.epoch)
 		if err != nil {
 			return err
 		} else if found.Content != nil {
@@ -133,6 +136,9 @@ func (r *Room) commit(state store.State) error {
 		}
 		r.stored.writer = writer
 	}
+	r.mu.Lock()
+	state.Name = r.name
+	r.mu.Unlock()
 	err := r.stored.writer.Commit(ctx, state)
 	if err == nil {
 		r.stored.committed = state

@@ -18,6 +18,7 @@ type Session struct {
 
 	room   *Room
 	client clientKey
+	byID   bool // the client's first connection named the room by its ID
 
 	// Guarded by room.mu.
 	att      *attachment // the tunnel of the session's channels; nil while the room waits for the client to reconnect
@@ -56,12 +57,14 @@ type clientKey struct {
 func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	var body wire.JoinBody
+	_ = body.Decode(o.Join) // already validated by the tunnel
 	client := clientKey{o.User, o.Client}
 	if s = r.sessions[client]; s == nil || s.kicked {
 		if s == nil && r.phase != phaseGone {
 			r.b.sessions.Add(1)
 		}
-		s = &Session{room: r, client: client, resumed: o.Resumed}
+		s = &Session{room: r, client: client, byID: len(body.Room) == 0, resumed: o.Resumed}
 		if o.Resumed {
 			s.sent.renumber()
 		}
@@ -70,8 +73,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 		}
 	}
 	s.joinBody = o.Join
-	var body wire.JoinBody
-	if r.name == "" && body.Decode(o.Join) == nil {
+	if r.name == "" {
 		r.name = string(body.Room)
 	}
 	if s.att != att {
@@ -210,6 +212,10 @@ func (s *Session) ClientID() wire.ClientID { return s.client.id }
 
 // Resumed reports whether the client was in the room before this session began, for example on a backend that has failed.
 func (s *Session) Resumed() bool { return s.resumed }
+
+// JoinedByID reports whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and
+// [Room.Name] may then be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
+func (s *Session) JoinedByID() bool { return s.byID }
 
 // Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }

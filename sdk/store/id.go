@@ -25,6 +25,10 @@ func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	return id, nil
 }
 
+// Checked marks a bucket that has passed [Check]. [Open] then omits its own test of the bucket, a second write to one file.
+// That write can take a second on Cloudflare R2.
+type Checked struct{ Bucket }
+
 func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	data, err := bucket.Read(ctx, idFolder, idName)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -33,8 +37,9 @@ func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 			data, err = bucket.Read(ctx, idFolder, idName)
 		}
 	}
-	if err == nil { // creating the file again proves the permission to write, and must fail
-		if err = bucket.Create(ctx, idFolder, idName, data); err == nil {
+	// Creating the file again proves the permission to write, and must fail. Equal bytes could pass for a retry of the first Create.
+	if err == nil {
+		if err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%s\n", data)); err == nil {
 			return 0, errOverwrites
 		}
 	}

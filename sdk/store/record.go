@@ -20,6 +20,8 @@ type State struct {
 	Handled []Message
 	// Failed lists messages that made a handler panic.
 	Failed []Message
+	// Name is the room's name, or empty if it is unknown. The room keeps the first name that was committed.
+	Name string
 }
 
 // Message identifies one message of a client.

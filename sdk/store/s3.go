@@ -2,138 +2,132 @@ package store
 
 import (
 	"bytes"
-	"cmp"
 	"context"
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net/http"
 	"net/url"
 	"path"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// S3 is a [Bucket] on a server with the API of Amazon S3. The server must support PUT with If-None-Match.
+// S3 is a [Bucket] on a server with the API of Amazon S3. The server must support PUT with If-None-Match, which Google Cloud
+// Storage does not.
+//
+// The methods retry temporary failures. If their context has no deadline, they give up after 10 seconds.
 type S3 struct {
 	// URL is the bucket's address, such as "https://games.s3.eu-west-1.amazonaws.com" or "http://localhost:9000/games".
 	URL string
 	// Prefix is an optional folder within the bucket, such as "chess".
 	Prefix string
-	// Region is the bucket's region. The default is "us-east-1".
+	// Region is the bucket's region. The default is the region in a URL of Amazon S3. Next come the variables AWS_REGION and
+	// AWS_DEFAULT_REGION, unless AccessKey is set, and then "us-east-1".
 	Region string
-	// AccessKey and SecretKey are the credentials.
+	// AccessKey and SecretKey are fixed credentials. The default is the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and
+	// AWS_SESSION_TOKEN.
 	AccessKey string
 	SecretKey wire.Secret
+	// SessionToken accompanies a temporary AccessKey.
+	SessionToken wire.Secret
+	// Credentials, if set, supplies credentials that expire, and replaces the fixed ones.
+	Credentials *CredentialsCache
+	// HTTPClient sends the requests. The default client keeps up to 256 idle connections to each server.
+	HTTPClient *http.Client
 }
 
 // Create implements [Bucket].
 func (s S3) Create(ctx context.Context, folder, name string, data []byte) error {
-	_, err := s.request(ctx, http.MethodPut, path.Join(s.Prefix, folder, name), nil, data)
+	ctx, cancel := withDefaultDeadline(ctx)
+	defer cancel()
+	put := s3Request{bucket: s, method: http.MethodPut, key: s.key(folder, name), body: data}
+	_, err := put.run(ctx)
+	if errors.Is(err, fs.ErrExist) && put.mayHaveSucceeded { // the file may come from an attempt whose response was lost
+		found, readErr := s.Read(ctx, folder, name)
+		if readErr == nil && bytes.Equal(found, data) || readErr != nil && !errors.Is(readErr, fs.ErrNotExist) {
+			return readErr
+		}
+	}
 	return err
 }
 
 // Read implements [Bucket].
 func (s S3) Read(ctx context.Context, folder, name string) ([]byte, error) {
-	return s.request(ctx, http.MethodGet, path.Join(s.Prefix, folder, name), nil, nil)
+	get := s3Request{bucket: s, method: http.MethodGet, key: s.key(folder, name)}
+	return get.run(ctx)
 }
 
 // Delete implements [Bucket].
 func (s S3) Delete(ctx context.Context, folder, name string) error {
-	_, err := s.request(ctx, http.MethodDelete, path.Join(s.Prefix, folder, name), nil, nil)
-	return err
+	del := s3Request{bucket: s, method: http.MethodDelete, key: s.key(folder, name)}
+	if _, err := del.run(ctx); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // List implements [Bucket].
 func (s S3) List(ctx context.Context, folder string) (names []string, err error) {
-	prefix := strings.TrimPrefix(path.Join(s.Prefix, folder), "/") + "/"
-	query := url.Values{"list-type": {"2"}, "prefix": {prefix}}
-	for {
-		body, err := s.request(ctx, http.MethodGet, "", query, nil)
+	ctx, cancel := withDefaultDeadline(ctx)
+	defer cancel()
+	prefix := s.key(folder, "") + "/"
+	for query, seen := (url.Values{}), map[string]bool{}; ; {
+		query.Set("list-type", "2")
+		query.Set("prefix", prefix)
+		if seen[query.Encode()] {
+			return nil, fmt.Errorf("list %s: the server truncates the listing without a new continuation token; use a server that supports ListObjectsV2", prefix)
+		}
+		seen[query.Encode()] = true
+		get := s3Request{bucket: s, method: http.MethodGet, query: query}
+		body, err := get.run(ctx)
 		if err != nil {
 			return nil, err
 		}
 		var page struct {
-			XMLName     xml.Name `xml:"ListBucketResult"`
-			Keys        []string `xml:"Contents>Key"`
-			IsTruncated bool
+			XMLName               xml.Name `xml:"ListBucketResult"`
+			Keys                  []string `xml:"Contents>Key"`
+			IsTruncated           bool
+			NextContinuationToken string
 		}
 		if err := xml.Unmarshal(body, &page); err != nil {
 			return nil, fmt.Errorf("list %s: %w; check the bucket's URL", prefix, err)
 		}
 		for _, key := range page.Keys {
 			names = append(names, path.Base(key))
-			query.Set("start-after", key)
 		}
-		if !page.IsTruncated {
+		switch {
+		case !page.IsTruncated:
 			return names, nil
+		case page.NextContinuationToken != "":
+			query = url.Values{"continuation-token": {page.NextContinuationToken}}
+		case len(page.Keys) > 0:
+			query = url.Values{"start-after": {page.Keys[len(page.Keys)-1]}}
 		}
 	}
 }
 
-func (s S3) request(ctx context.Context, method, key string, query url.Values, body []byte) ([]byte, error) {
-	address := strings.TrimSuffix(s.URL, "/") + "/" + strings.ReplaceAll(escape(strings.TrimPrefix(key, "/")), "%2F", "/")
-	req, err := http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body))
-	if err != nil {
-		return nil, err
+func (s S3) key(folder, name string) string {
+	return strings.TrimPrefix(path.Join(s.Prefix, folder, name), "/")
+}
+
+var errGoogle = errors.New("a bucket of Google Cloud Storage is unsupported, because it ignores If-None-Match in writes; " +
+	"use another S3 server or a shared directory")
+
+// address returns the URL of a key.
+func (s S3) address(key string, query url.Values) (*url.URL, error) {
+	base := strings.TrimSuffix(strings.TrimSpace(s.URL), "/")
+	u, err := url.Parse(base + "/" + strings.ReplaceAll(escape(key), "%2F", "/"))
+	switch {
+	case err == nil && (u.Scheme == "gs" || strings.HasSuffix("."+strings.ToLower(u.Hostname()), ".storage.googleapis.com")):
+		return nil, errGoogle
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		return nil, errors.New("invalid S3.URL; use an HTTP address, such as https://BUCKET.s3.REGION.amazonaws.com")
 	}
-	req.URL.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
-	if method == http.MethodPut {
-		req.Header.Set("If-None-Match", "*")
-	}
-	s.sign(req, body, time.Now())
-	// MinIO closes a connection after a rejected PUT. This empty header makes net/http retry, and is not sent.
-	req.Header["Idempotency-Key"] = nil
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	data, err := readLimited(resp.Body)
-	switch status := resp.StatusCode; {
-	case status/100 == 2, status == http.StatusNotFound && method == http.MethodDelete:
-		return data, err
-	case status == http.StatusPreconditionFailed:
-		return nil, fs.ErrExist
-	case status == http.StatusNotFound && method == http.MethodGet && key != "":
-		return nil, fs.ErrNotExist
-	}
-	var failure struct{ Code string }
-	_ = xml.Unmarshal(data, &failure) // the rest of the body may quote the request's credentials
-	return nil, fmt.Errorf("%s %s: status %d %.64s; check the bucket and its credentials", method, req.URL.Path, resp.StatusCode, failure.Code)
+	u.RawQuery = strings.ReplaceAll(query.Encode(), "+", "%20")
+	return u, nil
 }
 
 func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
-
-// sign adds AWS Signature Version 4 to a request. The signature covers all headers.
-func (s S3) sign(req *http.Request, body []byte, now time.Time) {
-	stamp, bodyHash := now.UTC().Format("20060102T150405Z"), fmt.Sprintf("%x", sha256.Sum256(body))
-	req.Header.Set("X-Amz-Date", stamp)
-	req.Header.Set("X-Amz-Content-Sha256", bodyHash)
-	headers := map[string]string{"host": req.URL.Host}
-	for name := range req.Header {
-		headers[strings.ToLower(name)] = req.Header.Get(name)
-	}
-	names := slices.Sorted(maps.Keys(headers))
-	lines := []string{req.Method, req.URL.EscapedPath(), req.URL.RawQuery}
-	for _, name := range names {
-		lines = append(lines, name+":"+headers[name])
-	}
-	signed := strings.Join(names, ";")
-	canonical := strings.Join(append(lines, "", signed, bodyHash), "\n")
-	scope := stamp[:8] + "/" + cmp.Or(s.Region, "us-east-1") + "/s3/aws4_request"
-	text := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", stamp, scope, sha256.Sum256([]byte(canonical)))
-	signature := []byte("AWS4" + string(s.SecretKey))
-	for _, part := range append(strings.Split(scope, "/"), text) {
-		mac := hmac.New(sha256.New, signature)
-		mac.Write([]byte(part))
-		signature = mac.Sum(nil)
-	}
-	req.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=%s/%s,SignedHeaders=%s,Signature=%x", s.AccessKey, scope, signed, signature))
-}

@@ -60,13 +60,14 @@ type Writer struct {
 	current  uint64 // number of the newest state, or 0
 	previous uint64 // number of the state before current, or 0
 	pending  []byte // the record that a failed Create may have written as next
+	named    bool   // the folder has a nameFile
 }
 
 func folderName(room wire.RoomID) string { return "room-" + room.String() }
 
 // Exists reports whether a room was ever opened. Unlike [Open], it writes nothing.
 func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) {
-	numbers, err := listRecords(ctx, bucket, folderName(room))
+	numbers, _, err := listFolder(ctx, bucket, folderName(room))
 	if err != nil {
 		return false, fmt.Errorf("look for stored room %v: %w", room, err)
 	}
@@ -89,7 +90,7 @@ func Open(ctx context.Context, bucket Bucket, room wire.RoomID, epoch wire.Epoch
 }
 
 func (w *Writer) open(ctx context.Context) (State, error) {
-	numbers, err := listRecords(ctx, w.bucket, w.folder)
+	numbers, _, err := listFolder(ctx, w.bucket, w.folder)
 	if err != nil {
 		return State{}, err
 	}
@@ -128,7 +129,8 @@ func (w *Writer) open(ctx context.Context) (State, error) {
 			return State{}, err
 		}
 	}
-	return loaded.state, nil
+	loaded.state.Name, err = w.readName(ctx)
+	return loaded.state, err
 }
 
 // createSeal writes a seal at number, which makes the previous writer's next commit fail. It returns the older record numbers
@@ -142,11 +144,15 @@ func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64,
 	} else if err != nil {
 		return nil, err
 	}
-	again := w.bucket.Create(ctx, w.folder, w.sealName, w.seal)
+	again := fs.ErrExist
+	if _, checked := w.bucket.(Checked); !checked { // equal bytes could pass for a retry of the first Create
+		again = w.bucket.Create(ctx, w.folder, w.sealName, record{kind: kindSeal, epoch: w.epoch, base: w.current}.encode())
+	}
 	if again != nil && !errors.Is(again, fs.ErrExist) {
 		return nil, again
 	}
-	numbers, err := listRecords(ctx, w.bucket, w.folder)
+	numbers, named, err := listFolder(ctx, w.bucket, w.folder)
+	w.named = named
 	switch {
 	case err != nil:
 		return nil, err
@@ -166,6 +172,9 @@ func (w *Writer) OpensSinceCommit() uint64 { return w.next - 1 - w.current }
 // may be stored too. After [ErrFenced], all further commits fail. After any other error, the caller can commit again.
 func (w *Writer) Commit(ctx context.Context, state State) error {
 	err := state.check()
+	if err == nil { // the name comes first, so that a crash never leaves the content without it
+		err = w.createName(ctx, state.Name)
+	}
 	// A number gets only one content. Otherwise a retry would mistake its first try for the record of another writer.
 	if err == nil && w.pending != nil {
 		err = w.createPending(ctx)
@@ -208,8 +217,8 @@ func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error
 	return err
 }
 
-// listRecords returns the numbers of a folder's records in ascending order.
-func listRecords(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, err error) {
+// listFolder returns the numbers of a folder's records in ascending order, and reports whether the folder has a nameFile.
+func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, named bool, err error) {
 	names, err := bucket.List(ctx, folder)
 	for _, name := range names {
 		if number, err := strconv.ParseUint(name, 10, 64); err == nil && len(name) == nameLength {
@@ -217,7 +226,7 @@ func listRecords(ctx context.Context, bucket Bucket, folder string) (numbers []u
 		}
 	}
 	slices.Sort(numbers)
-	return numbers, err
+	return numbers, slices.Contains(names, nameFile), err
 }
 
 func (w *Writer) read(ctx context.Context, number uint64) (record, error) {

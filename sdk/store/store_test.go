@@ -194,7 +194,7 @@ func TestSignatureMatchesTheExampleOfAWS(t *testing.T) {
 	req, err := http.NewRequest(http.MethodGet, "https://examplebucket.s3.amazonaws.com/test.txt", nil)
 	check(t, err)
 	req.Header.Set("Range", "bytes=0-9")
-	S3{AccessKey: "example", SecretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}.sign(req, nil, time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC))
+	Credentials{AccessKey: "example", SecretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}.sign(req, "us-east-1", nil, time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC))
 	const want = "AWS4-HMAC-SHA256 Credential=example/20130524/us-east-1/s3/aws4_request,SignedHeaders=host;range;x-amz-content-sha256;x-amz-date," +
 		"Signature=f0e8bdb87c964420e857bd35b5d6ed310bd44f0170aba48dd91039c6036bdb41"
 	if got := req.Header.Get("Authorization"); got != want {

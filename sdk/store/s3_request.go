@@ -1,0 +1,192 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+)
+
+const (
+	defaultDeadline = 10 * time.Second
+	// responseTimeout leaves time for a second attempt if a connection has died silently.
+	responseTimeout = 4 * time.Second
+	// The pauses add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key.
+	maxAttempts            = 9
+	firstPause, maxPause   = 50 * time.Millisecond, 2 * time.Second
+	maxIdleConnsPerAddress = 256
+)
+
+// defaultClient copies the process's settings for proxies and TLS. It keeps more connections, because rooms commit concurrently.
+var defaultClient = sync.OnceValue(func() *http.Client {
+	transport, ok := http.DefaultTransport.(*http.Transport)
+	if !ok {
+		transport = &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute}
+	}
+	transport = transport.Clone()
+	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, maxIdleConnsPerAddress
+	transport.TLSHandshakeTimeout, transport.ResponseHeaderTimeout = responseTimeout, responseTimeout
+	return &http.Client{Transport: transport}
+})
+
+func withDefaultDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
+	if _, ok := ctx.Deadline(); ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, defaultDeadline)
+}
+
+// s3Request is one request to a bucket, with all its attempts.
+type s3Request struct {
+	bucket S3
+	method string
+	key    string // empty for a listing
+	query  url.Values
+	body   []byte
+
+	// mayHaveSucceeded is set after a failed attempt that the server may have executed.
+	mayHaveSucceeded bool
+}
+
+// run returns the body of the response. It returns fs.ErrExist or fs.ErrNotExist if the key's state rules out the request.
+func (r *s3Request) run(ctx context.Context) ([]byte, error) {
+	ctx, cancel := withDefaultDeadline(ctx)
+	defer cancel()
+	address, err := r.bucket.address(r.key, r.query)
+	if err != nil {
+		return nil, err
+	}
+	refreshed := false
+	for attempt := 1; ; attempt++ {
+		credentials, err := r.bucket.credentials(ctx)
+		if err != nil {
+			return nil, err
+		}
+		data, err := r.send(ctx, address, credentials)
+		if err == nil {
+			return data, nil
+		}
+		pause := min(firstPause<<(attempt-1), maxPause)
+		pause -= rand.N(pause / 2)
+		status, responded := errors.AsType[*statusError](err)
+		switch {
+		case !responded && isTemporary(err):
+			r.mayHaveSucceeded = true
+		case !responded:
+			return nil, err
+		case status.isTemporary():
+			r.mayHaveSucceeded = r.mayHaveSucceeded || status.status >= 500 && status.code != "SlowDown"
+			pause += status.retryAfter
+		case status.rejectsCredentials() && r.bucket.Credentials != nil && !refreshed:
+			r.bucket.Credentials.discard(credentials)
+			refreshed = true
+		default:
+			return nil, err
+		}
+		if deadline, _ := ctx.Deadline(); attempt == maxAttempts || time.Until(deadline) < pause {
+			return nil, fmt.Errorf("give up after attempt %d: %w", attempt, err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
+		}
+	}
+}
+
+// send makes one attempt.
+func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, r.method, address.String(), bytes.NewReader(r.body))
+	if err != nil {
+		return nil, err
+	}
+	if r.method == http.MethodPut {
+		req.Header.Set("If-None-Match", "*")
+	}
+	if credentials.AccessKey != "" {
+		credentials.sign(req, r.bucket.region(address.Hostname()), r.body, time.Now())
+	}
+	// A redirect would reveal the session token, and can turn a PUT into a GET that succeeds.
+	client := *cmp.Or(r.bucket.HTTPClient, defaultClient())
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	data, err := readLimited(resp.Body)
+	switch status := resp.StatusCode; {
+	case resp.Header.Get("X-Guploader-Uploadid") != "":
+		return nil, errGoogle
+	case status/100 == 2:
+		return data, err
+	case status == http.StatusPreconditionFailed && r.method == http.MethodPut:
+		return nil, fs.ErrExist
+	case status == http.StatusNotFound && r.method != http.MethodPut && r.key != "":
+		return nil, fs.ErrNotExist
+	}
+	var failure struct{ Code string }
+	_ = xml.Unmarshal(data, &failure) // the rest of the body may quote the request's credentials
+	seconds, _ := strconv.ParseUint(resp.Header.Get("Retry-After"), 10, 16)
+	return nil, &statusError{
+		request: r.method + " " + address.Path, status: resp.StatusCode, code: failure.Code,
+		retryAfter: time.Duration(seconds) * time.Second, unsigned: credentials.AccessKey == "",
+	}
+}
+
+// isTemporary reports whether an error of send that is not a statusError may disappear within seconds.
+func isTemporary(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	dns, _ := errors.AsType[*net.DNSError](err)
+	return !untrusted && (dns == nil || !dns.IsNotFound) && !errors.Is(err, http.ErrSchemeMismatch) &&
+		!errors.Is(err, errGoogle) && !errors.Is(err, fs.ErrExist) && !errors.Is(err, fs.ErrNotExist)
+}
+
+// statusError is a response that reports a failure.
+type statusError struct {
+	request    string
+	status     int
+	code       string
+	retryAfter time.Duration
+	unsigned   bool
+}
+
+func (e *statusError) isTemporary() bool {
+	switch e.status {
+	case http.StatusRequestTimeout, http.StatusTooManyRequests, http.StatusInternalServerError, http.StatusBadGateway,
+		http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return true
+	}
+	return e.code == "ConditionalRequestConflict" || e.code == "OperationAborted" || e.code == "RequestTimeout"
+}
+
+func (e *statusError) rejectsCredentials() bool {
+	return e.status == http.StatusUnauthorized || e.status == http.StatusForbidden ||
+		e.code == "ExpiredToken" || e.code == "InvalidToken" || e.code == "TokenRefreshRequired"
+}
+
+func (e *statusError) Error() string {
+	hint := "check the bucket and its credentials"
+	switch {
+	case e.isTemporary():
+		hint = "the server is overloaded or failing"
+	case e.status/100 == 3, e.code == "AuthorizationHeaderMalformed":
+		hint = "check the bucket's URL and region"
+	case e.unsigned:
+		hint = "no credentials are set: set S3.Credentials, or the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
+	case e.code == "ExpiredToken":
+		hint = "set S3.Credentials to refresh the session token"
+	}
+	return fmt.Sprintf("%s: status %d %.64s; %s", e.request, e.status, e.code, hint)
+}
