@@ -46,6 +46,8 @@ type cluster struct {
 	mu      sync.Mutex // guards the fields below and the fields of all clients
 	clients []*client
 	stopped bool // whether the clients must stop sending
+
+	killedAt time.Time // of the latest victim
 }
 
 // withCluster starts a cluster under load and calls f. It ends all processes and deletes all files before it returns.

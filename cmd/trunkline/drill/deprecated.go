@@ -99,10 +99,9 @@ func (cl *cluster) killAndWatch(ctx context.Context, role string) (victim, []*wa
 		case <-v.Done():
 		case <-watching.Done():
 		}
-		killed := time.Now()
 		cl.eachClient(func(c *client) { watched[c].before.Sent = c.Sent })
 		look := func(c *client) {
-			w, seconds := watched[c], time.Since(killed).Seconds()
+			w, seconds := watched[c], time.Since(cl.killedAt).Seconds()
 			if w.after = *c; c.node != w.before.node {
 				w.reconnected = cmp.Or(w.reconnected, seconds)
 			}

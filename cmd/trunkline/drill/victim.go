@@ -101,6 +101,7 @@ func (cl *cluster) killAndAwaitReplies(ctx context.Context, p *process.Process) 
 	disconnects, sent := 0, map[*client]int{}
 	cl.eachClient(func(c *client) { disconnects -= c.Disconnects })
 	start := time.Now()
+	cl.withLock(func() { cl.killedAt = start })
 	p.Kill()
 	<-p.Done()
 	cl.eachClient(func(c *client) { sent[c] = c.Sent })
