@@ -21,7 +21,7 @@ func newTestRelay(t *testing.T, cfg Config, budget *semaphore.Weighted) *relay {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay{agent: a, queue: newQueue(budget)}
+	r := &relay{agent: a, session: new(sdk.Session), queue: newQueue(budget)}
 	r.ctx, r.stop = context.WithCancelCause(t.Context())
 	return r
 }
@@ -65,7 +65,7 @@ func TestBinaryOptionOverridesTextDetection(t *testing.T) {
 
 func TestSessionEndsAfterServerWait(t *testing.T) {
 	r := newTestRelay(t, Config{ServerWait: 100 * time.Millisecond}, nil)
-	r.url = "ws://127.0.0.1:0"
+	r.url, _ = roomURL("ws://127.0.0.1:0", "")
 	if err := r.connectLoop(); !errors.Is(err, errServerUnreachable) {
 		t.Errorf("got %v, want %v", err, errServerUnreachable)
 	}

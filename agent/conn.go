@@ -2,13 +2,14 @@ package agent
 
 import (
 	"bufio"
-	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -29,33 +31,42 @@ const (
 
 // serverConn is a WebSocket connection to the server. One goroutine may read, and any goroutine may write.
 //
-// A *sdk.CloseError from dialServer or readMessage ends the session. After any other error, the agent reconnects.
+// A *sdk.CloseError from dialServer or readMessage is a deliberate end. Any other error means a broken connection.
 type serverConn struct {
 	net.Conn
 	reader wsutil.Reader
+	// onKeepAlive receives the server's pings and unsolicited pongs. It must be set before the first read.
+	onKeepAlive func(kind wire.AgentControl, payload []byte)
+	unanswered  atomic.Int32 // pings of the client that await their pong
 
 	unconfirmed atomic.Bool   // a message was written after the last ping
 	pingMu      sync.Mutex    // allows one ping at a time
 	pongs       chan struct{} // closed when the reader has ended
 }
 
-func dialServer(ctx context.Context, url string, header http.Header) (*serverConn, error) {
-	conn, buffered, _, err := ws.Dialer{Header: ws.HandshakeHeaderHTTP(header), Timeout: serverTimeout}.Dial(ctx, url)
-	if status, ok := errors.AsType[ws.StatusError](err); ok && status < 500 && status != http.StatusTooManyRequests {
+func dialServer(ctx context.Context, u *url.URL, header http.Header) (*serverConn, error) {
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	conn, err := wsdial.Dial(ctx, u, wsdial.Options{Header: header})
+	if status, ok := errors.AsType[wsdial.StatusError](err); ok && !isTemporary(status) {
 		reason := fmt.Sprintf("The server rejected the connection with HTTP %d; check the agent's URL and the server's log", int(status))
 		return nil, &sdk.CloseError{Code: wire.CodePolicy, Reason: reason}
+	}
+	if invalid, ok := errors.AsType[wsdial.HandshakeError](err); ok {
+		return nil, &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server sent an " + invalid.Error()}
 	}
 	if err != nil {
 		return nil, err
 	}
-	if buffered == nil {
-		buffered = bufio.NewReader(conn)
-	}
-	c := &serverConn{Conn: conn, pongs: make(chan struct{}, 1)}
+	c := &serverConn{Conn: conn.Conn, pongs: make(chan struct{}, 1)}
 	c.reader = wsutil.Reader{
-		Source: buffered, State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage, OnIntermediate: c.handleControl,
+		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage, OnIntermediate: c.handleControl,
 	}
 	return c, nil
+}
+
+func isTemporary(status wsdial.StatusError) bool {
+	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || status == http.StatusTooEarly
 }
 
 // writeFrame uses a single Write call, so that concurrent frames cannot interleave.
@@ -65,7 +76,30 @@ func (c *serverConn) writeFrame(op ws.OpCode, data []byte) error {
 	return err
 }
 
-const flushPing = "flush"
+// writeKeepAlive writes a client's ping or pong.
+func (c *serverConn) writeKeepAlive(m message) error {
+	if m.op == ws.OpPing {
+		c.unanswered.Add(1)
+	}
+	return c.writeFrame(m.op, m.data)
+}
+
+// writeEnd ends the connection as the client has ended its own.
+func (c *serverConn) writeEnd(code wire.Code, reason string) error {
+	switch {
+	case code.Sendable():
+		return c.writeFrame(ws.OpClose, ws.NewCloseFrameBody(ws.StatusCode(code), reason))
+	case code == wire.CodeNoStatus:
+		return c.writeFrame(ws.OpClose, nil)
+	}
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok { // Close could reset the connection and discard messages
+		return half.CloseWrite()
+	}
+	return c.Close()
+}
+
+// flushPing is random, so that a client's ping cannot confirm a flush.
+var flushPing = rand.Text()
 
 // confirmWrites pings the server, and reports whether the server has read all written messages before ctx ends.
 func (c *serverConn) confirmWrites(ctx context.Context) bool {
@@ -114,18 +148,23 @@ func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 	switch header.OpCode {
 	case ws.OpPing:
 		_ = c.writeFrame(ws.OpPong, data)
+		c.onKeepAlive(wire.AgentPing, data)
 	case ws.OpPong:
-		if string(data) == flushPing && len(c.pongs) == 0 {
+		switch {
+		case string(data) == flushPing && len(c.pongs) == 0:
 			c.pongs <- struct{}{}
+		case c.unanswered.Load() > 0: // the client's node has already replied
+			c.unanswered.Add(-1)
+		default:
+			c.onKeepAlive(wire.AgentPong, data)
 		}
 	case ws.OpClose:
 		_ = c.writeFrame(ws.OpClose, data)
-		status, reason := ws.ParseCloseFrameData(data)
-		code := cmp.Or(wire.Code(status), wire.CodeNormal)
-		if code == wire.CodeGoingAway || code == wire.CodeRestart {
-			return fmt.Errorf("server is shutting down (close code %d)", code)
+		if len(data) < 2 {
+			return &sdk.CloseError{Code: wire.CodeNoStatus}
 		}
-		return &sdk.CloseError{Code: code, Reason: reason}
+		status, reason := ws.ParseCloseFrameData(data)
+		return &sdk.CloseError{Code: wire.Code(status), Reason: reason}
 	}
 	return nil
 }

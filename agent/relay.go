@@ -3,9 +3,12 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -21,7 +24,11 @@ const (
 	maxRetryDelay = 500 * time.Millisecond
 	// resumeDelay is how long queued messages wait after an outage. The room's other sessions reconnect meanwhile, so they
 	// receive the broadcasts that those messages cause.
-	resumeDelay = maxRetryDelay + 250*time.Millisecond
+	resumeDelay = maxRetryDelay
+	// recoverySpread is the time over which the waiting sessions reconnect to a server that has recovered.
+	recoverySpread = 200 * time.Millisecond
+	// silenceWait is how long a restarted server may send nothing to a kept client before the agent warns.
+	silenceWait = 3 * time.Second
 	// stableAfter is the age at which a connection counts as a recovery. A server that drops each connection earlier counts
 	// as unreachable.
 	stableAfter = time.Second
@@ -32,19 +39,24 @@ const (
 var (
 	errServerUnreachable = &sdk.CloseError{Code: wire.CodeNoBackend, Reason: "The agent cannot reach its server; start the server"}
 	errServerSlow        = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The server is not reading messages; try again later"}
+	errServerRestarted   = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The connection to the server broke; reconnect"}
+	errRoomMoved         = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved to another server; reconnect"}
 )
 
 // relay copies the messages of one session to and from the server.
 type relay struct {
-	agent      *Agent
-	session    *sdk.Session
-	url        string
-	header     http.Header
-	usesMarker bool // binary messages end with wire.BinaryMarker
-	queue      *queue
-	namespaces namespaces
-	conn       atomic.Pointer[serverConn] // nil while the server is disconnected
-	left       chan struct{}              // closed when the client has left
+	agent       *Agent
+	session     *sdk.Session
+	url         *url.URL
+	header      http.Header
+	usesMarker  bool // binary messages end with wire.BinaryMarker
+	usesControl bool // the client's node understands control messages
+	queue       *queue
+	namespaces  namespaces
+	conn        atomic.Pointer[serverConn] // nil while the server is disconnected
+	left        chan struct{}              // closed when the client has left
+	responded   chan struct{}              // signaled when a dial has reached the server
+	keepAlives  chan message               // the client's latest ping or pong, which bypasses the queue
 
 	ctx  context.Context
 	stop context.CancelCauseFunc // a *sdk.CloseError as the cause is sent to the client
@@ -52,6 +64,13 @@ type relay struct {
 
 func (r *relay) enqueue(data []byte) {
 	var isBinary bool
+	if kind, payload := wire.CutAgentControl(data); kind != 0 && r.usesControl {
+		select {
+		case r.keepAlives <- message{ws.OpCode(kind), slices.Clone(payload)}:
+		default:
+		}
+		return
+	}
 	if r.usesMarker {
 		data, isBinary = wire.CutBinaryMarker(data)
 	} else {
@@ -66,20 +85,26 @@ func (r *relay) enqueue(data []byte) {
 	if r.queue.push(ctx, m) != nil {
 		r.stop(errServerSlow)
 	}
-	r.flushIfStopping() // returning acknowledges the message
 }
 
 func (r *relay) leave() { close(r.left) }
 
-// finished reports whether the client has left and all of its messages were written to the server.
-func (r *relay) finished() bool {
+func (r *relay) hasLeft() bool {
 	select {
 	case <-r.left:
-		_, pending := r.queue.peek()
-		return !pending
+		return true
 	default:
 		return false
 	}
+}
+
+// finished reports whether the client has left and all of its messages were written to the server.
+func (r *relay) finished() bool {
+	if !r.hasLeft() {
+		return false
+	}
+	_, pending := r.queue.peek()
+	return !pending
 }
 
 func (r *relay) run() {
@@ -87,24 +112,28 @@ func (r *relay) run() {
 	r.stop(r.connectLoop())
 	r.queue.discard()
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
-	for ok && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
-		ok = sleep(r.session.Room().Context(), maxRetryDelay) && !r.finished()
+	if ok {
+		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
+	}
+	for ok && !r.hasLeft() && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
+		ok = sleep(r.session.Room().Context(), maxRetryDelay)
 	}
 }
 
 // connectLoop keeps the session connected to the server. It returns a *sdk.CloseError if the client must be disconnected.
 func (r *relay) connectLoop() error {
 	downSince, delay := time.Now(), minRetryDelay
+	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
-		conn, err := dialServer(r.ctx, r.url, r.header)
+		recovery := r.agent.server.recovery()
+		conn, err := r.dial()
 		if err == nil {
 			connectedAt := time.Now()
-			if err = r.serve(conn, writeDelay); time.Since(connectedAt) >= stableAfter {
+			if err = r.explainEnd(r.serve(conn, writeDelay, isRejoin)); time.Since(connectedAt) >= stableAfter {
 				downSince, delay = time.Now(), minRetryDelay
 			}
-		} else if r.ctx.Err() == nil {
-			r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
+			isRejoin, recovery = true, r.agent.server.recovery()
 		}
 		if _, final := errors.AsType[*sdk.CloseError](err); final {
 			return err
@@ -112,15 +141,56 @@ func (r *relay) connectLoop() error {
 		if time.Since(downSince) >= r.agent.cfg.ServerWait {
 			return errServerUnreachable
 		}
-		if !sleep(r.ctx, delay/2+rand.N(delay/2)) || r.finished() {
+		select {
+		case <-time.After(delay/2 + rand.N(delay/2)):
+		case <-recovery:
+			sleep(r.ctx, rand.N(recoverySpread))
+		case <-r.ctx.Done():
+		}
+		if r.ctx.Err() != nil || r.finished() {
 			return nil
 		}
-		delay, writeDelay = min(2*delay, maxRetryDelay), resumeDelay
+		if delay = min(2*delay, maxRetryDelay); !r.agent.cfg.Reconnect { // otherwise the queue starts with a new handshake
+			writeDelay = resumeDelay
+		}
 	}
 }
 
-// serve relays messages in both directions until conn ends, and returns the reason.
-func (r *relay) serve(conn *serverConn, writeDelay time.Duration) error {
+// dial connects to the server, and records what the result shows about its health.
+func (r *relay) dial() (*serverConn, error) {
+	conn, err := dialServer(r.ctx, r.url, r.header)
+	if err != nil && r.ctx.Err() != nil {
+		return nil, err
+	}
+	if err != nil {
+		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
+	}
+	if r.agent.server.dialed(err); !meansDown(err) {
+		select {
+		case r.responded <- struct{}{}:
+		default:
+		}
+	}
+	return conn, err
+}
+
+// explainEnd decides what follows an established connection. It returns a *sdk.CloseError unless the agent should reconnect.
+func (r *relay) explainEnd(err error) error {
+	closed, deliberate := errors.AsType[*sdk.CloseError](err)
+	keeps := !r.agent.cfg.Reconnect && r.namespaces.canRejoin(r.agent.engineIO)
+	switch {
+	case deliberate && keeps && closed != errReconnectSocketIO && (closed.Code == wire.CodeGoingAway || closed.Code == wire.CodeRestart):
+		return fmt.Errorf("server is shutting down (close code %d)", closed.Code)
+	case deliberate || keeps:
+		return err
+	}
+	return errServerRestarted
+}
+
+// serve relays messages in both directions until conn ends, and returns the reason. isRejoin states that the client has talked
+// to an earlier connection.
+func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool) error {
+	defer r.agent.server.disconnected()
 	defer conn.Close()
 	defer context.AfterFunc(r.ctx, func() { r.disconnect(conn) })()
 	connectPackets, rejoined, err := r.namespaces.beginRejoin()
@@ -134,7 +204,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration) error {
 	go func() {
 		defer close(readDone)
 		defer close(conn.pongs)
-		readErr = r.copyToClient(conn)
+		readErr = r.copyToClient(conn, isRejoin)
 		_ = conn.Close() // interrupts a blocked write
 	}()
 	for _, packet := range connectPackets {
@@ -161,7 +231,7 @@ func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 			if err := conn.writeFrame(m.op, m.data); err != nil {
 				return err
 			}
-			if r.agent.isSocketIO {
+			if r.agent.engineIO != "" {
 				r.namespaces.observeClient(m)
 			}
 			conn.unconfirmed.Store(true)
@@ -170,21 +240,43 @@ func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 		}
 		select {
 		case <-r.queue.pushed:
+		case m := <-r.keepAlives:
+			if err := conn.writeKeepAlive(m); err != nil {
+				return err
+			}
 		case <-r.left:
 		case <-readDone:
 			return nil
 		}
 	}
-	return conn.writeFrame(ws.OpClose, ws.NewCloseFrameBody(ws.StatusNormalClosure, ""))
+	return conn.writeEnd(r.session.CloseStatus())
 }
 
-func (r *relay) copyToClient(conn *serverConn) error {
-	for {
+func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
+	conn.onKeepAlive = func(kind wire.AgentControl, payload []byte) {
+		if r.usesControl {
+			_ = r.session.SendUnreliable(wire.AppendAgentControl(nil, kind, payload)) // fails only if the session has ended
+		}
+	}
+	stopWarning := func() bool { return false }
+	if isRejoin && !r.agent.cfg.Reconnect {
+		stopWarning = time.AfterFunc(silenceWait, r.agent.warnOfSilence).Stop
+	}
+	defer stopWarning()
+	for first := true; ; first = false {
 		m, err := conn.readMessage()
 		if err != nil {
 			return err
 		}
-		if r.agent.isSocketIO {
+		if first {
+			stopWarning()
+		}
+		if first && r.agent.engineIO == "" && isEngineIOOpen(m) { // a URL without EIO selects version 3
+			if r.namespaces.markUnknown(); isRejoin {
+				return errReconnectSocketIO
+			}
+		}
+		if r.agent.engineIO != "" {
 			r.namespaces.observeServer(m)
 		}
 		if r.usesMarker && m.op == ws.OpBinary {

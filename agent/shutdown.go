@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -13,69 +14,76 @@ import (
 )
 
 const (
-	// flushTimeout is how long a stopping agent tries to deliver queued messages.
+	// flushTimeout is how long the agent tries to deliver queued messages before it stops, or before their room moves.
 	flushTimeout = 5 * time.Second
-	// minFlushWait is the time allowed for a message that arrives near or after the flush deadline.
-	minFlushWait = time.Second
-	// closeReplyTimeout is how long a stopping agent waits for the server's close frame.
+	// closeReplyTimeout is how long the agent waits for the server's close frame when it gives up a session.
 	closeReplyTimeout = 2 * time.Second
 	// closeForwardDelay lets close codes reach the clients' nodes, which discard a backend's frames once the backend is gone.
 	closeForwardDelay = 2 * time.Second
 )
 
-var errUndelivered = &sdk.CloseError{Code: wire.CodeUndelivered, Reason: "The agent stopped before delivering all messages; reconnect"}
+var (
+	errUndelivered        = &sdk.CloseError{Code: wire.CodeUndelivered, Reason: "The agent stopped before delivering all messages; reconnect"}
+	errUndeliveredRestart = &sdk.CloseError{Code: wire.CodeRestart, Reason: errUndelivered.Reason}
+)
 
-// flushAll flushes every session. It must run before the tunnel closes, because close codes travel through the tunnel.
+// flushAll stops taking messages, and delivers those that it has acknowledged. The nodes resend the others to the next agent.
+// It must run before the tunnel closes, because acknowledgements and close codes travel through the tunnel.
 func (a *Agent) flushAll() {
-	deadline := time.Now().Add(flushTimeout)
-	a.flushDeadline.Store(&deadline)
+	a.backend.StopMessages()
+	close(a.stopping)
+	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
+	defer cancel()
+	undelivered := errUndelivered
+	if a.cfg.Reconnect {
+		undelivered = errUndeliveredRestart
+	}
 	var flushes sync.WaitGroup
+	var closedAny atomic.Bool
 	for key := range a.activeRelays.Range {
 		r := key.(*relay)
 		flushes.Go(func() {
-			r.flushIfStopping()
-			_ = r.session.Room().Do(r.session.Room().Flush) // runs after the messages that arrived meanwhile
+			select {
+			case <-r.awaitHandlers():
+			case <-ctx.Done():
+			}
+			if r.flush(ctx, undelivered) {
+				closedAny.Store(true)
+			}
 		})
 	}
-	flushed := make(chan struct{})
-	go func() {
-		defer close(flushed)
-		flushes.Wait()
-	}()
-	select {
-	case <-flushed:
-	case <-time.After(flushTimeout + minFlushWait): // a room's backlog is unacknowledged, so the node resends it or closes the senders
-	}
-	if a.closedAtShutdown.Load() {
+	if flushes.Wait(); closedAny.Load() {
 		time.Sleep(closeForwardDelay)
 	}
 }
 
-// flushIfStopping waits until the server has read all messages, and closes the session if the flush deadline passes first.
-func (r *relay) flushIfStopping() {
-	deadline := r.agent.flushDeadline.Load()
-	if deadline == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(r.ctx, max(time.Until(*deadline), minFlushWait))
-	defer cancel()
-	empty := r.queue.waitEmpty(ctx)
-	if conn := r.conn.Load(); !empty || conn != nil && !conn.confirmWrites(ctx) {
-		r.agent.warn("stopping before the server has confirmed all messages; check the server", errUndelivered)
-		r.stop(errUndelivered)
-	}
-	if cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx)); ok {
-		r.agent.closedAtShutdown.Store(true)
-		_ = r.session.Close(cause.Code, cause.Reason) // fails only if the session is closed or the tunnel is down
-	}
+// awaitHandlers returns a channel that is closed once the room's running handlers have returned, or the room is gone.
+func (r *relay) awaitHandlers() <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		_ = r.session.Room().Do(func() {})
+	}()
+	return done
 }
 
-// disconnect ends conn. A stopping agent uses the closing handshake, because a TCP reset could discard flushed messages.
-func (r *relay) disconnect(conn *serverConn) {
-	if r.agent.flushDeadline.Load() == nil {
-		_ = conn.Close()
-		return
+// flush waits until the server has read all messages. If ctx ends first, it closes the session with undelivered.
+// It reports whether the session is closed for any reason.
+func (r *relay) flush(ctx context.Context, undelivered *sdk.CloseError) (closed bool) {
+	empty := r.queue.waitEmpty(ctx)
+	if conn := r.conn.Load(); !empty || conn != nil && !conn.confirmWrites(ctx) {
+		r.agent.warn("closing a session before the server has confirmed all its messages; check the server", undelivered)
+		r.stop(undelivered)
 	}
+	cause, closed := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
+	if closed {
+		_ = r.session.Close(cause.Code, cause.Reason) // fails only if the session is closed or the tunnel is down
+	}
+	return closed
+}
+
+// disconnect ends conn with the closing handshake, because a TCP reset could discard flushed messages.
+func (r *relay) disconnect(conn *serverConn) {
 	time.AfterFunc(closeReplyTimeout, func() { _ = conn.Close() })
 	_ = conn.writeFrame(ws.OpClose, ws.NewCloseFrameBody(ws.StatusGoingAway, ""))
 }

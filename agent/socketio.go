@@ -42,6 +42,8 @@ type namespaces struct {
 	connectPackets map[string][]byte // by namespace
 	pendingAcks    map[string]bool   // server events that the client has not answered, by namespace and ID
 	exceededLimits bool
+	sawConnect     bool // the client has sent a CONNECT packet
+	unknownVariant bool // the session uses another version or parser
 	pendingReplies int
 	rejoined       chan struct{} // closed when pendingReplies reaches zero
 }
@@ -57,9 +59,37 @@ func parsePacket(m message) (prefix string, namespace []byte) {
 	return string(m.data[:2]), namespace
 }
 
+// isEngineIOOpen reports whether m is the first message of a Socket.IO server of any version.
+func isEngineIOOpen(m message) bool {
+	return m.op == ws.OpText && bytes.HasPrefix(m.data, []byte("0{")) && bytes.Contains(m.data, []byte(`"pingInterval"`))
+}
+
+// usesOtherParser reports whether a client's message before its first CONNECT packet shows that the agent cannot read its packets.
+// Such a message is binary, as with MessagePack, or an Engine.IO message without a Socket.IO packet type.
+func usesOtherParser(m message) bool {
+	return m.op != ws.OpText || len(m.data) > 1 && m.data[0] == '4' && (m.data[1] < '0' || m.data[1] > '6')
+}
+
+func (n *namespaces) markUnknown() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.unknownVariant = true
+}
+
+// canRejoin returns false for a variant of Socket.IO that the agent does not know. engineIO is the URL's parameter EIO.
+func (n *namespaces) canRejoin(engineIO string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return !n.unknownVariant && (engineIO == "" || engineIO == "4")
+}
+
 func (n *namespaces) observeClient(m message) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if !n.sawConnect {
+		n.sawConnect = m.op == ws.OpText && bytes.HasPrefix(m.data, []byte(packetConnect))
+		n.unknownVariant = n.unknownVariant || usesOtherParser(m)
+	}
 	if match := ackWithID.FindSubmatch(m.data); match != nil && m.op == ws.OpText {
 		delete(n.pendingAcks, string(match[1]))
 	}

@@ -110,7 +110,7 @@ type hookHandler struct {
 
 func (h hookHandler) Open(s tunnel.Session)                      { h.r.onOpen(s) }
 func (h hookHandler) Data(ch uint32, _ uint64, p []byte, _ bool) { h.r.onData(ch, p) }
-func (h hookHandler) Closed(_ uint32, _ uint64, _ wire.Code)     {}
+func (h hookHandler) Closed(uint32, uint64, wire.Code, []byte)   {}
 
 // newFlowPair opens a flow over loopback, and closes it when the test ends.
 func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 type (
@@ -22,6 +23,14 @@ var ErrNoTarget = owner.ErrNoTarget
 // MoveRoom moves a room away from a backend of this node. handOver must call AcceptHandover on the target's owner node.
 func (r *Router) MoveRoom(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) error {
 	return r.owner.Move(ctx, q, handOver)
+}
+
+// HostedRooms returns the rooms with sessions on a backend of this node.
+func (r *Router) HostedRooms(id wire.BackendID) (ids []wire.RoomID) {
+	for _, hosted := range r.owner.Rooms(id) {
+		ids = append(ids, hosted.ID)
+	}
+	return ids
 }
 
 // AcceptHandover prepares a room's move to a backend of this node.

@@ -59,13 +59,14 @@ type Inputs struct {
 // Choose selects a backend for a room. Equal inputs yield the same choice.
 //
 // Choose excludes backends that are draining or lack the required version, and returns ErrNoBackend if no candidate remains.
-// It then filters by Taint, Avoid, spare capacity and Region, skipping any filter that would exclude all candidates. Finally
-// it uses Random to draw two candidates, and returns the less loaded of the two.
+// It then filters by health, Taint, Avoid, spare capacity and Region, skipping any filter that would exclude all candidates.
+// Finally it uses Random to draw two candidates, and returns the less loaded of the two.
 func Choose(in Inputs) (wire.BackendID, error) {
 	left := filter(in.Candidates, func(c *Candidate) bool { return !c.Draining && (in.Version == "" || c.Version == in.Version) })
 	if len(left) == 0 {
 		return 0, ErrNoBackend
 	}
+	left = filterOrAll(left, func(c *Candidate) bool { return c.ReportedLoad < wire.LoadDegraded })
 	if in.Taint != "" {
 		left = filterOrAll(left, func(c *Candidate) bool { return c.BackendName != in.Taint })
 	}

@@ -180,7 +180,7 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 
 // Closed ends a channel's session after the queued messages have been handled. A session with another open channel continues
 // on that channel instead.
-func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code) {
+func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason []byte) {
 	in := att.inputs[channel]
 	if in == nil {
 		return
@@ -189,6 +189,7 @@ func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code) {
 	delete(att.inputs, channel)
 	delete(r.channels, channel)
 	r.confirmClose(in.session, code)
+	in.session.recordEnding(code, reason)
 	if other := in.unlink(); other != nil {
 		r.rebindSession(in.session, att, channel, other)
 	}

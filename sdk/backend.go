@@ -43,6 +43,10 @@ type Handlers struct {
 	// backend's own storage and returns nil. With or without a Store, an error cancels the move. If Save is nil,
 	// a move needs the flag --discard-state.
 	Save func(r *Room) ([]byte, error)
+	// Moving is called when a node asks the backend to give up the room, after the room's last message has arrived. The move
+	// waits for it. Unlike the other handlers, it may run while a handler of the room is blocked, so that it can interrupt
+	// that handler. It must use [Room.Do] to access the room's state.
+	Moving func(r *Room)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)

@@ -41,14 +41,16 @@ type Backend struct {
 	reg          tunnel.Registration
 	tlsConfig    *tls.Config // nil without TLS
 
-	lease       lease.Deadline // handlers start only while it is valid
-	sampledLoad atomic.Uint32  // the last result of BackendConfig.Load, in permille
-	sessions    atomic.Int64
-	busyRooms   atomic.Int64 // number of rooms with running handlers
-	wg          sync.WaitGroup
-	handoff     chan *Room // passes a room to an idle worker
-	idleWorkers atomic.Int64
-	stopped     chan struct{} // closed when Run returns, to stop idle workers
+	lease           lease.Deadline // handlers start only while it is valid
+	sampledLoad     atomic.Uint32  // the last result of BackendConfig.Load, in permille
+	health          atomic.Uint32
+	messagesStopped atomic.Bool
+	sessions        atomic.Int64
+	busyRooms       atomic.Int64 // number of rooms with running handlers
+	wg              sync.WaitGroup
+	handoff         chan *Room // passes a room to an idle worker
+	idleWorkers     atomic.Int64
+	stopped         chan struct{} // closed when Run returns, to stop idle workers
 
 	mu           sync.Mutex
 	rooms        map[wire.RoomID]*Room
@@ -249,7 +251,9 @@ func (b *Backend) sampleLoad() {
 func (b *Backend) loadReport() tunnel.Load {
 	n := uint64(max(b.sessions.Load(), 0))
 	load := tunnel.Load{Sessions: n}
-	switch {
+	switch health := b.reportedHealth(); {
+	case health != Healthy:
+		load.Permille = uint32(health)
 	case b.cfg.Load != nil:
 		load.Permille = b.sampledLoad.Load()
 	case b.cfg.Capacity > 0:

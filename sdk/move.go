@@ -7,7 +7,15 @@ import (
 
 // RoomStore saves and releases a room after its queued messages. A room that is not in memory is released at once.
 func (att *attachment) RoomStore(id wire.RoomID, epoch wire.Epoch) {
-	if r := att.b.findRoom(id, epoch); r == nil || !att.enqueue(r, event{kind: evMove}, nil) {
+	r := att.b.findRoom(id, epoch)
+	if r != nil && att.b.handlers.Moving != nil {
+		att.b.wg.Go(func() {
+			att.b.handlers.Moving(r)
+			if first, _ := r.push(event{kind: evMove, att: att}, nil); first { // a stopped room has already left
+				r.startWorker()
+			}
+		})
+	} else if r == nil || !att.enqueue(r, event{kind: evMove}, nil) {
 		att.tun.Uplink(id, epoch).Release()
 	}
 }

@@ -232,7 +232,7 @@ func (r *Room) joinOrResume(e *event) {
 		}
 	}
 	r.withUplink(e.att, func(up tunnel.Uplink) {
-		if s.left || s.kicked || s.joined {
+		if s.left || s.kicked || s.joined || r.phase != phaseActive {
 			return
 		}
 		s.joined = true
@@ -287,6 +287,9 @@ func (r *Room) rejectSession(s *Session, err error) {
 // handleMessage calls the Message handler, unless the message is a duplicate or its session is no longer active. For a
 // reliable message, it also schedules the acknowledgement and returns the flow control credit.
 func (r *Room) handleMessage(e *event, payload []byte) {
+	if r.b.messagesStopped.Load() { // the withheld credit makes the senders wait
+		return
+	}
 	s := e.session
 	r.mu.Lock()
 	current := r.phase == phaseActive && r.att == e.att && !s.left && !s.kicked
@@ -318,6 +321,7 @@ func (r *Room) handleMessage(e *event, payload []byte) {
 }
 
 func (r *Room) handleDo(f func()) error {
+	r.sendAcks() // the caller may close the tunnel as soon as Do returns
 	r.mu.Lock()
 	current := r.phase == phaseActive
 	r.mu.Unlock()

@@ -32,7 +32,8 @@ type Session struct {
 	joinBody []byte // encoded wire.JoinBody
 	kicked   bool   // Close was called
 	left     bool
-	resumed  bool // the client was reconnecting when it opened this session
+	ending   tunnel.Ending // from the node's last Close frame
+	resumed  bool          // the client was reconnecting when it opened this session
 
 	// Owned by the tunnel's reader.
 	newestChannel *inboundChannel // head of the list of open channels, linked by prev
@@ -216,6 +217,23 @@ func (s *Session) Resumed() bool { return s.resumed }
 // JoinedByID reports whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and
 // [Room.Name] may then be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
 func (s *Session) JoinedByID() bool { return s.byID }
+
+// CloseStatus reports how the client's connection has ended. Call it in Handlers.Leave. The code is 1006 for a lost
+// connection, and 1000 for most other ends. A client at /agent/ also passes on the code and the reason of its close frame.
+func (s *Session) CloseStatus() (code wire.Code, reason string) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	if s.ending.Code == 0 || s.ending.Code == wire.CodeLost {
+		return wire.CodeAbnormal, ""
+	}
+	return s.ending.Code, s.ending.Reason
+}
+
+func (s *Session) recordEnding(code wire.Code, reason []byte) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	s.ending = tunnel.Ending{Code: code, Reason: string(reason)}
+}
 
 // Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }

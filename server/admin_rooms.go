@@ -54,6 +54,9 @@ func (n *node) listBackends(r *http.Request) (any, error) {
 func (n *node) describeBackend(b placement.Backend) admin.Backend {
 	at := n.router.Attachment(b.ID)
 	load, _, _ := n.cluster.Load(b.ID)
+	if load >= wire.LoadDegraded {
+		load = 1000
+	}
 	kind := "legacy"
 	if b.Native {
 		kind = "native"

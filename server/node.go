@@ -147,6 +147,7 @@ func (n *node) start(ctx context.Context) error {
 	}
 	run.start(ctx, "session tickets", n.syncTicketKeys)
 	run.start(ctx, "router", n.router.Run)
+	run.start(ctx, "evacuation", evacuator{n}.run)
 	run.start(ctx, "console", n.live.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {

@@ -25,7 +25,7 @@ type Handler interface {
 	Data(channel uint32, seq uint64, payload []byte, unreliable bool)
 	// Closed is called once when the node closes a session, even if this end closed the session first. Reply with
 	// Uplink.CloseSession after sending the session's last message.
-	Closed(channel uint32, seq uint64, code wire.Code)
+	Closed(channel uint32, seq uint64, code wire.Code, reason []byte)
 	// Acked is called when the client has received the messages up to seq.
 	Acked(channel uint32, seq uint64)
 	// Repeat is called when the client lacks the messages from seq on. Reply with Uplink.Sequence and the messages.

@@ -173,7 +173,7 @@ func (n *recorder) Data(ch uint32, seq uint64, p []byte, unreliable bool) {
 	n.record("data %d %d %s %v", ch, seq, abbreviate(p), unreliable)
 }
 
-func (n *recorder) Closed(ch uint32, seq uint64, c wire.Code) {
+func (n *recorder) Closed(ch uint32, seq uint64, c wire.Code, _ []byte) {
 	n.record("closed %d %d %d", ch, seq, c)
 }
 func (n *recorder) Released(s wire.RoomID, e wire.Epoch) { n.record("released %v %d", s, e) }

@@ -221,7 +221,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 			return newError(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})
 		}
 		if first, _ := m.closeRemote(f.Channel); first {
-			h.Closed(f.Channel, f.Seq, f.Code)
+			h.Closed(f.Channel, f.Seq, f.Code, f.Payload)
 		}
 	case wire.RoomReleased:
 		h.Released(f.Room, f.Epoch)

@@ -168,7 +168,11 @@ func (r *muxRoom) Open(s *Session) {
 }
 
 func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
-	r.sendClose(&wire.Frame{Type: wire.Close, Channel: s.Channel, Seq: seq, Code: code})
+	f := wire.Frame{Type: wire.Close, Channel: s.Channel, Seq: seq, Code: code}
+	if s.Ending != nil {
+		f.Code, f.Payload = s.Ending.Code, []byte(s.Ending.Reason)
+	}
+	r.sendClose(&f)
 }
 
 func (r *muxRoom) Ack(s *Session, seq uint64) {

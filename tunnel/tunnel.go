@@ -155,6 +155,14 @@ type Session struct {
 	Join []byte
 	// Region is the region of the client's node. Downlink.Open adds it to Join if the backend supports wire.FeatureRegion.
 	Region string
+	// Ending, if set, replaces the code of Downlink.Close on a native tunnel or a flow.
+	Ending *Ending
+}
+
+// Ending is the code and the reason with which a client's connection has ended.
+type Ending struct {
+	Code   wire.Code
+	Reason string
 }
 
 // Load is a native backend's load report.

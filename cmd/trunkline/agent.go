@@ -23,6 +23,7 @@ type agentCommand struct {
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
 	ServerWait     server.Duration `help:"Maximum time to keep clients connected while the WebSocket server is unreachable." placeholder:"TIME" default:"30s"`
+	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription." enum:"keep,reconnect" default:"keep"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
 }
 
@@ -42,7 +43,9 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 		}
 		return a
 	}}))
-	a, err := agent.New(agent.Config{ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), Binary: c.Binary, Backend: backend})
+	a, err := agent.New(agent.Config{
+		ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), Reconnect: c.OnRestart == "reconnect", Binary: c.Binary, Backend: backend,
+	})
 	if err != nil {
 		return usageError{err}
 	}

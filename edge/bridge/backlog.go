@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -165,8 +166,11 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 		return done, attempt.Space
 	case q.kind == requestClose:
 		f.flush()
-		code := q.code
-		s.room.Load().Update(func() { s.Kick(code, "") })
+		ending := &tunnel.Ending{Code: q.code, Reason: string(q.payload)}
+		s.room.Load().Update(func() {
+			s.info.Ending = ending
+			s.Kick(ending.Code, "")
+		})
 	default:
 		key, ours, retry := rr.checkTable(q)
 		switch {

@@ -266,12 +266,13 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		out.env.Stats.Kicks.Add(1)
 		rt, rooms := c.route, out.bridge.rooms
 		// Fall back to the route's copy of the row, because the owner node may have removed the row already.
-		if code == wire.CodeRoomNotFound && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
+		knowsRoom := out.Process.Native && c.session.EverAccepted() // the row's confirmation may still be on its way
+		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
 			rooms.Deny(rt.room.Key)
 		}
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend
-		c.session.Kick(code, cmp.Or(string(reason), code.Reason()))
+		c.session.Kick(code, string(reason))
 	})
 }
 

@@ -161,9 +161,9 @@ func (in *Inbound) Open(info tunnel.Session) {
 }
 
 // Closed removes a session once its queued messages have been forwarded.
-func (in *Inbound) Closed(channel uint32, _ uint64, code wire.Code) {
+func (in *Inbound) Closed(channel uint32, _ uint64, code wire.Code, reason []byte) {
 	if s := in.session(channel); s != nil {
-		s.parent.handleOrEnqueue(request{kind: requestClose, session: s, code: code})
+		s.parent.handleOrEnqueue(request{kind: requestClose, session: s, code: code, payload: reason})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/gobwas/ws"
 
@@ -19,7 +20,8 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom, query str
 	}
 	hs.rd.Discard(len(raw))
 	c := hs.newClient(wire.AgentTransport, sessionBufferSize)
-	c.transport = &agentWS{legacyWS{webSocket: webSocket{c: c}}}
+	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: c}}}
+	c.transport = t
 	params, _ := url.ParseQuery(query) // malformed parameters are skipped
 	switch token, version := params.Get("token"), params.Get("backendVersion"); {
 	case !hs.srv.cfg.URLTokens:
@@ -30,6 +32,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom, query str
 		c.Close(wire.CodeProtocol, wire.ErrBackendVersion.Error())
 	default:
 		hs.requestAgentRoom(token, escapedRoom)
+		hs.request.Out = agentOut{c, t}
 		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
 	}
 	hs.join(ctx)
@@ -58,8 +61,76 @@ func (hs *handshake) requestAgentRoom(token, escapedRoom string) {
 	}
 }
 
-// agentWS is like legacyWS, but preserves whether a message is text or binary. See [wire.AgentTransport].
-type agentWS struct{ legacyWS }
+// Ender is the Out of a client at /agent/.
+type Ender interface {
+	// Ending returns what the agent's server must learn about the end of the connection. Call it during Session.Leave.
+	Ending() (code wire.Code, reason string)
+}
+
+// agentOut passes close codes and reasons between a client and the agent, without the node's defaults.
+type agentOut struct {
+	*client
+	t *agentWS
+}
+
+func (o agentOut) Kick(code wire.Code, reason string) {
+	if o.closed.Load() == nil && (code.Sendable() || code == wire.CodeNoStatus) {
+		o.t.exactClose.CompareAndSwap(nil, &closeDetails{code: code, reason: strings.ToValidUTF8(reason, "\ufffd")})
+	}
+	o.client.Kick(code, reason)
+}
+
+func (o agentOut) Ending() (code wire.Code, reason string) {
+	closed := o.closed.Load()
+	switch exact := o.t.exactClose.Load(); {
+	case closed == nil || closed.label == labelIdle:
+		return wire.CodeLost, ""
+	case closed.label == labelClient && exact != nil:
+		closed = exact
+	}
+	return closed.code, wire.ClipReason(closed.reason)
+}
+
+// agentWS is like legacyWS, but preserves whether a message is text or binary, and passes on control frames. See
+// [wire.AgentTransport].
+type agentWS struct {
+	legacyWS
+	exactClose atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame
+	unanswered atomic.Int32                 // pings to the client that await their pong
+}
+
+// observeControl passes a client's control frame on. The reader replies to the frame afterwards.
+func (t *agentWS) observeControl(in wsMessage) {
+	switch {
+	case in.op == ws.OpClose && len(in.payload) == 0:
+		t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.CodeNoStatus})
+	case in.op == ws.OpClose:
+		if code := closeReplyCode(in.payload); code != wire.CodeProtocol && code != wire.CodeBadData {
+			t.exactClose.CompareAndSwap(nil, &closeDetails{code: code, reason: string(in.payload[2:])})
+		}
+	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
+		t.unanswered.Add(-1)
+	default:
+		message := wire.AppendAgentControl(pipe.TakeBuffer(maxControl+2), wire.AgentControl(in.op), in.payload)
+		t.c.session.Datagram(message)
+		pipe.ReturnBuffer(message)
+	}
+}
+
+func (t *agentWS) appendPing(b []byte) []byte {
+	t.unanswered.Add(1)
+	return t.legacyWS.appendPing(b)
+}
+
+func (t *agentWS) appendClose(b []byte, code wire.Code, reason string) []byte {
+	if exact := t.exactClose.Load(); exact != nil {
+		code, reason = exact.code, exact.reason
+	}
+	if code == wire.CodeNoStatus {
+		return appendMessage(b, ws.OpClose, "")
+	}
+	return appendClose(b, code, reason)
+}
 
 func (t *agentWS) read(b []byte) (used, need int, ok bool) {
 	return t.readMessages(b, int(t.c.maxMessage), t.handleMessage)
@@ -79,7 +150,13 @@ func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 	return t.c.forward(marked)
 }
 
-func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
+func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte {
+	if kind, control := wire.CutAgentControl(payload); unreliable && (kind == wire.AgentPing || kind == wire.AgentPong) {
+		if kind == wire.AgentPing {
+			t.unanswered.Add(1)
+		}
+		return appendMessage(b, ws.OpCode(kind), control)
+	}
 	op := ws.OpText
 	payload, isBinary := wire.CutBinaryMarker(payload)
 	if isBinary {

@@ -147,7 +147,7 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateMember(channel, func(m *Member) {
 		t.env.Stats.Kicks.Add(1)
-		m.Kick(code, cmp.Or(string(reason), code.Reason()))
+		m.Kick(code, string(reason))
 	})
 }
 

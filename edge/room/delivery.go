@@ -59,7 +59,7 @@ func (s *Session) reopen(previous Row) {
 	if !previous.Native { // messages to a legacy backend are never resent
 		s.progress.Acked.Store(s.progress.Sent)
 	}
-	if _, count := s.progress.Unacked(); moved && count > 0 && s.usesAgent { // the agent's server may have the messages
+	if _, count := s.progress.Unacked(); moved && count > 0 && s.agent != nil && !s.leftAgentCleanly(previous) {
 		s.closeUndelivered()
 		return
 	}
@@ -81,7 +81,7 @@ func (s *Session) reopen(previous Row) {
 	if s.closeReason != nil {
 		return
 	}
-	s.gapOnReopen, s.Info.Resumed = false, true
+	s.gapOnReopen, s.Info.Resumed = false, !(moved && s.agent != nil && s.isUntouched())
 	if old := s.channel; moved {
 		old.Close(wire.CodeGoingAway)
 		s.open(nil)

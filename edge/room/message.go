@@ -228,7 +228,9 @@ func (s *Session) Datagram(payload []byte) {
 	func() {
 		s.room.Lock()
 		defer s.room.Unlock()
-		conn = s.room.SendUnreliable(s.channel, payload)
+		if s.agent == nil || s.agentMode() != 0 { // any other backend would mistake a control message for the client's
+			conn = s.room.SendUnreliable(s.channel, payload)
+		}
 	}()
 	if conn != nil {
 		conn.Flush()
@@ -257,7 +259,7 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 
 // deliver queues a message, by reference if shared is not nil.
 func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unreliable bool) {
-	if !unreliable && !s.countMessage() {
+	if !unreliable && !s.countMessage() || s.agent != nil && s.consumeHello(payload) {
 		return
 	}
 	if shared != nil {

@@ -41,11 +41,12 @@ type Registry struct {
 	// OnHold is edge.Deps.OnHold, and may be nil. It must be set before the Registry is used.
 	OnHold func(Hold)
 
-	env      *env.Env
-	backends Backends
-	shards   [1 << shardBits]shard
-	lastConn atomic.Uint64
-	denied   env.Expiring[Key, struct{}]
+	env        *env.Env
+	backends   Backends
+	shards     [1 << shardBits]shard
+	lastConn   atomic.Uint64
+	denied     env.Expiring[Key, struct{}]
+	agentModes env.Expiring[wire.BackendID, wire.AgentMode]
 
 	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
 
@@ -86,7 +87,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 		waiting:   make(map[wire.AppID]*waitList),
 		goneSince: make(map[wire.BackendID]time.Time),
 	}
-	g.denied.Limit = maxDenied
+	g.denied.Limit, g.agentModes.Limit = maxDenied, maxAgentModes
 	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
 	for i := range g.shards {
 		g.shards[i].rooms = make(map[Key]*Room)
@@ -163,6 +164,7 @@ func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.De
 func (g *Registry) Sweep() {
 	g.sweepLease()
 	g.denied.Sweep()
+	g.agentModes.Sweep()
 	g.forgetRemovedBackends()
 }
 

@@ -26,8 +26,8 @@ type Session struct {
 	output  Output
 	usesSDK bool // the client can resend messages and handle gaps
 
-	usesAgent      bool   // the client connected to /agent/, and expects a disconnect if one of its messages is lost
-	backendVersion string // version that the client requires, or empty
+	agent          *agentPeer // nil unless the client connected to /agent/
+	backendVersion string     // version that the client requires, or empty
 
 	channel      Channel         // nil until the join completes
 	closeReason  *client.Refusal // why the session ended, or nil
@@ -97,7 +97,9 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 		body.Addr = []byte(q.Addr.WithZone("").String())
 	}
 	s := &Session{out: q.Out, usesSDK: q.Native, backendVersion: q.BackendVersion, output: Output{To: q.Out}}
-	s.usesAgent = q.Transport == wire.AgentTransport
+	if q.Transport == wire.AgentTransport {
+		s.agent, body.Version = new(agentPeer), []byte(wire.AgentControlVersion)
+	}
 	s.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
@@ -188,6 +190,9 @@ func (r *Room) rejectJoins(why *client.Refusal) {
 func (s *Session) open(previous Channel) {
 	s.Info.Epoch, s.Info.Next = s.room.row.Epoch, s.progress.Sent+1
 	s.accepted = false
+	if s.agent != nil {
+		s.meetAgent()
+	}
 	s.channel = s.room.route.Open(s, previous)
 	if s.backendVersion != "" {
 		s.room.recordRequiredVersion()
@@ -225,6 +230,9 @@ func (s *Session) Leave(mayResume bool) {
 		if mayResume && s.usesSDK && s.room.row.Native {
 			code = wire.CodeAbnormal
 		}
+		if s.agent != nil {
+			s.recordEnding()
+		}
 		s.remove(Refusal(code))
 	})
 	s.room.env.Stats.Sessions.Add(-1)
@@ -232,11 +240,14 @@ func (s *Session) Leave(mayResume bool) {
 
 // Close ends the session and disconnects the client.
 func (s *Session) Close(code wire.Code, reason string) {
-	s.close(&client.Refusal{Code: code, Reason: reason})
+	s.close(&client.Refusal{Code: s.codeForAgentClient(code), Reason: reason})
 }
 
-// Kick is like Close, but records the backend as the cause.
+// Kick is like Close, but records the backend as the cause. Only a client at /agent/ can get an empty reason.
 func (s *Session) Kick(code wire.Code, reason string) {
+	if reason == "" && s.agent == nil {
+		reason = code.Reason()
+	}
 	s.close(&client.Refusal{Code: code, Reason: reason, ByBackend: true})
 }
 

@@ -1,0 +1,59 @@
+package agent
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file gives a room to another agent.
+
+// firstConnectionWait is how long a room's first session may wait in Join. It lets restartGrace pass and a move begin.
+const firstConnectionWait = restartGrace + 3*time.Second
+
+var errMovedUndelivered = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved before its server received all messages; reconnect"}
+
+// awaitServer blocks Join until the server has responded to the room's first session. The agent acknowledges no message
+// meanwhile, so the room can move without loss. awaitServer returns false if it has released the room for such a move.
+func (a *Agent) awaitServer(room *sdk.Room, r *relay) bool {
+	defer a.moveRequests.Delete(room)
+	select {
+	case <-a.moveRequest(room):
+		return room.Release() != nil
+	case <-r.responded:
+	case <-r.ctx.Done():
+	case <-a.stopping:
+	case <-time.After(firstConnectionWait):
+	}
+	return true
+}
+
+func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
+	request, _ := a.moveRequests.LoadOrStore(room, make(chan struct{}, 1))
+	return request.(chan struct{})
+}
+
+// prepareMove delivers the room's queued messages, or closes their sessions.
+func (a *Agent) prepareMove(room *sdk.Room) {
+	defer a.moveRequests.Delete(room)
+	select {
+	case a.moveRequest(room) <- struct{}{}:
+	default:
+	}
+	_ = room.Do(func() { // fails if the room is already released
+		wait := flushTimeout
+		if a.server.isFailed() {
+			wait = 0
+		}
+		ctx, cancel := context.WithTimeout(room.Context(), wait)
+		defer cancel()
+		var flushes sync.WaitGroup
+		for _, s := range room.Sessions() {
+			flushes.Go(func() { s.Data.(*relay).flush(ctx, errMovedUndelivered) })
+		}
+		flushes.Wait()
+	})
+}

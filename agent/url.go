@@ -1,0 +1,38 @@
+package agent
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+)
+
+const roomPlaceholder = "{room}"
+
+// otherPlaceholder matches a name in braces or angle brackets, a path segment that starts with a colon or a dollar sign, and
+// other spellings of the room's placeholder. JSON in a query does not match.
+var otherPlaceholder = regexp.MustCompile(`(?i)\{[\w .$-]*\}|<[\w-]+>|/[:$][a-z_]\w*|(?:[{\[$]|=:|%7B)room\w*(?:\]|%7D)?|room\w*\}`)
+
+// parseServerURL validates Config.ServerURL. An unknown placeholder is an error, because it would send all rooms to one path.
+func parseServerURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || u.Scheme != "ws" && u.Scheme != "wss" {
+		return nil, fmt.Errorf("invalid server URL %.64q: use the form ws://localhost:3000/rooms/{room}", text)
+	}
+	if u.User != nil {
+		return nil, fmt.Errorf("invalid server URL %.64q: remove the user name and password", u.Redacted())
+	}
+	if strings.Contains(u.Fragment, roomPlaceholder) {
+		return nil, fmt.Errorf("invalid server URL %.64q: the server never receives the text after #; move {room} to the path or the query", text)
+	}
+	if other := otherPlaceholder.FindString(strings.ReplaceAll(text, roomPlaceholder, "0")); other != "" {
+		return nil, fmt.Errorf("invalid server URL %.64q: unknown placeholder %.32q; write {room} for the room's name, or percent-encode literal text",
+			text, strings.TrimLeft(strings.Replace(other, "{0}", "{{room}}", 1), "/="))
+	}
+	return u, nil
+}
+
+// roomURL returns the server's URL for a room.
+func roomURL(serverURL, room string) (*url.URL, error) {
+	return url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, strings.ReplaceAll(url.QueryEscape(room), "+", "%20")))
+}

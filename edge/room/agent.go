@@ -1,0 +1,85 @@
+package room
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the rules for clients at /agent/. docs/protocols.md describes their control messages.
+
+// The registry remembers the mode of each agent, for sessions that end before they have received the agent's hello.
+const (
+	maxAgentModes = 100_000
+	agentModeTTL  = 24 * time.Hour
+)
+
+// agentPeer is what a session knows about its agent. The fields are used without the room's lock.
+type agentPeer struct {
+	backend atomic.Uint64
+	mode    atomic.Uint32
+}
+
+// agentMode returns 0 unless the session's backend is an agent that has sent its hello.
+func (s *Session) agentMode() wire.AgentMode {
+	if s.agent == nil {
+		return 0
+	}
+	return wire.AgentMode(s.agent.mode.Load())
+}
+
+// meetAgent prepares the session for the room's current backend.
+func (s *Session) meetAgent() {
+	if id := s.room.row.Backend; s.agent.backend.Swap(uint64(id)) != uint64(id) {
+		mode, _ := s.room.registry.agentModes.Get(id)
+		s.agent.mode.Store(uint32(mode))
+	}
+}
+
+// consumeHello reports whether a message from the backend is the agent's hello, which the client must not receive.
+func (s *Session) consumeHello(message []byte) bool {
+	kind, payload := wire.CutAgentControl(message)
+	if kind != wire.AgentHello {
+		return false
+	}
+	s.agent.mode.Store(uint32(payload[0]))
+	s.room.registry.agentModes.Add(wire.BackendID(s.agent.backend.Load()), wire.AgentMode(payload[0]), agentModeTTL)
+	return true
+}
+
+// leftAgentCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
+// room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
+func (s *Session) leftAgentCleanly(previous Row) bool {
+	_, live := s.room.env.LiveBackend(previous.Backend)
+	return !s.gapOnReopen && (live || s.room.gracefulShutdown && s.agentMode() != 0)
+}
+
+// isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
+func (s *Session) isUntouched() bool { return s.progress.Acked.Load() == 0 && s.delivered.Load() == 0 }
+
+// codeForAgentClient replaces the node's codes that mean "reconnect", because libraries such as y-websocket treat 4400 to 4499
+// as final.
+func (s *Session) codeForAgentClient(code wire.Code) wire.Code {
+	switch {
+	case s.agentMode() != wire.AgentReconnects:
+	case code == wire.CodeUndelivered:
+		return wire.CodeRestart
+	case code == wire.CodeSlow:
+		return wire.CodeTryLater
+	}
+	return code
+}
+
+// recordEnding makes the session's Close frame state how the client's connection has ended.
+func (s *Session) recordEnding() {
+	if out, ok := s.out.(client.Ender); ok && s.closeReason == nil {
+		code, reason := out.Ending()
+		s.Info.Ending = &tunnel.Ending{Code: code, Reason: reason}
+	}
+}
+
+// EverAccepted reports whether a backend has accepted the session.
+func (s *Session) EverAccepted() bool { return s.everAccepted }
