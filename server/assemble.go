@@ -207,6 +207,7 @@ func (n *node) initEdge() (err error) {
 	}
 	clients := client.Default()
 	clients.PlainHTTP, clients.PlainFrom, clients.URLTokens = s.TLS != "on", plainFrom, s.URLTokens
+	clients.PathPrefix = n.endpoints.PathPrefix()
 	clients.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
 	clients.ProxyHTTP, clients.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
 	clients.ConnsPerIP, clients.ConnsPerApp, clients.ExemptLoopback = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit()), n.dev != nil

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/usage"
 )
@@ -221,8 +222,11 @@ func (s *Config) checkAddresses() error {
 		return nil
 	}
 	u, err := url.Parse(s.PublicURL)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil {
-		return errors.New("invalid --public-url: use http(s)://HOST[:PORT] without a path, query or credentials")
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.User != nil {
+		return errors.New("invalid --public-url: use http(s)://HOST[:PORT][/PREFIX] without a query or credentials")
+	}
+	if _, ok := forwarded.CleanPrefix(u.EscapedPath()); !ok {
+		return fmt.Errorf("invalid path in --public-url: use at most %d bytes, without empty or dot segments", forwarded.MaxPrefix)
 	}
 	return nil
 }

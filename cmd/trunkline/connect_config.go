@@ -60,8 +60,10 @@ func checkClientURL(text string) error {
 		return usageErrorf("invalid --url %.64q: must have the form SCHEME://HOST:PORT", text)
 	case !slices.Contains([]string{"ws", "wss", "tcp", "tls", "quic"}, u.Scheme):
 		return usageErrorf("invalid --url %.64q: scheme must be ws, wss, tcp, tls or quic", text)
-	case strings.Trim(u.Path, "/") != "" || u.RawQuery != "" || u.User != nil:
-		return usageErrorf("invalid --url %.64q: must not include a path, query or user name", text)
+	case u.RawQuery != "" || u.User != nil:
+		return usageErrorf("invalid --url %.64q: must not include a query or user name", text)
+	case strings.Trim(u.Path, "/") != "" && !strings.HasPrefix(u.Scheme, "ws"):
+		return usageErrorf("invalid --url %.64q: only ws and wss can have a path prefix", text)
 	}
 	port, err := strconv.ParseUint(u.Port(), 10, 16)
 	if bare := u.Port() == "" && !strings.HasSuffix(u.Host, ":") && strings.HasPrefix(u.Scheme, "ws"); !bare && (err != nil || port == 0) {

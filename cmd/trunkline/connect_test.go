@@ -45,13 +45,13 @@ func TestConnectKeepsItsUser(t *testing.T) {
 
 func TestConnectRejectsInvalidURLs(t *testing.T) {
 	t.Parallel()
-	for _, text := range []string{"nonsense", "http://127.0.0.1:80", "ws://", "ws://127.0.0.1:0", "ws://127.0.0.1:99999", "ws://127.0.0.1:", "tcp://127.0.0.1", "wss://https://a", "ws://a:x", "ws://a?b"} {
+	for _, text := range []string{"nonsense", "http://127.0.0.1:80", "ws://", "ws://127.0.0.1:0", "ws://127.0.0.1:99999", "ws://127.0.0.1:", "tcp://127.0.0.1", "wss://https://a", "ws://a:x", "ws://a?b", "tcp://a:1/edge"} {
 		term := newTestCLI("")
 		if status := runCLI(t, term, "connect", "abc", "--url", text); status != exitUsage || !strings.Contains(term.err.String(), "--url") {
 			t.Errorf("%s: status %d, %s", text, status, term.err.String())
 		}
 	}
-	for _, text := range []string{"ws://edge.example", "wss://[::1]:443/", "tcp://10.0.0.1:7148", "tls://edge.example:7148"} {
+	for _, text := range []string{"ws://edge.example", "wss://example.com/edge", "wss://[::1]:443/", "tcp://10.0.0.1:7148", "tls://edge.example:7148"} {
 		if err := checkClientURL(text); err != nil {
 			t.Error(err)
 		}

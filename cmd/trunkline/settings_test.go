@@ -47,7 +47,7 @@ func TestInvalidSettingsAreUsageErrors(t *testing.T) {
 		{"serve --proxy-from 10.0.0.1", "--proxy-from"},
 		{"serve --proxy-protocol udp", "must be one of"},
 		{"serve --public-url example.com", "--public-url"},
-		{"serve --public-url https://example.com/path", "--public-url"},
+		{"serve --public-url https://example.com/a//b", "--public-url"},
 		{"serve --client-addr 8080", "--client-addr"},
 		{"serve --client-addr :99999", "65535"},
 		{"serve --client-addr example.com:1", "IP address"},

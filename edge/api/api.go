@@ -10,12 +10,8 @@ package api
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
-	"strconv"
-	"strings"
 
 	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/ratelimit"
@@ -28,16 +24,14 @@ const DefaultLogins = 20
 type Config struct {
 	// Listed restricts the node to apps that an operator has created (--apps listed). It disables POST /registerApp.
 	Listed bool
-	// PublicURL is the URL advertised to clients, such as "https://edge.example.com:8443". The default is the request's
-	// Host.
+	// PublicURL is the URL advertised to clients, such as "https://edge.example.com:8443/prefix". The default is the
+	// URL that the client has requested, according to Host or to a trusted proxy.
 	PublicURL string
 	// LoginsPerSecond limits the rate of logins and app registrations from one IPv4 address or IPv6 /64. The burst is twice
 	// the rate. The default is DefaultLogins.
 	LoginsPerSecond float64
 	// ExemptLoopback exempts loopback addresses from LoginsPerSecond.
 	ExemptLoopback bool
-	// Secure reports whether the request arrived over TLS. The default checks r.TLS.
-	Secure func(r *http.Request) bool
 }
 
 // API is the http.Handler that serves all endpoints.
@@ -61,9 +55,6 @@ func New(cfg Config, deps Deps) (*API, error) {
 	}
 	if cfg.LoginsPerSecond < 0 {
 		return nil, fmt.Errorf("api: Config.LoginsPerSecond must not be negative, got %v", cfg.LoginsPerSecond)
-	}
-	if cfg.Secure == nil {
-		cfg.Secure = func(r *http.Request) bool { return r.TLS != nil }
 	}
 	a := &API{
 		cfg:          cfg,
@@ -152,6 +143,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		a.counters.add("preflight", http.StatusNoContent)
 		return
 	}
+	r = a.withoutPrefix(r)
 	if handler, pattern := a.mux.Handler(r); pattern == "" {
 		a.handleUnmatched(w, r, handler)
 		return
@@ -184,71 +176,4 @@ func (a *API) handleUnmatched(w http.ResponseWriter, r *http.Request, found http
 	}
 	a.counters.add("none", p.status)
 	writeProblem(w, p)
-}
-
-// endpoint is the address that clients connect to.
-type endpoint struct {
-	host      string // an IPv6 address is in brackets
-	port      int
-	transport string // "tls" for wss, or "tcp" for ws
-}
-
-// publicEndpoint returns the endpoint in Config.PublicURL, or else in r's Host header. It returns false if that header is
-// invalid.
-func (a *API) publicEndpoint(r *http.Request) (*endpoint, bool) {
-	if a.public != nil {
-		return a.public, true
-	}
-	return parseHost(r.Host, a.cfg.Secure(r))
-}
-
-func parsePublicURL(s string) (*endpoint, error) {
-	u, err := url.Parse(s)
-	switch {
-	case err != nil || u.Host == "":
-		return nil, fmt.Errorf("invalid public URL %q: use the form https://edge.example.com:8443", s)
-	case u.User != nil:
-		return nil, fmt.Errorf("invalid public URL %q: remove the user name and password", u.Redacted())
-	case u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
-		return nil, fmt.Errorf("invalid public URL %q: remove everything after the host and port", s)
-	}
-	secure := u.Scheme == "https" || u.Scheme == "wss"
-	if !secure && u.Scheme != "http" && u.Scheme != "ws" {
-		return nil, fmt.Errorf("invalid public URL %q: the scheme must be https, http, wss or ws", s)
-	}
-	e, ok := parseHost(u.Host, secure)
-	if !ok {
-		return nil, fmt.Errorf("invalid host or port in public URL %q: use the form https://edge.example.com:8443", s)
-	}
-	return e, nil
-}
-
-// parseHost parses a host with an optional port. Validation is strict, because the untrusted Host header is echoed in
-// responses.
-func parseHost(hostport string, secure bool) (*endpoint, bool) {
-	e := &endpoint{host: hostport, port: 80, transport: "tcp"}
-	if secure {
-		e.port, e.transport = 443, "tls"
-	}
-	if i := strings.LastIndexByte(hostport, ':'); i >= 0 && !strings.HasSuffix(hostport, "]") {
-		port, err := strconv.ParseUint(hostport[i+1:], 10, 16)
-		if err != nil || port == 0 {
-			return nil, false
-		}
-		e.host, e.port = hostport[:i], int(port)
-	}
-	if inner, ok := strings.CutPrefix(e.host, "["); ok {
-		ip := net.ParseIP(strings.TrimSuffix(inner, "]"))
-		return e, strings.HasSuffix(inner, "]") && ip != nil && ip.To4() == nil
-	}
-	if e.host == "" || len(e.host) > 253 {
-		return nil, false
-	}
-	for i := range len(e.host) {
-		c := e.host[i] | 0x20
-		if (c < 'a' || c > 'z') && (e.host[i] < '0' || e.host[i] > '9') && e.host[i] != '.' && e.host[i] != '-' {
-			return nil, false
-		}
-	}
-	return e, true
 }

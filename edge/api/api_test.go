@@ -125,7 +125,7 @@ func TestNewRefuses(t *testing.T) {
 		"limit":      func(c *Config, _ *Deps) { c.LoginsPerSecond = -1 },
 		"no URL":     func(c *Config, _ *Deps) { c.PublicURL = "edge.example.com" },
 		"scheme":     func(c *Config, _ *Deps) { c.PublicURL = "ftp://edge.example.com" },
-		"path":       func(c *Config, _ *Deps) { c.PublicURL = "https://edge.example.com/x" },
+		"path":       func(c *Config, _ *Deps) { c.PublicURL = "https://edge.example.com/x/../y" },
 		"user":       func(c *Config, _ *Deps) { c.PublicURL = "https://u@edge.example.com" },
 		"port":       func(c *Config, _ *Deps) { c.PublicURL = "https://edge.example.com:0" },
 		"characters": func(c *Config, _ *Deps) { c.PublicURL = "https://edge_example.com" },
@@ -137,7 +137,7 @@ func TestNewRefuses(t *testing.T) {
 		}
 	}
 	a, err := New(Config{}, good)
-	if err != nil || a.cfg.LoginsPerSecond != DefaultLogins || a.cfg.Secure(&http.Request{}) {
+	if err != nil || a.cfg.LoginsPerSecond != DefaultLogins {
 		t.Errorf("defaults %+v, %v", a, err)
 	}
 }

@@ -244,17 +244,18 @@ func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request) error
 		TransportType string `json:"transportType,omitempty"`
 		Host          string `json:"host,omitempty"`
 		Port          int    `json:"port,omitempty"`
+		Path          string `json:"path,omitempty"`
 		RoomID        string `json:"roomId"`
 	}
 	if !a.deps.Rooms.IsJoinable(app, room) {
 		writeJSON(w, http.StatusOK, info{Status: "starting", RoomID: room.String()})
 		return nil
 	}
-	at, ok := a.publicEndpoint(r)
-	if !ok {
-		return problemHost
+	at, err := a.publicEndpoint(r)
+	if err != nil {
+		return err
 	}
-	writeJSON(w, http.StatusOK, info{Status: "active", TransportType: at.transport, Host: at.host, Port: at.port, RoomID: room.String()})
+	writeJSON(w, http.StatusOK, info{Status: "active", TransportType: at.transport, Host: at.host, Port: at.port, Path: at.path, RoomID: room.String()})
 	return nil
 }
 

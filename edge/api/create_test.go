@@ -380,7 +380,6 @@ func TestConnectionInfo(t *testing.T) {
 		Status, TransportType, Host, RoomID string
 		Port                                int
 	}
-	secure := func(c *Config, _ *Deps) { c.Secure = func(*http.Request) bool { return true } }
 	public := func(u string) func(*Config, *Deps) { return func(c *Config, _ *Deps) { c.PublicURL = u } }
 	for _, c := range []struct {
 		name   string
@@ -390,8 +389,6 @@ func TestConnectionInfo(t *testing.T) {
 	}{
 		{"host and port", nil, "edge.test:8080", info{Host: "edge.test", Port: 8080, TransportType: "tcp"}},
 		{"host alone", nil, "edge.test", info{Host: "edge.test", Port: 80, TransportType: "tcp"}},
-		{"TLS", secure, "edge.test", info{Host: "edge.test", Port: 443, TransportType: "tls"}},
-		{"TLS and port", secure, "edge.test:8443", info{Host: "edge.test", Port: 8443, TransportType: "tls"}},
 		{"IPv4", nil, "127.0.0.1:8080", info{Host: "127.0.0.1", Port: 8080, TransportType: "tcp"}},
 		{"IPv6", nil, "[::1]:8080", info{Host: "[::1]", Port: 8080, TransportType: "tcp"}},
 		{"IPv6 alone", nil, "[::1]", info{Host: "[::1]", Port: 80, TransportType: "tcp"}},

@@ -36,20 +36,26 @@ func (a *API) handlePing(w http.ResponseWriter, r *http.Request) error {
 		Region string `json:"region"`
 		Host   string `json:"host"`
 		Port   int    `json:"port"`
+		// Path is absent if neither this node nor the region has a known prefix. Clients then keep the prefix of their request.
+		Path *string `json:"path,omitempty"`
 	}
 	out := []region{}
 	for _, known := range a.deps.Regions() {
-		at, ok := a.publicEndpoint(r)
-		if !ok {
-			return problemHost
+		own, err := a.publicEndpoint(r)
+		if err != nil {
+			return err
 		}
+		at := own
 		if known.URL != "" {
-			var err error
 			if at, err = parsePublicURL(known.URL); err != nil {
 				continue // another node advertised an invalid URL
 			}
 		}
-		out = append(out, region{known.Name, at.host, at.port})
+		next := region{Region: known.Name, Host: at.host, Port: at.port}
+		if at.path != "" || own.path != "" {
+			next.Path = &at.path
+		}
+		out = append(out, next)
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil

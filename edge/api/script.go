@@ -49,9 +49,9 @@ func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) err
 		return err
 	}
 	if hash != "" {
-		at, ok := parseHost(r.Host, a.cfg.Secure(r))
-		if !ok {
-			return problemHost
+		at, err := requestedEndpoint(r)
+		if err != nil {
+			return err
 		}
 		if at.host == "localhost" { // for WebTransport, browsers resolve localhost only to ::1, which some machines lack
 			at.host = "127.0.0.1"

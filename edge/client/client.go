@@ -202,6 +202,9 @@ type Config struct {
 	// ProxyHTTP and ProxyTCP enable the PROXY protocol on the HTTP port and the TCP port, respectively. Connections from
 	// ProxyFrom must then start with a PROXY header.
 	ProxyHTTP, ProxyTCP bool
+	// PathPrefix is the escaped path under which a proxy serves the node, such as "/edge". WebSocket routes work with and
+	// without it.
+	PathPrefix string
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
 	// Handshake is how long a client has to send its request after connecting.

@@ -11,8 +11,8 @@
 //	TCP port, otherwise          the legacy TCP protocol
 //	ServeStream                  native frames and datagrams, for QUIC, WebTransport and UDP
 //
-// Both ports detect TLS from the first byte. WebSocket compression is unsupported. Cookies are ignored, so every Origin is
-// accepted.
+// Any request of a connection can be an upgrade. Both ports detect TLS from the first byte. WebSocket compression is
+// unsupported. Cookies are ignored, so every Origin is accepted.
 //
 // The client type implements the logic that all protocols share. Each protocol provides its encoding by implementing the
 // transport interface. The code that runs for every native message is in read.go and write.go.
@@ -26,6 +26,7 @@
 // # Goroutines
 //
 // [Server.Run] owns the HTTP server and the periodic sweep over all sessions. Each connection has one goroutine at a time,
-// first for the handshake and then for reading. Run returns after all of them have exited. The caller of ServeStream owns
-// the goroutine that delivers datagrams. A panic closes only the affected connection.
+// first for the handshake and then for reading. While that reader is blocked, a second goroutine answers WebSocket pings. Run
+// returns after all of them have exited. The caller of ServeStream owns the goroutine that delivers datagrams. A panic
+// closes only the affected connection.
 package client

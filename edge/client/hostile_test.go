@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -57,8 +58,7 @@ func TestForgedAddressesAreNotCounted(t *testing.T) {
 	}
 }
 
-// Only the first request on a connection can be a WebSocket upgrade. The server matches the request path without decoding or
-// cleaning it.
+// The server matches the path of an upgrade request without decoding or cleaning it, on new and on reused connections.
 func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) {
 		d.Handler = http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
@@ -78,8 +78,10 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 		"*":                            "404",
 		"/connect/" + app + "#a":       "404",
 	} {
-		if _, status := w.requestUpgrade(w.dialRaw(w.http), path); !strings.HasPrefix(status, "HTTP/1.1 "+want) {
-			t.Errorf("%s: %s, want %s", path, status, want)
+		for _, c := range []net.Conn{w.dialRaw(w.http), w.reuse(w.dialRaw(w.http))} {
+			if _, status := w.requestUpgrade(c, path); !strings.HasPrefix(status, "HTTP/1.1 "+want) {
+				t.Errorf("%s: %s, want %s", path, status, want)
+			}
 		}
 	}
 	w.dial("/connect%2f" + app + "?token=" + goodToken).expectClose(wire.CodeBadRoomID)
@@ -89,8 +91,8 @@ func TestUpgradesAndRequestsAreNotConfused(t *testing.T) {
 	if !strings.Contains(status, "418") {
 		t.Errorf("the first request: %s", status)
 	}
-	if status := ws.readResponseHead(); !strings.Contains(status, "418") {
-		t.Errorf("an upgrade on a connection of the HTTP server: %s", status)
+	if status := ws.readResponseHead(); !strings.Contains(status, "101") {
+		t.Errorf("an upgrade behind a pipelined request: %s", status)
 	}
 }
 

@@ -12,20 +12,26 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// httpIdleTimeout is how long the server keeps an idle HTTP connection open between requests.
-const httpIdleTimeout = time.Minute
+const (
+	// httpIdleTimeout is how long the server keeps an idle HTTP connection open between requests.
+	httpIdleTimeout = time.Minute
+	// proxyIdleTimeout applies to the connections of an HTTP proxy instead. It outlasts the usual timeouts of their pools, because
+	// a proxy answers 502 if it sends a request while the server closes the connection.
+	proxyIdleTimeout = 11 * time.Minute
+)
 
-// serveHTTP reads the first request of a connection on the HTTP port. It handles WebSocket upgrades itself, and passes all
-// other connections to the HTTP server.
+// serveHTTP serves a new connection on the HTTP port.
 func (hs *handshake) serveHTTP(ctx context.Context) {
 	if !hs.resolveAddr(hs.srv.cfg.ProxyHTTP) {
 		return
@@ -44,6 +50,12 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 		}
 		return
 	}
+	hs.serveHead(ctx)
+}
+
+// serveHead reads the head of a request. It handles a WebSocket upgrade itself. For any other request it passes the
+// connection to the HTTP server, which passes it back for a later upgrade.
+func (hs *handshake) serveHead(ctx context.Context) {
 	n, status := hs.readHead()
 	if n == 0 {
 		if status != 0 {
@@ -58,11 +70,11 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 		hs.countFailure("bad_request")
 		hs.rejectHTTP(status, "bad_request", "")
 	case !h.isUpgrade:
-		hs.passToHTTPServer()
+		hs.passToHTTPServer(ctx)
 	case h.hasBody:
 		hs.countFailure("bad_request")
 		hs.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
-	case hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(forwardedClientAddr(hs.sourceAddr, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
+	case hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
 		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", "Too many connections from your address.")
 	default:
 		hs.upgrade(ctx, &h, raw)
@@ -135,8 +147,11 @@ func (hs *handshake) switchProtocols(raw []byte, allowNative bool) (native, ok b
 }
 
 // passToHTTPServer transfers ownership of the connection, including the bytes already read, to the HTTP server.
-func (hs *handshake) passToHTTPServer() {
-	c := &httpConn{Conn: hs.nc, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered())}
+func (hs *handshake) passToHTTPServer(ctx context.Context) {
+	c := &httpConn{Conn: hs.nc, ctx: ctx, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered())}
+	if tc, ok := hs.nc.(*tls.Conn); ok {
+		c.tlsState = new(tc.ConnectionState())
+	}
 	hs.releaseHalfOpenSlot()
 	hs.reportRTT(hs.pc.RTT())
 	hs.handedOver, hs.isHTTP = true, true
@@ -148,9 +163,20 @@ func (hs *handshake) passToHTTPServer() {
 // httpConn is a connection for the HTTP server. It first replays the bytes that the handshake has read.
 type httpConn struct {
 	net.Conn
-	handshake *handshake // stays in Server.handshakes, so that shutdown closes the connection
+	handshake *handshake           // stays in Server.handshakes, so that shutdown closes the connection
+	ctx       context.Context      // the listener's context, for a later upgrade
+	tlsState  *tls.ConnectionState // nil without TLS
 	buffered  []byte
+	proxyIdle bool // an HTTP proxy's connection has just become idle
 	once      sync.Once
+}
+
+// SetReadDeadline replaces the HTTP server's idle timeout for the connections of a proxy.
+func (c *httpConn) SetReadDeadline(t time.Time) error {
+	if c.proxyIdle {
+		c.proxyIdle, t = false, time.Now().Add(proxyIdleTimeout)
+	}
+	return c.Conn.SetReadDeadline(t)
 }
 
 func (c *httpConn) Read(p []byte) (int, error) {
@@ -218,8 +244,8 @@ func (h *handoffListener) Close() error {
 
 func (h *handoffListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-// tlsKey is the context key of a request's TLS state.
-type tlsKey struct{}
+// connKey is the context key of a request's *httpConn.
+type connKey struct{}
 
 func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
@@ -229,25 +255,32 @@ func (s *Server) newHTTPServer() *http.Server {
 		MaxHeaderBytes:    maxHead - 4<<10, // net/http adds 4 KiB of its own
 		ErrorLog:          slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			if tc, ok := c.(*httpConn).Conn.(*tls.Conn); ok {
-				state := tc.ConnectionState()
-				return context.WithValue(ctx, tlsKey{}, &state)
+			return context.WithValue(ctx, connKey{}, c)
+		},
+		ConnState: func(nc net.Conn, state http.ConnState) {
+			if c := nc.(*httpConn); state == http.StateIdle { // the server sets its idle timeout next
+				c.proxyIdle = s.isProxy(c.handshake.sourceAddr)
 			}
-			return ctx
 		},
 	}
 }
 
-// serveRequest calls Deps.Handler with Request.TLS and the client's real address filled in. It also rejects requests with
-// too many headers, sets a deadline for reading the body, and counts panics.
+// serveRequest calls Deps.Handler with Request.TLS, the client's real address and a proxy's forwarded.Origin filled in. It
+// also rejects requests with too many headers, sets a deadline for reading the body, and counts panics.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
-	if state, ok := r.Context().Value(tlsKey{}).(*tls.ConnectionState); ok {
-		r.TLS = state
+	c := r.Context().Value(connKey{}).(*httpConn)
+	if slices.ContainsFunc(r.Header["Upgrade"], func(value string) bool { return hasToken([]byte(value), "websocket") }) {
+		c.upgradeReused(w, r)
+		return
 	}
-	if from, err := netip.ParseAddrPort(r.RemoteAddr); err == nil && s.isProxy(from.Addr()) {
-		client := forwardedClientAddr(from.Addr(), s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
+	r.TLS = c.tlsState
+	from := c.handshake.sourceAddr
+	if s.isProxy(from) {
+		client := forwarded.ClientAddr(from, s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
-		w.Header().Set("Connection", "close") // stop the proxy from reusing the connection, because only its first request can upgrade
+	}
+	if s.isProxy(c.handshake.peerAddr()) { // an HTTP proxy may also report the client's address in a PROXY header
+		r = forwarded.WithOrigin(r)
 	}
 	lines := 0
 	for _, values := range r.Header {

@@ -129,11 +129,4 @@ func TestClientBehindAnHTTPProxy(t *testing.T) {
 	if _, status := w.requestUpgrade(w.dialRaw(w.http), "/connect/"+testApp.String(), "Forwarded: for=192.0.2.1\r\n"); !strings.HasPrefix(status, "HTTP/1.1 429") {
 		t.Errorf("the second connection of a client: %s", status)
 	}
-
-	// The server closes the connection after an ordinary request, so that the proxy cannot reuse it for an upgrade.
-	c := w.dialRaw(w.http)
-	_, _ = io.WriteString(c, "GET /status HTTP/1.1\r\nHost: x\r\nX-Forwarded-For: 192.0.2.1\r\n\r\n")
-	if b, _ := io.ReadAll(c); !strings.Contains(string(b), "Connection: close") || !strings.HasSuffix(string(b), "192.0.2.1:0") {
-		t.Errorf("the HTTP server answered %q", b)
-	}
 }

@@ -19,6 +19,9 @@ var revisionDJoinAck = appendFrameHead(nil, ws.OpBinary, 0)
 // upgrade selects the protocol from the URL, upgrades the connection to a WebSocket, and adds the client to its room.
 func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	r, app, room := findRoute(h.path)
+	if path, ok := bytes.CutPrefix(h.path, []byte(hs.srv.cfg.PathPrefix)); ok && r == routeNone {
+		r, app, room = findRoute(path)
+	}
 	echo := r == routeRoom && room == "ws" && len(h.query) == 0
 	var claims Claims
 	switch {

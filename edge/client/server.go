@@ -199,8 +199,7 @@ func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// admit registers a new connection. During shutdown it closes nc and returns nil. Above MaxHalfOpen it evicts a random
-// handshake, so that idle connections cannot lock out new clients.
+// admit registers a new connection. During shutdown it closes nc and returns nil.
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s, acceptedAt: s.deps.Clock.Now()}
 	hs.pc = pipe.NewConn(nc, pipe.Options{
@@ -217,11 +216,17 @@ func (s *Server) admit(nc net.Conn) *handshake {
 	s.openConns++
 	s.handshakes[hs] = struct{}{}
 	s.mu.Unlock()
+	s.addHalfOpen(hs)
+	return hs
+}
+
+// addHalfOpen counts hs as unfinished. Above MaxHalfOpen it evicts a random handshake, so that idle connections cannot lock
+// out new clients.
+func (s *Server) addHalfOpen(hs *handshake) {
 	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
 		s.counters.refused.Add("half_open", 1)
 	}
-	return hs
 }
 
 func (s *Server) appFull(app wire.AppID) bool {

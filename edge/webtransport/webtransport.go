@@ -11,6 +11,7 @@ package webtransport
 import (
 	"context"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -44,7 +45,7 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 	mux.HandleFunc("CONNECT /connect/{app}", s.handleConnect)
 	s.web = webtransport.Server{
 		H3: &http3.Server{
-			Handler: mux, MaxHeaderBytes: maxHeaderBytes,
+			Handler: withoutPrefix(mux), MaxHeaderBytes: maxHeaderBytes,
 			ConnContext: func(ctx context.Context, c *quic.Conn) context.Context {
 				return context.WithValue(ctx, connectionKey{}, &connection{Conn: c})
 			},
@@ -55,6 +56,17 @@ func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wir
 		Config: &webtransport.Config{MaxIncomingStreams: 1, MaxIncomingUniStreams: 1, MaxIncomingData: int64(window)},
 	}
 	return s
+}
+
+// withoutPrefix ignores everything before "/connect/". Browsers use one node URL for both transports, and that URL may have the
+// path prefix of an HTTP proxy, which QUIC bypasses.
+func withoutPrefix(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if i := strings.LastIndex(r.URL.Path, "/connect/"); i > 0 {
+			r.URL.Path, r.URL.RawPath = r.URL.Path[i:], ""
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // connection is a QUIC connection that carries at most one WebTransport session.

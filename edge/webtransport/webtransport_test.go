@@ -188,7 +188,7 @@ func TestOtherRequestsAreRefused(t *testing.T) {
 
 func TestSessionWithoutAStreamIsClosed(t *testing.T) {
 	w := newTestPort(t, 2*time.Second)
-	if _, _, err := w.Dial(t.Context(), w.url("/connect/"+testApp.String()), nil); err != nil {
+	if _, _, err := w.Dial(t.Context(), w.url("/a/prefix/connect/"+testApp.String()), nil); err != nil {
 		t.Fatal(err)
 	}
 	<-w.conn.Context().Done()

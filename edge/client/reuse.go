@@ -1,0 +1,60 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+)
+
+// upgradeReused serves a WebSocket upgrade that follows other requests on its connection. It takes the connection back from
+// the HTTP server, and starts a new handshake that reads the request again. The client then has the same code path and the
+// same memory use as one whose first request was the upgrade.
+func (c *httpConn) upgradeReused(w http.ResponseWriter, r *http.Request) {
+	_, rw, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	old := c.handshake
+	hs := &handshake{
+		srv: old.srv, pc: old.pc, nc: old.nc, sourceAddr: old.sourceAddr, addr: old.addr, acceptedAt: old.srv.deps.Clock.Now(),
+	}
+	if !hs.srv.replaceHandshake(old, hs) {
+		_ = c.Close()
+		return
+	}
+	hs.rd = pipe.NewReader(hs.nc, handshakeBufferSize)
+	hs.rd.Unread(c.buffered)
+	hs.rd.Unread(encodeRequest(r, rw.Reader))
+	go hs.run(c.ctx, (*handshake).serveHead)
+}
+
+// encodeRequest returns the head of r, followed by the bytes that the HTTP server has read beyond it.
+func encodeRequest(r *http.Request, rest *bufio.Reader) []byte {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "%s %s %s\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Proto, r.Host)
+	for _, coding := range r.TransferEncoding {
+		fmt.Fprintf(&b, "Transfer-Encoding: %s\r\n", coding)
+	}
+	_ = r.Header.Write(&b) // writes to a Buffer never fail
+	b.WriteString("\r\n")
+	pipelined, _ := rest.Peek(rest.Buffered())
+	return append(b.Bytes(), pipelined...)
+}
+
+// replaceHandshake passes an open connection from old to hs. It returns false during shutdown.
+func (s *Server) replaceHandshake(old, hs *handshake) bool {
+	s.mu.Lock()
+	if s.stopping {
+		s.mu.Unlock()
+		return false
+	}
+	s.running.Add(1)
+	delete(s.handshakes, old)
+	s.handshakes[hs] = struct{}{}
+	s.mu.Unlock()
+	s.addHalfOpen(hs)
+	return true
+}
