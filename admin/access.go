@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -74,7 +75,8 @@ func (s *Server) routeOf(r *http.Request) string {
 
 func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	token, bearer := *s.token.Load(), bearerToken(r)
-	if token != "" && secretsEqual(bearer, token) {
+	// A script may send the bytes of the token file, with their byte order mark.
+	if token != "" && (secretsEqual(bearer, token) || secretsEqual(wire.Secret(usertext.Trim(string(bearer))), token)) {
 		return Caller{}, nil
 	}
 	if caller, ok := s.callerBySecret(bearer); ok {
@@ -130,8 +132,8 @@ func (s *Server) checkRoute(caller Caller, route string) error {
 // limitToApp rejects a request that names another app, and sets the ?app= parameter of any other request.
 func limitToApp(r *http.Request, route, app string) error {
 	query := r.URL.Query()
-	otherInQuery := slices.ContainsFunc(query["app"], func(id string) bool { return id != "" && id != app })
-	otherInPath := strings.Contains(route, "{app}") && !strings.HasPrefix(r.URL.EscapedPath()+"/", "/v1/apps/"+app+"/")
+	otherInQuery := slices.ContainsFunc(query["app"], func(id string) bool { return id != "" && strings.ToLower(id) != app })
+	otherInPath := strings.Contains(route, "{app}") && !strings.HasPrefix(strings.ToLower(r.URL.EscapedPath())+"/", "/v1/apps/"+app+"/")
 	if otherInQuery || otherInPath {
 		return forbidden.Errorf("authorize request: the secret grants access only to app %s; use the other app's secret or the admin token", app)
 	}

@@ -76,6 +76,10 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	}
 	params := url.Values{}
 	maps.Copy(params, query)
+	if rest, ok := strings.CutPrefix(path+"/", roomPath("/")+"/"); ok { // no ServeMux wildcard matches a lone escaped slash
+		path = strings.TrimSuffix(roomPath("-")+"/"+rest, "/")
+		params.Set("room", "/")
+	}
 	if c.node != "" && method == http.MethodGet {
 		params.Set("node", c.node)
 	}

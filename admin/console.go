@@ -64,7 +64,7 @@ func (s *Server) fileHandler(extension string, content []byte) http.HandlerFunc 
 
 // serveLive streams server-sent events. It authorizes the request again for each event, so a stream ends with its login.
 func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) {
-	owner, app := CallerOf(r).App, r.URL.Query().Get("app")
+	owner, app := CallerOf(r).App, strings.ToLower(r.URL.Query().Get("app"))
 	if err := s.streams.acquire(owner); err != nil {
 		s.writeError(w, r, err)
 		return

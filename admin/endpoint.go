@@ -1,12 +1,15 @@
 package admin
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"mime"
 	"net/http"
+
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
 
 // An Endpoint handles one API request. The server sends the result as JSON with status 200, or sends status 204 if the
@@ -55,27 +58,36 @@ type errorBody struct {
 }
 
 // Decode reads a JSON request body into v. It requires the content type application/json, and rejects unknown fields and
-// trailing data. An empty body leaves v unchanged.
+// trailing data. The body may have a byte order mark, or be in UTF-16. An empty body leaves v unchanged.
 func Decode(r *http.Request, v any) error {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); kind != "application/json" {
 		return Code{http.StatusUnsupportedMediaType, "content_type"}.Errorf("content type must be application/json")
 	}
-	dec := json.NewDecoder(r.Body)
-	dec.DisallowUnknownFields()
-	err := dec.Decode(v)
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
+	body, err := io.ReadAll(r.Body)
 	if err == nil {
-		if _, more := dec.Token(); !errors.Is(more, io.EOF) {
-			err = errors.New("unexpected data after the JSON value")
-		}
+		err = decodeStrictly(body, v)
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		return Code{http.StatusRequestEntityTooLarge, "too_big"}.Errorf("request body exceeds %d bytes", maxBodyBytes)
 	}
 	if err != nil {
 		return BadRequest.Errorf("invalid request body: %v", err)
+	}
+	return nil
+}
+
+func decodeStrictly(body []byte, v any) error {
+	text, err := usertext.JSON(body)
+	if err != nil || len(text) == 0 {
+		return err
+	}
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(v); err != nil {
+		return err
+	}
+	if _, more := dec.Token(); !errors.Is(more, io.EOF) {
+		return errors.New("unexpected data after the JSON value")
 	}
 	return nil
 }

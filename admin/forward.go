@@ -13,7 +13,7 @@ const maxForwardedBytes = 1<<20 - 4<<10
 // serveOrForward serves a read request locally, unless ?node= selects another node.
 func (s *Server) serveOrForward(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	node := query.Get("node")
+	node := strings.ToLower(query.Get("node"))
 	if node == "" || node == s.cfg.NodeID {
 		s.forwardableMux.ServeHTTP(w, r)
 		return

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -73,8 +74,8 @@ func (f Filter) query() url.Values {
 }
 
 func roomPath(room string) string {
-	if room == "." { // URL.JoinPath would drop the segment and reach a different endpoint
-		return "/v1/rooms/%2E"
+	if room == "." || room == ".." { // URL.JoinPath would resolve the segment and reach a different endpoint
+		return "/v1/rooms/" + strings.Repeat("%2E", len(room))
 	}
 	return "/v1/rooms/" + url.PathEscape(room)
 }

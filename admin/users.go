@@ -31,6 +31,24 @@ type DeletedUser struct {
 	Unresponsive []string `json:"unresponsiveNodes,omitempty"` // nodes that keep the user's disconnects until they restart
 }
 
+// UserList is the response to GET /v1/apps/{app}/users?name=TEXT.
+type UserList struct {
+	Users []User `json:"users"`
+}
+
+// User is a user's ID and display name.
+type User struct {
+	ID   string `json:"user"`
+	Name string `json:"name,omitempty"`
+}
+
+// FindUsers returns the recent users who have the text as their ID, or as their display name in any letter case.
+func (c *Client) FindUsers(ctx context.Context, app, text string) ([]User, error) {
+	var l UserList
+	err := c.do(ctx, http.MethodGet, usersPath(app), url.Values{"name": {text}}, nil, &l)
+	return l.Users, err
+}
+
 func usersPath(app string) string { return "/v1/apps/" + url.PathEscape(app) + "/users" }
 
 // UserData returns the login record, the ban and the recent disconnects of a user ID.

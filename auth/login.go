@@ -8,6 +8,8 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
 
 const (
@@ -159,6 +161,9 @@ func parseClientIDs(raw json.RawMessage) ([]string, error) {
 	}
 	if len(many) == 0 || len(many) > maxClients {
 		return nil, fmt.Errorf("clientId has %d entries, want 1 to %d", len(many), maxClients)
+	}
+	for i := range many {
+		many[i] = usertext.Trim(many[i])
 	}
 	if slices.Contains(many, "") {
 		return nil, errors.New("clientId contains an empty string")

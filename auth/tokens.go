@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -221,7 +222,7 @@ func (c *claims) validate() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
 	}
-	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Expires: c.ExpiresAt.Time}
+	v = Verified{App: strings.ToLower(c.Audience[0]), ID: c.User, Type: c.Type, Name: c.Name, Expires: c.ExpiresAt.Time}
 	if c.kid == "" {
 		v.ID, v.Type, v.Room = c.Subject, "", c.Room
 		if string(c.Data) != "null" {
@@ -341,7 +342,7 @@ func isAppID(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		if (s[i] < '0' || s[i] > '9') && (s[i] < 'a' || s[i] > 'f') {
+		if (s[i] < '0' || s[i] > '9') && (s[i]|0x20 < 'a' || s[i]|0x20 > 'f') {
 			return false
 		}
 	}

@@ -48,7 +48,7 @@ func (p *Proposer) AddSecret(ctx context.Context, app wire.AppID, secret placeme
 			return nil
 		}
 		if len(a.Secrets) >= placement.MaxSecrets {
-			return placement.ErrFull
+			return fmt.Errorf("%w: an app has at most %d secrets; remove one with 'trunkline apps secret remove'", placement.ErrFull, placement.MaxSecrets)
 		}
 		a.Secrets = append(slices.Clone(a.Secrets), secret)
 		return nil

@@ -24,6 +24,10 @@ func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) erro
 	default:
 		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Data: p.node.Secrets().Seal(name, data)})
 	}
+	if errors.Is(err, placement.ErrFull) {
+		err = fmt.Errorf("%w: certificates, invites, share links and webhooks have at most %d records, of %d bytes together",
+			err, placement.MaxRecords, placement.MaxRecordBytes)
+	}
 	return wrapf(err, "store record %s", name)
 }
 

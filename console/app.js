@@ -40,6 +40,7 @@ function navigate() {
   const [hashName, query] = location.hash.slice(1).split("?");
   const name = PAGES.has(hashName) ? hashName : "overview";
   const parameters = Object.fromEntries(new URLSearchParams(query));
+  if (parameters.app) parameters.app = parameters.app.trim().toLowerCase();
   const subject = JSON.stringify([name, state.app, Object.entries(parameters).filter(([key]) => !VIEW_PARAMETERS.includes(key))]);
   const sameSubject = subject === route?.subject;
   route = { name, page: PAGES.get(name), parameters, subject, data: sameSubject ? route.data : undefined };

@@ -1,7 +1,7 @@
 // One room: its sessions and its backends over time. The page also shows a room that no longer exists.
 
 import { assignmentTimeline } from "./assignments.js";
-import { h } from "./dom.js";
+import { h, isolatedText } from "./dom.js";
 import { rangeChoices, rangeOf, withLeadIn } from "./range.js";
 import { loadEvents, missingEvents, orError } from "./records.js";
 import { request, runAction, state, withQuery } from "./state.js";
@@ -17,7 +17,8 @@ const COLUMNS = {
   Joined: ({ joinedAt }) => timestamp(joinedAt),
 };
 
-const roomPath = (room) => `rooms/${encodeURIComponent(room)}`;
+// The room is in the query, because a browser would resolve a name such as ".." in the path.
+const roomURL = (room, action, parameters) => withQuery(`rooms/-${action}`, { room, ...parameters });
 
 const rangeFor = (parameters) => rangeOf(parameters, "24h");
 
@@ -25,7 +26,7 @@ export async function load(parameters) {
   const { room, app = state.app } = parameters;
   const range = rangeFor(parameters);
   const [why, list] = await Promise.all([
-    request("GET", withQuery(`${roomPath(room)}/why`, { app, limit: MAX_ROWS })).catch((error) => {
+    request("GET", roomURL(room, "/why", { app, limit: MAX_ROWS })).catch((error) => {
       if (error.status !== 404) throw error;
       return { room: { status: "removed" }, assignments: [], sessions: [] }; // the events may still have the room
     }),
@@ -41,7 +42,7 @@ export function view(parameters, { why, list }) {
   const range = rangeFor(parameters);
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
   async function closeRoom() {
-    const { unresponsiveNodes } = await request("DELETE", withQuery(roomPath(room), { app }));
+    const { unresponsiveNodes } = await request("DELETE", roomURL(room, "", { app }));
     if (unresponsiveNodes) throw new Error(`close room: no response from ${unresponsiveNodes.join(", ")}; check the nodes and retry`);
     location.assign(disconnectsHref);
   }
@@ -51,7 +52,7 @@ export function view(parameters, { why, list }) {
     h("section",
       h("div.row",
         h("h1.grow", `Room ${name}`),
-        exists && !readOnly && confirmedButton("Close this room", `Close ${name} and disconnect its players?`, closeRoom)),
+        exists && !readOnly && confirmedButton("Close this room", `Close ${isolatedText(name)} and disconnect its players?`, closeRoom)),
       h("p.muted",
         exists ? count(why.totalSessions, "player") : "This room does not exist now",
         nodeId && [", on backend ", backendLink(app, backendName), ` at ${nodeId}`],
@@ -77,8 +78,8 @@ function visitors(events, sessions) {
 }
 
 function disconnectButton({ appId, room, sessionId, name, user }) {
-  const disconnect = () => request("DELETE", withQuery(`${roomPath(room)}/sessions/${sessionId}`, { app: appId }));
-  return confirmedButton("Disconnect", `Disconnect ${name || user}?`, disconnect);
+  const disconnect = () => request("DELETE", roomURL(room, `/sessions/${sessionId}`, { app: appId }));
+  return confirmedButton("Disconnect", `Disconnect ${isolatedText(name || user)}?`, disconnect);
 }
 
 function confirmedButton(label, question, action) {

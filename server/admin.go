@@ -69,8 +69,8 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
 		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
 
-		// These handlers are in admin_users.go.
-		"GET /v1/apps/{app}/users":    n.withUser(n.getUser),
+		// These handlers are in admin_users.go and admin_names.go.
+		"GET /v1/apps/{app}/users":    n.getOrFindUsers,
 		"DELETE /v1/apps/{app}/users": n.withUser(n.deleteUser),
 
 		// These handlers are in admin_bans.go.

@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -30,9 +31,9 @@ func (n *node) withApp(endpoint func(*http.Request, wire.AppID) (any, error)) ad
 // parseHexID parses an app ID or a secret's fingerprint. The error does not quote the input, in case the operator passed a
 // secret by mistake.
 func parseHexID(kind, text string) (wire.AppID, error) {
-	id, err := wire.ParseAppID(text)
+	id, err := wire.ParseAppID(usertext.Trim(text))
 	if err != nil {
-		return id, admin.BadRequest.Errorf("invalid %s: must be 64 lowercase hex digits", kind)
+		return id, admin.BadRequest.Errorf("invalid %s: must be 64 hex digits", kind)
 	}
 	return id, nil
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -147,7 +148,7 @@ func (n *node) leave(r *http.Request) (any, error) {
 // removeNodeEndpoint returns an endpoint that calls remove with the {node} path parameter.
 func removeNodeEndpoint(remove func(ctx context.Context, node string) error) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
-		name := r.PathValue("node")
+		name := strings.ToLower(r.PathValue("node"))
 		if !nodeNamePattern.MatchString(name) {
 			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see 'trunkline members'", name)
 		}
@@ -229,7 +230,7 @@ var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 // withKey wraps an endpoint that takes the ID of a cluster secret. The wrapper reads and validates the {id} path parameter.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
-		id := r.PathValue("id")
+		id := strings.ToLower(r.PathValue("id"))
 		if !keyIDPattern.MatchString(id) {
 			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see 'trunkline key status'")
 		}

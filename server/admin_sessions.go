@@ -25,9 +25,9 @@ type sessionFilter struct {
 	Limit int
 }
 
-func parseSessionFilter(r *http.Request) (f sessionFilter, err error) {
+func (n *node) parseSessionFilter(r *http.Request) (f sessionFilter, err error) {
 	query := r.URL.Query()
-	f.Room, f.User = cmp.Or(r.PathValue("room"), query.Get("room")), query.Get("user")
+	f.Room, f.User = n.requestedRoom(r), query.Get("user")
 	if text := query.Get("app"); text != "" {
 		if f.App, err = parseHexID("app ID", text); err != nil {
 			return f, err
@@ -61,7 +61,7 @@ func (f sessionFilter) matches(s client.SessionInfo) bool {
 // withRoom wraps an endpoint for one existing room. Without an ?app= parameter, it selects the only app that has the room.
 func (n *node) withRoom(endpoint func(*http.Request, sessionFilter) (any, error)) admin.Endpoint {
 	return n.requireJoined(func(r *http.Request) (any, error) {
-		f, filterErr := parseSessionFilter(r)
+		f, filterErr := n.parseSessionFilter(r)
 		apps, appErr := n.selectedApps(r)
 		if err := cmp.Or(filterErr, appErr); err != nil {
 			return nil, err
@@ -145,7 +145,7 @@ func (n *node) listSessions(r *http.Request, f sessionFilter) (any, error) {
 
 func (n *node) listLocalSessions(_ context.Context, f sessionFilter) partialList[admin.Session] {
 	var list []admin.Session
-	for _, s := range n.router.ListSessions(f.App, roomID(f.App, f.Room)) {
+	for _, s := range n.localSessions(f) {
 		if f.matches(s) {
 			list = append(list, n.describeSession(s))
 		}
@@ -171,7 +171,7 @@ func (n *node) describeSession(s client.SessionInfo) admin.Session {
 }
 
 func (n *node) listDisconnects(r *http.Request) (any, error) {
-	f, err := parseSessionFilter(r)
+	f, err := n.parseSessionFilter(r)
 	if err != nil {
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func (n *node) makeRoomForShare(ctx context.Context) error {
 		}
 	}
 	if active >= maxShares {
-		return admin.Refused.Errorf("share app: the cluster already has %d links; end some with 'trunkline apps unshare'", active)
+		return admin.Refused.Errorf("share app: the cluster has reached its limit of %d links; end some with 'trunkline apps unshare'", maxShares)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -16,7 +17,7 @@ func (n *node) withUsage(endpoint func(r *http.Request, f sessionFilter, from, t
 		if n.usage == nil {
 			return nil, admin.NotFound.Errorf("%v", errUsageOff)
 		}
-		f, err := parseSessionFilter(r)
+		f, err := n.parseSessionFilter(r)
 		if err != nil {
 			return nil, err
 		}
@@ -40,7 +41,7 @@ func parseRange(query url.Values) (from, to time.Time, err error) {
 }
 
 func splitList(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == ',' })
+	return usertext.List(strings.Split(strings.ToLower(text), ","))
 }
 
 func (n *node) getUsage(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {

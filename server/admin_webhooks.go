@@ -7,9 +7,11 @@ import (
 	"net/http"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -75,7 +77,7 @@ func (n *node) setWebhook(r *http.Request, id wire.AppID) (any, error) {
 	if req.Secret == "" && missing != nil {
 		generated = webhook.NewSecret()
 	}
-	hook := webhook.Hook{URL: req.URL, Secret: cmp.Or(req.Secret, generated, previous.Secret), Kinds: slices.Compact(slices.Sorted(slices.Values(req.Kinds)))}
+	hook := webhook.Hook{URL: usertext.Trim(req.URL), Secret: cmp.Or(req.Secret, generated, previous.Secret), Kinds: slices.Compact(slices.Sorted(slices.Values(splitList(strings.Join(req.Kinds, ",")))))}
 	switch err := hook.Check(); {
 	case err != nil:
 		return nil, admin.BadRequest.Errorf("%v", err)

@@ -65,7 +65,7 @@ func (n *node) explainRoom(r *http.Request) (any, error) {
 
 // findRoomWithHistory is like withRoom, but also finds a room that has left the table.
 func (n *node) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
-	f, filterErr := parseSessionFilter(r)
+	f, filterErr := n.parseSessionFilter(r)
 	apps, appErr := n.selectedApps(r)
 	if err := cmp.Or(filterErr, appErr); err != nil {
 		return f, err

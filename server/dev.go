@@ -25,9 +25,9 @@ const DevSecret = "dev-secret"
 type DevConfig struct {
 	Config
 	Nodes       int      `help:"Number of nodes to run, from 1 to 9." placeholder:"N" default:"1" group:"Node"`
-	RTT         []string `name:"rtt" help:"Simulated regions for the nodes, such as us,eu,ap. Requires at least two nodes. Default: no simulated latency." placeholder:"REGION" group:"Node"`
+	RTT         []string `name:"rtt" help:"Simulated regions for the nodes, such as us,eu,ap. Requires at least two nodes. Default: no simulated latency." placeholder:"REGION" case:"lower" group:"Node"`
 	Bots        int      `help:"Number of simulated players, up to 1000. They use a separate app with its own backends." placeholder:"N" default:"0" group:"Node"`
-	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" group:"TLS"`
+	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" case:"lower" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,7 +62,7 @@ func (n *node) stopBotBackend(r *http.Request) (any, error) {
 }
 
 func (n *node) cutLink(r *http.Request) (any, error) {
-	a, b := r.PathValue("a"), r.PathValue("b")
+	a, b := strings.ToLower(r.PathValue("a")), strings.ToLower(r.PathValue("b"))
 	for _, name := range []string{a, b} {
 		if !n.runsInThisProcess(name) {
 			return nil, admin.NotFound.Errorf("cut link: this process runs no node named %.64q; name two nodes of 'trunkline dev --nodes'", name)

@@ -8,6 +8,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -124,7 +125,7 @@ func (n *node) drainNode(r *http.Request) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout)
 	defer cancel()
 	var response drainResponse
-	name := r.PathValue("node")
+	name := strings.ToLower(r.PathValue("node"))
 	switch lease, found := latestLeases(n.cluster.Table())[name]; {
 	case !found:
 		return nil, admin.NotFound.Errorf("no live node is named %.64q; see 'trunkline members'", name)

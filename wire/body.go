@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 )
 
 // Limits for the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
@@ -171,7 +172,10 @@ func (b *ConnectBody) Append(dst []byte) []byte {
 
 // Check returns ErrTooBig or ErrBackendVersion if a field exceeds its limit, and ErrRoomName for an invalid room name.
 func (b *ConnectBody) Check() error {
-	if len(b.Token) > MaxToken || len(b.Version) > MaxVersionText {
+	if len(b.Token) > MaxToken {
+		return fmt.Errorf("%w: the token has %d bytes, and the limit is %d", ErrTooBig, len(b.Token), MaxToken)
+	}
+	if len(b.Version) > MaxVersionText {
 		return ErrTooBig
 	}
 	if len(b.BackendVersion) > MaxVersionText {

@@ -14,12 +14,12 @@ import (
 type AppID [32]byte
 
 // ErrAppID is returned by ParseAppID for invalid input.
-var ErrAppID = errors.New("app ID must be 64 lowercase hex digits")
+var ErrAppID = errors.New("app ID must be 64 hex digits")
 
 // Hash returns a 64-bit hash of the ID. The ID is itself a SHA-256 sum, so its first 8 bytes suffice.
 func (id AppID) Hash() uint64 { return binary.BigEndian.Uint64(id[:]) }
 
-// ParseAppID parses an app ID. It rejects uppercase digits, because paths and table keys are case-sensitive.
+// ParseAppID parses an app ID. It accepts uppercase digits, so compare IDs and not their texts.
 func ParseAppID(s string) (AppID, error) {
 	var id AppID
 	if len(s) != 2*len(id) {
@@ -41,6 +41,8 @@ func hexDigit(c byte) byte {
 		return c - '0'
 	case c >= 'a' && c <= 'f':
 		return c - 'a' + 10
+	case c >= 'A' && c <= 'F':
+		return c - 'A' + 10
 	}
 	return 255
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/osfile"
 )
 
@@ -51,11 +52,15 @@ func LoadKeys(path string) (*Keys, error) {
 }
 
 func loadKeyring(path string) (*keyring, error) {
-	text, err := osfile.ReadPrivate(path, maxKeyFileSize)
+	data, err := osfile.ReadPrivate(path, maxKeyFileSize)
 	if err != nil {
 		return nil, fmt.Errorf("read key file: %w", err)
 	}
-	r, err := parseKeyring(text)
+	text, err := usertext.Clean(data)
+	if err != nil {
+		return nil, fmt.Errorf("read key file %s: %w", path, err)
+	}
+	r, err := parseKeyring([]byte(usertext.Trim(text)))
 	if err != nil {
 		return nil, fmt.Errorf("invalid key file %s: %w", path, err)
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -144,7 +145,7 @@ func clientTLS(caFile, serverName string) (*tls.Config, error) {
 	if caFile == "" {
 		return cfg, nil
 	}
-	pem, err := os.ReadFile(caFile)
+	pem, err := usertext.ReadPEM(caFile)
 	if err != nil {
 		return nil, fmt.Errorf("read CA file: %w", err)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // appSecretFlag lets an app's developer run a command without the admin token.
@@ -19,17 +18,16 @@ type appSecretFlag struct {
 func (f *appSecretFlag) appSecretFile() string { return f.AppSecretFile }
 
 // useAppSecret makes all clients authenticate with the secret in file. It returns a reachable client and the secret's app.
-func useAppSecret(ctx context.Context, clients []*admin.Client, file string) (*admin.Client, appID, error) {
-	secret, err := readOptionalSecret("--app-secret-file", file)
+func useAppSecret(ctx context.Context, w *cli, clients []*admin.Client, path string) (*admin.Client, appID, error) {
+	file, err := readSecretFile("--app-secret-file", path)
 	if err != nil {
 		return nil, "", err
 	}
+	secret := file.appBearer(ctx, w, clients)
 	if _, token, isLink := strings.Cut(secret, "/#share="); isLink {
 		secret = token
 	}
-	for i, c := range clients {
-		clients[i] = c.WithToken(wire.Secret(secret))
-	}
+	authenticate(clients, secret)
 	client := firstReachable(ctx, clients)
 	viewer, err := client.Viewer(ctx)
 	failure, _ := errors.AsType[*admin.Failure](err)
@@ -37,7 +35,7 @@ func useAppSecret(ctx context.Context, clients []*admin.Client, file string) (*a
 	case err != nil && (failure == nil || failure.Status != http.StatusUnauthorized):
 		return nil, "", err
 	case viewer.Role != admin.RoleApp || len(viewer.Apps) != 1: // a node without an admin token ignores an unknown secret
-		return nil, "", fmt.Errorf("no app has the secret in %s; use the secret with which the app's backends connect, or a share link that has not ended", file)
+		return nil, "", fmt.Errorf("%w, or a share link that has not ended", file.errNoApp())
 	}
 	return client, viewer.Apps[0].ID, nil
 }

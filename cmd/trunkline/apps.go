@@ -11,9 +11,9 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -57,9 +57,13 @@ func (s *appSettings) toChange() (admin.SettingsChange, error) {
 		out.PinnedLogin = json.RawMessage("null")
 		return out, nil
 	}
-	text, err := os.ReadFile(s.Login)
+	file, err := usertext.ReadFile(s.Login)
 	if err != nil {
 		return out, fmt.Errorf("read --login: %w", err)
+	}
+	text, err := usertext.JSON([]byte(file))
+	if err != nil {
+		return out, fmt.Errorf("read --login %s: %w", s.Login, err)
 	}
 	var object map[string]json.RawMessage
 	if err := json.Unmarshal(text, &object); err != nil {
@@ -79,7 +83,7 @@ type appCreateCommand struct {
 }
 
 func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	secret, err := readOptionalSecret("--secret-file", c.SecretFile)
+	file, err := readSecretFile("--secret-file", c.SecretFile)
 	if err != nil {
 		return err
 	}
@@ -91,6 +95,10 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	}
 	change, err := c.toChange()
 	if err != nil {
+		return err
+	}
+	secret, err := file.ofExistingApp(ctx, w, client)
+	if err := cmp.Or(err, file.checkNewSecret(secret)); err != nil {
 		return err
 	}
 	req := admin.CreateAppRequest{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
@@ -182,11 +190,11 @@ type secretAddCommand struct {
 }
 
 func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
-	secret, err := readOptionalSecret("--secret-file", c.SecretFile)
-	if err != nil {
+	file, err := readSecretFile("--secret-file", c.SecretFile)
+	if err := cmp.Or(err, file.checkNewSecret(file.Text)); err != nil {
 		return err
 	}
-	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: secret, AllowWeakSecret: c.AllowWeakSecret})
+	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: file.Text, AllowWeakSecret: c.AllowWeakSecret})
 	if err != nil {
 		return err
 	}
@@ -213,16 +221,27 @@ func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 }
 
 type appKeyCommand struct {
+	adminFlags
 	outputFlags
 	SecretFile string `required:"" help:"File (mode 0600) with one of the app's secrets." placeholder:"FILE"`
+	rawSecretFlag
 }
 
-// Run derives the private key locally, without contacting a node. It prints a JSON Web Key with --json, and PEM (PKCS #8)
-// otherwise.
-func (c *appKeyCommand) Run(w *cli) error {
-	secret, err := server.ReadSecret("--secret-file", c.SecretFile)
+// Run derives the private key locally. It prints a JSON Web Key with --json, and PEM (PKCS #8) otherwise. It contacts a node
+// only to learn whether an app has the file's raw bytes as its secret.
+func (c *appKeyCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	if c.SecretFile == "" {
+		return usageErrorf("--secret-file requires a value")
+	}
+	file, err := c.read("--secret-file", c.SecretFile)
 	if err != nil {
 		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	secret, err := file.ofExistingApp(ctx, w, client)
+	if err != nil && file.Raw != file.Text {
+		file.warnOfCleanUse(w)
 	}
 	key := wire.TokenKeyOf(secret)
 	if c.JSON {

@@ -6,15 +6,14 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -38,15 +37,15 @@ func (f *queryFlags) targetNode() string { return f.Node }
 type appID = string
 
 // bindAdmin supplies the admin clients and the app ID as arguments for the Run method of the selected command.
-func bindAdmin(ctx context.Context, k *kong.Context) error {
+func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	command := k.Selected().Target.Addr().Interface()
 	remote, ok := command.(interface {
-		clients() ([]*admin.Client, error)
+		clients(context.Context, *cli) ([]*admin.Client, error)
 	})
 	if !ok {
 		return nil
 	}
-	clients, err := remote.clients()
+	clients, err := remote.clients(ctx, w)
 	if err != nil {
 		return err
 	}
@@ -55,13 +54,13 @@ func bindAdmin(ctx context.Context, k *kong.Context) error {
 		if selectsApp && selector.selectedApp() != "" {
 			return usageErrorf("--app and --app-secret-file are mutually exclusive; remove --app")
 		}
-		client, app, err := useAppSecret(ctx, clients, c.appSecretFile())
+		client, app, err := useAppSecret(ctx, w, clients, c.appSecretFile())
 		k.Bind(clients, client, app)
 		return err
 	}
 	client := firstReachable(ctx, clients)
 	if c, ok := command.(interface{ targetNode() string }); ok {
-		client = client.ForNode(c.targetNode())
+		client = client.ForNode(strings.ToLower(usertext.Trim(c.targetNode())))
 	}
 	var app appID
 	if selectsApp {
@@ -88,8 +87,8 @@ func firstReachable(ctx context.Context, clients []*admin.Client) *admin.Client 
 	return clients[last]
 }
 
-func (n *adminFlags) clients() ([]*admin.Client, error) {
-	token, err := readOptionalSecret("--admin-token-file", n.AdminTokenFile)
+func (n *adminFlags) clients(ctx context.Context, w *cli) ([]*admin.Client, error) {
+	token, err := readSecretFile("--admin-token-file", n.AdminTokenFile)
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +103,7 @@ func (n *adminFlags) clients() ([]*admin.Client, error) {
 	}
 	out := make([]*admin.Client, 0, len(n.Admin))
 	for _, address := range n.Admin {
-		c, err := admin.NewClient(address, wire.Secret(token), transport)
+		c, err := admin.NewClient(address, "", transport)
 		if err != nil {
 			return nil, usageErrorf("parse --admin: %w", err)
 		}
@@ -113,30 +112,21 @@ func (n *adminFlags) clients() ([]*admin.Client, error) {
 	if len(out) == 0 {
 		return nil, usageErrorf("--admin requires an address, such as http://127.0.0.1:7180")
 	}
+	authenticate(out, token.adminBearer(ctx, w, out))
 	return out, nil
 }
 
-func readOptionalSecret(flag, path string) (string, error) {
-	if path == "" {
-		return "", nil
+// authenticate replaces the clients with copies that send the token.
+func authenticate(clients []*admin.Client, token string) {
+	for i, c := range clients {
+		clients[i] = c.WithToken(wire.Secret(token))
 	}
-	return server.ReadSecret(flag, path)
 }
-
-const maxCAFileBytes = 4 << 20
 
 // loadCertPool returns a pool with the system's root certificates and those in the PEM file at path. flag is the flag name
 // to use in errors.
 func loadCertPool(flag, path string) (*x509.CertPool, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", flag, err)
-	}
-	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, maxCAFileBytes+1))
-	if len(text) > maxCAFileBytes {
-		err = fmt.Errorf("%s is larger than %d bytes; check the path", path, maxCAFileBytes)
-	}
+	text, err := usertext.ReadPEM(path)
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", flag, err)
 	}
@@ -151,7 +141,7 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 }
 
 // findApp resolves an app's ID, ID prefix or name to its full ID. The name "dev" selects the dev app. An empty text yields
-// an empty ID, which means all apps.
+// an empty ID, which means all apps. Letter case and surrounding white space count only if an app matches exactly.
 func findApp(ctx context.Context, client *admin.Client, text string) (string, error) {
 	switch {
 	case text == "":
@@ -159,18 +149,25 @@ func findApp(ctx context.Context, client *admin.Client, text string) (string, er
 	case text == "dev":
 		return wire.AppIDOf(server.DevSecret).String(), nil
 	}
-	if id, err := wire.ParseAppID(text); err == nil {
+	if id, err := wire.ParseAppID(usertext.Trim(text)); err == nil {
 		return id.String(), nil
 	}
 	apps, err := client.Apps(ctx)
 	if err != nil {
 		return "", err
 	}
-	var found []string
+	var found, similar []string
+	loose := strings.ToLower(usertext.Trim(text))
 	for _, app := range apps {
-		if app.Settings.Name == text || strings.HasPrefix(app.ID, text) {
+		switch name := app.Settings.Name; {
+		case name == text || strings.HasPrefix(app.ID, text):
 			found = append(found, app.ID)
+		case loose != "" && (strings.EqualFold(usertext.Trim(name), loose) || strings.HasPrefix(app.ID, loose)):
+			similar = append(similar, app.ID)
 		}
+	}
+	if len(found) == 0 {
+		found = similar
 	}
 	switch len(found) {
 	case 1:

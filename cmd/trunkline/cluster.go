@@ -127,7 +127,7 @@ func (c *leaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) er
 }
 
 type nodeArg struct {
-	Node string `arg:"" help:"Name of the node, as shown by 'trunkline members'."`
+	Node string `arg:"" help:"Name of the node, as shown by 'trunkline members'." case:"lower"`
 }
 
 type forceRemoveCommand struct {

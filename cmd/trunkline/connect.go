@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
 )
@@ -42,7 +43,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 		_, _ = fmt.Fprintln(w.stdout, escapeForTerminal(data))
 	}
 	cfg.OnConnected = func(at sdk.Connected) {
-		_, _ = fmt.Fprintf(w.stderr, "connected to %s at %s\n", c.Room, at.Addr)
+		_, _ = fmt.Fprintf(w.stderr, "connected to %s at %s\n", escapeForTerminal([]byte(c.Room)), at.Addr)
 		select {
 		case connected <- struct{}{}:
 		default:
@@ -117,7 +118,7 @@ func (c *connectCommand) wrapClientError(ctx context.Context, err error) error {
 
 // sendLines sends each input line as one message. It then waits until the backend has acknowledged all messages.
 func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in io.Reader) error {
-	lines := bufio.NewScanner(in)
+	lines := bufio.NewScanner(usertext.NewReader(in))
 	lines.Buffer(make([]byte, 0, 4<<10), maxLineBytes)
 	for lines.Scan() {
 		err := client.Send(lines.Bytes())
@@ -128,7 +129,9 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 			return fmt.Errorf("send message: %w", err)
 		}
 	}
-	if err := lines.Err(); err != nil {
+	if err := lines.Err(); errors.Is(err, bufio.ErrTooLong) {
+		return fmt.Errorf("read standard input: a line exceeds the limit of %d bytes; split it", maxLineBytes)
+	} else if err != nil {
 		return fmt.Errorf("read standard input: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout.Duration())

@@ -28,7 +28,7 @@ type consoleLink struct {
 }
 
 func (c *consoleCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	code, err := c.createCode(ctx, client)
+	code, err := c.createCode(ctx, w, client)
 	if err != nil {
 		return err
 	}
@@ -42,11 +42,12 @@ func (c *consoleCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	return c.print(w, link, func(t io.Writer) { writeRow(t, link.URL) })
 }
 
-func (c *consoleCommand) createCode(ctx context.Context, client *admin.Client) (admin.LoginCode, error) {
-	secret, err := readOptionalSecret("--app-secret-file", c.AppSecretFile)
+func (c *consoleCommand) createCode(ctx context.Context, w *cli, client *admin.Client) (admin.LoginCode, error) {
+	file, err := readSecretFile("--app-secret-file", c.AppSecretFile)
 	if err != nil {
 		return admin.LoginCode{}, err
 	}
+	secret := file.appBearer(ctx, w, []*admin.Client{client})
 	if secret != "" {
 		client = client.WithToken(wire.Secret(secret))
 	}
@@ -55,7 +56,7 @@ func (c *consoleCommand) createCode(ctx context.Context, client *admin.Client) (
 	rejected := failure != nil && failure.Status == http.StatusUnauthorized
 	switch {
 	case secret != "" && (rejected || err == nil && code.App == ""): // a node without an admin token ignores an unknown secret
-		return code, fmt.Errorf("create login link: no app has the secret in %s; use the secret with which the app's backends connect", c.AppSecretFile)
+		return code, fmt.Errorf("create login link: %w", file.errNoApp())
 	case rejected:
 		return code, errors.New("create login link: missing or invalid admin token; use --admin-token-file, or --app-secret-file for one app")
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -31,7 +32,7 @@ func (c *drainCommand) namesNode(ctx context.Context, client *admin.Client, app 
 		return false, err
 	}
 	backends, err := client.Backends(ctx, "")
-	isNode := slices.ContainsFunc(members, func(m admin.Member) bool { return m.NodeID == c.Name })
+	isNode := slices.ContainsFunc(members, func(m admin.Member) bool { return strings.EqualFold(m.NodeID, c.Name) })
 	isBackend := slices.ContainsFunc(backends, func(b admin.Backend) bool {
 		return b.BackendName == c.Name || strconv.FormatUint(b.ID, 10) == c.Name
 	})

@@ -114,7 +114,7 @@ func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 }
 
 type keyArg struct {
-	ID string `arg:"" help:"Fingerprint of the secret, as shown by 'trunkline key status'."`
+	ID string `arg:"" help:"Fingerprint of the secret, as shown by 'trunkline key status'." case:"lower"`
 }
 
 type keyUseCommand struct {

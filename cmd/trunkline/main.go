@@ -92,6 +92,9 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	}
 	kctx, err := parser.Parse(command)
 	sources.warnUnknownVariables(w.stderr)
+	for _, warning := range sources.warnings {
+		w.warn(warning)
+	}
 	sources.warnDeprecatedNames(w, command)
 	if err != nil {
 		return reportError(w, usageError{sources.formatParseError(err)})
@@ -99,7 +102,7 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	w.args = args
 	kctx.BindTo(ctx, (*context.Context)(nil))
 	kctx.Bind(w, sources)
-	if err := bindAdmin(ctx, kctx); err != nil {
+	if err := bindAdmin(ctx, w, kctx); err != nil {
 		return reportError(w, err)
 	}
 	if w.installSignalHandlers != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
@@ -126,7 +129,7 @@ func reportError(w *cli, err error) int {
 	if err == nil {
 		return exitOK
 	}
-	_, _ = fmt.Fprintln(w.stderr, "trunkline:", err)
+	_, _ = fmt.Fprintln(w.stderr, "trunkline:", escapeControls(err.Error()))
 	if _, ok := errors.AsType[usageError](err); ok {
 		_, _ = fmt.Fprintln(w.stderr, "Run `trunkline --help` for commands, or `trunkline COMMAND --help` for flags.")
 		return exitUsage
@@ -151,6 +154,7 @@ func newParser(g *commands, w *cli) (*kong.Kong, *flagResolver) {
 		}
 	}
 	src.assignVariables(parser)
+	src.cleanValues(parser)
 	src.acceptDeprecatedNames(parser)
 	return parser, src
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -173,6 +174,7 @@ func (c *drainCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	case isNode && c.DiscardState:
 		return usageErrorf("--discard-state applies only to a backend; a node's drain moves no room")
 	case isNode:
+		c.Name = strings.ToLower(c.Name)
 		return c.drainNode(ctx, w, client)
 	case c.Force:
 		return usageErrorf("--force applies only to a node; stop the backend to move its remaining rooms")

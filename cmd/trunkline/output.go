@@ -14,6 +14,8 @@ import (
 	"time"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
 
 type outputFlags struct {
@@ -33,7 +35,7 @@ func (l *outputFlags) print(w *cli, v any, rows func(table io.Writer)) error {
 func printJSON(w io.Writer, v any) error { return writeJSON(w, withDeprecatedFields(v), "  ") }
 
 // terminalControls matches the control characters that package json leaves unescaped.
-var terminalControls = regexp.MustCompile(`[\x{7f}-\x{9f}\x{202a}-\x{202e}\x{2066}-\x{2069}]`)
+var terminalControls = regexp.MustCompile(`[\x{7f}-\x{9f}\x{61c}\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}]`)
 
 func writeJSON(w io.Writer, v any, indent string) error {
 	var text bytes.Buffer
@@ -43,10 +45,18 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	if err := enc.Encode(v); err != nil {
 		return err
 	}
-	_, err := w.Write(terminalControls.ReplaceAllFunc(text.Bytes(), func(control []byte) []byte {
+	_, err := terminalSafeJSON{w}.Write(text.Bytes())
+	return err
+}
+
+// terminalSafeJSON escapes the terminalControls in JSON. Each write must have whole characters.
+type terminalSafeJSON struct{ w io.Writer }
+
+func (t terminalSafeJSON) Write(text []byte) (int, error) {
+	_, err := t.w.Write(terminalControls.ReplaceAllFunc(text, func(control []byte) []byte {
 		return fmt.Appendf(nil, `\u%04x`, bytes.Runes(control)[0])
 	}))
-	return err
+	return len(text), err
 }
 
 // writeRow writes one table row. It quotes cells that contain control characters, because names from backends and clients are
@@ -73,6 +83,21 @@ func escapeForTerminal(data []byte) string {
 	}
 	return string(data)
 }
+
+// escapeControls escapes the control and bidirectional characters in a message, except for its line breaks and tabs.
+func escapeControls(message string) string {
+	var b strings.Builder
+	for _, r := range message {
+		if r != '\n' && r != '\t' && unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		} else {
+			b.WriteRune(r)
+		}
+	}
+	return b.String()
+}
+
+func (w *cli) warn(message string) { writeRow(w.stderr, "trunkline: warning: "+message) }
 
 func shortID(id string) string { return id[:min(len(id), 12)] }
 
@@ -111,13 +136,13 @@ func (s *confirmFlag) confirm(w *cli, warning, what, word string) error {
 	if s.Yes {
 		return nil
 	}
-	_, _ = fmt.Fprintf(w.stderr, "%s Type %s to continue: ", warning, what)
+	_, _ = fmt.Fprintf(w.stderr, "%s Type %s to continue: ", escapeControls(warning), what)
 	var typed string
-	_, err := fmt.Fscanln(w.stdin, &typed)
+	_, err := fmt.Fscanln(usertext.NewReader(w.stdin), &typed)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		_, _ = fmt.Fprintln(w.stderr) // end the prompt line, because the terminal echoed no newline
 	}
-	if typed != word {
+	if !strings.EqualFold(typed, word) {
 		return errors.New("canceled: the confirmation did not match; try again, or pass --yes to skip the prompt")
 	}
 	return nil

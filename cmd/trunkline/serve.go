@@ -44,7 +44,7 @@ func (c *devCommand) Run(ctx context.Context, w *cli) error {
 func (w *cli) serverProcess(logFormat string) server.Process {
 	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: shortenAppID}))
 	if logFormat == "json" {
-		log = slog.New(slog.NewJSONHandler(w.stderr, &slog.HandlerOptions{Level: &w.level}))
+		log = slog.New(slog.NewJSONHandler(terminalSafeJSON{w.stderr}, &slog.HandlerOptions{Level: &w.level}))
 	}
 	return server.Process{
 		Version: currentBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
@@ -98,7 +98,7 @@ func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) err
 	var lines []string
 	for _, flag := range k.Flags() {
 		if flag.Name != "help" && flag.Name != "for" {
-			lines = append(lines, describeSetting(flag.Name, src.origin[flag.Name], k.FlagValue(flag)))
+			lines = append(lines, describeSetting(flag.Name, src.origin[flag.Name], flag.Target.Interface()))
 		}
 	}
 	slices.Sort(lines)

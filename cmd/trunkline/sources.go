@@ -7,10 +7,13 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/agnivade/levenshtein"
 	"github.com/alecthomas/kong"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
 
 const maxConfigBytes = 1 << 20
@@ -26,6 +29,7 @@ type flagResolver struct {
 	values     map[string]string // values from the file, by flag name
 	fileErr    error
 	origin     map[string]string // source of each resolved value, by flag name
+	warnings   []string
 }
 
 // Validate implements [kong.Resolver].
@@ -33,9 +37,9 @@ func (s *flagResolver) Validate(*kong.Application) error { return nil }
 
 // Resolve implements [kong.Resolver].
 func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.Flag) (any, error) {
-	if variable := s.variables[flag]; s.env[variable] != "" {
+	if variable := s.variables[flag]; usertext.Trim(s.env[variable]) != "" {
 		s.origin[flag.Name] = "environment variable " + variable
-		return s.env[variable], nil
+		return trimValue(flag, s.env[variable]), nil
 	}
 	if flag.Name == "config" || !hasFlag(parent.Flags, "config") {
 		return nil, nil
@@ -48,7 +52,16 @@ func (s *flagResolver) Resolve(ctx *kong.Context, parent *kong.Path, flag *kong.
 		return nil, s.fileErr
 	}
 	s.origin[flag.Name] = s.path
-	return value, nil
+	return trimValue(flag, value), nil
+}
+
+// trimValue removes white space, such as the CR from an environment file that was saved on Windows. It leaves paths to
+// cleanPath.
+func trimValue(flag *kong.Flag, value string) string {
+	if isPath(flag.Value) {
+		return value
+	}
+	return usertext.Trim(value)
 }
 
 // formatParseError rewrites a parse error for users and adds the source of the invalid value.
@@ -75,15 +88,14 @@ func hasFlag(flags []*kong.Flag, name string) bool {
 }
 
 // readFile reads the file given by --config or TRUNKLINE_CONFIG, if any.
-func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) error {
-	s.path = s.env[envName("config")]
-	for _, p := range ctx.Path {
-		if p.Flag != nil && p.Flag.Name == "config" {
-			s.path, _ = ctx.FlagValue(p.Flag).(string)
-		}
+func (s *flagResolver) readFile(ctx *kong.Context, flags []*kong.Flag) (err error) {
+	if i := slices.IndexFunc(ctx.Path, func(p *kong.Path) bool { return p.Flag != nil && p.Flag.Name == "config" }); i >= 0 {
+		s.path, _ = ctx.FlagValue(ctx.Path[i].Flag).(string)
+	} else {
+		s.path, err = s.cleanPath(s.env[envName("config")])
 	}
 	if s.path == "" {
-		return nil
+		return err
 	}
 	var known []string
 	for _, f := range flags {
@@ -112,7 +124,14 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 	if len(text) > maxConfigBytes {
 		return nil, fmt.Errorf("configuration file is larger than %d bytes; check the path", maxConfigBytes)
 	}
-	dec := yaml.NewDecoder(strings.NewReader(string(text)))
+	clean, err := usertext.Clean(text)
+	if err != nil {
+		return nil, err
+	}
+	if !utf8.ValidString(clean) {
+		return nil, usertext.ErrNotUTF8
+	}
+	dec := yaml.NewDecoder(strings.NewReader(clean))
 	var doc yaml.Node
 	if err := dec.Decode(&doc); errors.Is(err, io.EOF) {
 		return nil, nil
@@ -149,6 +168,9 @@ func parseConfig(r io.Reader, known []string) (map[string]string, error) {
 // yamlToFlagValue converts a YAML scalar or list to a comma-separated flag value.
 func yamlToFlagValue(node *yaml.Node) (string, error) {
 	if node.Kind == yaml.ScalarNode {
+		if node.Tag == "!!null" && node.Value == "~" {
+			return "", errors.New("missing value, because ~ is null in YAML; write ~/ for the home directory")
+		}
 		if node.Tag == "!!null" {
 			return "", errors.New("missing value; set a value or remove this line")
 		}

@@ -63,9 +63,9 @@ func describeSilence(s admin.Silence) string {
 
 type usageCommand struct {
 	reportFlags
-	Metrics []string `arg:"" optional:"" name:"metric" help:"Metrics to show over time, such as players, joins or rtt. Default: a summary of all metrics for the last 7 days."`
-	By      string   `help:"Label that splits each metric: region, node, transport, backend, part, reason or fault." placeholder:"LABEL"`
-	Step    string   `help:"Length of a step: minute, hour or day. Default: the shortest kept step with at most 750 values." placeholder:"STEP"`
+	Metrics []string `arg:"" optional:"" name:"metric" help:"Metrics to show over time, such as players, joins or rtt. Default: a summary of all metrics for the last 7 days." case:"lower"`
+	By      string   `help:"Label that splits each metric: region, node, transport, backend, part, reason or fault." placeholder:"LABEL" case:"lower"`
+	Step    string   `help:"Length of a step: minute, hour or day. Default: the shortest kept step with at most 750 values." placeholder:"STEP" case:"lower"`
 }
 
 const (

@@ -19,11 +19,18 @@ import (
 type userFlags struct {
 	adminFlags
 	appSecretFlag
+	userIDFlag
 	App  string `help:"Name, ID or ID prefix of the app. Default: dev." placeholder:"APP"`
 	User string `arg:"" help:"User ID (not the display name), as shown in the USER column of 'trunkline events'."`
 }
 
 func (f *userFlags) selectedApp() string { return f.App }
+
+// checkUser rejects a display name. Users choose their names, so a name must never select personal data.
+func (f *userFlags) checkUser(ctx context.Context, client *admin.Client, app appID) error {
+	match, err := f.matchUser(ctx, client, appOrDev(app), f.User)
+	return cmp.Or(err, match.requireID())
+}
 
 func appOrDev(app appID) appID { return cmp.Or(app, wire.AppIDOf(server.DevSecret).String()) }
 
@@ -39,6 +46,9 @@ type userExport struct {
 }
 
 func (c *userExportCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if err := c.checkUser(ctx, client, app); err != nil {
+		return err
+	}
 	data, err := client.UserData(ctx, appOrDev(app), c.User)
 	if err != nil {
 		return err
@@ -86,6 +96,9 @@ type userDeleteCommand struct {
 
 func (c *userDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	app = appOrDev(app)
+	if err := c.checkUser(ctx, client, app); err != nil {
+		return err
+	}
 	warning := fmt.Sprintf("This deletes the login record, events and disconnects of user %q in app %s on every node.", c.User, shortID(app))
 	if err := c.confirm(w, warning, "'delete'", "delete"); err != nil {
 		return err

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
@@ -21,16 +22,28 @@ type banCommand struct {
 	adminFlags
 	outputFlags
 	devAppFlag
-	User   string          `arg:"" help:"User ID (not the display name), as shown in the USER column of 'trunkline sessions'."`
+	userIDFlag
+	User   string          `arg:"" help:"ID of the user, or a display name that only one recent user has."`
 	For    server.Duration `help:"Duration of the ban, such as 10m or 30d." default:"24h" placeholder:"TIME"`
 	Reason string          `help:"Explanation that the user's clients receive, at most 64 bytes." placeholder:"TEXT"`
 }
 
 func (c *banCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	seconds := int64(c.For.Duration() / time.Second)
-	ban, err := client.BanUser(ctx, app, admin.BanRequest{User: c.User, DurationSeconds: seconds, Reason: c.Reason})
+	match, err := c.matchUser(ctx, client, app, c.User)
 	if err != nil {
 		return err
+	}
+	user, err := match.resolve(w)
+	if err != nil {
+		return err
+	}
+	seconds := int64(c.For.Duration() / time.Second)
+	ban, err := client.BanUser(ctx, app, admin.BanRequest{User: user, DurationSeconds: seconds, Reason: c.Reason})
+	if err != nil {
+		return err
+	}
+	if !match.isID && user == c.User {
+		w.warn(fmt.Sprintf("no recent user has the ID or name %q, so the ban applies only to a user who logs in with this ID", user))
 	}
 	return c.print(w, ban, func(t io.Writer) { writeBans(t, ban) })
 }
@@ -39,10 +52,18 @@ type unbanCommand struct {
 	adminFlags
 	outputFlags
 	devAppFlag
-	User string `arg:"" help:"ID of the user, from 'trunkline users bans'."`
+	userIDFlag
+	User string `arg:"" help:"ID of the user, from 'trunkline users bans', or a display name that only one recent user has."`
 }
 
 func (c *unbanCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	match, err := c.matchUser(ctx, client, app, c.User)
+	if err != nil {
+		return err
+	}
+	if c.User, err = match.resolve(w); err != nil {
+		return err
+	}
 	if err := client.UnbanUser(ctx, app, c.User); err != nil {
 		return err
 	}

@@ -3,11 +3,13 @@ package api
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -23,7 +25,7 @@ const (
 func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, max int) (body []byte, release func(), err error) {
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close")
-		return nil, nil, problemTooLarge
+		return nil, nil, problemBodyLimit(max)
 	}
 	size := 0
 	grow := func(to int) bool {
@@ -46,7 +48,7 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 		if len(body) > max {
 			w.Header().Set("Connection", "close")
 			unreserve()
-			return nil, nil, problemTooLarge
+			return nil, nil, problemBodyLimit(max)
 		}
 		if errors.Is(err, io.EOF) {
 			return body, unreserve, nil
@@ -56,6 +58,23 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 			return nil, nil, bodyProblem(err)
 		}
 	}
+}
+
+func problemBodyLimit(limit int) *problem {
+	p := *problemTooLarge
+	p.message = fmt.Sprintf("The request body exceeds the limit of %d bytes.", limit)
+	return &p
+}
+
+// bodyText returns a JSON or form body as UTF-8, without a byte order mark and surrounding white space.
+func bodyText(body []byte) ([]byte, error) {
+	text, err := usertext.JSON(body)
+	if err != nil {
+		p := *problemJSON
+		p.message = fmt.Sprintf("The request body is unreadable: %v.", err)
+		return nil, &p
+	}
+	return text, nil
 }
 
 // nextBufferSize returns the next size of a growing body buffer. The size is capped at announced+1, or at max+1 if the

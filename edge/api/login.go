@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"encoding/json"
 	"mime"
 	"net/http"
@@ -85,9 +84,9 @@ type loginBody struct {
 // omit the header or set it wrongly. A form requires application/x-www-form-urlencoded.
 func parseLoginBody(contentType string, body []byte) (loginBody, error) {
 	var in loginBody
-	body = bytes.TrimSpace(body)
+	body, err := bodyText(body)
 	if len(body) == 0 {
-		return in, nil
+		return in, err
 	}
 	if body[0] != '{' {
 		if kind, _, err := mime.ParseMediaType(contentType); err == nil && kind == "application/x-www-form-urlencoded" {

@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
-	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
 const (
@@ -266,7 +265,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 
 func (hs *handshake) rejectAppFull() {
 	hs.srv.counters.refused.Add("per_app", 1)
-	hs.c.Close(wire.CodeTryLater, "Too many connections for this app")
+	hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", hs.srv.cfg.ConnsPerApp))
 }
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
@@ -299,8 +298,8 @@ func (hs *handshake) applyPolicy(claims Claims) bool {
 
 // verifyToken returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
 func (s *Server) verifyToken(token []byte) (Claims, error) {
-	if len(token) > hathora.MaxToken {
-		return Claims{}, fmt.Errorf("token is %d bytes, limit is %d", len(token), hathora.MaxToken)
+	if len(token) > wire.MaxToken {
+		return Claims{}, errTokenSize
 	}
 	claims, err := s.deps.Auth.Verify(token)
 	switch {

@@ -69,6 +69,8 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 		n.c.Close(wire.CodeVersion, "")
 	case errors.Is(err, wire.ErrOldSDK):
 		n.c.Close(wire.CodeVersion, err.Error())
+	case len(body.Token) > wire.MaxToken:
+		n.c.rejectToken(errTokenSize)
 	case errors.Is(err, wire.ErrRoomName):
 		n.c.Close(wire.CodeBadRoomID, err.Error())
 	case err != nil:

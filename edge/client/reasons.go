@@ -27,6 +27,8 @@ func (c *client) rejectToken(err error) {
 	c.Close(wire.CodeBadToken, string(reason))
 }
 
+var errTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d bytes; put less data in it", wire.MaxToken))
+
 // rejectMessage closes the connection after an invalid message. The reason for an oversized message names the app's limit.
 func (c *client) rejectMessage(code wire.Code) {
 	reason := ""

@@ -9,6 +9,7 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -19,6 +20,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
 
 // PollInterval is how often a node checks its certificate files for changes.
@@ -49,12 +52,21 @@ func Load(certFile, keyFile string, log *slog.Logger) (*Reloader, error) {
 	if err != nil {
 		return nil, err
 	}
-	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	pair, err := readKeyPair(certFile, keyFile)
 	if err != nil {
 		return nil, fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, err)
 	}
 	r.pair, r.fileInfos = &pair, seen
 	return r, nil
+}
+
+func readKeyPair(certFile, keyFile string) (tls.Certificate, error) {
+	cert, certErr := usertext.ReadPEM(certFile)
+	key, keyErr := usertext.ReadPEM(keyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return tls.X509KeyPair(cert, key)
 }
 
 func (r *Reloader) stat() (out [2]fs.FileInfo, err error) {
@@ -79,7 +91,7 @@ func (r *Reloader) Reload() (bool, error) {
 	if same {
 		return false, nil
 	}
-	pair, err := tls.LoadX509KeyPair(r.certFile, r.keyFile)
+	pair, err := readKeyPair(r.certFile, r.keyFile)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.fileInfos = seen

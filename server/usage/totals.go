@@ -102,7 +102,7 @@ func bucketEnd(bucket float64) float64 {
 	return shortest.Seconds() * 1000 * math.Exp2(bucket/bucketsPerOctave)
 }
 
-// quantile returns milliseconds, or false without a duration.
+// quantile returns milliseconds, or false without a duration. The result never exceeds the longest duration.
 func (c cells) quantile(q float64) (float64, bool) {
 	var count, seen uint64
 	for i := 1; i < len(c); i++ {
@@ -110,10 +110,27 @@ func (c cells) quantile(q float64) (float64, bool) {
 	}
 	for i := 1; i < len(c) && count > 0; i++ {
 		if seen += c[i]; float64(seen) >= q*float64(count) {
-			return bucketEnd(float64(i) - 0.5), true
+			return min(bucketEnd(float64(i)-0.5), c.longestAtLeast()), true
 		}
 	}
 	return 0, false
+}
+
+// longestAtLeast returns a lower bound of the longest duration, in milliseconds. It is the start of the highest bucket, or
+// that bucket's mean if all shorter durations were as long as their buckets allow. It is exact for equal durations.
+func (c cells) longestAtLeast() float64 {
+	top := len(c) - 1
+	for c[top] == 0 {
+		top--
+	}
+	rest, start := float64(c[0])/1000, 0.0
+	for i := 1; i < top; i++ {
+		rest -= float64(c[i]) * bucketEnd(float64(i))
+	}
+	if top > 1 { // the first bucket also has everything below its start
+		start = bucketEnd(float64(top - 1))
+	}
+	return max(math.Floor(start*1000)/1000, rest/float64(c[top]))
 }
 
 // totals hold the series of one app. Beyond maxLabels, the further labels of a metric count as otherLabel.

@@ -1,0 +1,136 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// secretFile is a file with an app secret or the admin token. Its clean text is the secret, unless the cluster already knows
+// its raw bytes.
+type secretFile struct {
+	usertext.Secret
+	path string
+}
+
+// readSecretFile returns the zero value if path is empty. The flag argument is used only in errors.
+func readSecretFile(flag, path string) (secretFile, error) {
+	if path == "" {
+		return secretFile{}, nil
+	}
+	secret, err := usertext.ReadSecret(path)
+	if err != nil {
+		err = fmt.Errorf("read %s: %w", flag, err)
+	}
+	return secretFile{secret, path}, err
+}
+
+func readOptionalSecret(flag, path string) (string, error) {
+	f, err := readSecretFile(flag, path)
+	return f.Text, err
+}
+
+// rawForms returns the secrets other than f.Text that an existing app may have got from the file: the raw bytes, and those
+// bytes after JSON has replaced their invalid UTF-8.
+func (f secretFile) rawForms() []string {
+	forms := slices.Compact([]string{f.Raw, string([]rune(f.Raw))})
+	return slices.DeleteFunc(forms, func(form string) bool { return form == f.Text })
+}
+
+// peculiarity names the reason for which the file has raw forms.
+func (f secretFile) peculiarity() string {
+	if f.Raw == f.Text {
+		return f.path + " has an encoding other than UTF-8"
+	}
+	return f.path + " has " + f.Difference()
+}
+
+func (f secretFile) warnOfRawUse(w *cli) {
+	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/text-files.md")
+}
+
+// ofExistingApp returns the raw form that an app has as its secret, or else the clean text. It contacts the node only if the file
+// has raw forms. After an error, the result is the clean text.
+func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Client) (string, error) {
+	forms := f.rawForms()
+	if len(forms) == 0 {
+		return f.Text, nil
+	}
+	apps, err := client.Apps(ctx)
+	for _, form := range forms {
+		hash := wire.AppIDOf(form).String()
+		if slices.ContainsFunc(apps, func(a admin.App) bool { return slices.Contains(a.Secrets, hash) || !a.Listed && a.ID == hash }) {
+			f.warnOfRawUse(w)
+			return form, nil
+		}
+	}
+	return f.Text, err
+}
+
+// checkNewSecret rejects a secret from f that JSON would change on its way to the node.
+func (f secretFile) checkNewSecret(secret string) error {
+	if !utf8.ValidString(secret) {
+		return fmt.Errorf("read the secret in %s: %w", f.path, usertext.ErrNotUTF8)
+	}
+	return nil
+}
+
+// appBearer returns the bearer token for an app's secret: the raw bytes if an app has them, or else the clean text.
+func (f secretFile) appBearer(ctx context.Context, w *cli, clients []*admin.Client) string {
+	if f.Raw != f.Text {
+		if viewer, err := firstReachable(ctx, clients).WithToken(wire.Secret(f.Raw)).Viewer(ctx); err == nil && viewer.Role == admin.RoleApp {
+			f.warnOfRawUse(w)
+			return f.Raw
+		}
+	}
+	return f.Text
+}
+
+// adminBearer returns the bearer token for the admin token: the clean text, unless the node accepts only the raw bytes.
+func (f secretFile) adminBearer(ctx context.Context, w *cli, clients []*admin.Client) string {
+	if f.Raw == f.Text {
+		return f.Text
+	}
+	client := firstReachable(ctx, clients)
+	_, err := client.WithToken(wire.Secret(f.Text)).Viewer(ctx)
+	if failure, ok := errors.AsType[*admin.Failure](err); ok && failure.Status == http.StatusUnauthorized {
+		if _, err := client.WithToken(wire.Secret(f.Raw)).Viewer(ctx); err == nil {
+			f.warnOfRawUse(w)
+			return f.Raw
+		}
+	}
+	return f.Text
+}
+
+// errNoApp is the error for a secret that the admin port does not know.
+func (f secretFile) errNoApp() error {
+	if f.Raw != f.Text {
+		return fmt.Errorf("no app has the secret in %s, which has %s; use the secret with which the app's backends connect (see docs/text-files.md)", f.path, f.Difference())
+	}
+	return fmt.Errorf("no app has the secret in %s; use the secret with which the app's backends connect", f.path)
+}
+
+// rawSecretFlag belongs to the commands that cannot always ask the cluster which form of a secret it knows.
+type rawSecretFlag struct {
+	RawSecret bool `help:"Whether a byte order mark or UTF-16 in the secret file is part of the secret, as it was for apps created before 0.3.0."`
+}
+
+// read is like readSecretFile. With --raw-secret, the text is the raw bytes.
+func (r rawSecretFlag) read(flag, path string) (secretFile, error) {
+	f, err := readSecretFile(flag, path)
+	if r.RawSecret && f.Raw != "" {
+		f.Text, err = f.Raw, nil
+	}
+	return f, err
+}
+
+func (f secretFile) warnOfCleanUse(w *cli) {
+	w.warn(f.peculiarity() + ", which is not part of the secret; if an app got its secret from this file before 0.3.0, pass --raw-secret")
+}
