@@ -230,7 +230,7 @@ func (as *Accounts) queueLeaves(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) 
 			return
 		}
 		if !t.known.has(s.Room) {
-			t.known.setLastUnknown(time.Now())
+			t.known.swapLastUnknown(unknownFrame{s.Room, time.Now()})
 		}
 		downlink := t.Conn.Downlink(s.Room, s.Epoch)
 		downlink.Close(s, s.Next, wire.CodeGoingAway)

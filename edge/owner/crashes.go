@@ -22,7 +22,7 @@ import (
 
 const (
 	// crashWindow is the time within which a frame for an unknown room counts as the cause of a crash.
-	crashWindow = 3 * time.Second
+	crashWindow = loadTimeout
 	maxCrashes  = 3
 	crashTTL    = 10 * time.Minute
 
@@ -38,7 +38,13 @@ type knownRooms struct {
 	mu          sync.Mutex
 	rooms       map[wire.RoomID]struct{}
 	pruneAt     int
-	lastUnknown time.Time // when the backend last got a frame for any other room, or zero if it has since loaded one
+	lastUnknown unknownFrame // zero if the backend has since loaded a room
+}
+
+// An unknownFrame is a frame for a room that is not among the known ones.
+type unknownFrame struct {
+	room wire.RoomID
+	sent time.Time
 }
 
 func (k *knownRooms) has(id wire.RoomID) bool {
@@ -48,16 +54,12 @@ func (k *knownRooms) has(id wire.RoomID) bool {
 	return ok
 }
 
-func (k *knownRooms) setLastUnknown(at time.Time) {
+// swapLastUnknown records a frame, and returns the previous one.
+func (k *knownRooms) swapLastUnknown(f unknownFrame) unknownFrame {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.lastUnknown = at
-}
-
-func (k *knownRooms) justGotUnknownFrame() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return time.Since(k.lastUnknown) < crashWindow
+	f, k.lastUnknown = k.lastUnknown, f
+	return f
 }
 
 // addKnownRoom records that the backend has a room. Each time the set has doubled, it drops the rooms that have left the table.
@@ -154,23 +156,25 @@ func (c *crashLog) forget(app wire.AppID) {
 // noteFrame is called before each frame for the room. It requires a tunnel.
 func (h *Host) noteFrame() {
 	if h.unknown {
-		h.tunnel.known.setLastUnknown(time.Now())
+		h.tunnel.known.swapLastUnknown(unknownFrame{h.room.ID, time.Now()})
 	}
 }
 
 // markKnown is called at the backend's first message for a room that was unknown.
 func (h *Host) markKnown() {
 	h.unknown = false
-	h.tunnel.known.setLastUnknown(time.Time{})
+	h.tunnel.known.swapLastUnknown(unknownFrame{})
 	h.tunnel.addKnownRoom(h.room.ID)
 	h.owner.crashes.noteLoaded(h.room.App)
 }
 
-// recordCrash is called when a legacy backend has closed its tunnel. It counts the crash against the app, and against each
-// room that the backend was loading. It removes a room that had started loading and was also involved in an earlier crash.
+// recordCrash is called when a legacy backend has closed its tunnel. It counts the crash against the app, each room that the
+// backend was taking over, and the room that it began to load last. It removes a room that had started loading and was also
+// involved in an earlier crash.
 func (t *Tunnel) recordCrash() {
 	crashes, app := &t.owner.crashes, t.backend.App
-	if !t.known.justGotUnknownFrame() {
+	last := t.known.swapLastUnknown(unknownFrame{})
+	if time.Since(last.sent) >= crashWindow {
 		crashes.forget(app) // the end has another cause, such as the deployment of a fix
 	} else if crashes.add(app) == maxCrashes {
 		t.env.Log.Warn("backends keep dying on rooms that they do not have, so such rooms end for now; "+
@@ -179,7 +183,7 @@ func (t *Tunnel) recordCrash() {
 	var fatal []*Host
 	for _, h := range t.backend.allHosts() {
 		h.room.Lock()
-		if l := h.load; h.tunnel == t && l != nil && h.unknown && !l.finished {
+		if l := h.load; h.tunnel == t && l != nil && h.unknown && !l.finished && (l.takeover || h.room.ID == last.room) {
 			count := crashes.rooms.Take(h.room.Key).count + 1
 			removed := l.started && count > 1
 			crashes.rooms.Add(h.room.Key, roomCrashes{count, removed}, crashTTL)

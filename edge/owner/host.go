@@ -95,12 +95,13 @@ func (h *Host) SwitchTunnel() {
 	}
 	h.tunnel = t
 	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
+	members := h.membersInJoinOrder()
 	if h.backend.Native {
-		for _, m := range h.membersInJoinOrder() {
+		for _, m := range members {
 			m.open(true)
 		}
-	} else if len(h.members) > 0 {
-		h.startLoad()
+	} else if len(members) > 0 {
+		h.startLoad(members[0])
 	}
 }
 

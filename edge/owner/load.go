@@ -17,6 +17,7 @@ const loadTimeout = time.Second
 
 // roomLoad tracks a room that a legacy backend is loading. The room's lock guards all fields.
 type roomLoad struct {
+	takeover bool          // the room already had users on an earlier tunnel
 	started  bool          // the first user has been announced
 	finished bool          // the backend has replied, or the node has stopped waiting
 	done     chan struct{} // closed when finished is set
@@ -30,8 +31,8 @@ func (l *roomLoad) finish() {
 	}
 }
 
-func (h *Host) startLoad() {
-	t, l := h.tunnel, &roomLoad{done: make(chan struct{})}
+func (h *Host) startLoad(first *Member) {
+	t, l := h.tunnel, &roomLoad{takeover: first.info.Resumed || first.announced, done: make(chan struct{})}
 	h.load, h.unknown = l, !t.known.has(h.room.ID)
 	h.owner.Accounts.setLoading(h.backend.Process, h.room.ID, true)
 	if t.hasEnded(h.room.ID, h.epoch) {

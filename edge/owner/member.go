@@ -85,7 +85,7 @@ func (h *Host) Add(m *Member) {
 	switch {
 	case h.tunnel == nil || h.load != nil || h.move != nil:
 	case first && !h.backend.Native:
-		h.startLoad()
+		h.startLoad(m)
 	default:
 		m.open(true)
 	}
