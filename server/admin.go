@@ -69,8 +69,8 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
 		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
 
-		// These handlers are in admin_users.go.
-		"GET /v1/apps/{app}/users":    n.withUser(n.getUser),
+		// These handlers are in admin_users.go and admin_names.go.
+		"GET /v1/apps/{app}/users":    n.getOrFindUsers,
 		"DELETE /v1/apps/{app}/users": n.withUser(n.deleteUser),
 
 		// These handlers are in admin_bans.go.
@@ -119,7 +119,7 @@ func (n *node) initAdmin() (err error) {
 	n.live = live.NewHub(n.observe)
 	n.admin, err = admin.New(admin.Config{
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
-		Endpoints: n.adminEndpoints(), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
+		Endpoints: addDeprecated(n.adminEndpoints(), n.cluster), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
 		AppRoutes: appRoutes, AppBySecret: n.appBySecret, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
 		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
 	})

@@ -87,21 +87,22 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	}()
 	parser, sources := newParser(new(commands), w)
 	command := expandAliases(args)
-	if successor := renamedCommands[command[0]]; successor != "" {
-		return reportError(w, usageErrorf("'trunkline %s' is now 'trunkline %s'", command[0], successor))
-	}
 	if command[0] == "why" { // the parser would suggest "key"
 		return reportError(w, usageErrorf("unknown command 'why'; did you mean 'trunkline rooms why'?"))
 	}
 	kctx, err := parser.Parse(command)
 	sources.warnUnknownVariables(w.stderr)
+	for _, warning := range sources.warnings {
+		w.warn(warning)
+	}
+	sources.warnDeprecatedNames(w, command)
 	if err != nil {
 		return reportError(w, usageError{sources.formatParseError(err)})
 	}
 	w.args = args
 	kctx.BindTo(ctx, (*context.Context)(nil))
 	kctx.Bind(w, sources)
-	if err := bindAdmin(ctx, kctx); err != nil {
+	if err := bindAdmin(ctx, w, kctx); err != nil {
 		return reportError(w, err)
 	}
 	if w.installSignalHandlers != nil { // install handlers only now, so that Ctrl-C can still interrupt bindAdmin
@@ -109,9 +110,6 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 	}
 	return reportError(w, kctx.Run())
 }
-
-// renamedCommands maps former command names to their replacements.
-var renamedCommands = map[string]string{"states": "rooms", "instances": "backends"}
 
 // expandAliases translates "help", "-v", "--version" and an empty command line into arguments that the parser accepts.
 func expandAliases(args []string) []string {
@@ -131,7 +129,7 @@ func reportError(w *cli, err error) int {
 	if err == nil {
 		return exitOK
 	}
-	_, _ = fmt.Fprintln(w.stderr, "trunkline:", err)
+	_, _ = fmt.Fprintln(w.stderr, "trunkline:", escapeControls(err.Error()))
 	if _, ok := errors.AsType[usageError](err); ok {
 		_, _ = fmt.Fprintln(w.stderr, "Run `trunkline --help` for commands, or `trunkline COMMAND --help` for flags.")
 		return exitUsage
@@ -156,6 +154,8 @@ func newParser(g *commands, w *cli) (*kong.Kong, *flagResolver) {
 		}
 	}
 	src.assignVariables(parser)
+	src.cleanValues(parser)
+	src.acceptDeprecatedNames(parser)
 	return parser, src
 }
 
