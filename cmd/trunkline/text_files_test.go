@@ -1,0 +1,142 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/usertext/texttest"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func contentOf(t *testing.T, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+// runWithStderr runs a command that must succeed, and returns both of its outputs.
+func (a *testNode) runWithStderr(t *testing.T, args ...string) (stdout, stderr string) {
+	t.Helper()
+	term := newTestCLI("", "TRUNKLINE_ADMIN", a.adminURL())
+	if status := runCLI(t, term, args...); status != exitOK {
+		t.Fatalf("%v: status %d: %s", args, status, term.err.String())
+	}
+	return term.out.String(), term.err.String()
+}
+
+func postJSON(t *testing.T, url, body string) (int, string) {
+	t.Helper()
+	resp, err := httpClient.Post(url, "application/json", strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, _ := io.ReadAll(resp.Body)
+	return resp.StatusCode, string(text)
+}
+
+func TestFilesOfANodeAreReadInEveryForm(t *testing.T) {
+	t.Parallel()
+	cert, key := filepath.Join(t.TempDir(), "cert"), filepath.Join(t.TempDir(), "key")
+	writeCertificate(t, cert, key)
+	files := map[string]string{
+		"--config": "region: eu\nissuer-hosts: a, b\n", "--key-file": contentOf(t, writeKeyFile(t)),
+		"--tls-cert": contentOf(t, cert), "--tls-key": contentOf(t, key), "--otlp-headers-file": "A: 1\nB: 2\n",
+	}
+	for form := range texttest.Forms("") {
+		args := []string{"config", "check", "--node-id", "a", "--data-dir", "d", "--otlp-endpoint", "http://localhost:4318"}
+		for flag, text := range files {
+			args = append(args, flag, writeFile(t, "file", texttest.Forms(text)[form], 0o600))
+		}
+		term := newTestCLI("")
+		if runCLI(t, term, args...) != exitOK || !strings.Contains(term.out.String(), "(eu)") || !strings.Contains(term.out.String(), "(a,b)") {
+			t.Errorf("%s: %s%s", form, term.out.String(), term.err.String())
+		}
+		if _, err := loadCertPool("--ca", writeFile(t, "ca", texttest.Forms(files["--tls-cert"])[form], 0o600)); err != nil {
+			t.Errorf("%s: %v", form, err)
+		}
+	}
+}
+
+func TestSecretsAndBodiesAreReadInEveryForm(t *testing.T) {
+	t.Parallel()
+	const secret = "a-secret-that-is-long-enough"
+	a, id, dev := startNode(t, "dev"), wire.AppIDOf(secret).String(), wire.AppIDOf(server.DevSecret).String()
+	startEcho(t, a)
+	key := a.mustRun(t, "", "apps", "key", "--secret-file", writeFile(t, "secret", secret, 0o600))
+	token := a.mustRun(t, "", "token")
+	for form := range texttest.Forms("") {
+		in := func(text string) string { return texttest.Forms(text)[form] }
+		file, login := writeFile(t, "secret", in(secret+"\n"), 0o600), writeFile(t, "login", in(`{"nickname":{}}`), 0o600)
+		if out, warnings := a.runWithStderr(t, "apps", "create", "--secret-file", file, "--login", login); !strings.Contains(out, id) || warnings != "" {
+			t.Errorf("%s: created %s%s", form, out, warnings)
+		}
+		if a.mustRun(t, "", "apps", "key", "--secret-file", file) != key {
+			t.Errorf("%s: apps key prints another key", form)
+		}
+		a.mustRun(t, "", "events", "--app-secret-file", file)
+		if _, body := postJSON(t, a.adminURL()+"/v1/apps/"+dev+"/bans", in(`{"user":"Zoë","durationSeconds":9}`)); !strings.Contains(body, `"Zoë"`) {
+			t.Errorf("%s: ban: %s", form, body)
+		}
+		if status, body := postJSON(t, "http://"+a.ports.Client[0]+"/"+id+"/login/nickname", in(`{"nickname":"Zoë"}`)); status != http.StatusOK {
+			t.Errorf("%s: login: %s", form, body)
+		}
+		a.expectEcho(t, "hi\n", "abc", "--token-file", writeFile(t, "token", in(token), 0o600))
+		a.mustRun(t, strings.TrimPrefix(in(id[:6]+"\n"), "\n"), "apps", "delete", id)
+	}
+	for _, url := range []string{a.adminURL() + "/v1/apps/" + dev + "/bans", "http://" + a.ports.Client[0] + "/" + dev + "/login/anonymous"} {
+		if status, body := postJSON(t, url, "{\"user\":\"Zo\xeb\"}"); status != http.StatusBadRequest || !strings.Contains(body, "encoding") {
+			t.Errorf("Latin-1 at %s: %d %s", url, status, body)
+		}
+	}
+	a.mustFail(t, "encoding", "apps", "create", "--secret-file", writeFile(t, "secret", secret+"\xeb", 0o600))
+}
+
+func TestAppWhoseSecretHasTheRawBytesStaysInUse(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--apps", "listed")
+	client, _ := admin.NewClient(a.adminURL(), "", httpClient.Transport)
+	for form, cause := range map[string]string{"BOM": "byte order mark", "UTF-16LE with BOM": "UTF-16"} {
+		data := texttest.Forms("a-secret-that-is-long-enough\n")[form]
+		app, err := client.CreateApp(t.Context(), admin.CreateAppRequest{Secret: strings.TrimSpace(data)}) // as version 0.2.0 does
+		if err != nil {
+			t.Fatal(err)
+		}
+		file := writeFile(t, "secret", data, 0o600)
+		a.mustFail(t, "already exists", "apps", "create", "--secret-file", file)
+		key, warning := a.runWithStderr(t, "apps", "key", "--secret-file", file)
+		if !strings.Contains(warning, cause) {
+			t.Errorf("%s: warning %q", form, warning)
+		}
+		if form == "BOM" {
+			if key != a.mustRun(t, "", "apps", "key", "--raw-secret", "--secret-file", file) {
+				t.Error("apps key prints the key of another secret")
+			}
+			if out := a.mustRun(t, "", "users", "export", "ann", "--app-secret-file", file); !strings.Contains(out, app.ID) {
+				t.Errorf("the secret selects another app: %s", out)
+			}
+		}
+	}
+}
+
+func TestAdminTokenWithAByteOrderMark(t *testing.T) {
+	t.Parallel()
+	const token = "an-admin-token-that-is-long"
+	a := startNode(t, "dev", "--admin-token-file", writeFile(t, "token", "\ufeff"+token, 0o600))
+	for _, data := range texttest.Forms(token + "\n") {
+		a.mustRun(t, "", "apps", "list", "--admin-token-file", writeFile(t, "token", data, 0o600))
+	}
+	script, _ := admin.NewClient(a.adminURL(), "\ufeff"+token, httpClient.Transport)
+	if _, err := script.Apps(t.Context()); err != nil {
+		t.Errorf("a script that sends the file's bytes: %v", err)
+	}
+}
