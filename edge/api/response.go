@@ -26,10 +26,10 @@ var (
 	problemNotFound    = &problem{404, "not_found", "Unknown endpoint.", 0}
 	problemMethod      = &problem{405, "method_not_allowed", "Method not allowed. See the Allow header.", 0}
 	problemInternal    = &problem{500, "internal", "Internal error. See the node's log for details.", 0}
-	problemApp         = &problem{404, "app_not_found", "Unknown app. An app ID has 64 lowercase hexadecimal digits. An operator may have to run `trunkline apps create` first.", 0}
+	problemApp         = &problem{404, "app_not_found", "Unknown app. An app ID has 64 hexadecimal digits. An operator may have to run `trunkline apps create` first.", 0}
 	problemRegister    = &problem{403, "apps_listed", "This cluster accepts only listed apps. Ask its operator to run `trunkline apps create`.", 0}
 	problemDisabled    = &problem{404, "login_disabled", "This login method is unknown or disabled for the app. Enable it in the backend's login configuration.", 0}
-	problemRate        = &problem{429, "too_many_requests", "Too many logins from this address. Try again later.", 1}
+	problemRate        = &problem{429, "too_many_requests", "This address has reached its limit of logins per second (--limit-logins-per-ip). Try again later.", 1}
 	problemJSON        = &problem{400, "malformed_json", "The request body is not valid JSON for this endpoint.", 0}
 	problemNickname    = &problem{400, "bad_nickname", "The nickname must be at most 128 bytes of UTF-8.", 0}
 	problemCredential  = &problem{401, "invalid_credential", "The identity token was not accepted: check its issuer, audience and expiry.", 0}
@@ -44,7 +44,7 @@ var (
 	problemKeyReused   = &problem{422, "idempotency_key_reused", "This Idempotency-Key was already used for a different request. Use a new key.", 0}
 	problemNoBackend   = &problem{503, "no_backend", "The app has no backend that accepts new rooms. Start a backend, or try again later.", 2}
 	problemBusy        = &problem{503, "busy", "The node is overloaded. Try again.", 1}
-	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its room limit. Try again later, or ask the operator to raise the limit.", 10}
+	problemRooms       = &problem{429, "too_many_rooms", "The app has reached its room limit. Try again later, or ask the operator to raise it with `trunkline apps set --max-rooms`.", 10}
 	problemRoom        = &problem{400, "bad_room_id", "The room ID must be a 64-bit number in base 36 (0-9, a-z).", 0}
 	problemVisibility  = &problem{400, "bad_lobby", "The visibility must be private, public or local. The region must be at most 64 printable ASCII characters, without spaces.", 0}
 	problemUser        = &problem{404, "user_not_found", "The user ID is unknown, or exists in more than one app.", 0}

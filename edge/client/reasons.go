@@ -32,7 +32,9 @@ var errTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d byt
 // rejectMessage closes the connection after an invalid message. The reason for an oversized message names the app's limit.
 func (c *client) rejectMessage(code wire.Code) {
 	reason := ""
-	if code == wire.CodeTooBig {
+	if code == wire.CodeTooBig && c.user == "" { // only the token can make a first message that large
+		reason = string(errTokenSize)
+	} else if code == wire.CodeTooBig {
 		reason = fmt.Sprintf("Message exceeds the limit of %d bytes; send smaller messages, or run 'trunkline apps set --max-message'", c.maxMessage)
 	}
 	c.Close(code, reason)
