@@ -2,10 +2,12 @@ package sdk
 
 import (
 	"context"
-	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -36,31 +38,28 @@ func (c *Client) findNearest(ctx context.Context, addr string) string {
 		c.cfg.Log.Debug("cannot measure the regions", "addr", addr, "err", err)
 		return ""
 	}
-	here, best, least := httpHost(u), "", measureTimeout
-	for _, host := range list {
-		at := *u
-		at.Host = host
-		if _, rtt, err := c.fetchRegions(ctx, &at); err == nil && rtt < least {
-			best, least = host, rtt
+	best, least := u, measureTimeout
+	for _, at := range list {
+		if _, rtt, err := c.fetchRegions(ctx, at); err == nil && rtt < least {
+			best, least = at, rtt
 		}
 	}
-	if best == "" || best == here {
+	if httpHost(best) == httpHost(u) && pathPrefix(best) == pathPrefix(u) {
 		return ""
 	}
-	u.Host = best
-	return u.String()
+	return best.String()
 }
 
-// fetchRegions queries the node at u and returns the host:port of one node in each region. rtt is the duration of the
+// fetchRegions queries the node at u and returns the address of one node in each region. rtt is the duration of the
 // request, excluding connection setup.
-func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (hosts []string, rtt time.Duration, err error) {
-	target := url.URL{Scheme: "https", Host: u.Host, Path: "/discovery/v2/ping"}
+func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL, rtt time.Duration, err error) {
+	target := url.URL{Scheme: "https", Host: u.Host}
 	if u.Scheme == "ws" {
 		target.Scheme = "http"
 	}
 	var start time.Time
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { start = time.Now() }})
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String(), nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target.String()+pathPrefix(u)+"/discovery/v2/ping", nil)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -69,16 +68,26 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (hosts []string, 
 	var list []struct {
 		Host string
 		Port uint16
+		Path *string // nil if the region has the same path prefix as u
 	}
 	if err := doJSON(client, req, &list); err != nil {
 		return nil, 0, err
 	}
 	rtt = time.Since(start)
 	for _, r := range list {
-		hosts = append(hosts, fmt.Sprintf("%s:%d", r.Host, r.Port))
+		host, prefix := net.JoinHostPort(strings.Trim(r.Host, "[]"), strconv.Itoa(int(r.Port))), pathPrefix(u)
+		if r.Path != nil {
+			prefix = *r.Path
+		}
+		if at, err := url.Parse(u.Scheme + "://" + host + prefix); err == nil {
+			nodes = append(nodes, at)
+		}
 	}
-	return hosts, rtt, nil
+	return nodes, rtt, nil
 }
+
+// pathPrefix returns the escaped path under which a proxy serves the node, without a final slash.
+func pathPrefix(u *url.URL) string { return strings.TrimRight(u.EscapedPath(), "/") }
 
 // httpHost returns the host and port of a node's HTTP API. It also works for QUIC URLs, because nodes serve both protocols
 // on one port number.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
@@ -76,5 +77,24 @@ func TestANodeWithoutRegionsChangesNothing(t *testing.T) {
 	}
 	if _, err := NewClient(ClientConfig{Addrs: []string{"tls://a:7148"}, App: strings.Repeat("ab", 32), Room: "lobby", Auto: true}); err == nil {
 		t.Error("Auto was accepted for the TCP port")
+	}
+}
+
+func TestRegionsKeepTheirPrefixAndBrackets(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.EscapedPath() != "/my%20edge/discovery/v2/ping" {
+			http.NotFound(w, r)
+			return
+		}
+		_, _ = fmt.Fprint(w, `[{"host":"2001:db8::1","port":80}, {"host":"[2001:db8::2]","port":80,"path":""}, {"host":"eu","port":81,"path":"/eu"}]`)
+	}))
+	defer s.Close()
+	u, err := url.Parse(strings.Replace(s.URL, "http", "ws", 1) + "/my%20edge/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	nodes, _, err := autoClient(t, "ws://"+u.Host).fetchRegions(t.Context(), u)
+	if want := "[ws://[2001:db8::1]:80/my%20edge ws://[2001:db8::2]:80 ws://eu:81/eu]"; err != nil || fmt.Sprint(nodes) != want {
+		t.Errorf("got %v, %v, want %s", nodes, err, want)
 	}
 }
