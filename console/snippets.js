@@ -50,6 +50,7 @@ func _ready():
 	var body = yield(login, "request_completed")[3]
 	var token = parse_json(body.get_string_from_utf8()).token
 	add_child(room)${dev ? GODOT_DEV_CERTIFICATE : ""}
+	room.app = "${app}"
 	room.connect("message", self, "on_message")
 	room.open("${new URL(url).hostname}", 7149, ${quote(room)}, token) # the port of --udp-addr
 	room.send("hello".to_utf8())

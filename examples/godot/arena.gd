@@ -8,6 +8,7 @@ var game   # the backend's latest message
 var target # null until the first click
 
 func _ready():
+	$Room.app = APP
 	$Room.certificate = X509Certificate.new()
 	$Room.certificate_name = "localhost" # the name in the certificate of `trunkline dev`
 	var ca_file = OS.get_environment("ARENA_CA_FILE")

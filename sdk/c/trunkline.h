@@ -6,6 +6,7 @@
  *
  *	static tl_client c;                      // about 200 KiB
  *	tl_init(&c, &config);
+ *	tl_set_app(&c, APP_ID);
  *	while (tl_update(&c, milliseconds()) != TL_CLOSED) { ... tl_send(&c, "hello", 5); ... }
  */
 #ifndef TRUNKLINE_H
@@ -64,6 +65,7 @@ typedef struct {
 	const char *send_error; /* the cause and remedy of the last failed send, or NULL */
 
 	tl_config config;
+	uint8_t app[32]; /* all zeros: the token identifies the app */
 	uint64_t now, heard, since, retry, began;
 	uint32_t pause, random, variance;
 	int resumed, trying;
@@ -252,7 +254,7 @@ static inline void tl__begin(tl_client *c) {
 	memcpy(c->out, "TRK1\1\1\0\0\0\21", 10); /* features: backend versions (1) and resuming (16) */
 	c->size = 10;
 	c->due = c->now + tl__timeout(c);
-	memset(p, 0, 32); /* the token identifies the app */
+	memcpy(p, c->app, 32);
 	memcpy(p + 32, c->config.client_id, 16);
 	p = tl__put(tl__put(p + 48, tl__first(c), 8), c->seen, 8);
 	p = tl__put(p, room, 2);
@@ -363,6 +365,17 @@ static inline void tl_init(tl_client *c, const tl_config *config) {
 	memset(c, 0, sizeof *c);
 	c->config = *config;
 	c->random = (uint32_t)tl__get(config->client_id, 4);
+}
+
+/* tl_set_app names the client's app by its ID of 64 hex digits, so that the node rejects the token of another app. Call it after
+   tl_init. For an invalid ID it closes the client and returns -1. */
+static inline int tl_set_app(tl_client *c, const char *id) {
+	if (!id || strspn(id, "0123456789abcdefABCDEF") != 64 || id[64]) {
+		tl__fail(c, 1008, "app ID must be 64 hex digits; check the argument of tl_set_app");
+		return -1;
+	}
+	for (int i = 0; i < 64; i++) c->app[i / 2] = (uint8_t)(c->app[i / 2] << 4 | ((id[i] & 15) + (id[i] > '9' ? 9 : 0)));
+	return 0;
 }
 
 /* tl_update sends, receives and reconnects. now is a monotonic time in milliseconds. */

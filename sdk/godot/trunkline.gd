@@ -3,6 +3,7 @@
 #	var room = preload("res://trunkline.gd").new()
 #	add_child(room)
 #	room.connect("message", self, "on_message")    # func on_message(data, unreliable)
+#	room.app = APP_ID
 #	room.open("edge.example.com", 7149, "lobby", token)
 #	room.send("I take the key".to_utf8())          # arrives, once and in order
 #	room.send_unreliable(position_bytes)           # may be lost
@@ -33,6 +34,7 @@ const SILENCE = 2000        # response timeout in milliseconds
 const IDLE = 5000           # idle milliseconds before a heartbeat
 const DIAL_TIMEOUT = 5000   # handshake timeout in milliseconds. A connection that outlasts it resets the backoff
 
+var app = ""                # the app's ID, so that the node rejects the token of another app. With "", the token identifies the app
 var token = ""              # may be replaced by a newer one at any time
 var backend_version = ""    # the version that the room's backend must have, or "" for any version
 var certificate = null      # an X509Certificate to trust, or null for the project's certificates
@@ -91,6 +93,8 @@ func open(host, port, room, new_token):
 	_leaving = false
 	if room.to_utf8().size() > 64:
 		_closed(4003, "room name exceeds 64 bytes; shorten the name")
+	elif app != "" and (app.length() != 64 or app.to_lower().lstrip("0123456789abcdef") != ""):
+		_closed(1008, "app ID must be 64 hex digits; check the property app")
 	else:
 		_down()
 
@@ -194,8 +198,8 @@ func _begin(now):
 	_out = "TRK1".to_ascii() + PoolByteArray([1, 1, 0, 0, 0, 17])
 	_due = now + _timeout()
 	var b = _buffer()
-	for _i in range(4):
-		b.put_u64(0) # the token identifies the app
+	for i in range(32):
+		b.put_u8(("0x" + app.substr(2 * i, 2)).hex_to_int() if app else 0)
 	b.put_data(_id)
 	b.put_u64(_first())
 	b.put_u64(_seen)

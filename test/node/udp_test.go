@@ -82,6 +82,7 @@ False message exceeds 32768 bytes; split the message
 False unreliable message exceeds 1000 bytes; use send
 send buffer is full; retry when unacknowledged() is below 1000
 room name exceeds 64 bytes; shorten the name
+app ID must be 64 hex digits; check the property app
 `
 	out, err := godotCommand(t, "testdata/errors.gd").Output()
 	if err != nil || !strings.HasSuffix(string(out), want) {

@@ -37,6 +37,7 @@ type backend struct {
 
 	admin         *admin.Client // of the owner node
 	tokenLifetime time.Duration // 0 for the default
+	tokenApp      harness.App   // if set, the players get tokens of this app
 
 	layout          layout
 	createdRoom     string // if set, the players join this room

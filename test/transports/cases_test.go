@@ -49,6 +49,7 @@ var cases = []testCase{
 	{name: "banned before joining", oneLayout: true, prepare: banPlayers, run: expectClose(wire.CodeBanned, banReason)},
 	{name: "expired token", oneLayout: true, prepare: useExpiredTokens, run: expectClose(wire.CodeBadToken, "has expired")},
 	{name: "secret of another app", oneLayout: true, prepare: useAnotherSecret, run: expectClose(wire.CodeBadToken, "this app's secret")},
+	{name: "token of another app", oneLayout: true, prepare: useTokensOfAnotherApp, run: expectClose(wire.CodeBadToken, "for another app")},
 	{name: "message above the limit", oneLayout: true, prepare: limitMessageSize, run: checkMessageLimit},
 	{name: "required version", prepare: requireNewVersion, run: checkRequiredVersion},
 	{name: "wrong version", prepare: requireOldVersion, run: expectClose(wire.CodeBackendVersion, newVersion)},

@@ -3,6 +3,7 @@
 package transports
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,8 +42,9 @@ type player struct {
 }
 
 func (p *player) connect(w *fixture, nodes harness.Cluster, room string) {
-	claims := sdk.UserToken{App: p.backend.app.ID, User: p.user, Lifetime: p.backend.tokenLifetime}
-	token, err := sdk.IssueToken(sdk.Secret(p.backend.app.Secret), claims)
+	issuer := cmp.Or(p.backend.tokenApp, p.backend.app)
+	claims := sdk.UserToken{App: issuer.ID, User: p.user, Lifetime: p.backend.tokenLifetime}
+	token, err := sdk.IssueToken(sdk.Secret(issuer.Secret), claims)
 	harness.Check(w.t, err)
 	p.driver = p.open(w, destination{nodes, p.backend.app, room, token, p.backend.requiredVersion})
 }

@@ -57,7 +57,8 @@ func openProgram(t *testing.T, at destination, path string, args ...string) *pro
 		_, port, _ := net.SplitHostPort(n.UDP)
 		cmd.Args = append(cmd.Args, port)
 	}
-	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+at.nodes[0].CAFile, "HOME="+t.TempDir(), "BACKEND_VERSION="+at.backendVersion)
+	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+at.nodes[0].CAFile, "HOME="+t.TempDir(), "BACKEND_VERSION="+at.backendVersion,
+		"APP="+strings.ToUpper(at.app.ID[:32])+at.app.ID[32:])
 	p := new(program)
 	p.process = harness.Start(t, filepath.Base(path), cmd, p.onLine)
 	p.in = p.process.Stdin

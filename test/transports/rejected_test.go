@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -48,6 +49,15 @@ func checkBanWhileConnected(ctx context.Context, p *player) error {
 func useExpiredTokens(_ *testing.T, b *backend) { b.tokenLifetime = -time.Hour }
 
 func useAnotherSecret(_ *testing.T, b *backend) { b.app.Secret = harness.NewApp("other").Secret }
+
+func useTokensOfAnotherApp(t *testing.T, b *backend) {
+	b.tokenApp = harness.NewApp("other")
+	b.tokenApp.StartBackend(t, sdk.Handlers{}, b.layout.backend.TunnelAddrs()...)
+	harness.WaitFor(t, "the clients' node to know the other app", func() bool {
+		list, _ := b.layout.clients[0].AdminAPI().Backends(t.Context(), b.tokenApp.ID)
+		return len(list) == 1
+	})
+}
 
 func limitMessageSize(t *testing.T, b *backend) {
 	_, err := b.admin.CreateApp(t.Context(), admin.CreateAppRequest{Secret: b.app.Secret, Settings: admin.Settings{MaxMessage: smallMessageLimit}})

@@ -132,6 +132,8 @@ static int explains_invalid_input(tl_config config) {
 	while (!tl_send(&c, large, 1000)) continue;
 	if (!strstr(c.send_error, "TL_KEEP")) return printf("no advice for a full send buffer\n");
 	if (tl_update(&c, 1) != TL_CLOSED || c.code != 4003 || !strstr(c.reason, "shorten")) return printf("no advice for a long name\n");
+	tl_init(&c, &config);
+	if (!tl_set_app(&c, "my-game") || tl_update(&c, 1) != TL_CLOSED || !strstr(c.reason, "64 hex")) return printf("no advice for an app ID\n");
 	return 0;
 }
 

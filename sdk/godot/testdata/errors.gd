@@ -12,5 +12,8 @@ func _init():
 	print(room.send_error)
 	room.open("localhost", 7149, "x".repeat(65), "token")
 	print(room.close_reason)
+	room.app = "my-game"
+	room.open("localhost", 7149, "lobby", "token")
+	print(room.close_reason)
 	room.free()
 	quit()

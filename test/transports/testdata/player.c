@@ -59,6 +59,7 @@ int main(int argc, char **argv) {
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_alpn_protos(context, (const unsigned char *)"\13trunkline/1", 12);
 	tl_init(&c, &config);
+	tl_set_app(&c, getenv("APP"));
 	while (tl_update(&c, milliseconds()) != TL_CLOSED) {
 		struct pollfd p = {0, POLLIN, 0};
 		char *end;

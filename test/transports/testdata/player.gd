@@ -22,6 +22,7 @@ func _init():
 	room.certificate = X509Certificate.new()
 	room.certificate.load(OS.get_environment("SSL_CERT_FILE"))
 	room.certificate_name = "localhost"
+	room.app = OS.get_environment("APP")
 	room.backend_version = OS.get_environment("BACKEND_VERSION")
 	for name in ["connected", "message", "gap", "closed"]:
 		room.connect(name, self, "on_" + name)
