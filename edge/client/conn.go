@@ -49,6 +49,7 @@ type client struct {
 
 	// Owned by the reader.
 	restarting        bool // a new goroutine will replace the reader
+	leaving           bool // the client has announced that it leaves
 	sessionNeedsFlush bool // messages to the backend are waiting for Session.Flush
 	repliesNeedFlush  bool // replies to the client are waiting for Flush
 
@@ -146,6 +147,9 @@ func (c *client) exitReader() {
 		c.restarting = false
 		go c.readLoop()
 		return
+	}
+	if c.leaving {
+		c.finishLeaving()
 	}
 	c.readState.Store(readerBusy)
 	c.srv.wheel.remove(c)

@@ -252,7 +252,9 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		if !c.sentGoAway.Load() { // the client's next node may still ask for these messages
 			c.session.Received(f.Seq)
 		}
-	case wire.Ack, wire.Repeat, wire.GoAway: // these frames only keep the connection alive
+	case wire.Ack, wire.Repeat: // these frames only keep the connection alive
+	case wire.GoAway:
+		c.handleGoAway(f.Code)
 	case wire.Token:
 		return c.refreshToken(f.Payload)
 	case wire.Close:

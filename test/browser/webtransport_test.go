@@ -11,8 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// A message sent from a pagehide handler must reach the backend. The page sends no Close frame, so the session ends after
-// RejoinWait. Without the end of the stream, the node would first wait for its idle timeout.
+// A message sent from a pagehide handler must reach the backend.
 func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 	w, handled := newFixture(t, 1), make(chan string, 3)
 	w.startBackend(sdk.Handlers{
@@ -31,7 +30,7 @@ func TestClosedPageSendsItsLastMessageByWebTransport(t *testing.T) {
 			if got != want {
 				t.Fatalf("the backend got %q, want %q", got, want)
 			}
-		case <-time.After(20 * time.Second):
+		case <-time.After(8 * time.Second): // below RejoinWait, for which a lost connection would wait
 			t.Fatalf("the backend did not get %q", want)
 		}
 	}

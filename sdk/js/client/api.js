@@ -3,7 +3,8 @@
 /**
  * The address of an app.
  * @typedef {object} App
- * @property {string | string[]} nodes one or more nodes, such as "https://eu.example.com". They are tried in turn
+ * @property {string | string[]} nodes one or more nodes, such as "https://eu.example.com" or "https://example.com/edge". They
+ *   are tried in turn
  * @property {string} app the app ID, 64 hex digits
  */
 
@@ -13,6 +14,16 @@ export const addresses = (nodes) => {
   if (!list.length || !list.every((node) => /^https?:\/\/./.test(node))) throw new TypeError(`nodes "${nodes}" must begin with http:// or https://`);
   return list.map((node) => node.replace(/\/+$/, ""));
 };
+
+/**
+ * Warns about each option that a function does not have, and reports whether it warned.
+ * @param {string} name the function @param {object} options @param {string} known the valid options, separated by ", "
+ */
+export function warnUnknown(name, options, known) {
+  const unknown = Object.keys(options).filter((key) => !known.split(", ").includes(key));
+  for (const key of unknown) console.warn(`Trunkline: ${name} ignores the unknown option "${key}". Its options are ${known}`);
+  return unknown.length > 0;
+}
 
 /**
  * Posts to the first reachable node.
@@ -25,11 +36,11 @@ async function post({ nodes, app }, path, time, body, headers) {
   for (const node of addresses(nodes)) {
     try {
       const request = { method: "POST", headers, body: /** @type {BodyInit} */ (body), signal: AbortSignal.timeout(time) };
-      const answer = await fetch(`${node}/${app}/${path}`, request), json = await answer.json().catch(() => {});
+      const answer = await fetch(`${node}/${String(app).toLowerCase()}/${path}`, request), json = await answer.json().catch(() => {});
       if (answer.ok && json) return json;
       const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
       failure = Object.assign(new Error(message), { code: json?.code, status: answer.status });
-      if (json && answer.status < 500) break;
+      if (json?.code && answer.status < 500) break; // only a node's own rejection holds for all nodes
     } catch {
       failure = new Error(node + " cannot be reached");
     }
@@ -43,6 +54,7 @@ async function post({ nodes, app }, path, time, body, headers) {
  * @returns {Promise<string>}
  */
 export async function login({ nickname, ...app }) {
+  warnUnknown("login", app, "nodes, app, nickname");
   return (await post(app, "login/" + (nickname ? "nickname" : "anonymous"), 5000, JSON.stringify({ nickname }))).token;
 }
 
@@ -52,6 +64,7 @@ export async function login({ nickname, ...app }) {
  * @returns {Promise<string>}
  */
 export async function createRoom({ token, data = "", backendVersion = "", ...app }) {
+  warnUnknown("createRoom", app, "nodes, app, token, data, backendVersion");
   const key = crypto.getRandomValues(new Uint8Array(16)).join(""); // keeps a retry on another node from creating a second room
   return (await post(app, "create?backendVersion=" + encodeURIComponent(backendVersion), 30_000, data, {
     Authorization: token, "Idempotency-Key": key,

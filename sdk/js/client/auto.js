@@ -5,17 +5,22 @@ const TIMEOUT = 3000; // per request, in milliseconds
 /** The nearest region, keyed by node. Kept in memory if localStorage is unavailable. @type {Record<string, string>} */
 let nearest = {};
 try {
-  nearest = localStorage;
+  nearest = localStorage ?? nearest;
 } catch {}
 
-/** @param {string} url */
-const get = async (url) => (await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) })).text();
+/** Returns a node's JSON response. It rejects the error page or the default page of a proxy. @param {string} url */
+async function get(url) {
+  const answer = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(TIMEOUT) }), json = await answer.json();
+  if (!answer.ok) throw new Error(`${url} has status ${answer.status}`);
+  return json;
+}
 
 /** Returns the reachable regions, nearest first. @param {string} node */
 async function measure(node) {
-  const found = [];
-  for (const { host, port } of JSON.parse(await get(node + "/discovery/v2/ping"))) {
-    const url = `${new URL(node).protocol}//${host}:${port}`;
+  const found = [], { protocol, pathname } = new URL(node);
+  // A region that names no path prefix has the same one as `node`.
+  for (const { host, port, path = pathname.replace(/\/$/, "") } of await get(node + "/discovery/v2/ping")) {
+    const url = `${protocol}//${/^[^[]*:/.test(host) ? `[${host}]` : host}:${port}${path}`;
     try {
       await get(url + "/livez"); // opens the connection
       const began = performance.now();

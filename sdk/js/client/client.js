@@ -1,5 +1,5 @@
 import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
-import { addresses, createRoom, login } from "./api.js";
+import { addresses, createRoom, login, warnUnknown } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError } from "./events.js";
 import { Connection } from "./connection.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
@@ -30,6 +30,7 @@ export { createRoom, login, Message, RoomError };
 
 const encoder = new TextEncoder();
 const LARGEST = 16 << 20; // byte limit for one message, and for all unread messages
+const MAX_TOKEN = 8192; // in bytes
 const COST = 64; // bytes of overhead counted per queued message
 const DATAGRAM = 1000; // the largest payload that fits into a datagram on any network
 const CLOSE_TIME = 5000; // how long `close` waits for the backend
@@ -79,6 +80,7 @@ export class Room {
   #renew = false; // the node has rejected the token
   #token = ""; // set if the client logged in by itself
   #reason = "";
+  #warned = false; // `send` has warned about an option
   #closing = false;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #closeTimer; // limits how long `close` waits for acknowledgements
@@ -99,10 +101,11 @@ export class Room {
   /** @param {App & RoomOptions} options */
   constructor(options) {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
+    warnUnknown("connect", options, "nodes, app, room, token, nickname, unreliable, keep, version, backendVersion, certificateHash, WebSocket");
     if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
-    if (!/^[0-9a-f]{64}$/.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
+    if (!/^[0-9a-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
-    this.#options = { ...options, nodes, WebSocket };
+    this.#options = { ...options, app: options.app.toLowerCase(), nodes, WebSocket };
     this.#keep = options.keep ?? 4 << 20;
     this.ready = new Promise((resolve, reject) => this.#settle = { resolve, reject });
     this.ready.catch(() => {}); // the status event also reports the error
@@ -122,6 +125,7 @@ export class Room {
    */
   on(event, listener) {
     const listeners = this.#listeners[event];
+    if (!listeners?.add) throw new TypeError(`unknown event "${event}": use ${Object.keys(this.#listeners).join(", ")}`);
     if (event === "message" && !listeners.size) queueMicrotask(() => {
       for (let m; listeners.size && (m = this.#read());) this.#emit("message", m[0], m[1]);
     });
@@ -136,12 +140,13 @@ export class Room {
    * An unreliable message is dropped if it cannot be sent immediately. Messages over 1,000 bytes are always sent reliably.
    * @param {string | ArrayBufferView} data @param {{ unreliable?: boolean }} [how]
    */
-  send(data, { unreliable = false } = {}) {
+  send(data, how) {
+    if (how) this.#warned ||= warnUnknown("send", how, "unreliable");
     if (this.#closing) throw new Error("the room is closed");
     if (typeof data !== "string" && !data?.buffer) throw new TypeError("data must be text or a typed array: use JSON.stringify or new Uint8Array");
     const bytes = typeof data === "string" ? encoder.encode(data) // `slice` of a Buffer would not copy it
       : new Uint8Array(data.buffer.slice(data.byteOffset, data.byteOffset + data.byteLength));
-    if (unreliable && bytes.length <= DATAGRAM) {
+    if (how?.unreliable && bytes.length <= DATAGRAM) {
       this.#current?.sendUnreliable(bytes);
       return 0;
     }
@@ -246,8 +251,9 @@ export class Room {
    */
   async #connect(node) {
     const { app, room, version, backendVersion, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
-    const token = await this.#getToken(node);
+    const token = encoder.encode(await this.#getToken(node));
     signal.throwIfAborted();
+    if (token.length > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${token.length} bytes, and the limit is ${MAX_TOKEN}` });
     const pipe = unreliable && await openWebTransport(node, app, signal, certificateHash) || await openWebSocket(node, app, WebSocket, signal);
     return new Promise((resolve) => {
       const connection = new Connection(pipe, {
@@ -268,7 +274,7 @@ export class Room {
       connection.send({
         type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
         client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seen, name: encoder.encode(room),
-        token: encoder.encode(token), version: encoder.encode(version),
+        token, version: encoder.encode(version),
         payload: backendVersion ? Uint8Array.of(required.length >> 8, required.length, ...required) : undefined,
       });
     });
@@ -276,11 +282,11 @@ export class Room {
 
   /** @param {string} node */
   async #getToken(node) {
-    const { token } = this.#options;
+    const { token, app, nickname } = this.#options;
     if (typeof token === "string") return token;
     if (token) return token(this.#renew);
     if (!this.#token || this.#renew) {
-      this.#token = await login({ ...this.#options, nodes: node });
+      this.#token = await login({ nodes: node, app, nickname });
       // The login creates a new user, so the backend could not recognize a message that it has already handled.
       if (this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
     }

@@ -1,5 +1,7 @@
 // The WebSocket and WebTransport transports.
 
+import { GO_AWAY, encode } from "./codec.js";
+
 /**
  * An open connection: a stream of bytes and, on WebTransport, datagrams.
  * @typedef {object} Pipe
@@ -18,17 +20,18 @@ const AVOID_TIME = 300_000; // how long to skip WebTransport after two failures,
 
 /**
  * Waits until a connection is open. Closes it if that takes too long, or if the client leaves meanwhile.
- * @param {Promise<unknown>} opened @param {{ close(): void }} connection @param {AbortSignal} signal
+ * @template T @param {Promise<T>} opened @param {{ close(): void }} connection @param {AbortSignal} signal
  */
 async function open(opened, connection, signal) {
   /** @type {() => void} */
   let giveUp = () => {};
+  /** @type {Promise<never>} */
   const late = new Promise((_, reject) => giveUp = () => reject(new Error("The node does not answer")));
   const timer = setTimeout(giveUp, OPEN_TIME);
   signal.addEventListener("abort", giveUp);
   if (signal.aborted) giveUp();
   try {
-    await Promise.race([opened, late]);
+    return await Promise.race([opened, late]);
   } catch (error) {
     connection.close();
     throw error;
@@ -51,10 +54,10 @@ export async function openWebSocket(node, app, Socket, signal) {
     write: (b) => ws.send(/** @type {Uint8Array<ArrayBuffer>} */ (b)),
   };
   ws.onmessage = ({ data }) => pipe.onbytes(new Uint8Array(data));
-  ws.onerror = () => {}; // a close event follows
   await open(new Promise((resolve, reject) => {
     ws.onopen = resolve;
-    ws.onclose = ({ code, reason }) => {
+    // An error ends the connection too, because the WebSocket of Node 22 emits no close event after it.
+    ws.onerror = ws.onclose = (/** @type {any} */ { code = 1006, reason }) => {
       reject(new Error(node + " cannot be reached"));
       pipe.onend(code, reason);
     };
@@ -99,9 +102,11 @@ async function tryWebTransport(node, app, signal, answer, hash) {
     ...hash && { serverCertificateHashes: [{ algorithm: "sha-256", value: Uint8Array.from(atob(hash), (c) => c.charCodeAt(0)) }] },
   }));
   const closed = session.closed.catch(() => {});
-  await open(session.ready, session, signal);
-  const { readable, writable } = await session.createBidirectionalStream();
-  const stream = writable.getWriter(), datagrams = session.datagrams.writable.getWriter();
+  const [{ readable }, stream, datagrams] = await open(session.ready.then(async () => {
+    const both = await session.createBidirectionalStream(), /** @type {any} */ out = session.datagrams;
+    // Safari has only `createWritable`, and older browsers have only `writable`.
+    return [both, both.writable.getWriter(), (out.createWritable?.() ?? out.writable).getWriter()];
+  }), session, signal);
   let waiting = 0;
   /** @type {Pipe} */
   const pipe = {
@@ -113,7 +118,10 @@ async function tryWebTransport(node, app, signal, answer, hash) {
     datagram(b) {
       if (Number(datagrams.desiredSize) > -MAX_DATAGRAMS) datagrams.write(b).catch(() => {});
     },
-    close: () => void stream.close().catch(() => {}).then(() => session.close()),
+    close() {
+      const timer = setTimeout(() => session.close(), OPEN_TIME); // a silent node never confirms the end of the stream
+      stream.close().catch(() => {}).then(() => (clearTimeout(timer), session.close()));
+    },
   };
   /** @param {ReadableStream<Uint8Array>} from @param {boolean} datagram */
   const read = async (from, datagram) => {
@@ -122,12 +130,12 @@ async function tryWebTransport(node, app, signal, answer, hash) {
   };
   read(session.datagrams.readable, true).catch(() => {});
   read(readable, false).catch(() => {}).then(() => pipe.onend(1006, ""));
-  // Close the stream with the tab, or the node may need 30 s to notice. This listener runs last, because other listeners may send
-  // a final message.
-  const leave = () => globalThis.addEventListener("pagehide", pipe.close, { once: true });
-  globalThis.addEventListener?.("pagehide", leave, true);
+  // A browser drops the session of a closed tab without a close code, or silently, so announce the end to the node.
+  // Unlike Close, GoAway lets the page's other listeners send a final message.
+  const leave = () => pipe.write(encode({ type: GO_AWAY, code: 1001 }));
+  globalThis.addEventListener?.("pagehide", leave);
   closed.then(() => {
-    globalThis.removeEventListener?.("pagehide", leave, true);
+    globalThis.removeEventListener?.("pagehide", leave);
     pipe.onend(1006, "");
   });
   return pipe;

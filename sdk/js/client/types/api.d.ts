@@ -1,6 +1,7 @@
 export type App = {
     /**
-     * one or more nodes, such as "https://eu.example.com". They are tried in turn
+     * one or more nodes, such as "https://eu.example.com" or "https://example.com/edge". They
+     * are tried in turn
      */
     nodes: string | string[];
     /**
@@ -11,11 +12,17 @@ export type App = {
 /**
  * The address of an app.
  * @typedef {object} App
- * @property {string | string[]} nodes one or more nodes, such as "https://eu.example.com". They are tried in turn
+ * @property {string | string[]} nodes one or more nodes, such as "https://eu.example.com" or "https://example.com/edge". They
+ *   are tried in turn
  * @property {string} app the app ID, 64 hex digits
  */
 /** @param {string | string[]} nodes */
 export declare const addresses: (nodes: string | string[]) => string[];
+/**
+ * Warns about each option that a function does not have, and reports whether it warned.
+ * @param {string} name the function @param {object} options @param {string} known the valid options, separated by ", "
+ */
+export declare function warnUnknown(name: string, options: object, known: string): boolean;
 /**
  * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user.
  * @param {App & { nickname?: string }} options

@@ -89,7 +89,7 @@ export declare class Room {
      * An unreliable message is dropped if it cannot be sent immediately. Messages over 1,000 bytes are always sent reliably.
      * @param {string | ArrayBufferView} data @param {{ unreliable?: boolean }} [how]
      */
-    send(data: string | ArrayBufferView, { unreliable }?: {
+    send(data: string | ArrayBufferView, how?: {
         unreliable?: boolean;
     }): number;
     /** Waits up to 5 s for the backend to handle all messages, then leaves the room. */
