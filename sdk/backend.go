@@ -47,7 +47,8 @@ type Handlers struct {
 	// last handler to run for the room.
 	Gone func(r *Room)
 
-	// NewState is like NewRoom, but never replaces a nil Load.
+	// NewState is like NewRoom, but never replaces a nil Load. If it is set, a session enters Room.Sessions and receives
+	// broadcasts only after Join has returned.
 	//
 	// Deprecated: Use NewRoom.
 	NewState func(r *Room, user string, data []byte) error

@@ -1,8 +1,10 @@
 package sdk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -30,8 +32,18 @@ func (s *Session) State() *Room { return s.Room() }
 // Deprecated: Use [Session.ClientID].
 func (s *Session) Stream() wire.ClientID { return s.ClientID() }
 
+// showsJoining reports whether s is in its Join handler, and already counts as one of the room's sessions. A program with
+// NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds r.mu.
+func (r *Room) showsJoining(s *Session) bool { return s == r.joining && r.b.handlers.NewState == nil }
+
+// silentLog is the default log of a program that uses a deprecated field.
+var silentLog = slog.New(slog.DiscardHandler)
+
 // applyDeprecated moves the deprecated fields of a backend to their successors.
 func (cfg *BackendConfig) applyDeprecated(h *Handlers) error {
+	if cfg.StoreID != "" || h.NewState != nil {
+		cfg.Log = cmp.Or(cfg.Log, silentLog)
+	}
 	if cfg.StoreID != "" {
 		if cfg.BackendName != "" && cfg.BackendName != cfg.StoreID {
 			return errors.New("sdk: BackendConfig.StoreID differs from BackendName; remove StoreID")
@@ -63,6 +75,6 @@ func (cfg *ClientConfig) applyDeprecated() error {
 	if cfg.Room != "" && cfg.Room != id.String() {
 		return errors.New("sdk: ClientConfig.State differs from Room; remove State")
 	}
-	cfg.Room = id.String()
+	cfg.Room, cfg.Log = id.String(), cmp.Or(cfg.Log, silentLog)
 	return nil
 }

@@ -15,8 +15,8 @@ func TestDeprecatedBackendFieldsTakeEffect(t *testing.T) {
 			j.record("new %v %s %s", s.ID(), user, data)
 			return nil
 		},
-		Join: func(_ *State, who *Session) error {
-			j.record("join %v %v", who.State().ID(), who.Stream() == clientID(1))
+		Join: func(s *State, who *Session) error {
+			j.record("join %v %v beside %d", who.State().ID(), who.Stream() == clientID(1), len(s.Sessions()))
 			return nil
 		},
 	})
@@ -31,7 +31,7 @@ func TestDeprecatedBackendFieldsTakeEffect(t *testing.T) {
 	// A room that was not created here is loaded empty, without a call to NewState.
 	a.Downlink(6, 9).Open(&tunnel.Session{Channel: 1, User: "bob", Client: clientID(1), Next: 1})
 	a.Flush()
-	j.expect(t, "join 6 true")
+	j.expect(t, "join 6 true beside 0")
 	if b.States() != 2 {
 		t.Errorf("States() = %d, want 2", b.States())
 	}

@@ -123,7 +123,7 @@ func (r *Room) Sessions() []*Session {
 	defer r.mu.Unlock()
 	all := make([]*Session, 0, len(r.sessions))
 	for _, s := range r.sessions {
-		if s.joined || s == r.joining {
+		if s.joined || r.showsJoining(s) {
 			all = append(all, s)
 		}
 	}
@@ -188,7 +188,7 @@ func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
 }
 
 // isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
-func (s *Session) isPresent() bool { return (s.joined || s == s.room.joining) && !s.kicked && !s.left }
+func (s *Session) isPresent() bool { return (s.joined || s.room.showsJoining(s)) && !s.kicked && !s.left }
 
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {
