@@ -66,6 +66,8 @@ type BackendConfig struct {
 	InOrder bool
 	// Secret is the app secret that authenticates the backend to the node.
 	Secret Secret
+	// ExactSecret makes white space and a byte order mark part of Secret. By default they are ignored, as on the command line.
+	ExactSecret bool
 	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
 	// same name as its predecessor. The default is a random name.
 	BackendName string

@@ -1,10 +1,12 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/gobwas/ws"
 
@@ -82,12 +84,10 @@ func (o agentOut) Kick(code wire.Code, reason string) {
 
 func (o agentOut) Ending() (code wire.Code, reason string) {
 	closed := o.closed.Load()
-	switch exact := o.t.exactClose.Load(); {
-	case closed == nil || closed.label == labelIdle:
+	if closed == nil || closed.label == labelIdle {
 		return wire.CodeLost, ""
-	case closed.label == labelClient && exact != nil:
-		closed = exact
 	}
+	closed = cmp.Or(o.t.exactClose.Load(), closed)
 	return closed.code, wire.ClipReason(closed.reason)
 }
 
@@ -105,8 +105,8 @@ func (t *agentWS) observeControl(in wsMessage) {
 	case in.op == ws.OpClose && len(in.payload) == 0:
 		t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.CodeNoStatus})
 	case in.op == ws.OpClose:
-		if code := closeReplyCode(in.payload); code != wire.CodeProtocol && code != wire.CodeBadData {
-			t.exactClose.CompareAndSwap(nil, &closeDetails{code: code, reason: string(in.payload[2:])})
+		if status, reason := ws.ParseCloseFrameData(in.payload); wire.Code(status).Sendable() && utf8.ValidString(reason) {
+			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason})
 		}
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
 		t.unanswered.Add(-1)

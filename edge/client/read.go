@@ -79,6 +79,11 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 			return used, more, true
 		}
 		used += n
+		if in.op.IsControl() {
+			if t, ok := s.c.transport.(*agentWS); ok {
+				t.observeControl(in)
+			}
+		}
 		switch in.op {
 		case opIncomplete:
 			if n == shortHeadSize { // the size limit does not bound empty fragments

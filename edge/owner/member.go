@@ -100,7 +100,7 @@ func (m *Member) closeSuperseded() {
 	if m.state != memberOpen {
 		m.Discard()
 	}
-	m.Kick(wire.CodeGoingAway, "")
+	m.Kick(wire.CodeGoingAway, wire.CodeGoingAway.Reason())
 }
 
 // open opens the member's session on the host's tunnel. Callers pass false for sendFrame if a legacy backend has already
