@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"net/netip"
 	"strings"
-	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/connlimit"
 	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -23,8 +23,30 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		s.writeError(w, r, err)
 		return
 	}
+	defer s.protectConn(authorized)()
 	authorized.Body = http.MaxBytesReader(w, r.Body, maxBodyBytes)
 	s.mux.ServeHTTP(w, authorized)
+}
+
+// protectConn keeps the connection of a request with credentials from being evicted. Requests of apps cannot take the
+// operators' share of the connections: beyond maxAppRequests they are served without protection.
+func (s *Server) protectConn(r *http.Request) (release func()) {
+	caller, authenticated := r.Context().Value(callerKey{}).(Caller)
+	if !authenticated {
+		return func() {}
+	}
+	isApp, limit := caller.App != "", 0
+	if isApp {
+		limit = maxAppRequests
+	}
+	if !s.protected.Acquire(isApp, limit) {
+		return func() {}
+	}
+	unprotect := connlimit.Protect(r.Context())
+	return func() {
+		unprotect()
+		s.protected.Release(isApp)
+	}
 }
 
 // recoverPanic turns a panic in a handler into a 500 response.
@@ -70,40 +92,4 @@ func isLoopbackHost(host string) bool {
 	}
 	addr, err := netip.ParseAddr(host)
 	return err == nil && addr.Unmap().IsLoopback()
-}
-
-// limitListener limits the number of open connections, so that a runaway script cannot exhaust file descriptors. It closes
-// excess connections immediately.
-type limitListener struct {
-	net.Listener
-	slots chan struct{}
-}
-
-func newLimitListener(ln net.Listener, n int) *limitListener {
-	return &limitListener{Listener: ln, slots: make(chan struct{}, n)}
-}
-
-func (c *limitListener) Accept() (net.Conn, error) {
-	for {
-		conn, err := c.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		select {
-		case c.slots <- struct{}{}:
-			return &limitConn{Conn: conn, release: sync.OnceFunc(func() { <-c.slots })}, nil
-		default:
-			_ = conn.Close()
-		}
-	}
-}
-
-type limitConn struct {
-	net.Conn
-	release func()
-}
-
-func (c *limitConn) Close() error {
-	defer c.release()
-	return c.Conn.Close()
 }

@@ -18,6 +18,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/connlimit"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -30,6 +32,7 @@ const (
 	maxBodyBytes    = 64 << 10
 	maxScrapes      = 4 // maximum number of concurrent requests to /metrics
 	maxConnsPerPort = 256
+	maxAppRequests  = maxConnsPerPort / 2
 )
 
 // Config configures a Server.
@@ -61,6 +64,8 @@ type Config struct {
 	AppRoutes []string
 	// AppBySecret returns the app that has a secret with the given SHA-256 fingerprint.
 	AppBySecret func(fingerprint wire.AppID) (app wire.AppID, ok bool)
+	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
+	IsListed func(app string) bool
 	// HasShare reports whether the app has a share link with the ID that was passed to [Server.SignShare].
 	HasShare func(app, id string) bool
 	// CookieKeys returns the keys of login cookies. The first key signs, and all keys verify.
@@ -104,6 +109,7 @@ type Server struct {
 	registry       *prometheus.Registry
 	codes          loginCodes
 	streams        streamCounts
+	protected      ratelimit.Quota[bool] // running requests, by whether an app has sent them
 }
 
 // New validates cfg and returns a server. Call [Server.Run] to start serving.
@@ -132,6 +138,7 @@ func (s *Server) Run(ctx context.Context) error {
 		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
+		ConnContext:       connlimit.ConnContext,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
@@ -139,7 +146,7 @@ func (s *Server) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, ln := range s.cfg.Listeners {
 		g.Go(func() error {
-			if err := server.Serve(newLimitListener(ln, maxConnsPerPort)); !errors.Is(err, http.ErrServerClosed) {
+			if err := server.Serve(connlimit.Listener(ln, maxConnsPerPort)); !errors.Is(err, http.ErrServerClosed) {
 				return fmt.Errorf("serve admin API on %s: %w", ln.Addr(), err)
 			}
 			return nil

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -88,29 +90,40 @@ func TestUnreachableNodeErrorSuggestsFix(t *testing.T) {
 	}
 }
 
-func TestConnectionsBeyondTheCapAreClosed(t *testing.T) {
-	ln := newLimitListener(listenOn(t, "127.0.0.1:0"), 1)
-	accepted := make(chan error, 2)
-	serve := func() {
-		conn, err := ln.Accept()
-		accepted <- err
-		if err == nil {
-			t.Cleanup(func() { _ = conn.Close() })
+// The connections are idle in three ways: before a request, after one, and in the middle of one without credentials.
+func TestIdleConnectionsDoNotLockThePort(t *testing.T) {
+	for _, sent := range []string{"", "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n", "POST /v1/console/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n"} {
+		var addr string
+		running, finish := make(chan struct{}), make(chan struct{})
+		c := startServer(t, newFakeNode(), func(cfg *Config) {
+			addr = cfg.Listeners[0].Addr().String()
+			cfg.Endpoints["GET /v1/status"] = func(*http.Request) (any, error) {
+				close(running)
+				<-finish
+				return Status{}, nil
+			}
+		})
+		slow := make(chan error)
+		go func() {
+			_, err := c.Status(t.Context())
+			slow <- err
+		}()
+		<-running
+		var idle []net.Conn
+		for range maxConnsPerPort {
+			idle = append(idle, dialTo(t, addr))
+			_, _ = io.WriteString(idle[len(idle)-1], sent) // the connection may have been evicted
 		}
-	}
-	dial := func() interface{ Read([]byte) (int, error) } { return dialTo(t, ln.Addr().String()) }
-	go serve()
-	dial()
-	if err := <-accepted; err != nil {
-		t.Fatal(err)
-	}
-	go serve()
-	if _, err := dial().Read(make([]byte, 1)); err == nil {
-		t.Error("the second connection stays open")
-	}
-	_ = ln.Close()
-	if err := <-accepted; err == nil {
-		t.Error("the second connection was accepted")
+		if _, err := c.Readiness(t.Context()); err != nil {
+			t.Errorf("a new request beside connections that sent %q: %v", sent, err)
+		}
+		close(finish)
+		if err := <-slow; err != nil {
+			t.Errorf("the oldest request beside connections that sent %q: %v", sent, err)
+		}
+		for _, conn := range idle {
+			_ = conn.Close()
+		}
 	}
 }
 

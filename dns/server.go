@@ -13,7 +13,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
-	"golang.org/x/net/netutil"
+
+	"github.com/trunkline-edge/trunkline/internal/connlimit"
 )
 
 const (
@@ -101,7 +102,7 @@ func (s *Server) ServePackets(ctx context.Context, conn net.PacketConn) error {
 
 // ServeStreams answers queries over TCP until ctx is done.
 func (s *Server) ServeStreams(ctx context.Context, ln net.Listener) error {
-	return s.serve(ctx, &dns.Server{Listener: netutil.LimitListener(ln, maxConns)})
+	return s.serve(ctx, &dns.Server{Listener: connlimit.Listener(ln, maxConns)})
 }
 
 func (s *Server) serve(ctx context.Context, server *dns.Server) error {

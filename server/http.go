@@ -12,8 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
-
+	"github.com/trunkline-edge/trunkline/internal/connlimit"
 	"github.com/trunkline-edge/trunkline/pipe"
 )
 
@@ -34,7 +33,7 @@ func (n *node) serveShortRequests(ctx context.Context, ln net.Listener, h http.H
 	server.SetKeepAlivesEnabled(false)
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
 	defer stop()
-	if err := server.Serve(netutil.LimitListener(ln, maxConns)); ctx.Err() == nil {
+	if err := server.Serve(connlimit.Listener(ln, maxConns)); ctx.Err() == nil {
 		return err
 	}
 	return nil
