@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,12 +10,13 @@ import (
 	"unicode"
 
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // PutBan creates or replaces a user's ban. It returns placement.ErrNoApp if the app is not in the table.
 func (p *Proposer) PutBan(ctx context.Context, ban placement.Ban) error {
-	err := checkBan(ban)
+	err := cmp.Or(checkBan(ban), checkBanShare(p.table, ban))
 	if err == nil {
 		err = outcomeError(p.commitOnce(ctx, &placement.PutBan{Ban: ban}))
 	}
@@ -44,6 +46,21 @@ func checkBan(ban placement.Ban) error {
 		return fmt.Errorf("reason %q contains a control character; use one line of plain text", ban.Reason)
 	}
 	return nil
+}
+
+// checkBanShare rejects a new ban that would take the space of other apps. Bans that are still being committed do not count,
+// so an app can exceed its share by that number.
+func checkBanShare(table *placement.Table, ban placement.Ban) error {
+	share := ratelimit.Share{Capacity: placement.MaxBans, Listed: table.IsListed(ban.App)}
+	share.Held, share.Used = table.BanCounts(ban.App)
+	if _, replaces := table.ActiveBan(ban.App, ban.User, 0); replaces || share.HasRoom() {
+		return nil
+	}
+	advice := "lift a ban with 'trunkline users unban'"
+	if !share.Listed {
+		advice += ", or list the app with 'trunkline apps create'"
+	}
+	return fmt.Errorf("the app has reached its share of the cluster's limit of %d bans: it has %d of %d; %s", share.Capacity, share.Held, share.Used, advice)
 }
 
 // sweepBans frees the space of expired bans. Nodes stop enforcing a ban at its expiry, without waiting for the sweep.

@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestExpiredBansAreSwept(t *testing.T) {
@@ -29,5 +31,40 @@ func TestBanIsRejectedDuringAnUpgrade(t *testing.T) {
 	err := l.PutBan(t.Context(), placement.Ban{App: app, User: "ann"})
 	if err == nil || !strings.Contains(err.Error(), "upgrade all nodes") {
 		t.Errorf("got %v, want advice to upgrade", err)
+	}
+}
+
+func TestUnlistedAppsLeaveBansForOtherApps(t *testing.T) {
+	table := placement.New()
+	apply := func(commands ...placement.Command) []placement.Result {
+		results, err := table.Apply(table.Index()+1, placement.AppendEntry(nil, commands...), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return results
+	}
+	apply(&placement.Form{Generation: 1}, &placement.RaiseLevel{Level: placement.MaxLevel})
+	node := apply(&placement.OpenLease{NodeID: "n1"})[0].Node
+	fill := func(id wire.AppID) int {
+		for i := range placement.MaxBansPerApp {
+			ban := placement.Ban{App: id, User: strconv.Itoa(i), Expires: 1}
+			if checkBanShare(table, ban) != nil || apply(&placement.PutBan{Ban: ban})[0].Outcome != placement.Done {
+				return i
+			}
+		}
+		return placement.MaxBansPerApp
+	}
+	for i := range byte(10) {
+		apply(&placement.Register{App: wire.AppID{i}, BackendName: "a", Node: node})
+		if n := fill(wire.AppID{i}); n < 100 {
+			t.Errorf("unlisted app %d has %d bans", i, n)
+		}
+	}
+	if err := checkBanShare(table, placement.Ban{App: wire.AppID{0}, User: "0"}); err != nil {
+		t.Errorf("replace a ban: %v", err)
+	}
+	apply(&placement.SetApp{App: app, Secrets: []placement.Secret{{}}})
+	if n := fill(app); n != placement.MaxBansPerApp {
+		t.Errorf("the listed app has %d bans", n)
 	}
 }

@@ -275,6 +275,15 @@ func TestBackendsOfOneAppRegisterAtALimitedRate(t *testing.T) {
 	})
 }
 
+func TestUnlistedAppsLeaveHalfOfTheTunnels(t *testing.T) {
+	withNode(t, func(c *Config) { c.MaxTunnels, c.TunnelsPerApp = 4, 1 }, func(w *testNode) {
+		w.placer.apply(&placement.SetApp{App: wire.AppIDOf(secret), Secrets: []placement.Secret{placement.SecretOf(secret)}})
+		for _, app := range []struct{ secret, want string }{{"one", "confirm"}, {"two", "confirm"}, {"three", ""}, {secret, "confirm"}} {
+			checkReceived(t, "a backend", w.attachBackend(tunnel.Legacy, app.secret, "s1").takeFrames(), app.want)
+		}
+	})
+}
+
 // The limit per address applies only to unlisted apps.
 func TestListedAppsShareAnAddress(t *testing.T) {
 	withNode(t, func(c *Config) { c.TunnelsPerApp, c.TunnelsPerAddr = 3, 1 }, func(w *testNode) {

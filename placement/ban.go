@@ -85,6 +85,13 @@ func (t *Table) ActiveBan(app wire.AppID, user string, now int64) (Ban, bool) {
 	return b, ok && b.ActiveAt(now)
 }
 
+// BanCounts returns the number of bans of an app, and of all apps. Both include expired bans.
+func (t *Table) BanCounts(app wire.AppID) (ofApp, total int) {
+	c, done := t.readLock()
+	defer done()
+	return c.bans.appCounts[app], len(c.bans.byUser)
+}
+
 // Bans returns the bans for which match returns true, sorted by app and user. match must not call the table.
 func (t *Table) Bans(match func(Ban) bool) (bans []Ban) {
 	c, done := t.readLock()

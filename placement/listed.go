@@ -34,6 +34,7 @@ func (l listedApps) add(e *appEntry) {
 	if !e.listed || e.deleting {
 		return
 	}
+	e.indexed.Store(true)
 	if e.settings.Name != "" {
 		l.byName.add(e.settings.Name, e.id)
 	}
@@ -43,10 +44,18 @@ func (l listedApps) add(e *appEntry) {
 }
 
 func (l listedApps) remove(e *appEntry) {
+	e.indexed.Store(false)
 	l.byName.remove(e.settings.Name, e.id)
 	for i := range e.secrets {
 		l.bySecret.remove(e.secrets[i].Hash, e.id)
 	}
+}
+
+// IsListed reports whether an operator has created the app, in order to choose its share of a resource. It is lock-free, so the
+// table's observer may call it. It may return false for the instant in which the app is changed.
+func (t *Table) IsListed(app wire.AppID) bool {
+	e := t.state.Load().appIndex.find(app)
+	return e != nil && e.indexed.Load()
 }
 
 // AppBySecret returns the listed app that has a secret with the given SHA-256 hash. The time of the call can reveal only

@@ -42,12 +42,11 @@ func (n *node) withUser(endpoint func(context.Context, appUser) (any, error)) ad
 }
 
 func (n *node) banOf(u appUser) *admin.Ban {
-	now := time.Now().Unix()
-	bans := n.cluster.Table().Bans(func(b placement.Ban) bool { return b.App == u.App && b.User == u.User && b.ActiveAt(now) })
-	if len(bans) == 0 {
+	ban, ok := n.cluster.Table().ActiveBan(u.App, u.User, time.Now().Unix())
+	if !ok {
 		return nil
 	}
-	return new(describeBan(bans[0]))
+	return new(describeBan(ban))
 }
 
 func (n *node) getUser(ctx context.Context, u appUser) (any, error) {

@@ -29,7 +29,7 @@ func (n *node) startUsage() (err error) {
 	}
 	cfg := usage.Config{
 		MaxBytes: int64(s.UsageSize), Node: s.NodeID, Region: s.Region, Key: n.cluster.MACKey(), Now: time.Now, Log: n.log,
-		Backends: n.usageBackends, Peers: n.usagePeers,
+		Backends: n.usageBackends, Peers: n.usagePeers, IsListed: n.cluster.Table().IsListed,
 	}
 	if s.DataDir != "" {
 		cfg.Path = filepath.Join(s.DataDir, "usage.db")

@@ -54,6 +54,10 @@ type boltStorage struct {
 	db      *bbolt.DB
 	id      [16]byte
 	maxSize int64 // file size limit in bytes
+
+	isListed func(app [32]byte) bool // may be nil
+	// listedBefore is the key in bucketChanges before which eviction has left only listed apps. Write transactions guard it.
+	listedBefore []byte
 }
 
 func openBolt(path string) (*boltStorage, error) {
@@ -195,18 +199,19 @@ func (b *boltStorage) write(records []record) (changed int, err error) {
 	return changed, err
 }
 
-// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit.
+// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit. It removes
+// those of listed apps only if unlisted apps have none.
 func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
 	free := int64(b.db.Stats().FreePageN) * int64(b.db.Info().PageSize)
 	if tx.Size()-free < b.maxSize {
 		return nil
 	}
 	var old []sequencedRecord
-	logins, c := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges).Cursor()
-	for k, name := c.First(); k != nil && len(old) < count; k, name = c.Next() {
-		if p, ok := decodeValue(name, logins.Get(name)); ok {
-			old = append(old, p)
-		}
+	if b.isListed != nil {
+		old, b.listedBefore = findOldest(tx, b.listedBefore, count, b.isListed)
+	}
+	if len(old) == 0 {
+		old, _ = findOldest(tx, nil, count, func([32]byte) bool { return false })
 	}
 	for i := range old {
 		if err := deleteLogin(tx, &old[i]); err != nil {
@@ -214,6 +219,22 @@ func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
 		}
 	}
 	return nil
+}
+
+// findOldest returns up to count identities in the order of their changes, and the last key of bucketChanges that it has read.
+// It starts at the key from, and leaves out the apps for which skip returns true.
+func findOldest(tx *bbolt.Tx, from []byte, count int, skip func(app [32]byte) bool) (old []sequencedRecord, last []byte) {
+	logins, c := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges).Cursor()
+	last = from
+	for k, name := c.Seek(from); k != nil && len(old) < count; k, name = c.Next() {
+		if last = k; len(name) < 32 || skip([32]byte(name)) {
+			continue
+		}
+		if p, ok := decodeValue(name, logins.Get(name)); ok {
+			old = append(old, p)
+		}
+	}
+	return old, bytes.Clone(last)
 }
 
 func (b *boltStorage) put(tx *bbolt.Tx, r *record) (changed bool, err error) {

@@ -44,6 +44,30 @@ func TestFileIsBounded(t *testing.T) {
 	})
 }
 
+func TestUnlistedAppsDoNotEvictTheLoginsOfListedOnes(t *testing.T) {
+	b, err := openBolt(filepath.Join(t.TempDir(), "logins.db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.close()
+	listed := [32]byte{0}
+	b.maxSize, b.isListed = 256<<10, func(app [32]byte) bool { return app == listed }
+	records := make([]record, 100)
+	for app := range byte(30) {
+		for i := range records {
+			records[i] = record{key: key{[32]byte{app}, fmt.Sprint(i)}, kind: "nickname", name: "Ann", lastSeen: 1}
+		}
+		if _, err := b.write(records); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for app, want := range map[[32]byte]bool{listed: true, {1}: false, {29}: true} {
+		if _, kept := b.get(key{app, "0"}); kept != want {
+			t.Errorf("the login of app %d is kept: %v, want %v", app[0], kept, want)
+		}
+	}
+}
+
 // A corrupt file must not prevent a restart, because the file holds only user names that other nodes also have.
 func TestDamagedFileIsReplacedAtTheNextStart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "logins.db")

@@ -41,6 +41,8 @@ type Config struct {
 	Retention time.Duration
 	// Clock returns the current time. Required.
 	Clock func() time.Time
+	// IsListed reports whether an operator has created the app. A full file drops the identities of unlisted apps first.
+	IsListed func(app [32]byte) bool
 	// Log receives errors. Required.
 	Log *slog.Logger
 }
@@ -126,7 +128,7 @@ func Open(path string, cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.storage = back
+	s.storage, back.isListed = back, cfg.IsListed
 	return s, nil
 }
 

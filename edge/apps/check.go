@@ -51,9 +51,9 @@ func (p Policy) CheckName(app wire.AppID, name string) error {
 	if !utf8.ValidString(name) || strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return fmt.Errorf("app name must be printable UTF-8 text, got %q", name)
 	}
-	for _, a := range p.Table.Apps() {
-		if name != "" && a.Settings.Name == name && a.ID != app {
-			return fmt.Errorf("%w: name %q is in use; choose another name, or run 'trunkline apps secret add %.12s' to add a secret to the existing app", ErrInUse, name, a.ID)
+	for _, other := range p.Table.AppsNamed(name) {
+		if other != app {
+			return fmt.Errorf("%w: name %q is in use; choose another name, or run 'trunkline apps secret add %.12s' to add a secret to the existing app", ErrInUse, name, other)
 		}
 	}
 	return nil

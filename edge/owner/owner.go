@@ -90,13 +90,14 @@ type Owner struct {
 
 	handovers *handovers
 
-	unregistered  ratelimit.HalfOpen[net.Conn]
-	appTunnels    ratelimit.Quota[wire.AppID]
-	addrTunnels   ratelimit.Quota[netip.Prefix]
-	registrations *ratelimit.Buckets[wire.AppID]
-	registering   ratelimit.Quota[Process]    // registrations being committed
-	proposing     ratelimit.Quota[proposal]   // row changes being committed
-	following     ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
+	unregistered    ratelimit.HalfOpen[net.Conn]
+	appTunnels      ratelimit.Quota[wire.AppID]
+	addrTunnels     ratelimit.Quota[netip.Prefix]
+	unlistedTunnels ratelimit.Quota[struct{}] // of all unlisted apps together
+	registrations   *ratelimit.Buckets[wire.AppID]
+	registering     ratelimit.Quota[Process]    // registrations being committed
+	proposing       ratelimit.Quota[proposal]   // row changes being committed
+	following       ratelimit.Quota[wire.AppID] // apps with a running check of followPlayers
 
 	mu        sync.Mutex
 	backends  map[wire.BackendID]*backend

@@ -92,6 +92,12 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 		}
 		defer o.addrTunnels.Release(ratelimit.Host(addr))
 	}
+	if !entry.Listed {
+		if !o.unlistedTunnels.Acquire(struct{}{}, max(cfg.TunnelsPerApp, cfg.MaxTunnels/2)) {
+			return refusedQuota
+		}
+		defer o.unlistedTunnels.Release(struct{}{})
+	}
 	if !o.registrations.Allow(app, time.Now()) {
 		return refusedRate
 	}

@@ -25,6 +25,8 @@ type limits struct {
 	room, app, node int
 	// Once the node's total reaches shared, an app may grow only while its count is below reserve.
 	shared, reserve int
+	// listedOnly is the part of the node's limit that unlisted apps leave free.
+	listedOnly int
 }
 
 // History records the events of one table. It is safe for concurrent use.
@@ -70,7 +72,7 @@ type endedBackend struct {
 // backend.
 func New(table *placement.Table, onEvent func(wire.AppID, admin.Event)) *History {
 	h := &History{
-		table: table, onEvent: onEvent, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100},
+		table: table, onEvent: onEvent, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100, listedOnly: 30_000},
 		apps: map[wire.AppID]*app{}, ended: map[wire.BackendID]*endedBackend{},
 	}
 	table.Observe(h.observe)
@@ -156,8 +158,11 @@ func (h *History) releaseEnded(id wire.BackendID) {
 
 // record adds or completes an assignment, and then enforces the limits.
 func (h *History) record(e *placement.Event, a admin.Assignment) {
-	p := h.apps[e.App]
-	if p == nil && h.size >= h.limits.node {
+	p, l := h.apps[e.App], h.limits
+	if !h.table.IsListed(e.App) {
+		l.node, l.shared = l.node-l.listedOnly, l.shared-l.listedOnly
+	}
+	if p == nil && h.size >= l.node {
 		h.refusedAt = now()
 		return
 	}
@@ -183,7 +188,7 @@ func (h *History) record(e *placement.Event, a admin.Assignment) {
 	if len(r.assignments) > before {
 		p.size++
 		h.size++
-		if l := h.limits; p.size > l.app || h.size > l.node || h.size > l.shared && p.size > l.reserve {
+		if p.size > l.app || h.size > l.node || h.size > l.shared && p.size > l.reserve {
 			h.size -= p.dropRoom()
 		}
 	}

@@ -150,6 +150,18 @@ func TestHistoryNamesWhyARoomLeftALiveBackend(t *testing.T) {
 	})
 }
 
+func TestUnlistedAppsLeaveHistoryForListedOnes(t *testing.T) {
+	withFixture(t, func(w *fixture) {
+		w.limits = limits{room: 2, app: 4, node: 4, shared: 4, reserve: 1, listedOnly: 2}
+		w.apply(&placement.SetApp{App: appE, Secrets: []placement.Secret{{}}})
+		for _, app := range []wire.AppID{appA, appB, appC, appD, appE} {
+			w.apply(&placement.Release{App: app, Room: 7, Epoch: w.create(app, 7, w.register(app, "a", w.n1))})
+		}
+		w.expect(w.Room(appC, 7), "incomplete: limit")
+		w.expect(w.Room(appE, 7), "a@n1 released, incomplete: limit")
+	})
+}
+
 func TestHistoryIsBoundedAndAppsKeepTheirOwn(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		w.limits = limits{room: 2, app: 4, node: 8, shared: 7, reserve: 1}

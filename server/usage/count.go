@@ -81,11 +81,16 @@ func (r *Recorder) now() time.Time {
 	return r.latest
 }
 
+// isFull reports whether a resource of all apps has no room for an app. Unlisted apps leave half of it free.
+func (r *Recorder) isFull(id wire.AppID, used, capacity int) bool {
+	return used >= capacity || used >= capacity/2 && r.cfg.IsListed != nil && !r.cfg.IsListed(id)
+}
+
 // app returns the state of an app for the current minute, or nil if there are too many apps. The caller must hold r.mu.
 func (r *Recorder) app(id wire.AppID) *app {
 	a := r.apps[id]
 	if a == nil {
-		if len(r.apps) >= maxApps {
+		if r.isFull(id, len(r.apps), maxApps) {
 			return nil
 		}
 		a = &app{players: map[string]uint64{}, periods: map[periodKey]*period{}}
@@ -179,7 +184,7 @@ func (r *Recorder) countAndLog(id wire.AppID, e *admin.Event, hash uint64, limit
 }
 
 func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
-	if a.unwritten >= maxUnwrittenPerApp || r.unwritten >= maxUnwritten {
+	if a.unwritten >= maxUnwrittenPerApp || r.isFull(id, r.unwritten, maxUnwritten) {
 		r.droppedEvents++
 		return
 	}

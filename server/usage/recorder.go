@@ -38,6 +38,8 @@ type Config struct {
 	Log *slog.Logger
 	// Backends returns the live backends of all apps.
 	Backends func() []Backend
+	// IsListed reports whether an operator has created the app. It must not block. If it is nil, all apps count as listed.
+	IsListed func(wire.AppID) bool
 	// Peers returns the other live nodes.
 	Peers func() []Peer
 }

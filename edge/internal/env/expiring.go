@@ -45,8 +45,7 @@ func (e *Expiring[K, V]) Add(k K, v V, ttl time.Duration) bool {
 	e.removeLocked(k)
 	if e.appOf != nil {
 		id := e.appOf(k)
-		app, _ := e.env.Table.App(id)
-		if !(ratelimit.Share{Capacity: e.Limit, Used: len(e.entries), Held: e.perApp.Used(id), Listed: app.Listed}).HasRoom() {
+		if !(ratelimit.Share{Capacity: e.Limit, Used: len(e.entries), Held: e.perApp.Used(id), Listed: e.env.Table.IsListed(id)}).HasRoom() {
 			return false
 		}
 		e.perApp.Acquire(id, 0)
