@@ -9,6 +9,7 @@ import { CloseError, serve } from "../../sdk/js/backend/backend.js"; // "@trunkl
 
 const WIDTH = 640, HEIGHT = 360, PICKUP_DISTANCE = 24;
 const TICK_MS = 50, PIXELS_PER_TICK = 12;
+const MAX_EMPTY_TICKS = 30_000 / TICK_MS; // a created room is empty until its creator joins
 const MAX_PLAYERS = 8, MAX_SAVED_PLAYERS = 100;
 
 const file = (room) => `${tmpdir()}/arena-${room.id}.json`;
@@ -29,8 +30,8 @@ async function save(room) {
   await rename(file(room) + ".new", file(room)); // atomic, so a crash leaves a complete file
 }
 
-async function tick(room) {
-  if (room.sessions.length === 0) return room.release();
+async function tick(room, emptyTicks) {
+  if (room.sessions.length === 0) return emptyTicks < MAX_EMPTY_TICKS ? scheduleTick(room, emptyTicks + 1) : room.release();
   for (const session of room.sessions) move(session.data);
   const players = room.sessions.map((session) => session.data.player);
   const winner = players.find((player) => distance(player, room.data.coin) < PICKUP_DISTANCE);
@@ -43,7 +44,7 @@ async function tick(room) {
   scheduleTick(room);
 }
 
-const scheduleTick = (room) => setTimeout(() => room.do(() => tick(room)), TICK_MS);
+const scheduleTick = (room, emptyTicks = 0) => setTimeout(() => room.do(() => tick(room, emptyTicks)), TICK_MS);
 
 serve({ nodes: process.argv[2] ?? "localhost:7147", secret: "dev-secret", plain: true }, {
   async load(room) {

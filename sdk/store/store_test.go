@@ -1,7 +1,6 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -167,7 +166,7 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 		await assert.rejects(openStore(bucket, room, epoch - 1n), FencedError);
 		const stale = await openStore(bucket, room, epoch), { writer, state } = await openStore(bucket, room, epoch + 1n);
 		assert.deepEqual(state.handled, [{ client: "01".padEnd(32, "0") + "Zoë", seq: 7 }]);
-		for (let i = 0; i < 3; i++) await writer.commit({ ...state, content: Buffer.from(state.content + " from JS") });
+		for (let i = 0; i < 3; i++) await writer.commit({ ...state, name: "Café", content: Buffer.from(state.content + " from JS") });
 		await assert.rejects(stale.writer.commit({}), FencedError);`, jsBucket, id)
 	node := exec.Command("node", "--input-type=module")
 	node.Stdin = strings.NewReader(script)
@@ -178,7 +177,7 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 		t.Errorf("the stale commit returned %v", err)
 	}
 	want := sample
-	want.Content = []byte("content from JS")
+	want.Content, want.Name = []byte("content from JS"), "Café"
 	if _, got := open(t, bucket, epoch+2); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
@@ -216,12 +215,9 @@ func TestS3RetriesIfTheServerClosesAUsedConnection(t *testing.T) {
 	}
 }
 
-// The test leaves its files in the bucket.
+// The credentials come from the standard variables. The test leaves its files in the bucket.
 func TestRealS3Server(t *testing.T) {
-	bucket := S3{
-		URL: os.Getenv("TRUNKLINE_S3_URL"), Prefix: "test é+(1)/" + rand.Text(), Region: cmp.Or(os.Getenv("AWS_REGION"), "us-east-1"),
-		AccessKey: os.Getenv("AWS_ACCESS_KEY_ID"), SecretKey: wire.Secret(os.Getenv("AWS_SECRET_ACCESS_KEY")),
-	}
+	bucket := S3{URL: os.Getenv("TRUNKLINE_S3_URL"), Prefix: "test é+(1)/" + rand.Text()}
 	if bucket.URL == "" {
 		t.Skip("TRUNKLINE_S3_URL is not set")
 	}
@@ -229,9 +225,7 @@ func TestRealS3Server(t *testing.T) {
 	for i := range 1000 {
 		check(t, bucket.Create(t.Context(), "room-"+wire.RoomID(math.MaxUint64).String(), fmt.Sprint("-", i), nil))
 	}
-	options, err := json.Marshal(map[string]string{
-		"url": bucket.URL, "prefix": bucket.Prefix, "region": bucket.Region, "accessKey": bucket.AccessKey, "secretKey": string(bucket.SecretKey),
-	})
+	options, err := json.Marshal(map[string]string{"url": bucket.URL, "prefix": bucket.Prefix})
 	check(t, err)
 	moveThroughJavaScript(t, bucket, fmt.Sprintf("s3Bucket(%s)", options))
 	handOver(t, 50, func() Bucket { return bucket })

@@ -1,10 +1,12 @@
 // The objects that handlers receive.
 
-import { CloseError } from "./checks.js";
+import { CloseError, warnUnknownKeys } from "./checks.js";
 /** @import { Info } from "./bodies.js" */
 /** @import { Data } from "./checks.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { SessionState } from "./session.js" */
+
+const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"];
 
 /** A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend. */
 export class Room {
@@ -19,7 +21,7 @@ export class Room {
     this.#state = state;
     /** The room's ID in base 36. Use it as the key for stored rooms. */
     this.id = state.id.toString(36);
-    /** The name that clients use for the room, or else the ID. */
+    /** The name that clients use for the room, or else the ID. A stored room keeps its name. See also `Session.joinedByID`. */
     this.name = this.id;
     /** The number of this assignment of the room. A later backend has a higher epoch, so a database can use it as a fencing token. */
     this.epoch = state.epoch;
@@ -42,7 +44,9 @@ export class Room {
    * @param {Data} data
    * @param {{ except?: Session, unreliable?: boolean }} [options]
    */
-  broadcast(data, { except, unreliable = false } = {}) {
+  broadcast(data, options = {}) {
+    const { except, unreliable = false } = options;
+    warnUnknownKeys("broadcast", options, BROADCAST_OPTIONS);
     if (except && !(except instanceof Session)) throw new TypeError("except must be one session, such as the argument of a handler");
     return this.#state.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
   }
@@ -68,6 +72,11 @@ export class Session {
   data;
   /** The user's display name from the token. */
   name = "";
+  /**
+   * Whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and `room.name` may then
+   * be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
+   */
+  joinedByID = false;
   #state;
 
   /** @param {SessionState} state @param {string} user @param {Info} info */
@@ -84,7 +93,9 @@ export class Session {
    * @param {{ unreliable?: boolean }} [options] an unreliable message is dropped under congestion, and has at most 32 KiB
    * @returns {boolean} false if the message was dropped. A reliable message is dropped only after the session has ended
    */
-  send(data, { unreliable = false } = {}) {
+  send(data, options = {}) {
+    const { unreliable = false } = options;
+    warnUnknownKeys("send", options, SEND_OPTIONS);
     return this.#state.send(this.#state.room.checkSend(data, unreliable), unreliable);
   }
 

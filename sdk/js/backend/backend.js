@@ -5,8 +5,6 @@
 
 /// <reference types="node" preserve="true" />
 
-/// <reference types="node" preserve="true" />
-
 import { randomBytes, randomInt } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,11 +13,13 @@ import { Room, Session } from "./api.js";
 import { encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { Router } from "./router.js";
+import { SECRET_WAS_CLEANED, readSecret } from "./secret.js";
 import { checkStore } from "./store.js";
 import { Tunnel } from "./tunnel.js";
 
 export { CloseError, Room, Session };
-export { directoryBucket, s3Bucket } from "./buckets.js";
+export { directoryBucket } from "./buckets.js";
+export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 
@@ -28,7 +28,8 @@ export { issueToken } from "./token.js";
 /**
  * @typedef {object} Options
  * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn
- * @property {string} secret the app's secret
+ * @property {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
+ * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  * @property {boolean} [plain] whether to connect without TLS
  * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`
  * @property {string} [name] the backend's unique name within its app. The default is the host name with a random suffix
@@ -56,7 +57,9 @@ export { issueToken } from "./token.js";
  * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 
-const OPTION_NAMES = ["nodes", "secret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep", "rejoinWait", "store", "log"];
+const OPTION_NAMES = [
+  "nodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep", "rejoinWait", "store", "log",
+];
 const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
@@ -65,6 +68,7 @@ const FAILURE_LOG_INTERVAL_MS = 60_000;
 const DRAIN_MS = 5000, FINISH_MS = 2000;
 /** The close code with which a draining or full node rejects a registration before it has any effect. */
 const NODE_IS_DRAINING = 1012;
+const UNKNOWN_SECRET = 4502;
 
 /** The close codes that reject a backend permanently, with the next step. @type {Record<number, string>} */
 const REJECTIONS = {
@@ -91,6 +95,8 @@ export function serve(options, handlers) {
 export class Backend {
   #router;
   #registration;
+  /** The readings of the secret to try if a node rejects the current one. */
+  #otherSecrets;
   #tls;
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
@@ -105,13 +111,16 @@ export class Backend {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
-    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };
+    const [secret, ...otherSecrets] = readSecret(options.secret, options.exactSecret);
+    this.#otherSecrets = otherSecrets;
+    this.#registration = { ...makeRegistration(options, secret), savesRooms: Boolean(handlers.save), storeID: 0 };
     this.#tls = plain ? undefined : tls;
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
     }, options.store);
+    if (otherSecrets.length) log.warn(SECRET_WAS_CLEANED);
     const running = this.#run(targets, options.store);
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     this.ready = new Promise((resolve, reject) => {
@@ -151,6 +160,12 @@ export class Backend {
       const scale = 2 ** Math.floor(failures / targets.length);
       const { attached, address, error } = await this.#attach(targets, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
       if (signal.aborted) return;
+      if (attached) this.#otherSecrets = []; // the backend's rooms belong to this app
+      if (error instanceof CloseError && error.code === UNKNOWN_SECRET && this.#otherSecrets.length) {
+        log.warn("trunkline: no app has the clean secret, so trying it with its white space or byte order mark");
+        this.#registration.texts[0] = Buffer.from(this.#otherSecrets.shift() ?? "");
+        continue;
+      }
       if (error instanceof CloseError && error.code in REJECTIONS) {
         throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
       }
@@ -251,8 +266,8 @@ function parseAddress(address) {
   return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
 }
 
-/** @param {Options} options */
-function makeRegistration({ secret, name, region = "", version = "", login, capacity = 0, maxMessage = MAX_MESSAGE }) {
+/** @param {Options} options @param {string} secret */
+function makeRegistration({ name, region = "", version = "", login, capacity = 0, maxMessage = MAX_MESSAGE }, secret) {
   const incarnation = randomBytes(16);
   return {
     incarnation,

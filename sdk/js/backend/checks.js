@@ -3,7 +3,7 @@
 /** The default and the largest size limit of a message, in bytes. */
 export const MAX_MESSAGE = 15 << 20;
 
-const MAX_REASON = 123;
+const MAX_REASON = 123, MAX_WARNINGS = 100;
 
 /**
  * A close code with a reason. Throw a CloseError in `join` or `message` to disconnect a client, or in `load` to reject a room.
@@ -40,6 +40,21 @@ export function checkText(field, value, min, max) {
 export function checkKeys(kind, object, known) {
   const unknown = Object.keys(object).find((key) => !known.includes(key));
   if (unknown) throw new TypeError(`unknown ${kind} ${unknown}: use ${known.join(", ")}`);
+}
+
+/** @type {Set<string>} */
+const warned = new Set();
+
+/** Prints each warning once per process. @param {string} message */
+export function warnOnce(message) {
+  if (warned.has(message) || warned.size >= MAX_WARNINGS) return;
+  warned.add(message);
+  console.warn(message);
+}
+
+/** Warns of each key that a function ignores. @param {string} caller @param {object} options @param {string[]} known */
+export function warnUnknownKeys(caller, options, known) {
+  for (const key in options) if (!known.includes(key)) warnOnce(`trunkline: ${caller} ignores the unknown option ${key}; use ${known.join(", ")}`);
 }
 
 /** @typedef {string | ArrayBuffer | ArrayBufferView} Data */

@@ -43,6 +43,8 @@ export class RoomState {
   /** @type {"loading" | "active" | "releasing" | "gone"} */
   phase = "loading";
   lifetime = new AbortController();
+  /** The room's name, or "" if only the ID is known. */
+  name = "";
   /** The newest session of each client. @type {Map<string, SessionState>} */
   sessions = new Map();
   /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
@@ -180,6 +182,12 @@ export class RoomState {
     this.evict();
   }
 
+  /** @param {string} name */
+  setName(name) {
+    if (this.api.name === (this.name || this.api.id)) this.api.name = name; // the application may have assigned its own
+    this.name = name;
+  }
+
   /** Starts or resumes a session. @param {Required<Frame>} frame */
   open(frame) {
     const { roomName, userName, info } = decodeJoin(frame.payload), user = String(frame.user);
@@ -187,10 +195,11 @@ export class RoomState {
     let session = this.sessions.get(key);
     if (!session || session.closed) {
       this.sessions.set(key, session = new SessionState(this, key, user, info));
+      session.api.joinedByID = !roomName;
       if (resumed) session.sent.renumber();
     }
     Object.assign(session.api, { name: userName, info });
-    if (roomName && this.api.name === this.api.id) this.api.name = roomName;
+    if (roomName && !this.name) this.setName(roomName);
 
     const channel = new Channel(this.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
     session.addChannel(channel);

@@ -1,7 +1,9 @@
 // Commits a room's content to a bucket that all backends share. The epoch fences earlier backends.
 // docs/adr/0014-fenced-store.md explains the rules and the format, which the Go package sdk/store shares.
 
+import { isUtf8 } from "node:buffer";
 import { createHash, randomBytes, randomInt } from "node:crypto";
+import { checkText } from "./checks.js";
 
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
@@ -21,12 +23,18 @@ import { createHash, randomBytes, randomInt } from "node:crypto";
  * @property {Uint8Array} [content] the application's data
  * @property {Message[]} [handled] the last message of each client that `content` includes
  * @property {Message[]} [failed] messages that made a handler throw
+ * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 
 export const MAX_RECORD = 64 << 20;
 const MAGIC = "TRS1", SEAL = 1, STATE = 2;
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, CHECKSUM_SIZE = 32;
 const MAX_OPEN_ATTEMPTS = 32;
+/** The file with the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing. */
+const NAME_FILE = "name", MAX_NAME = 64;
+
+/** The buckets that have passed `checkStore`. `openStore` omits its own test of them, which can take a second on Cloudflare R2. */
+const checked = new WeakSet();
 
 /** The room has a later writer. The caller must give up the room. */
 export class FencedError extends Error {
@@ -50,8 +58,15 @@ function folderName(room) {
   return `room-${room}`;
 }
 
-/** Returns the numbers of a folder's records in ascending order. @param {Bucket} bucket @param {string} folder */
-const listRecords = async (bucket, folder) => (await bucket.list(folder)).filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+/** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
+const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
+
+/** @param {Bucket} bucket @param {string} folder */
+async function readName(bucket, folder) {
+  const data = await bucket.read(folder, NAME_FILE);
+  if (!data?.length || data.length > MAX_NAME || !isUtf8(data)) throw new Error(`open ${folder}: the file ${NAME_FILE} is damaged; write the room's name to it`);
+  return String(data);
+}
 
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export const ID_FOLDER = "store", ID_NAME = "id";
@@ -66,7 +81,8 @@ export async function checkStore(bucket) {
     }
     data = await bucket.read(ID_FOLDER, ID_NAME); // another backend may have been faster
     if (!data) throw new Error("the new file store/id is missing");
-    overwrites = await bucket.create(ID_FOLDER, ID_NAME, data); // proves the permission to write
+    // This write proves the permission, and must fail. Equal bytes could pass for a retry of the first write.
+    overwrites = await bucket.create(ID_FOLDER, ID_NAME, Buffer.from(`${data}\n`));
     await bucket.list(ID_FOLDER);
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : cause;
@@ -75,11 +91,12 @@ export async function checkStore(bucket) {
   if (overwrites) throw new Error(`${operation}: the bucket overwrites existing files; use a server that supports If-None-Match`);
   const text = String(data).trim(), id = /^[0-9a-f]{1,8}$/i.test(text) && parseInt(text, 16);
   if (!id) throw new Error(`${operation}: the file store/id is damaged; delete it, and restart all backends of the app`);
+  checked.add(bucket);
   return id;
 }
 
 /** Reports whether a room was ever opened. It writes nothing. @param {Bucket} bucket @param {string} room */
-export const isStored = async (bucket, room) => (await listRecords(bucket, folderName(room))).length > 0;
+export const isStored = async (bucket, room) => recordNumbers(await bucket.list(folderName(room))).length > 0;
 
 /**
  * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
@@ -95,7 +112,7 @@ export async function openStore(bucket, room, epoch) {
     return record;
   };
   for (let attempt = 0; attempt < MAX_OPEN_ATTEMPTS; attempt++) {
-    const last = (await listRecords(bucket, folder)).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0 };
+    const last = recordNumbers(await bucket.list(folder)).at(-1) ?? 0, newest = last ? await read(last) : { kind: SEAL, epoch, base: 0 };
     if (!newest) continue;
     if (newest.epoch > epoch) throw new FencedError(folder, newest.epoch);
     // The seal takes the number that the previous writer needs for its next commit. Its random content distinguishes it from the
@@ -103,7 +120,9 @@ export async function openStore(bucket, room, epoch) {
     const current = newest.kind === SEAL ? newest.base : last;
     const seal = { name: recordName(last + 1), data: encodeRecord(SEAL, epoch, current, { content: randomBytes(16) }) };
     if (!await bucket.create(folder, seal.name, seal.data)) continue;
-    const overwrites = await bucket.create(folder, seal.name, seal.data), older = await listRecords(bucket, folder);
+    // Equal bytes could pass for a retry of the first write.
+    const overwrites = !checked.has(bucket) && await bucket.create(folder, seal.name, encodeRecord(SEAL, epoch, current, {}));
+    const files = await bucket.list(folder), older = recordNumbers(files), named = files.includes(NAME_FILE);
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
     if (older.pop() !== last + 1) continue;
     if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
@@ -111,7 +130,8 @@ export async function openStore(bucket, room, epoch) {
     if (loaded?.kind !== STATE) continue;
     // The order matters: a writer's own seal must be gone before the seal that has taken its next number.
     for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
-    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }), state: loaded.state };
+    const state = named ? { ...loaded.state, name: await readName(bucket, folder) } : loaded.state;
+    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, named), state };
   }
   throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
 }
@@ -123,6 +143,7 @@ export class Writer {
   #epoch;
   #seal;
   #numbers;
+  #named;
   #busy = false;
   /** The record that a failed `create` may have written. @type {Buffer | undefined} */
   #pending;
@@ -131,13 +152,15 @@ export class Writer {
    * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
    * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
    * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
+   * @param {boolean} named whether the folder has the room's name
    */
-  constructor(bucket, folder, epoch, seal, numbers) {
+  constructor(bucket, folder, epoch, seal, numbers, named) {
     this.#bucket = bucket;
     this.#folder = folder;
     this.#epoch = epoch;
     this.#seal = seal;
     this.#numbers = numbers;
+    this.#named = named;
   }
 
   /** How often the room was opened since its last commit, including this writer's open. */
@@ -150,12 +173,19 @@ export class Writer {
     if (this.#busy) throw new Error(`commit ${this.#folder}: another commit is running; await it first`);
     this.#busy = true;
     try {
+      if (state.name && !this.#named) await this.#createName(state.name); // first, so that a crash never leaves the content without it
       // A number gets only one content. Otherwise a retry could succeed after a successor has loaded and deleted the first try.
       if (this.#pending) await this.#create(this.#pending);
       await this.#create(this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state));
     } finally {
       this.#busy = false;
     }
+  }
+
+  /** @param {string} name */
+  async #createName(name) {
+    await this.#bucket.create(this.#folder, NAME_FILE, checkText("name", name, 1, MAX_NAME));
+    this.#named = true;
   }
 
   /** @param {Buffer} record */

@@ -55,6 +55,7 @@ export class StoredRoom {
     const { writer, state } = await openStore(this.#bucket, this.#room.api.id, this.#room.epoch);
     this.#writer = writer;
     this.#committed = state;
+    if (state.name) this.#room.setName(state.name);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
     this.markDirty();
@@ -150,7 +151,7 @@ export class StoredRoom {
         if (found.content) throw new Error("another backend has stored the room while this one loaded it");
         this.#writer = writer;
       }
-      await this.#writer.commit(state);
+      await this.#writer.commit({ ...state, name: this.#room.name });
       this.#committed = state;
     } catch (error) {
       this.abandoned ||= error instanceof FencedError;

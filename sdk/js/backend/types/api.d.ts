@@ -2,16 +2,12 @@ import type { Info } from "./bodies.js";
 import type { Data } from "./checks.js";
 import type { RoomState } from "./room.js";
 import type { SessionState } from "./session.js";
-/** @import { Info } from "./bodies.js" */
-/** @import { Data } from "./checks.js" */
-/** @import { RoomState } from "./room.js" */
-/** @import { SessionState } from "./session.js" */
 /** A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend. */
 export declare class Room {
     #private;
     /** The room's ID in base 36. Use it as the key for stored rooms. */
     id: string;
-    /** The name that clients use for the room, or else the ID. */
+    /** The name that clients use for the room, or else the ID. A stored room keeps its name. See also `Session.joinedByID`. */
     name: string;
     /** The number of this assignment of the room. A later backend has a higher epoch, so a database can use it as a fencing token. */
     epoch: bigint;
@@ -32,7 +28,7 @@ export declare class Room {
      * @param {Data} data
      * @param {{ except?: Session, unreliable?: boolean }} [options]
      */
-    broadcast(data: Data, { except, unreliable }?: {
+    broadcast(data: Data, options?: {
         except?: Session;
         unreliable?: boolean;
     }): boolean;
@@ -55,6 +51,11 @@ export declare class Session {
     data: any;
     /** The user's display name from the token. */
     name: string;
+    /**
+     * Whether the client asked for the room by its ID instead of a name. Anyone can compute the ID of a name, and `room.name` may then
+     * be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
+     */
+    joinedByID: boolean;
     /** @param {SessionState} state @param {string} user @param {Info} info */
     constructor(state: SessionState, user: string, info: Info);
     /**
@@ -63,7 +64,7 @@ export declare class Session {
      * @param {{ unreliable?: boolean }} [options] an unreliable message is dropped under congestion, and has at most 32 KiB
      * @returns {boolean} false if the message was dropped. A reliable message is dropped only after the session has ended
      */
-    send(data: Data, { unreliable }?: {
+    send(data: Data, options?: {
         unreliable?: boolean;
     }): boolean;
     /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */

@@ -1,9 +1,9 @@
 /// <reference types="node" preserve="true" />
-/// <reference types="node" preserve="true" />
 import { Room, Session } from "./api.js";
 import { CloseError } from "./checks.js";
 export { CloseError, Room, Session };
-export { directoryBucket, s3Bucket } from "./buckets.js";
+export { directoryBucket } from "./buckets.js";
+export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
@@ -13,9 +13,13 @@ export type Options = {
      */
     nodes: string | string[];
     /**
-     * the app's secret
+     * the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
      */
     secret: string;
+    /**
+     * whether white space and a byte order mark belong to the secret
+     */
+    exactSecret?: boolean;
     /**
      * whether to connect without TLS
      */

@@ -18,6 +18,10 @@ export declare function checkInteger(field: string, value: number, min: number, 
 export declare function checkText(field: string, value: unknown, min: number, max: number): Buffer<ArrayBuffer>;
 /** @param {string} kind @param {object} object @param {string[]} known */
 export declare function checkKeys(kind: string, object: object, known: string[]): void;
+/** Prints each warning once per process. @param {string} message */
+export declare function warnOnce(message: string): void;
+/** Warns of each key that a function ignores. @param {string} caller @param {object} options @param {string[]} known */
+export declare function warnUnknownKeys(caller: string, options: object, known: string[]): void;
 export type Data = string | ArrayBuffer | ArrayBufferView;
 /** @typedef {string | ArrayBuffer | ArrayBufferView} Data */
 /** @param {Data} data @param {number} limit @param {string} [name] what the error calls the data */

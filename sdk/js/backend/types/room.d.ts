@@ -22,6 +22,8 @@ export declare class RoomState {
     /** @type {"loading" | "active" | "releasing" | "gone"} */
     phase: "loading" | "active" | "releasing" | "gone";
     lifetime: AbortController;
+    /** The room's name, or "" if only the ID is known. */
+    name: string;
     /** The newest session of each client. @type {Map<string, SessionState>} */
     sessions: Map<string, SessionState>;
     /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
@@ -42,6 +44,8 @@ export declare class RoomState {
     save(): Promise<void>;
     /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call */
     initialize(handler: string, call: Task): void;
+    /** @param {string} name */
+    setName(name: string): void;
     /** Starts or resumes a session. @param {Required<Frame>} frame */
     open(frame: Required<Frame>): void;
     /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */

@@ -37,6 +37,10 @@ export type State = {
      * messages that made a handler throw
      */
     failed?: Message[];
+    /**
+     * the room's name, if it is known. The room keeps the first name that was committed
+     */
+    name?: string;
 };
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
@@ -54,6 +58,7 @@ export type State = {
  * @property {Uint8Array} [content] the application's data
  * @property {Message[]} [handled] the last message of each client that `content` includes
  * @property {Message[]} [failed] messages that made a handler throw
+ * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 export declare const MAX_RECORD: number;
 /** The room has a later writer. The caller must give up the room. */
@@ -88,6 +93,7 @@ export declare class Writer {
      * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
      * @param {{ name: string, data: Buffer }} seal the writer's own seal, which the next writer deletes
      * @param {{ next: number, current: number, previous: number }} numbers of the next record and of the two newest states
+     * @param {boolean} named whether the folder has the room's name
      */
     constructor(bucket: Bucket, folder: string, epoch: bigint, seal: {
         name: string;
@@ -96,7 +102,7 @@ export declare class Writer {
         next: number;
         current: number;
         previous: number;
-    });
+    }, named: boolean);
     /** How often the room was opened since its last commit, including this writer's open. */
     get opensSinceCommit(): number;
     /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */

@@ -23,6 +23,10 @@ export type UserToken = {
      * the app's ID. The default is derived from the secret, and is correct only for the app's first secret
      */
     app?: string;
+    /**
+     * whether white space and a byte order mark belong to the secret
+     */
+    exactSecret?: boolean;
 };
 /**
  * @typedef {object} UserToken
@@ -32,10 +36,11 @@ export type UserToken = {
  * @property {unknown} [data] a value for `session.info.data`, at most 1 KiB as JSON
  * @property {number} [lifetime] the token's lifetime in seconds, one hour by default and at most 24 hours
  * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+ * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  */
 /**
  * Returns a client token without contacting a node. Call it only on a server, because the secret must stay hidden from users.
- * @param {string} secret the app's secret
+ * @param {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, unless `app` is derived from them
  * @param {UserToken} claims
  */
-export declare function issueToken(secret: string, { user, name, room, data, lifetime, app }: UserToken): string;
+export declare function issueToken(secret: string, claims: UserToken): string;
