@@ -60,6 +60,9 @@ type Out interface {
 	// RepeatPending reports whether the client has yet to act on a Repeat call. If so, Session.Down may drop its current
 	// message, because the client will resend that message.
 	RepeatPending() bool
+	// Waiting makes the server answer the client's pings until Router.Join or Session.Down returns. Call it only from those
+	// methods, before they block and every second while Down blocks.
+	Waiting()
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out. It returns the connection's first error.
 	Heartbeat() error
@@ -199,6 +202,9 @@ type Config struct {
 	// ProxyHTTP and ProxyTCP enable the PROXY protocol on the HTTP port and the TCP port, respectively. Connections from
 	// ProxyFrom must then start with a PROXY header.
 	ProxyHTTP, ProxyTCP bool
+	// PathPrefix is the escaped path under which a proxy serves the node, such as "/edge". WebSocket routes work with and
+	// without it.
+	PathPrefix string
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
 	// Handshake is how long a client has to send its request after connecting.

@@ -14,7 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
-	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
 const (
@@ -209,7 +208,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	c, need, ok := hs.c, 1, true
 	for ok && hs.request.Out == nil {
 		if _, err := c.rd.Fill(need); err != nil {
-			c.closeWithLabel(wire.CodePolicy, "Timed out waiting for the first message", "silent")
+			c.closeWithLabel(wire.CodeGoingAway, "Timed out waiting for the first message", "silent")
 			break
 		}
 		need, ok = c.handleBuffered()
@@ -240,6 +239,9 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetOwner(c.app.Hash())
 	session, refusal := s.deps.Router.Join(ctx, hs.request)
+	if c.ahead != nil {
+		c.ahead.stop()
+	}
 	if refusal != nil {
 		details := newCloseDetails(refusal.Code, refusal.Reason)
 		details.kicked = refusal.ByBackend
@@ -263,7 +265,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 
 func (hs *handshake) rejectAppFull() {
 	hs.srv.counters.refused.Add("per_app", 1)
-	hs.c.Close(wire.CodeTryLater, "Too many connections for this app")
+	hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", hs.srv.cfg.ConnsPerApp))
 }
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
@@ -296,8 +298,8 @@ func (hs *handshake) applyPolicy(claims Claims) bool {
 
 // verifyToken returns the claims of a valid token. It rejects claims that are too large for the Open frame to the backend.
 func (s *Server) verifyToken(token []byte) (Claims, error) {
-	if len(token) > hathora.MaxToken {
-		return Claims{}, fmt.Errorf("token is %d bytes, limit is %d", len(token), hathora.MaxToken)
+	if len(token) > wire.MaxToken {
+		return Claims{}, errTokenSize
 	}
 	claims, err := s.deps.Auth.Verify(token)
 	switch {

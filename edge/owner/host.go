@@ -23,6 +23,7 @@ type Host struct {
 	tunnel    *Tunnel        // nil while the members are paused
 	downlink  *room.Downlink // nil while the members are paused
 	load      *roomLoad      // not nil while a legacy backend loads the room
+	unknown   bool           // the legacy backend may not have the room; see knownRooms
 	members   map[memberKey]*Member
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
