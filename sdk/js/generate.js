@@ -1,7 +1,7 @@
 // Writes the generated files of both packages: a copy of codec.js, and the declarations in `types`. They are committed, so that a
 // package installs from a clone without a build. `npm run generate` runs this file, and a test checks that they are current.
 
-import { execFileSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -13,18 +13,20 @@ export const inSDK = (...path) => join(import.meta.dirname, ...path);
 /** Returns the text of a package's codec.js. */
 export const codec = () => "// Generated from ../codec.js by `npm run generate`. Do not edit.\n\n" + readFileSync(inSDK("codec.js"), "utf8");
 
-/** Runs the pinned TypeScript compiler, and throws its messages. @param {string[]} args */
+/** Runs the pinned TypeScript compiler. Returns its errors, with paths from the root of the repository. @param {string[]} args */
 export function tsc(...args) {
-  try {
-    execFileSync(process.execPath, [inSDK("node_modules/typescript/bin/tsc"), ...args], { encoding: "utf8" });
-  } catch (error) {
-    throw new Error(`tsc ${args.join(" ")}:\n${/** @type {{ stdout?: string }} */ (error).stdout}`, { cause: error });
-  }
+  const command = [inSDK("node_modules/typescript/bin/tsc"), "--pretty", "false", ...args];
+  const { status, stdout, stderr } = spawnSync(process.execPath, command, { cwd: inSDK("../.."), encoding: "utf8", maxBuffer: Infinity });
+  if (status === 0) return [];
+  if (!stdout) throw new Error(`tsc did not run; run \`npm ci\` in sdk/js\n${stderr}`);
+  return stdout.trim().split(/\n(?=\S)/);
 }
 
 /** Writes the declarations of a package into a folder. @param {string} name @param {string} folder */
-export const declare = (name, folder) =>
-  tsc("-p", inSDK(name), "--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--rootDir", inSDK(name), "--outDir", folder);
+export function declare(name, folder) {
+  const errors = tsc("-p", inSDK(name), "--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--rootDir", inSDK(name), "--outDir", folder);
+  if (errors.length) throw new Error(errors.join("\n"));
+}
 
 if (realpathSync(process.argv[1]) === import.meta.filename) {
   for (const name of PACKAGES) {

@@ -1,0 +1,14 @@
+// `npm run lint` applies this to the whole repository. Paths start at its root.
+
+import js from "@eslint/js";
+import globals from "globals";
+import { unchecked } from "./unchecked.js";
+
+const inBrowsers = ["console/**", "sdk/js/client/**"];
+
+export default [
+  { ignores: [".build", ".tools", "dist", "sdk/js/*/codec.js", ...unchecked] },
+  js.configs.recommended,
+  { ignores: inBrowsers, languageOptions: { globals: globals.nodeBuiltin } },
+  { files: [...inBrowsers, "examples/**", "test/**"].map((folder) => folder + "/*.{js,mjs}"), languageOptions: { globals: globals.browser } },
+];

@@ -1,0 +1,29 @@
+// The JavaScript files that are older than the checks for the whole repository. ESLint skips them, and tsc checks only those of
+// the two packages. Every other file is checked, so add nothing to this list.
+
+const folders = {
+  "console": `
+    app.js assignments.js backend.js backends.js chart.js cluster.js disconnects.js dom.js login.js map.js overview.js people.js
+    player.js playground.js plot.js quality.js range.js records.js room.js rooms.js snippets.js state.js story.js stream.js
+    usage.js widgets.js`,
+  "examples/arena": "backend.mjs",
+  "examples/chat": "backend.mjs",
+  "examples/socketio": "server.mjs",
+  "examples/whiteboard": "backend.mjs",
+  "examples/ws": "server.mjs",
+  "sdk/js/backend": `
+    api.js backend.js bodies.js buckets.js checks.js lease.js queue.js room.js router.js sent.js session.js store.js stored.js
+    token.js tunnel.js uplink.js`,
+  "sdk/js/bench": "echo.js server.js",
+  "sdk/js/client": "api.js auto.js client.js connection.js events.js transport.js",
+  "sdk/js": "codec.js",
+  "sdk/js/test": `
+    attempt.test.js auto.test.js backend.test.js client.test.js codec.test.js crashing.js drain.test.js errors.test.js fake.js
+    lease.test.js move.test.js node.js resend.test.js router.js size.test.js store.test.js`,
+  "test/compat/node": "backend.mjs client.mjs create.mjs talk.mjs",
+  "test/examples/testdata": "socketio-client.mjs",
+  "test/transports/testdata": "backend.mjs create.mjs player.js",
+};
+
+/** Paths from the root of the repository. */
+export const unchecked = Object.entries(folders).flatMap(([folder, names]) => names.trim().split(/\s+/).map((name) => `${folder}/${name}`));
