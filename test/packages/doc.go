@@ -1,3 +1,3 @@
-// Package packages installs the Debian package in an isolated copy of the machine and starts its service. It leaves the host
-// unchanged, and all processes end with the test's PID namespace.
+// Package packages tests the ways to install Trunkline. It starts the service of the Debian package in an isolated copy of the
+// machine, and runs the commands of docs/operations/install.md on a fresh clone. It leaves the host unchanged.
 package packages

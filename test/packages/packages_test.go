@@ -15,24 +15,32 @@ import (
 
 // This test runs install.sh in separate namespaces on an overlay file system, so the host stays unchanged.
 func TestServiceOfThePackageStarts(t *testing.T) {
-	dist := os.Getenv("TRUNKLINE_DIST")
-	if dist == "" {
-		testenv.SkipOrFail(t, "TRUNKLINE_DIST is not set; run `make packages`")
-	}
-	testenv.NeedTools(t, "dpkg", "unshare", "setpriv", "ip")
+	t.Parallel()
+	deb := debianPackage(t)
+	testenv.NeedTools(t, "unshare", "setpriv", "ip")
 	isolated := []string{"--mount", "--net", "--pid", "--fork", "--kill-child"}
 	if out, err := exec.CommandContext(t.Context(), "unshare", append(isolated, "true")...).CombinedOutput(); err != nil {
 		testenv.SkipOrFail(t, "create namespaces (needs root): %s", out)
 	}
+	install := exec.CommandContext(t.Context(), "unshare", append(isolated, "./install.sh", deb, t.TempDir())...)
+	install.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
+	out, err := install.CombinedOutput()
+	t.Logf("%s", out)
+	harness.Check(t, err)
+}
+
+// debianPackage returns the path of the release's package for this machine.
+func debianPackage(t *testing.T) string {
+	dist := os.Getenv("TRUNKLINE_DIST")
+	if dist == "" {
+		testenv.SkipOrFail(t, "TRUNKLINE_DIST is not set; run `make packages`")
+	}
+	testenv.NeedTools(t, "dpkg")
 	arch, err := exec.CommandContext(t.Context(), "dpkg", "--print-architecture").Output()
 	harness.Check(t, err)
 	found, err := filepath.Glob(filepath.Join(dist, "trunkline_*_"+strings.TrimSpace(string(arch))+".deb"))
 	if err != nil || len(found) != 1 {
 		t.Fatalf("packages in %s: %q, %v", dist, found, err)
 	}
-	install := exec.CommandContext(t.Context(), "unshare", append(isolated, "./install.sh", found[0], t.TempDir())...)
-	install.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}
-	out, err := install.CombinedOutput()
-	t.Logf("%s", out)
-	harness.Check(t, err)
+	return found[0]
 }

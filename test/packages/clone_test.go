@@ -1,0 +1,142 @@
+//go:build e2e
+
+package packages
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+// The clone has the last commit, so this test ignores uncommitted changes of the code.
+func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {
+	t.Parallel()
+	testenv.NeedTools(t, "git", "go", "node", "npm")
+	env := freshClone(t)
+	built := newProject(t, env).goInstall()
+	for name, command := range map[string]string{"git URL": "git+file:", "npm pack": "npm pack", "path": `npm install "$CLONE/sdk`} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			p := newProject(t, env)
+			p.run(installPage(t, command))
+			p.checkTypes()
+			p.checkChat(built)
+		})
+	}
+	t.Run("release", func(t *testing.T) {
+		t.Parallel()
+		p, deb := newProject(t, env), debianPackage(t)
+		p.run(fmt.Sprintf(`ln -s %q "$CLONE/dist"; dpkg-deb --extract %q root`, filepath.Dir(deb), deb))
+		p.run(installPage(t, "dist/trunkline-"))
+		p.checkTypes()
+		p.checkChat(filepath.Join(p.dir, "root/usr/bin/trunkline"))
+	})
+}
+
+// freshClone clones the repository, and returns an environment in which $CLONE names the clone.
+func freshClone(t *testing.T) []string {
+	root, err := filepath.Abs("../..")
+	harness.Check(t, err)
+	dir := t.TempDir()
+	p := project{t, dir, append(os.Environ(), "ROOT="+root, "CLONE="+dir+"/clone", "GIT_CONFIG_GLOBAL="+dir+"/gitconfig",
+		"npm_config_cache="+dir+"/npm", "npm_config_offline=true", "npm_config_audit=false", "npm_config_update_notifier=false")}
+	p.run(`git config --global safe.directory '*'; git clone --quiet "$ROOT" "$CLONE"`)
+	return p.env
+}
+
+var codeBlock = regexp.MustCompile("(?s)```\\w*\n(.*?)```")
+
+// installPage returns the first code block of install.md that contains text.
+func installPage(t *testing.T, text string) string {
+	page, err := os.ReadFile("../../docs/operations/install.md")
+	harness.Check(t, err)
+	for _, block := range codeBlock.FindAllStringSubmatch(string(page), -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	t.Fatalf("install.md has no code block with %q", text)
+	return ""
+}
+
+// project is a user's folder outside the clone.
+type project struct {
+	t   *testing.T
+	dir string
+	env []string
+}
+
+func newProject(t *testing.T, env []string) project {
+	p := project{t, t.TempDir(), env}
+	p.write("package.json", "{}")
+	return p
+}
+
+func (p project) write(name, text string) {
+	harness.Check(p.t, os.WriteFile(filepath.Join(p.dir, name), []byte(text), 0o600))
+}
+
+func (p project) command(name string, args ...string) *exec.Cmd {
+	cmd := exec.Command(name, args...)
+	cmd.Dir, cmd.Env = p.dir, p.env
+	return cmd
+}
+
+func (p project) run(script string) {
+	p.t.Helper()
+	if out, err := p.command("sh", "-eu", "-c", script).CombinedOutput(); err != nil {
+		p.t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+}
+
+// goInstall returns the installed binary. It keeps the clone out of the machine's module cache, which serves as the first proxy.
+func (p project) goInstall() string {
+	p.run(`export GOPROXY="file://$(go env GOMODCACHE)/cache/download,$(go env GOPROXY)" GOSUMDB=off
+		export GOMODCACHE="$PWD/modules" GOBIN="$PWD" GOFLAGS="$(go env GOFLAGS) -modcacherw"
+		` + installPage(p.t, "@HEAD"))
+	return filepath.Join(p.dir, "trunkline")
+}
+
+// checkTypes compiles a strict program on both packages, as a project for Node and as one for a bundler.
+func (p project) checkTypes() {
+	const tsc = `"$tools/.bin/tsc" types.mts --noEmit --strict --skipLibCheck false --target es2022 --typeRoots "$tools/@types"`
+	p.run(`tools=$ROOT/sdk/js/node_modules; cp "$ROOT/test/packages/testdata/types.mts" .
+		` + tsc + ` --module nodenext --lib es2022
+		` + tsc + ` --module preserve --moduleResolution bundler --lib es2022,dom`)
+}
+
+// checkChat runs the README's chat on the given binary, and kills its backend between two messages.
+func (p project) checkChat(binary string) {
+	t := p.t
+	p.run(installPage(t, "examples/chat/backend.mjs"))
+	p.write("client.mjs", installPage(t, "node:readline"))
+	node := harness.NewLocalDev(t)
+	node.Binary = binary
+	node.Start()
+	startBackend := func() *harness.Process {
+		return harness.Start(t, "backend", p.command("env", "TMPDIR="+p.dir, "node", "backend.mjs", node.Tunnel), nil)
+	}
+	backend := startBackend()
+	client := harness.Start(t, "client", p.command("node", "--experimental-websocket", "client.mjs", "http://"+node.Client), nil)
+	awaitOutput := func(text string) {
+		harness.WaitFor(t, "the client to print "+text, func() bool { return strings.Contains(client.Log(), text) })
+	}
+	fmt.Fprintln(client.Stdin, "before")
+	awaitOutput("Ann: before\n")
+	backend.Kill()
+	fmt.Fprintln(client.Stdin, "after")
+	startBackend()
+	awaitOutput("Ann: before\nAnn: after\n")
+	if log := client.Log(); strings.Count(log, "(connected)") != 1 || strings.Contains(log, "(reconnecting)") {
+		t.Errorf("the client did not stay connected:\n%s", log)
+	}
+}
