@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -99,8 +100,11 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 }
 
 func refusalCode(err error) wire.Code {
-	if ReasonOf(err) == ReasonRegistration {
+	switch {
+	case ReasonOf(err) == ReasonRegistration:
 		return wire.CodeBadRegistration
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return wire.CodeGoingAway
 	}
 	return wire.CodeProtocol
 }

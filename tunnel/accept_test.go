@@ -200,6 +200,22 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 	}
 }
 
+func TestSlowRegistrationMayBeRetried(t *testing.T) {
+	ours, theirs := socketPair(t)
+	cfg := testConfig()
+	cfg.RegisterTimeout = 300 * time.Millisecond
+	hello := wire.AppendHello(nil, wire.OurHello())
+	_, _ = theirs.Write(hello)
+	if _, _, err := Accept(t.Context(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
+		t.Fatal(err)
+	}
+	var f wire.Frame
+	reply, _ := io.ReadAll(theirs)
+	if _, err := f.DecodeFirst(reply[min(len(hello), len(reply)):]); err != nil || f.Type != wire.Close || f.Code != wire.CodeGoingAway {
+		t.Errorf("got %v %d, %v", f.Type, f.Code, err)
+	}
+}
+
 func TestVersionIsRefusedWithACode(t *testing.T) {
 	ours, theirs := socketPair(t)
 	cfg := testConfig()
