@@ -21,7 +21,7 @@ import (
 // one at a time and finish before [Client.Run] returns.
 type ClientConfig struct {
 	// Addrs lists the URLs of one or more nodes. The client tries them in turn. The scheme selects the transport:
-	//   - "wss://host[:port]" or "ws://host[:port]" for WebSocket
+	//   - "wss://host[:port][/prefix]" or "ws://host[:port][/prefix]" for WebSocket
 	//   - "quic://host:port" for QUIC, usually on port 443
 	//   - "tls://host:port" or "tcp://host:port" for TCP, usually on port 7148
 	//

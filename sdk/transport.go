@@ -2,7 +2,6 @@ package sdk
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -11,13 +10,16 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -136,28 +138,26 @@ type wsTransport struct {
 	out []byte
 }
 
+// dialWebSocket connects to the node at u, whose path is the prefix of a proxy. If nothing is served under that path, it
+// connects to the root, so that an address may also end in a path that is no prefix, such as "/connect/APP".
 func dialWebSocket(ctx context.Context, u *url.URL, app string, tlsConfig *tls.Config) (transport, error) {
-	d := ws.Dialer{Protocols: []string{subprotocol}, TLSConfig: tlsConfig}
-	target := *u
-	target.Path, target.RawQuery = "/connect/"+app, ""
-	nc, early, hs, err := d.Dial(ctx, target.String())
-	if status, refused := errors.AsType[ws.StatusError](err); refused {
+	options := wsdial.Options{Protocol: subprotocol, TLS: tlsConfig}
+	root := &url.URL{Scheme: u.Scheme, User: u.User, Host: u.Host, Path: "/"}
+	conn, err := wsdial.Dial(ctx, root.JoinPath(u.EscapedPath(), "connect", app), options)
+	if errors.Is(err, wsdial.StatusError(http.StatusNotFound)) && strings.Trim(u.Path, "/") != "" {
+		conn, err = wsdial.Dial(ctx, root.JoinPath("connect", app), options)
+	}
+	if status, refused := errors.AsType[wsdial.StatusError](err); refused {
 		err = &CloseError{Code: wire.CodeOfStatus(int(status)), Reason: status.Error()}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
-	if hs.Protocol != subprotocol {
-		nc.Close()
+	if conn.Protocol != subprotocol {
+		conn.Conn.Close()
 		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s; check that the address belongs to a Trunkline node", u, subprotocol)
 	}
-	t := &wsTransport{nc: nc, r: bufio.NewReaderSize(nc, readChunk)}
-	if early != nil {
-		b, _ := early.Peek(early.Buffered())
-		t.r = bufio.NewReaderSize(io.MultiReader(bytes.NewReader(bytes.Clone(b)), nc), readChunk)
-		ws.PutReader(early)
-	}
-	return t, nil
+	return &wsTransport{nc: conn.Conn, r: bufio.NewReaderSize(conn.Reader, readChunk)}, nil
 }
 
 // read appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.
