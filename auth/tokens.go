@@ -222,7 +222,7 @@ func (c *claims) validate() (v Verified, ok bool) {
 	if len(c.Audience) != 1 || !isAppID(c.Audience[0]) {
 		return v, false
 	}
-	v = Verified{App: strings.ToLower(c.Audience[0]), ID: c.User, Type: c.Type, Name: c.Name, Expires: c.ExpiresAt.Time}
+	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Expires: c.ExpiresAt.Time}
 	if c.kid == "" {
 		v.ID, v.Type, v.Room = c.Subject, "", c.Room
 		if string(c.Data) != "null" {
@@ -287,6 +287,9 @@ func (t *Tokens) recheckCached(sum [32]byte, e *cachedToken) (Verified, error) {
 // otherwise. It ignores the jku, x5u, x5c and jwk headers, which an attacker controls.
 func (t *Tokens) verificationKey(token *jwt.Token) (any, error) {
 	c := token.Claims.(*claims)
+	if len(c.Audience) == 1 {
+		c.Audience[0] = strings.ToLower(c.Audience[0]) // some tools print a SHA-256 sum in upper case
+	}
 	if c.Issuer != t.cfg.Issuer {
 		key, err := t.appKey(token, c)
 		c.key = key
@@ -342,7 +345,7 @@ func isAppID(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		if (s[i] < '0' || s[i] > '9') && (s[i]|0x20 < 'a' || s[i]|0x20 > 'f') {
+		if (s[i] < '0' || s[i] > '9') && (s[i] < 'a' || s[i] > 'f') {
 			return false
 		}
 	}

@@ -246,7 +246,7 @@ func TestClientConfigIsChecked(t *testing.T) {
 		"scheme":     func(c *ClientConfig) { c.Addrs = []string{"http://x"} },
 		"no port":    func(c *ClientConfig) { c.Addrs = []string{"tcp://x"} },
 		"no host":    func(c *ClientConfig) { c.Addrs = []string{"wss://"} },
-		"app":        func(c *ClientConfig) { c.App = strings.ToUpper(testApp) },
+		"app":        func(c *ClientConfig) { c.App = testApp[1:] },
 		"room":       func(c *ClientConfig) { c.Room = strings.Repeat("a", 65) },
 		"version":    func(c *ClientConfig) { c.Version = strings.Repeat("1", 65) },
 		"message":    func(c *ClientConfig) { c.MaxMessage = 1 << 30 },

@@ -162,7 +162,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := r.PathValue("room")
+	name := n.requestedRoom(r)
 	if _, err := wire.RoomOf(wire.AppID{}, name); err != nil {
 		return nil, admin.BadRequest.Errorf("look up room: %v", err)
 	}

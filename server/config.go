@@ -2,19 +2,18 @@ package server
 
 import (
 	"fmt"
-	"io"
 	"log/slog"
-	"os"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/dns"
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
 // Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/configuration.md
-// are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`.
+// are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`. A "zero" tag makes the
+// command line replace 0 with the default.
 type Config struct {
 	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
 
@@ -69,8 +68,8 @@ type Config struct {
 
 	Apps           string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
 	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Hathora client-sdk 1.3.x sends its token this way." default:"true" negatable:"" group:"Apps and tokens"`
-	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues." placeholder:"TIME" default:"24h" group:"Apps and tokens"`
-	LoginRetention Duration `help:"Time to keep a stored user identity after the user's last login." placeholder:"TIME" default:"365d" group:"Apps and tokens"`
+	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues, at least 1s." placeholder:"TIME" default:"24h" zero:"default" group:"Apps and tokens"`
+	LoginRetention Duration `help:"Time to keep a stored user identity after the user's last login, at least 1h." placeholder:"TIME" default:"365d" zero:"default" group:"Apps and tokens"`
 
 	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
@@ -139,36 +138,12 @@ func (s *Config) LoadFiles() (err error) {
 	return err
 }
 
-// maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.
-const maxSecretFileBytes = 1 << 20
-
-// ReadSecret returns the contents of the file at path, without surrounding whitespace. It rejects files that are empty or
-// accessible to other users. The flag argument is used only in errors.
+// ReadSecret returns the text of the file at path, without a byte order mark and surrounding whitespace. The file may be in
+// UTF-16. It rejects files that are empty or accessible to other users. The flag argument is used only in errors.
 func ReadSecret(flag, path string) (string, error) {
-	f, err := os.Open(path)
+	secret, err := usertext.ReadSecret(path)
 	if err != nil {
 		return "", fmt.Errorf("read %s: %w", flag, err)
 	}
-	defer func() { _ = f.Close() }()
-	// Stat the open file and not the path, which could refer to a different file by now.
-	switch info, err := f.Stat(); {
-	case err != nil:
-		return "", fmt.Errorf("read %s: %w", flag, err)
-	case !info.Mode().IsRegular():
-		return "", fmt.Errorf("read %s: %s is not a regular file; check the path", flag, path)
-	case !osfile.IsPrivate(info.Mode()):
-		return "", fmt.Errorf("read %s: file is accessible to other users (mode %04o); run 'chmod 600 %s'", flag, info.Mode().Perm(), path)
-	}
-	text, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
-	if err != nil {
-		return "", fmt.Errorf("read %s: %w", flag, err)
-	}
-	secret := strings.TrimSpace(string(text))
-	switch {
-	case len(text) > maxSecretFileBytes:
-		return "", fmt.Errorf("read %s: %s is larger than %d bytes; check the path", flag, path, maxSecretFileBytes)
-	case secret == "":
-		return "", fmt.Errorf("read %s: %s is empty; write the secret to this file", flag, path)
-	}
-	return secret, nil
+	return secret.Text, nil
 }

@@ -13,8 +13,10 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/usage"
 )
@@ -33,10 +35,10 @@ var (
 	hostNamePattern = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 )
 
-// Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and normalizes
-// ACMEDomain.
+// Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and BufferMemory to
+// its share of the memory, and puts NodeID, Region and ACMEDomain in lower case.
 func (s *Config) Check() error {
-	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkOTLP())
+	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkTimes(), s.checkIssuerHosts(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkOTLP())
 }
 
 // CheckServe calls Check, and also requires the certificate and data directory that [Serve] needs.
@@ -58,13 +60,14 @@ func (s *Config) checkNames() error {
 		if err != nil {
 			return fmt.Errorf("get host name: %w; set --node-id", err)
 		}
-		s.NodeID = strings.ToLower(host)
+		s.NodeID = host
 	}
+	s.NodeID, s.Region = strings.ToLower(usertext.Trim(s.NodeID)), strings.ToLower(usertext.Trim(s.Region))
 	switch {
 	case !nodeNamePattern.MatchString(s.NodeID):
-		return fmt.Errorf("invalid --node-id %q: use 1 to 64 lowercase letters, digits, dots and dashes, starting and ending with a letter or digit", s.NodeID)
+		return fmt.Errorf("invalid --node-id %q: use 1 to 64 letters, digits, dots and dashes, starting and ending with a letter or digit", s.NodeID)
 	case !nodeNamePattern.MatchString(s.Region):
-		return fmt.Errorf("invalid --region %q: use 1 to 64 lowercase letters, digits, dots and dashes, starting and ending with a letter or digit", s.Region)
+		return fmt.Errorf("invalid --region %q: use 1 to 64 letters, digits, dots and dashes, starting and ending with a letter or digit", s.Region)
 	}
 	return nil
 }
@@ -113,6 +116,7 @@ func (s *Config) checkACME() error {
 }
 
 func (s *Config) checkLimits() error {
+	s.BufferMemory = Size(s.bufferMemory())
 	if s.UsageSize < usage.MinBytes {
 		return errors.New("--usage-size must be at least 8MiB; use --usage off to record nothing")
 	}
@@ -127,6 +131,33 @@ func (s *Config) checkLimits() error {
 		return fmt.Errorf("invalid --limit-messages-per-client %d: must be positive, or 0 for no limit", s.LimitMessages)
 	case s.LimitLoginsPerIP < 1:
 		return fmt.Errorf("invalid --limit-logins-per-ip %d: must be at least 1", s.LimitLoginsPerIP)
+	}
+	return nil
+}
+
+// checkTimes rejects the durations that a component would reject later, so that `config check` agrees with `serve`.
+func (s *Config) checkTimes() error {
+	switch {
+	case s.TokenTTL != 0 && s.TokenTTL.Duration() < time.Second:
+		return fmt.Errorf("invalid --token-ttl %s: must be at least 1s", s.TokenTTL)
+	case s.LoginRetention != 0 && s.LoginRetention.Duration() < time.Hour:
+		return fmt.Errorf("invalid --login-retention %s: must be at least 1h", s.LoginRetention)
+	}
+	cfg := edge.Default()
+	cfg.BackendWait, cfg.Hold, cfg.FollowAfter = s.BackendWait.Duration(), s.Hold.Duration(), s.FollowAfter.Duration()
+	cfg.Grace, cfg.LegacyGrace, cfg.TunnelStall = s.Grace.Duration(), s.LegacyGrace.Duration(), s.TunnelStall.Duration()
+	return cfg.Validate()
+}
+
+// checkIssuerHosts rejects the items that could never match an issuer, such as a URL or two hosts with a space between them.
+func (s *Config) checkIssuerHosts() error {
+	for _, host := range s.IssuerHosts {
+		if strings.HasSuffix(host, "]") {
+			host = strings.Trim(host, "[]")
+		}
+		if _, _, err := splitHost(host); err != nil {
+			return fmt.Errorf("invalid --issuer-hosts: %w, and separate hosts with commas", err)
+		}
 	}
 	return nil
 }
@@ -191,20 +222,28 @@ func (s *Config) checkDNS() error {
 
 func (s *Config) parseDNSFlags() (overrides dns.Overrides, servers []dns.NameServer, err error) {
 	for _, text := range s.DNSRegion {
-		o, err := dns.ParseOverride(text)
+		o, err := dns.ParseOverride(cleanPair(text))
 		if err != nil {
 			return nil, nil, fmt.Errorf("invalid --dns-region: %w", err)
 		}
 		overrides = append(overrides, o)
 	}
 	for _, text := range s.DNSNS {
-		ns, err := dns.ParseNameServer(text)
+		ns, err := dns.ParseNameServer(cleanPair(text))
 		if err != nil {
 			return nil, nil, fmt.Errorf("invalid --dns-ns: %w", err)
 		}
 		servers = append(servers, ns)
 	}
 	return overrides, servers, nil
+}
+
+// cleanPair returns KEY=VALUE in lower case, without spaces around the equals sign.
+func cleanPair(text string) string {
+	if key, value, ok := strings.Cut(text, "="); ok {
+		text = usertext.Trim(key) + "=" + usertext.Trim(value)
+	}
+	return strings.ToLower(text)
 }
 
 func (s *Config) checkAddresses() error {

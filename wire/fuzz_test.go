@@ -99,7 +99,7 @@ func FuzzHandshake(f *testing.F) {
 func checkIDs(t *testing.T, s string) {
 	t.Helper()
 	checkAllocLimit(t, len(s), func() {
-		if app, err := ParseAppID(s); err == nil && app.String() != s {
+		if app, err := ParseAppID(s); err == nil && app.String() != strings.ToLower(s) {
 			t.Errorf("%q was read as the app %v", s, app)
 		}
 	})

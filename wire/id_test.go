@@ -15,7 +15,10 @@ func TestAppID(t *testing.T) {
 	if got, err := ParseAppID(text); err != nil || got != id {
 		t.Errorf("parsed %v, %v", got, err)
 	}
-	for _, bad := range []string{"", text[:63], text + "0", strings.ToUpper(text), text[:63] + "g", "/" + text[1:], text[:63] + "é"} {
+	if got, err := ParseAppID(strings.ToUpper(text)); err != nil || got != id {
+		t.Errorf("parsed upper case as %v, %v", got, err)
+	}
+	for _, bad := range []string{"", text[:63], text + "0", text[:63] + "g", "/" + text[1:], text[:63] + "é"} {
 		if got, err := ParseAppID(bad); !errors.Is(err, ErrAppID) || !got.IsZero() {
 			t.Errorf("%q is accepted as %v, %v", bad, got, err)
 		}

@@ -66,7 +66,7 @@ func TestAppKeepsTheIDThatHathoraGaveIt(t *testing.T) {
 
 	a.mustFail(t, "exists", "apps", "create", "--id", old, "--secret-file", otherFile)
 	a.mustFail(t, "in use by app "+old, "apps", "create", "--secret-file", secretFile)
-	a.mustFail(t, "64 lowercase hex digits", "apps", "create", "--id", "mygame", "--secret-file", otherFile)
+	a.mustFail(t, "64 hex digits", "apps", "create", "--id", "mygame", "--secret-file", otherFile)
 	a.mustRun(t, "", "apps", "create", "--secret-file", otherFile)
 	a.mustFail(t, "in use by app "+wire.AppIDOf(other).String(), "apps", "secret", "add", old, "--secret-file", otherFile)
 	if log := a.err.String(); strings.Contains(log, "canary") {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // clientConfig builds the SDK client's configuration. The node URLs and the user token come from the admin API, unless --url
@@ -41,6 +42,7 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 	}
 	ca := c.CA
 	if len(c.URL) == 0 {
+		cfg.Room = c.roomInCluster(ctx, nodes, app)
 		var statuses []admin.Status
 		if cfg.Addrs, statuses, err = discoverNodes(ctx, nodes); err != nil {
 			return cfg, err
@@ -51,6 +53,16 @@ func (c *connectCommand) clientConfig(ctx context.Context, w *cli, nodes []*admi
 		cfg.TLS.RootCAs, err = loadCertPool("--ca", ca)
 	}
 	return cfg, err
+}
+
+// roomInCluster returns the ID of an existing room if the argument is that ID in upper case, and otherwise the argument.
+func (c *connectCommand) roomInCluster(ctx context.Context, nodes []*admin.Client, app appID) string {
+	if id, err := wire.ParseRoomID(c.Room); err == nil && id.String() != c.Room {
+		if found, _ := firstReachable(ctx, nodes).FindRoom(ctx, app, c.Room); len(found) == 1 && found[0].Room.Room == id.String() {
+			return id.String()
+		}
+	}
+	return c.Room
 }
 
 func checkClientURL(text string) error {

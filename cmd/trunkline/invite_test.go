@@ -61,7 +61,7 @@ func TestInviteWithQuotesOrSpacesIsNotPrinted(t *testing.T) {
 	t.Parallel()
 	invite := trust.Invite{Cluster: "shop", Secret: trust.NewSecret(), Addrs: []string{"10.0.0.1:7947"}}
 	text := invite.Reveal()
-	for _, join := range []string{" " + text, `"` + text + `"`, "'" + text, "10.0.0.1 " + text} {
+	for _, join := range []string{`"` + text + `"`, "'" + text, "10.0.0.1 " + text} {
 		term := newTestCLI("")
 		status := runCLI(t, term, "serve", "--join", join)
 		if got := term.err.String(); status != exitUsage || !strings.Contains(got, "without quotes") || strings.Contains(got, text[:24]) {

@@ -101,7 +101,7 @@ func TestIDsInUpperCase(t *testing.T) {
 	a.mustRun(t, "", "backends", "--app", "game", "--node", "DEV")
 	a.mustRun(t, "", "backends", "--app", app[:12])
 	a.mustRun(t, "", "events", "--kind", "Joined, LEFT")
-	a.mustRun(t, "", "drain", "DEV", "--dry-run")
+	a.mustFail(t, "drain node dev: no other node", "drain", "DEV", "--dry-run")
 	if status, body := postJSON(t, "http://"+a.ports.Client[0]+"/"+app+"/login/anonymous", ""); status != http.StatusOK {
 		t.Errorf("login: %s", body)
 	}

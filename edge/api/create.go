@@ -162,6 +162,9 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer release()
+	if body, err = bodyText(body); err != nil {
+		return err
+	}
 	var in struct {
 		Visibility    string          `json:"visibility"`
 		Region        string          `json:"region"`
@@ -174,7 +177,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
 		return problemVisibility
 	}
 	if len(in.InitialConfig) > limit {
-		return problemTooLarge
+		return problemBodyLimit(limit)
 	}
 	if in.InitialConfig == nil {
 		in.InitialConfig = json.RawMessage("{}")

@@ -81,11 +81,13 @@ func TestLoginApps(t *testing.T) {
 	r := newTestAPI(t, nil)
 	for name, path := range map[string]string{
 		"not allowed": "/" + unlistedApp.String() + "/login/anonymous",
-		"upper case":  "/" + strings.ToUpper(testApp.String()) + "/login/anonymous",
 		"short":       "/abc/login/anonymous",
 		"cloud":       "/auth/v1/abc/login/anonymous",
 	} {
 		checkResponse(t, name, r.do("POST", path, ""), 404, "app_not_found")
+	}
+	if w := r.do("POST", "/"+strings.ToUpper(testApp.String())+"/login/anonymous", ""); w.Code != 200 {
+		t.Errorf("an app ID in upper case gets status %d", w.Code)
 	}
 }
 

@@ -75,7 +75,7 @@ func (hs *handshake) serveHead(ctx context.Context) {
 		hs.countFailure("bad_request")
 		hs.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
 	case hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
-		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", "Too many connections from your address.")
+		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
 	default:
 		hs.upgrade(ctx, &h, raw)
 	}

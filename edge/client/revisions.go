@@ -155,7 +155,7 @@ func (hs *handshake) handleRevisionABC(ctx context.Context, t *legacyWS, text bo
 // because only an oversized token causes that error.
 func (hs *handshake) rejectMalformed(err error) bool {
 	if errors.Is(err, hathora.ErrTooBig) {
-		hs.c.Close(wire.CodeBadToken, "")
+		hs.c.rejectToken(errTokenSize)
 	} else {
 		hs.c.Close(wire.CodeProtocol, "Malformed first message")
 	}

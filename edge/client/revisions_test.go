@@ -113,13 +113,13 @@ func TestRevisionE(t *testing.T) {
 	s.out.Flush()
 	c.expect(0x82, "first")
 	for path, want := range map[string]string{
-		"/abc":                            "401",
-		"/abc?token=bad":                  "401",
-		"/abc?token=":                     "401",
-		"/abc?token=x&token=" + goodToken: "401",
-		"/a/b/c":                          "404",
-		"/connect/nonsense":               "404",
-		"/connect/" + strings.ToUpper(testApp.String()): "404",
+		"/abc":                                "401",
+		"/abc?token=bad":                      "401",
+		"/abc?token=":                         "401",
+		"/abc?token=x&token=" + goodToken:     "401",
+		"/a/b/c":                              "404",
+		"/connect/nonsense":                   "404",
+		"/connect/" + strings.Repeat("g", 64): "404",
 	} {
 		if _, status := w.requestUpgrade(w.dialRaw(w.http), path); !strings.Contains(status, want) {
 			t.Errorf("%s: %s, want %s", path, status, want)
