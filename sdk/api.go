@@ -23,7 +23,7 @@ const maxResponse = 64 << 10
 type API struct {
 	// URL is the base URL of the node's client port, such as "https://edge.example.com".
 	URL string
-	// App is the app's ID, 64 lowercase hex digits.
+	// App is the app's ID, 64 hex digits.
 	App string
 	// BackendVersion, if set, makes Create choose a backend with that BackendConfig.Version.
 	BackendVersion string
@@ -66,6 +66,7 @@ func (a API) LoginAnonymous(ctx context.Context) (token string, err error) {
 // Login logs a user in and returns the user's token. The provider is "anonymous",
 // "nickname", "google" or the name of one of the app's OpenID Connect providers.
 func (a API) Login(ctx context.Context, provider string, credentials Credentials) (token string, err error) {
+	credentials.IDToken = cleanText(credentials.IDToken)
 	body, _ := json.Marshal(credentials) // cannot fail for strings
 	header := http.Header{"Content-Type": {"application/json"}}
 	var response struct {
@@ -80,7 +81,7 @@ func (a API) Login(ctx context.Context, provider string, credentials Credentials
 // Create creates a room on behalf of the token's user and returns the room's ID, for use
 // as ClientConfig.Room. The backend receives data in Handlers.NewRoom.
 func (a API) Create(ctx context.Context, token string, data []byte) (room string, err error) {
-	header := http.Header{"Content-Type": {"application/octet-stream"}, "Authorization": {"Bearer " + token}}
+	header := http.Header{"Content-Type": {"application/octet-stream"}, "Authorization": {"Bearer " + cleanText(token)}}
 	var response struct {
 		Room string `json:"stateId"`
 	}
@@ -108,7 +109,7 @@ func (a API) post(ctx context.Context, path string, header http.Header, body []b
 	if err := a.validate(); err != nil {
 		return err
 	}
-	target := strings.TrimSuffix(a.URL, "/") + "/" + a.App + "/" + path
+	target := strings.TrimSuffix(a.URL, "/") + "/" + strings.ToLower(cleanText(a.App)) + "/" + path
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return err

@@ -33,30 +33,29 @@ type UserToken struct {
 	Lifetime time.Duration
 	// App is the app's ID. By default it is derived from the secret. Set App if the secret is not the app's original secret.
 	App string
+	// ExactSecret makes white space and a byte order mark part of the secret.
+	ExactSecret bool
 }
 
 // IssueToken returns a client token, signed with a key derived from the app's secret. It does not contact a node. Call it
 // only on a server, because the secret must stay hidden from users.
+//
+// Like the command line, IssueToken ignores a byte order mark and white space around the secret, unless t.App is derived from them.
 func IssueToken(secret Secret, t UserToken) (string, error) {
-	if t.App == "" {
-		t.App = wire.AppIDOf(string(secret)).String()
+	secret, app, err := t.signer(secret)
+	if err != nil {
+		return "", fmt.Errorf("issue token: %w", err)
 	}
 	if t.Lifetime == 0 {
 		t.Lifetime = time.Hour
 	}
 	var data json.RawMessage
 	if t.Data != nil {
-		var err error
 		if data, err = json.Marshal(t.Data); err != nil {
 			return "", fmt.Errorf("issue token: encode data as JSON: %w", err)
 		}
 	}
-	_, err := wire.ParseAppID(t.App)
 	switch {
-	case err != nil:
-		return "", fmt.Errorf("issue token: parse UserToken.App: %w", err)
-	case secret == "":
-		return "", errors.New("issue token: app secret is empty")
 	case t.User == "" || len(t.User) > maxUserID:
 		return "", fmt.Errorf("issue token: user ID must be 1 to %d bytes, got %d", maxUserID, len(t.User))
 	case len(t.Name) > maxUserName:
@@ -82,11 +81,31 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 		Name     string          `json:"name,omitempty"`
 		Room     string          `json:"room,omitempty"`
 		Data     json.RawMessage `json:"data,omitempty"`
-	}{t.User, t.App, now.Unix(), now.Add(t.Lifetime).Unix(), t.Name, t.Room, data})
+	}{t.User, app.String(), now.Unix(), now.Add(t.Lifetime).Unix(), t.Name, t.Room, data})
 	if err != nil {
 		return "", fmt.Errorf("issue token: encode claims: %w", err)
 	}
 	token := base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"EdDSA","typ":"JWT"}`)) + "." + base64.RawURLEncoding.EncodeToString(claims)
 	signature := ed25519.Sign(wire.TokenKeyOf(string(secret)), []byte(token))
 	return token + "." + base64.RawURLEncoding.EncodeToString(signature), nil
+}
+
+// signer returns the token's app, and the reading of the secret that signs for it.
+func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
+	readings := readSecret(text, t.ExactSecret)
+	if len(readings) == 0 {
+		return "", wire.AppID{}, errors.New("app secret is empty, or has only white space")
+	}
+	secret, app, derived := readings[0], wire.AppIDOf(string(readings[0])), false
+	if t.App != "" {
+		var err error
+		if app, err = wire.ParseAppID(cleanText(t.App)); err != nil {
+			return "", app, fmt.Errorf("parse UserToken.App: %w", err)
+		}
+		secret, derived = readings.forApp(app)
+	}
+	if secret != text && !derived {
+		warnSecretWasCleaned()
+	}
+	return secret, app, nil
 }

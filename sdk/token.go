@@ -10,12 +10,13 @@ import (
 
 func (c *Client) fetchToken(ctx context.Context, renew bool) (string, error) {
 	if c.cfg.TokenSource == nil {
-		return c.cfg.Token, nil
+		return cleanText(c.cfg.Token), nil
 	}
 	token, err := c.cfg.TokenSource(ctx, renew)
 	if err != nil {
 		return "", err
 	}
+	token = cleanText(token)
 	user := tokenUserID(token)
 	if user != "" && c.user != "" && user != c.user {
 		c.cfg.Log.Warn("TokenSource returned a token for another user, so resent messages may be handled twice")

@@ -1,0 +1,61 @@
+package sdk
+
+import (
+	"crypto/ed25519"
+	"encoding/base64"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// savedFiles are the text "s3cr3t" as editors and shells save it.
+var savedFiles = []string{
+	"s3cr3t\n", "s3cr3t\r\n", " s3cr3t \n\n", "\ufeffs3cr3t\n", "\xff\xfes\x003\x00c\x00r\x003\x00t\x00\r\x00\n\x00",
+}
+
+func TestTokenIsSignedWithTheSecretOfItsApp(t *testing.T) {
+	expect := func(text string, claims UserToken, want string) {
+		t.Helper()
+		claims.User = "ann"
+		token, err := IssueToken(Secret(text), claims)
+		if err != nil {
+			t.Fatal(err)
+		}
+		parts := strings.Split(token, ".")
+		payload, _ := base64.RawURLEncoding.DecodeString(parts[1])
+		signature := ed25519.Sign(wire.TokenKeyOf(want), []byte(parts[0]+"."+parts[1]))
+		if !strings.Contains(string(payload), wire.AppIDOf(want).String()) || parts[2] != base64.RawURLEncoding.EncodeToString(signature) {
+			t.Errorf("the token of %q is not for the app of %q", text, want)
+		}
+	}
+	for _, text := range savedFiles {
+		expect(text, UserToken{}, "s3cr3t")
+		expect(text, UserToken{App: strings.ToUpper(testApp) + "\n"}, "s3cr3t")
+		expect(text, UserToken{ExactSecret: true}, text)
+		expect(text, UserToken{App: wire.AppIDOf(text).String()}, text)
+	}
+	expect("\ufeffs3cr3t\n", UserToken{App: wire.AppIDOf("\ufeffs3cr3t").String()}, "\ufeffs3cr3t")
+	expect("\x90random\r\x80\n", UserToken{}, "\x90random\r\x80\n")
+	if _, err := IssueToken(" \n", UserToken{User: "ann"}); err == nil || !strings.Contains(err.Error(), "white space") {
+		t.Errorf("a blank secret: %v", err)
+	}
+}
+
+func TestTokenFromAFileIsCleaned(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write([]byte(`{"stateId": "` + r.Header.Get("Authorization") + `"}`))
+	}))
+	defer server.Close()
+	for _, text := range savedFiles {
+		client := &Client{cfg: ClientConfig{Token: text}}
+		if got, _ := client.fetchToken(t.Context(), false); got != "s3cr3t" {
+			t.Errorf("the client sends %q", got)
+		}
+		if got, err := (API{URL: server.URL, App: testApp, HTTPClient: server.Client()}).Create(t.Context(), text, nil); got != "Bearer s3cr3t" {
+			t.Errorf("the API sends %q (error %v)", got, err)
+		}
+	}
+}
