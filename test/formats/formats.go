@@ -1,0 +1,95 @@
+// Package formats gives tests the files that each release has written. README.md describes them. The package starts no
+// goroutines.
+package formats
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"embed"
+	"encoding/json"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+//go:embed testdata/*.tar.gz
+var archives embed.FS
+
+// Release identifies an archive.
+type Release struct {
+	Commit string
+	Level  uint16 // the table's feature level; 0 in format 1
+}
+
+// Releases lists all archives, oldest first.
+var Releases = []Release{{"06d001e9", 0}, {"7848cbc6", 1}, {"a99d6306", 2}}
+
+// Files is a private copy of a release's files, with the facts that the release reported about them.
+type Files struct {
+	Time   time.Time
+	Key    string   // ID of the secret in cluster.key
+	Tokens []string // for the app "game": of Ann, Zoë and an anonymous user
+	Apps   []admin.App
+	Rooms  []Room
+
+	dir string
+}
+
+// Room holds the stored fields of a room.
+type Room struct {
+	AppID, Room, BackendName, Tainted string
+	Backend                           uint64
+	Epoch                             uint64 `json:",string"`
+}
+
+// Secret returns an app's secret. The name is "game", "game-2", "game-3", "quiet", "unlisted" or "late".
+func Secret(name string) string { return "fixture-" + name + "-0123456789abcdef" }
+
+// Path returns the path of a file of the release.
+func (f *Files) Path(elem ...string) string { return filepath.Join(f.dir, filepath.Join(elem...)) }
+
+// Unpack copies the files of a release to a temporary directory.
+func Unpack(t testing.TB, commit string) *Files {
+	t.Helper()
+	f := &Files{dir: t.TempDir()}
+	if err := f.extract("testdata/" + commit + ".tar.gz"); err != nil {
+		t.Fatal(err)
+	}
+	text, err := os.ReadFile(f.Path("facts.json"))
+	if err = errors.Join(err, json.Unmarshal(text, f)); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+func (f *Files) extract(name string) error {
+	packed, err := archives.ReadFile(name)
+	if err != nil {
+		return err
+	}
+	unpacked, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return err
+	}
+	for archive := tar.NewReader(unpacked); err == nil; {
+		var h *tar.Header
+		switch h, err = archive.Next(); {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+		case h.Typeflag == tar.TypeDir:
+			err = os.Mkdir(f.Path(h.Name), 0o700)
+		default: // a log segment is mostly zeros, so write it as a sparse file
+			content := make([]byte, h.Size)
+			_, err = io.ReadFull(archive, content)
+			err = errors.Join(err, os.WriteFile(f.Path(h.Name), bytes.TrimRight(content, "\x00"), 0o600), os.Truncate(f.Path(h.Name), h.Size))
+		}
+	}
+	return err
+}
