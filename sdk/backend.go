@@ -43,9 +43,19 @@ type Handlers struct {
 	// backend's own storage and returns nil. With or without a Store, an error cancels the move. If Save is nil,
 	// a move needs the flag --discard-state.
 	Save func(r *Room) ([]byte, error)
+	// Moving is called when a node asks the backend to give up the room, after the room's last message has arrived. The move
+	// waits for it. Unlike the other handlers, it may run while a handler of the room is blocked, so that it can interrupt
+	// that handler. It must use [Room.Do] to access the room's state.
+	Moving func(r *Room)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)
+
+	// NewState is like NewRoom, but never replaces a nil Load. If it is set, a session enters Room.Sessions and receives
+	// broadcasts only after Join has returned.
+	//
+	// Deprecated: Use NewRoom.
+	NewState func(r *Room, user string, data []byte) error
 }
 
 // BackendConfig configures a backend.
@@ -56,6 +66,8 @@ type BackendConfig struct {
 	InOrder bool
 	// Secret is the app secret that authenticates the backend to the node.
 	Secret Secret
+	// ExactSecret makes white space and a byte order mark part of Secret. By default they are ignored, as on the command line.
+	ExactSecret bool
 	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
 	// same name as its predecessor. The default is a random name.
 	BackendName string
@@ -97,6 +109,11 @@ type BackendConfig struct {
 	Store store.Bucket
 	// Log receives connection events and handler panics. The default is slog.Default().
 	Log *slog.Logger
+
+	// StoreID identifies this backend within its app.
+	//
+	// Deprecated: Use BackendName.
+	StoreID string
 }
 
 // Secret is an app's secret. It prints as *** to keep it out of logs.

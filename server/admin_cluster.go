@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -89,13 +90,13 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 		NodeID: st.Node, Error: st.Error, LeaseID: uint64(st.Lease), Region: st.Region, Version: st.Version, Role: st.Role, Leader: st.Leader, Term: st.Term,
 		LastIndex: st.LastIndex, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, ContactMillis: st.LastContact,
 		LeaseHeld: st.LeaseLeft > 0, LeaseMillis: max(0, st.LeaseLeft), Level: st.Level,
-		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links),
+		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links), SyncMillis: extra.SyncMillis,
 	}
 }
 
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
-	extra := admin.NodeStatus{Draining: n.isDraining()}
+	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster)}
 	if n.joined.Load() {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}
@@ -147,7 +148,7 @@ func (n *node) leave(r *http.Request) (any, error) {
 // removeNodeEndpoint returns an endpoint that calls remove with the {node} path parameter.
 func removeNodeEndpoint(remove func(ctx context.Context, node string) error) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
-		name := r.PathValue("node")
+		name := strings.ToLower(r.PathValue("node"))
 		if !nodeNamePattern.MatchString(name) {
 			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see 'trunkline members'", name)
 		}
@@ -229,7 +230,7 @@ var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
 // withKey wraps an endpoint that takes the ID of a cluster secret. The wrapper reads and validates the {id} path parameter.
 func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
-		id := r.PathValue("id")
+		id := strings.ToLower(r.PathValue("id"))
 		if !keyIDPattern.MatchString(id) {
 			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see 'trunkline key status'")
 		}

@@ -3,6 +3,7 @@ package wire
 import (
 	"encoding/binary"
 	"errors"
+	"fmt"
 )
 
 // Limits for the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
@@ -69,7 +70,7 @@ func (b *RegisterBody) Decode(p []byte) error {
 		Secret: r.field(), BackendName: r.field(), Region: r.field(), Login: r.field(), Version: r.field(),
 	}
 	if err := r.finish(); err != nil {
-		return err
+		return explainOldLayout(err, p, oldRegisterFixed, oldRegisterFields)
 	}
 	return b.Check()
 }
@@ -171,7 +172,10 @@ func (b *ConnectBody) Append(dst []byte) []byte {
 
 // Check returns ErrTooBig or ErrBackendVersion if a field exceeds its limit, and ErrRoomName for an invalid room name.
 func (b *ConnectBody) Check() error {
-	if len(b.Token) > MaxToken || len(b.Version) > MaxVersionText {
+	if len(b.Token) > MaxToken {
+		return fmt.Errorf("%w: the token has %d bytes, and the limit is %d", ErrTooBig, len(b.Token), MaxToken)
+	}
+	if len(b.Version) > MaxVersionText {
 		return ErrTooBig
 	}
 	if len(b.BackendVersion) > MaxVersionText {
@@ -192,7 +196,7 @@ func (b *ConnectBody) Decode(p []byte) error {
 		}
 	}
 	if err := r.finish(); err != nil {
-		return err
+		return explainOldLayout(err, p, oldConnectFixed, oldConnectFields)
 	}
 	return b.Check()
 }

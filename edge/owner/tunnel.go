@@ -29,6 +29,7 @@ type Tunnel struct {
 	store      wire.StoreID
 	channels   room.Channels[Member]
 	creates    PendingCreates
+	known      knownRooms // empty for a native backend
 	superseded atomic.Bool
 	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.IsolationTimeout
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
@@ -146,7 +147,7 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateMember(channel, func(m *Member) {
 		t.env.Stats.Kicks.Add(1)
-		m.Kick(code, cmp.Or(string(reason), code.Reason()))
+		m.Kick(code, string(reason))
 	})
 }
 

@@ -1,0 +1,80 @@
+package sdk
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the names of release 06d001e9. Its struct fields are at the end of Handlers, BackendConfig, ClientConfig and
+// Connected.
+
+// State is a room.
+//
+// Deprecated: Use [Room].
+type State = Room
+
+// States returns the number of rooms on this backend.
+//
+// Deprecated: Use [Backend.Rooms].
+func (b *Backend) States() int { return b.Rooms() }
+
+// State returns the room that the client joined.
+//
+// Deprecated: Use [Session.Room].
+func (s *Session) State() *Room { return s.Room() }
+
+// Stream returns the client's ID.
+//
+// Deprecated: Use [Session.ClientID].
+func (s *Session) Stream() wire.ClientID { return s.ClientID() }
+
+// showsJoining reports whether s is in its Join handler, and already counts as one of the room's sessions. A program with
+// NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds r.mu.
+func (r *Room) showsJoining(s *Session) bool { return s == r.joining && r.b.handlers.NewState == nil }
+
+// silentLog is the default log of a program that uses a deprecated field.
+var silentLog = slog.New(slog.DiscardHandler)
+
+// applyDeprecated moves the deprecated fields of a backend to their successors.
+func (cfg *BackendConfig) applyDeprecated(h *Handlers) error {
+	if cfg.StoreID != "" || h.NewState != nil {
+		cfg.Log = cmp.Or(cfg.Log, silentLog)
+	}
+	if cfg.StoreID != "" {
+		if cfg.BackendName != "" && cfg.BackendName != cfg.StoreID {
+			return errors.New("sdk: BackendConfig.StoreID differs from BackendName; remove StoreID")
+		}
+		cfg.BackendName = cfg.StoreID
+	}
+	if h.NewState == nil {
+		return nil
+	}
+	if h.NewRoom != nil {
+		return errors.New("sdk: Handlers.NewState and NewRoom are both set; remove NewState")
+	}
+	h.NewRoom = h.NewState
+	if h.Load == nil { // unlike NewRoom, NewState runs only for a create request
+		h.Load = func(*Room) error { return nil }
+	}
+	return nil
+}
+
+// applyDeprecated moves State to Room. State is always an ID, so "00AB" means the room "ab", and is not a name to be hashed.
+func (cfg *ClientConfig) applyDeprecated() error {
+	if cfg.State == "" {
+		return nil
+	}
+	id, err := wire.ParseRoomID(cfg.State)
+	if err != nil {
+		return fmt.Errorf("sdk: invalid ClientConfig.State: %w; use ClientConfig.Room for a name", err)
+	}
+	if cfg.Room != "" && cfg.Room != id.String() {
+		return errors.New("sdk: ClientConfig.State differs from Room; remove State")
+	}
+	cfg.Room, cfg.Log = id.String(), cmp.Or(cfg.Log, silentLog)
+	return nil
+}
