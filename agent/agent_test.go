@@ -100,3 +100,40 @@ func FuzzParsePacket(f *testing.F) {
 		}
 	})
 }
+
+func TestUnknownPlaceholdersAreRejected(t *testing.T) {
+	for _, path := range []string{
+		"{roomId}", "{Room}", "{ room }", "{{room}}", "{}", "{room}/{user}", "?doc={name}", "{room", "room}", "%7Broom%7D",
+		":room", "docs/:id", "?doc=:room", "<name>", "[room]", "$ROOM", "#{room}",
+	} {
+		if _, err := parseServerURL("ws://localhost:3000/" + path); err == nil || !strings.Contains(err.Error(), " {room} ") {
+			t.Errorf("%s: got %v", path, err)
+		}
+	}
+	for _, rest := range []string{"[::1]:3000", "rooms/rooms/{room}", "a/room-{room}?room={room}", `a?q={"room":"{room}"}`, "a/v1:connect?b[]=%7Bx%7D"} {
+		if _, err := parseServerURL("ws://" + rest); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestOtherSocketIOParsersAreNotRejoined(t *testing.T) {
+	connect, binary := message{ws.OpText, []byte("40")}, message{ws.OpBinary, []byte{0x82}}
+	for _, test := range []struct {
+		sent []message
+		want bool
+	}{
+		{[]message{connect, binary}, true}, // an attachment
+		{[]message{{ws.OpText, []byte("3")}}, true},
+		{[]message{binary}, false},
+		{[]message{{ws.OpText, []byte(`4{"type":0}`)}}, false},
+	} {
+		var n namespaces
+		for _, m := range test.sent {
+			n.observeClient(m)
+		}
+		if got := n.canRejoin("4"); got != test.want || n.canRejoin("3") {
+			t.Errorf("after %q: canRejoin is %t for version 4, and %t for version 3", test.sent, got, n.canRejoin("3"))
+		}
+	}
+}

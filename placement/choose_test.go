@@ -132,3 +132,14 @@ func TestChooseIsPure(t *testing.T) {
 		}
 	})
 }
+
+func TestUnhealthyBackendIsTheLastResort(t *testing.T) {
+	for _, load := range []uint32{wire.LoadDegraded, wire.LoadFailed} {
+		unhealthy := Candidate{ID: 1, Region: "eu", ReportedLoad: load}
+		for want, others := range map[wire.BackendID][]Candidate{1: nil, 2: {{ID: 2, BackendName: "full", ReportedLoad: 2000}}} {
+			if id, err := Choose(Inputs{Candidates: append(others, unhealthy), Region: "eu", Taint: "full"}); id != want {
+				t.Errorf("chose backend %d with error %v, want %d", id, err, want)
+			}
+		}
+	}
+}

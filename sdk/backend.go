@@ -45,7 +45,7 @@ type Handlers struct {
 	Save func(r *Room) ([]byte, error)
 	// Moving is called when a node asks the backend to give up the room, after the room's last message has arrived. The move
 	// waits for it. Unlike the other handlers, it may run while a handler of the room is blocked, so that it can interrupt
-	// that handler. It must use [Room.Do] to access the room's state.
+	// that handler. It must use [Room.Do] to access the room's state. The backend does not recover its panics.
 	Moving func(r *Room)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.

@@ -31,6 +31,7 @@ type agentFixture struct {
 	app                   harness.App
 	agentNode, clientNode *harness.Node
 	serverIP              string
+	flags                 []string // of the agents
 }
 
 func TestAgentAcrossTwoNodes(t *testing.T) {
@@ -38,18 +39,25 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 	nodes[1].Args = append(nodes[1].Args, "--region", "eu")
 	nodes.Start()
 	for name, test := range map[string]func(agentFixture){
-		"headers":           agentFixture.testHeaders,
-		"message types":     agentFixture.testMessageTypes,
-		"close codes":       agentFixture.testCloseCodes,
-		"shutdown":          agentFixture.testShutdown,
-		"shutdown backlog":  agentFixture.testShutdownWithBacklog,
-		"stale ack":         agentFixture.testStaleSocketIOAck,
-		"ws example":        agentFixture.testWSExample,
-		"Socket.IO example": agentFixture.testSocketIOExample,
+		"headers":            agentFixture.testHeaders,
+		"message types":      agentFixture.testMessageTypes,
+		"close codes":        agentFixture.testCloseCodes,
+		"shutdown":           agentFixture.testShutdown,
+		"shutdown backlog":   agentFixture.testShutdownWithBacklog,
+		"close frames":       agentFixture.testUnchangedCloseFrames,
+		"keep-alives":        agentFixture.testKeepAlives,
+		"reconnect":          agentFixture.testReconnect,
+		"silent server":      agentFixture.testSilentServer,
+		"dead server":        agentFixture.testDeadServer,
+		"busy shutdown":      agentFixture.testBusyShutdown,
+		"Socket.IO variants": agentFixture.testSocketIOVariants,
+		"stale ack":          agentFixture.testStaleSocketIOAck,
+		"ws example":         agentFixture.testWSExample,
+		"Socket.IO example":  agentFixture.testSocketIOExample,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			test(agentFixture{t, harness.NewApp(name), nodes[0], nodes[1], harness.NewIP()})
+			test(agentFixture{t, harness.NewApp(name), nodes[0], nodes[1], harness.NewIP(), nil})
 		})
 	}
 }
@@ -110,12 +118,6 @@ func (f agentFixture) testCloseCodes() {
 	client.expect(ws.OpClose, closeBody(4711, "Game over"))
 
 	client, server = f.dial("lobby"), accept()
-	client.send(ws.OpText, "last")
-	client.send(ws.OpClose, "")
-	server.expect(ws.OpText, "last")
-	server.expect(ws.OpClose, closeBody(1000, ""))
-
-	client, server = f.dial("lobby"), accept()
 	harness.Check(f.T, ws.WriteHeader(server.conn, ws.Header{Fin: true, OpCode: ws.OpBinary, Length: 1 << 40}))
 	client.expectClose(1009, "The server sent")
 	f.dial("forbidden").expectClose(1008, "The server rejected the connection with HTTP 403")
@@ -174,6 +176,7 @@ func (f agentFixture) startAgent(serverURL string) *harness.Process {
 	harness.Check(f.T, os.WriteFile(secretFile, []byte(f.app.Secret), 0o600))
 	before := len(f.clientNode.Backends(f.app))
 	cmd := exec.Command(harness.Binary(f.T), "agent", "--server-wait", "5m", "--app-secret-file", secretFile, "--node", f.agentNode.Tunnel, serverURL)
+	cmd.Args = append(cmd.Args, f.flags...)
 	agent := harness.Start(f.T, "agent", cmd, nil)
 	harness.WaitFor(f.T, "the agent to attach", func() bool { return len(f.clientNode.Backends(f.app)) > before })
 	return agent

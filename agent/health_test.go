@@ -1,0 +1,88 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+var errRefused = &net.OpError{Op: "dial", Err: io.ErrClosedPipe}
+
+type healthFixture struct {
+	*serverHealth
+	t        *testing.T
+	portOpen atomic.Bool
+	probes   atomic.Int32
+	reports  []sdk.Health // guarded by mu
+}
+
+func withHealth(t *testing.T, f func(t *testing.T, h *healthFixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		h := &healthFixture{t: t}
+		h.serverHealth = newServerHealth("", func(health sdk.Health) { h.reports = append(h.reports, health) })
+		h.probe = func(context.Context) error {
+			if h.probes.Add(1); h.portOpen.Load() {
+				return nil
+			}
+			return errRefused
+		}
+		go h.run(t.Context())
+		f(t, h)
+	})
+}
+
+func (h *healthFixture) expectAfter(d time.Duration, want ...sdk.Health) {
+	h.t.Helper()
+	time.Sleep(d)
+	synctest.Wait()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.Equal(h.reports, want) {
+		h.t.Errorf("reported %v, want %v", h.reports, want)
+	}
+	h.reports = nil
+}
+
+func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
+	withHealth(t, func(t *testing.T, h *healthFixture) {
+		h.dialed(nil)
+		h.dialed(errRefused)
+		h.expectAfter(time.Minute, sdk.Degraded) // one connection is still open
+		h.disconnected()
+		h.expectAfter(restartGrace - probeInterval)
+		h.expectAfter(time.Minute, sdk.Failed)
+		recovery := h.recovery()
+		h.portOpen.Store(true)
+		h.expectAfter(probeInterval, sdk.Healthy)
+		<-recovery
+		h.probes.Store(0)
+		if h.expectAfter(time.Minute); h.probes.Load() > 0 {
+			t.Error("probed a healthy server")
+		}
+	})
+}
+
+func TestOnlyFailuresOfTheWholeServerCount(t *testing.T) {
+	withHealth(t, func(t *testing.T, h *healthFixture) {
+		for _, err := range []error{wsdial.StatusError(429), wsdial.StatusError(500), &sdk.CloseError{}} {
+			h.dialed(err)
+			h.expectAfter(time.Second)
+		}
+		for _, err := range []error{wsdial.StatusError(502), io.EOF} {
+			h.dialed(err)
+			h.expectAfter(failureTTL-time.Second, sdk.Failed)
+			h.expectAfter(time.Minute, sdk.Healthy)
+		}
+		if h.probes.Load() > 0 {
+			t.Error("probed an open port")
+		}
+	})
+}

@@ -1,0 +1,85 @@
+package edge
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func joinAtAgentPath(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	q := plainJoin(secret, id, user, out)
+	q.Transport = wire.AgentTransport
+	return q
+}
+
+// greet lets the first backend acknowledge a message of p, and send the hello of an agent unless mode is 0.
+func (m *moveFixture) greet(p *player, mode wire.AgentMode) {
+	p.send("one")
+	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) {
+		if mode != 0 {
+			s.ToSession(m.channel, 1, wire.AppendAgentControl(nil, wire.AgentHello, []byte{byte(mode)}), false)
+		}
+		s.Acked(m.channel, 1)
+	})
+	awaitTimers()
+	checkReceived(m.t, "client", p.takeFrames(), "ack 1")
+	m.backends[0].takeFrames()
+}
+
+func TestUnacknowledgedMessageWhenAnAgentEnds(t *testing.T) {
+	for name, test := range map[string]struct {
+		mode      wire.AgentMode
+		stops     bool
+		wantClose string
+	}{
+		"crash with keep":      {wire.AgentKeeps, false, "closed 4409"},
+		"crash with reconnect": {wire.AgentReconnects, false, "closed 1012"},
+		"stop":                 {wire.AgentKeeps, true, ""},
+		"stop without a hello": {0, true, "closed 4409"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withMove(t, func(t *testing.T, m *moveFixture) {
+				ann := m.join(joinAtAgentPath, "ann")
+				m.greet(ann, test.mode)
+				bob := m.join(joinAtAgentPath, "bob") // the agent ends before it sends bob's hello
+				ann.send("two")
+				bob.send("first")
+				if test.stops {
+					m.nodes[0].fromBackend(m.backends[0], tunnel.Sink.Leaving)
+				}
+				m.nodes[0].breakTunnel(m.backends[0])
+				awaitTimers()
+				resent := m.backends[1].takeFrames()
+				for frame, p := range map[string]*player{`data 7 ann 2 "two"`: ann, `data 7 bob 1 "first"`: bob} {
+					got, open := p.takeFrames(), test.wantClose == ""
+					if !strings.HasPrefix(got, test.wantClose) || (got == "") != open || strings.Contains(resent, frame) != open {
+						t.Errorf("the client received %q, and the next agent %q", got, resent)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestOnlyAnAgentThatSentItsHelloGetsPings(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(joinAtAgentPath, "ann")
+		ping := func(backend int, want string) {
+			t.Helper()
+			m.backends[backend].takeFrames()
+			ann.session.Datagram([]byte("ping"))
+			synctest.Wait()
+			m.expect(backend, want)
+		}
+		ping(0, "")
+		m.greet(ann, wire.AgentKeeps)
+		ping(0, `unreliable 7 ann "ping"`)
+		m.nodes[0].breakTunnel(m.backends[0])
+		awaitTimers()
+		ping(1, "")
+	})
+}

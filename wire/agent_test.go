@@ -1,0 +1,20 @@
+package wire
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestAgentControlMessages(t *testing.T) {
+	if got := AppendAgentControl(nil, AgentHello, []byte{byte(AgentReconnects)}); string(got) != "\x02\x01\xfe" {
+		t.Errorf("the hello is %q", got)
+	}
+	for message, want := range map[string]AgentControl{
+		"\x01\x01\xfe": AgentHello, "\x09\xfe": AgentPing, "beat\x0a\xfe": AgentPong,
+		"": 0, "\xfe": 0, "\x01\xfe": 0, "\x08\xfe": 0, "\x09\xfe\xff": 0, strings.Repeat("x", 126) + "\x09\xfe": 0,
+	} {
+		if kind, payload := CutAgentControl([]byte(message)); kind != want || kind != 0 && string(payload) != message[:len(message)-2] {
+			t.Errorf("%q has kind %d and payload %q, want kind %d", message, kind, payload, want)
+		}
+	}
+}
