@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -117,6 +118,7 @@ func TestAppWhoseSecretHasTheRawBytesStaysInUse(t *testing.T) {
 		if !strings.Contains(warning, cause) {
 			t.Errorf("%s: warning %q", form, warning)
 		}
+		a.expectAgentIn(t, app.ID, file)
 		if form == "BOM" {
 			if key != a.mustRun(t, "", "apps", "key", "--raw-secret", "--secret-file", file) {
 				t.Error("apps key prints the key of another secret")
@@ -125,6 +127,31 @@ func TestAppWhoseSecretHasTheRawBytesStaysInUse(t *testing.T) {
 				t.Errorf("the secret selects another app: %s", out)
 			}
 		}
+	}
+}
+
+// expectAgentIn runs an agent with a secret file, and checks that it attaches to the app.
+func (a *testNode) expectAgentIn(t *testing.T, app, file string) {
+	t.Helper()
+	term, ended := newTestCLI(""), make(chan int, 1)
+	go func() {
+		ended <- runCLI(t, term, "agent", "--node", a.ports.Tunnel[0], "--name", "the-agent", "--app-secret-file", file, "ws://"+a.ports.Client[0]+"/{room}")
+	}()
+	defer func() {
+		term.signal <- syscall.SIGINT
+		<-ended
+	}()
+	term.err.await(t, "attached to")
+	if out := a.mustRun(t, "", "backends", "--app", app); !strings.Contains(out, "the-agent") {
+		t.Errorf("the agent is in another app: %s", out)
+	}
+}
+
+func TestAgentReadsItsSecretInEveryForm(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	for form := range texttest.Forms("") {
+		a.expectAgentIn(t, wire.AppIDOf(form).String(), writeFile(t, "secret", texttest.Forms(form + "\n")[form], 0o600))
 	}
 }
 

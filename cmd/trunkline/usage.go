@@ -37,7 +37,7 @@ type reportFlags struct {
 	appFilter
 	outputFlags
 	CSV   bool            `name:"csv" help:"Whether to print CSV instead of text."`
-	Since server.Duration `help:"Length of the range, such as 90m or 30d." placeholder:"TIME"`
+	Since server.Duration `help:"Length of the range, such as 90m or 30d." placeholder:"TIME" zero:"invalid"`
 	From  timeFlag        `help:"Start of the range: a date (UTC), a local time such as 14:05 or '2026-03-14 14:05', or RFC 3339." placeholder:"DATE"`
 	To    timeFlag        `help:"End of the range, in the format of --from. Default: now." placeholder:"DATE"`
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/user"
@@ -53,7 +54,10 @@ func (s *flagResolver) withCleaning(parse kong.Mapper) kong.MapperFunc {
 			}
 			*value = slices.DeleteFunc(*value, func(item string) bool { return item == "" })
 		default:
-			if ctx.Value.Tag.Get("zero") == "default" && target.IsZero() {
+			switch zero := ctx.Value.Tag.Get("zero"); {
+			case zero == "invalid" && target.IsZero():
+				err = errors.New("must be more than 0")
+			case zero == "default" && target.IsZero():
 				s.warn("--%s 0 means the default of %s, and not 'unlimited'", ctx.Value.Name, ctx.Value.Default)
 				err = parse.Decode(ctx.WithScanner(kong.Scan(ctx.Value.Default)), target)
 			}

@@ -77,6 +77,13 @@ func TestSettingsAreShownAsUsedOrRejected(t *testing.T) {
 	}
 }
 
+func TestEmptyRangeIsRejected(t *testing.T) {
+	t.Parallel()
+	if _, _, err := parseArgs(t, newTestCLI(""), "events", "--since", "0"); err == nil || !strings.Contains(err.Error(), "more than 0") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestErrorsAndLogsEscapeControlCharacters(t *testing.T) {
 	t.Parallel()
 	const name = "a\u202eb\u009bc\x1b[2Jd\u200f"

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/osfile"
 )
@@ -19,6 +20,8 @@ type Secret struct {
 	// Raw is the file's bytes without surrounding white space. Versions before 0.3.0 use it as the secret, so an existing app
 	// may have it.
 	Raw string
+	// Bytes is the whole file.
+	Bytes string
 }
 
 // ReadSecret reads a file with a secret. It rejects files that are empty or accessible to other users. If only the decoding
@@ -46,7 +49,10 @@ func ReadSecret(path string) (Secret, error) {
 		return Secret{}, fmt.Errorf("%s is larger than %d bytes; check the path", path, maxSecretFileBytes)
 	}
 	text, err := Clean(data)
-	s := Secret{Text: Trim(text), Raw: strings.TrimSpace(string(data))}
+	s := Secret{Text: Trim(text), Raw: strings.TrimSpace(string(data)), Bytes: string(data)}
+	if !utf8.ValidString(text) && !strings.HasPrefix(s.Raw, bom) { // random bytes resemble line ends only by chance
+		s.Text = s.Raw
+	}
 	switch {
 	case err != nil:
 		return s, fmt.Errorf("%s: %w", path, err)

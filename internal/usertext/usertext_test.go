@@ -61,7 +61,7 @@ func TestUnreadableTextNamesItsEncoding(t *testing.T) {
 }
 
 func TestBinarySecretIsUnchanged(t *testing.T) {
-	const binary = "\x80\x81\x00\xc3\x28\xff"
+	const binary = "\x80\x81\r\x00 \n\xc3\x28\xff"
 	if secret, err := usertext.ReadSecret(write(t, binary)); secret.Text != binary || err != nil {
 		t.Errorf("got %q, %v", secret.Text, err)
 	}
