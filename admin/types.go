@@ -46,6 +46,8 @@ type Settings struct {
 	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"` // overrides the login configuration that backends register
 
 	FollowPlayers bool `json:"followPlayers"` // whether rooms move to the region of most of their users
+	// RoomsEndWithBackend closes a room's clients with 4000 when its backend ends, instead of moving the room.
+	RoomsEndWithBackend bool `json:"roomsEndWithBackend,omitempty"`
 }
 
 // SettingsChange is a partial update of Settings. A nil field leaves its setting unchanged. Setting PinnedLogin to JSON null
@@ -57,7 +59,8 @@ type SettingsChange struct {
 	Greeting    *bool           `json:"greeting,omitempty"`
 	PinnedLogin json.RawMessage `json:"pinnedLogin,omitempty"`
 
-	FollowPlayers *bool `json:"followPlayers,omitempty"`
+	FollowPlayers       *bool `json:"followPlayers,omitempty"`
+	RoomsEndWithBackend *bool `json:"roomsEndWithBackend,omitempty"`
 }
 
 // Apply returns s with the change applied.
@@ -67,6 +70,7 @@ func (c SettingsChange) Apply(s Settings) Settings {
 	s.MaxMessage = *cmp.Or(c.MaxMessage, &s.MaxMessage)
 	s.Greeting = *cmp.Or(c.Greeting, &s.Greeting)
 	s.FollowPlayers = *cmp.Or(c.FollowPlayers, &s.FollowPlayers)
+	s.RoomsEndWithBackend = *cmp.Or(c.RoomsEndWithBackend, &s.RoomsEndWithBackend)
 	if c.PinnedLogin != nil {
 		s.PinnedLogin = c.PinnedLogin
 	}

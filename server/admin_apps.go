@@ -65,7 +65,7 @@ func describeApp(a placement.App) admin.App {
 func apiSettings(s placement.AppSettings) admin.Settings {
 	return admin.Settings{
 		Name: s.Name, MaxRooms: int(s.MaxRooms), MaxMessage: int(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
-		FollowPlayers: s.FollowPlayers,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
 	}
 }
 
@@ -75,13 +75,16 @@ func tableSettings(s admin.Settings) placement.AppSettings {
 	}
 	return placement.AppSettings{
 		Name: s.Name, MaxRooms: uint64(s.MaxRooms), MaxMessage: uint32(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
-		FollowPlayers: s.FollowPlayers,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
 	}
 }
 
 func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
 	if s.FollowPlayers && n.cluster.Table().Level() < placement.FollowLevel {
 		return fmt.Errorf("--follow-players needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.FollowLevel)
+	}
+	if s.RoomsEndWithBackend && n.cluster.Table().Level() < placement.EndingLevel {
+		return fmt.Errorf("--rooms-end-with-backend needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.EndingLevel)
 	}
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }

@@ -45,11 +45,15 @@ type appSettings struct {
 	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`
 	Login      string       `help:"JSON file with login settings that override those of the app's backends. Use 'none' to remove the override." placeholder:"FILE"`
 
-	FollowPlayers *bool `help:"Whether rooms move to the region of most of their users." negatable:""`
+	FollowPlayers       *bool `help:"Whether rooms move to the region of most of their users." negatable:""`
+	RoomsEndWithBackend *bool `help:"Whether rooms end with their backend, and their clients are closed with 4000. For backends that keep rooms only in memory." negatable:""`
 }
 
 func (s *appSettings) toChange() (admin.SettingsChange, error) {
-	out := admin.SettingsChange{Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting, FollowPlayers: s.FollowPlayers}
+	out := admin.SettingsChange{
+		Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
+	}
 	switch s.Login {
 	case "":
 		return out, nil
@@ -162,8 +166,8 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		return err
 	}
 	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil &&
-		change.FollowPlayers == nil {
-		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players or --login")
+		change.FollowPlayers == nil && change.RoomsEndWithBackend == nil {
+		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players, --rooms-end-with-backend or --login")
 	}
 	app, err := client.SetApp(ctx, id, change)
 	if err != nil {
@@ -176,6 +180,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		writeRow(t, "max message", formatLimit(app.Settings.MaxMessage))
 		writeRow(t, "greeting", yesNo(app.Settings.Greeting))
 		writeRow(t, "follow players", yesNo(app.Settings.FollowPlayers))
+		writeRow(t, "rooms end with backend", yesNo(app.Settings.RoomsEndWithBackend))
 		var login bytes.Buffer
 		_ = json.Compact(&login, app.Settings.PinnedLogin) // fails only if no login is pinned
 		writeRow(t, "pinned login", cmp.Or(login.String(), "none"))
