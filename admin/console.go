@@ -100,6 +100,8 @@ func writeEvent(w http.ResponseWriter, live Live) error {
 
 // streamCounts counts the open streams by [Caller.App].
 type streamCounts struct {
+	isListed func(app string) bool // see Config.IsListed
+
 	mu    sync.Mutex
 	byApp map[string]int
 	total int
@@ -110,7 +112,8 @@ func (c *streamCounts) acquire(app string) error {
 	defer c.mu.Unlock()
 	full := c.byApp[""] >= maxOperatorStreams
 	if app != "" {
-		full = c.byApp[app] >= maxStreamsPerApp || c.total-c.byApp[""] >= maxAppStreams
+		ofApps := c.total - c.byApp[""]
+		full = c.byApp[app] >= maxStreamsPerApp || ofApps >= maxAppStreams || ofApps >= maxAppStreams/2 && c.isListed != nil && !c.isListed(app)
 	}
 	if full {
 		return TooMany.Errorf("open live stream: too many consoles are open on this node; close a window or use another node")

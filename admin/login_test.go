@@ -193,3 +193,15 @@ func TestAppsCannotUseUpStreamsOrCodes(t *testing.T) {
 		t.Errorf("after a stream has ended: %v", err)
 	}
 }
+
+func TestUnlistedAppsLeaveStreamsForListedOnes(t *testing.T) {
+	streams := streamCounts{isListed: func(app string) bool { return app == "listed" }}
+	for i := range maxAppStreams {
+		_ = streams.acquire(fmt.Sprint(i))
+	}
+	for range maxStreamsPerApp {
+		if err := streams.acquire("listed"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

@@ -119,6 +119,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{cfg: cfg, publicRoutes: make(map[string]bool), registry: newRegistry(cfg.Version, cfg.Collect)}
 	s.token.Store(&cfg.Token)
+	s.streams.isListed = cfg.IsListed
 	s.addRoutes()
 	return s, nil
 }

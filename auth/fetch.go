@@ -153,7 +153,8 @@ func (f *fetcher) fetchKeySet(ctx context.Context, issuer, address string) (map[
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	if address == "" {
-		raw, err := f.get(ctx, strings.TrimSuffix(issuer, "/")+"/.well-known/openid-configuration")
+		base := strings.Replace(issuer, tenantPlaceholder, "common", 1)
+		raw, err := f.get(ctx, strings.TrimSuffix(base, "/")+"/.well-known/openid-configuration")
 		if err != nil {
 			return nil, fmt.Errorf("fetch discovery document: %w", err)
 		}

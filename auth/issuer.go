@@ -2,9 +2,7 @@ package auth
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
-	"encoding/hex"
+	"crypto"
 	"log/slog"
 	"slices"
 	"sync"
@@ -22,7 +20,6 @@ const (
 	maxCachedIssuers = 1024           // at 64 KiB per key set, the cache holds about 64 MiB
 	maxFetchRate     = 10             // maximum number of key fetches per second, across all issuers
 	appBurst         = 2 * maxIssuers // burst size of the per-app rate limit in allowApp
-	maxIDTokenTTL    = 24 * time.Hour // maximum remaining lifetime of an ID token
 )
 
 // issuerConfig describes the issuer of a login method: the accepted iss and aud claims, and the URL of the key set. If
@@ -33,6 +30,8 @@ type issuerConfig struct {
 	audience []string
 	keysURL  string
 	pinned   bool // the key set is never evicted from the cache
+
+	requiredAudience, parties, tenants []string // see OIDCLogin
 }
 
 // issuer holds the cached public keys of one identity provider.
@@ -78,86 +77,48 @@ func newIssuerCache(cfg ProvidersConfig) *issuerCache {
 	}
 }
 
-type idClaims struct {
-	jwt.RegisteredClaims
-	Party         string `json:"azp"`
-	Name          string `json:"name"`
-	Email         string `json:"email"`
-	EmailVerified any    `json:"email_verified"` // some issuers send a string
-	Nonce         string `json:"nonce"`
-	Locale        string `json:"locale"`
-	Picture       string `json:"picture"`
-}
-
-// identity returns the user that the token describes, with prefix prepended to the user ID. It omits an unverified email
-// address, because some issuers let users enter any address.
-func (c *idClaims) identity(kind, prefix string) Identity {
-	id := Identity{Type: kind, ID: prefix + c.Subject, Name: c.Name, Email: c.Email, Locale: c.Locale, Picture: c.Picture}
-	if c.EmailVerified != true && c.EmailVerified != "true" {
-		id.Email = ""
-	}
-	if len(id.Name) > maxName {
-		id.Name = ""
-	}
-	return id
-}
-
-// matchesNonce reports whether the client's nonce matches the token's nonce claim. A claim of 64 hex digits is compared with
-// the SHA-256 of the nonce. Such a token does not reveal its nonce, so stealing the token is not enough to log in.
-func (c *idClaims) matchesNonce(nonce string) bool {
-	if hash, err := hex.DecodeString(c.Nonce); err == nil && len(hash) == sha256.Size {
-		sum := sha256.Sum256([]byte(nonce))
-		return subtle.ConstantTimeCompare(sum[:], hash) == 1
-	}
-	return subtle.ConstantTimeCompare([]byte(nonce), []byte(c.Nonce)) == 1
-}
-
-// verify checks an ID token and its nonce. On failure it returns ErrCredential or ErrUnavailable.
+// verify checks an ID token and its nonce. On failure it returns a Rejection or ErrUnavailable.
 func (s *issuerCache) verify(ctx context.Context, src issuerConfig, token, nonce string) (*idClaims, error) {
 	if token == "" || len(token) > MaxToken {
-		return nil, ErrCredential
+		return nil, reject("token", "has %d bytes, want 1 to %d; send it as idToken", len(token), MaxToken)
 	}
-	var keysErr error
+	var keyErr error
 	var c idClaims
-	_, err := s.parser.ParseWithClaims(token, &c, func(t *jwt.Token) (any, error) {
-		kid, _ := t.Header["kid"].(string)
-		// Check the claims first, so that a token with invalid claims cannot trigger a key fetch.
-		if _, critical := t.Header["crit"]; critical || !s.validClaims(&c, src) {
-			return nil, ErrCredential
-		}
-		key, err := s.publicKey(ctx, src, kid)
-		if err != nil {
-			keysErr = err
-			return nil, err
-		}
-		if t.Method.Alg() != key.alg {
-			return nil, ErrCredential
-		}
-		return key.public, nil
+	_, err := s.parser.ParseWithClaims(token, &c, func(t *jwt.Token) (key any, _ error) {
+		key, keyErr = s.keyFor(ctx, src, t, &c)
+		return key, keyErr
 	})
-	if keysErr != nil {
-		return nil, keysErr
-	}
-	if err != nil || !c.matchesNonce(nonce) {
-		return nil, ErrCredential
+	switch {
+	case keyErr != nil:
+		return nil, keyErr
+	case err != nil:
+		return nil, rejectionOf(err)
+	case !c.matchesNonce(nonce):
+		return nil, reject("nonce", "differs from that of the login request, or only one of them has a nonce")
 	}
 	return &c, nil
 }
 
-// validClaims reports whether the token's issuer and audience match src, and its subject and lifetime are within the limits.
-func (s *issuerCache) validClaims(c *idClaims, src issuerConfig) bool {
-	if !slices.Contains(src.names, c.Issuer) || c.Subject == "" || len(c.Subject) > maxID-33 {
-		return false
+// keyFor returns the key that must have signed a token. It checks the claims first, so that a token with invalid claims
+// cannot trigger a key fetch.
+func (s *issuerCache) keyFor(ctx context.Context, src issuerConfig, t *jwt.Token, c *idClaims) (crypto.PublicKey, error) {
+	if _, critical := t.Header["crit"]; critical {
+		return nil, reject("crit", "is unsupported")
 	}
-	if c.ExpiresAt == nil || c.ExpiresAt.Sub(s.clock()) > maxIDTokenTTL+Leeway {
-		return false
+	if err := c.check(&src, s.clock()); err != nil {
+		return nil, err
 	}
-	accepted := func(client string) bool { return slices.Contains(src.audience, client) }
-	if !slices.ContainsFunc(c.Audience, accepted) {
-		return false
+	kid, _ := t.Header["kid"].(string)
+	key, err := s.publicKey(ctx, src, kid)
+	switch {
+	case err != nil:
+		return nil, err
+	case t.Method.Alg() != key.alg:
+		return nil, reject("alg", "is %s, but the issuer's key is for %s", t.Method.Alg(), key.alg)
+	case src.tenants != nil && key.issuer != "" && c.withTenant(key.issuer) != c.Issuer:
+		return nil, reject("kid", "names a key of the issuer %.200q, but iss is %.200q", key.issuer, c.Issuer)
 	}
-	// If a token has several audiences, its azp (authorized party) claim must be an accepted client ID.
-	return len(c.Audience) == 1 || accepted(c.Party)
+	return key.public, nil
 }
 
 // publicKey returns the issuer's public key with the given kid. If the cached key set is stale or lacks kid, publicKey
@@ -192,7 +153,7 @@ func (s *issuerCache) publicKey(ctx context.Context, src issuerConfig, kid strin
 			case found:
 				return key, nil
 			case usable:
-				return issuerKey{}, ErrCredential
+				return issuerKey{}, reject("kid", "is %.80q, which is not in the issuer's key set", kid)
 			}
 			return issuerKey{}, ErrUnavailable
 		}
@@ -278,11 +239,8 @@ func (s *issuerCache) getOrAdd(src issuerConfig) *issuer {
 	return is
 }
 
-func (s *issuerCache) collect(emit func(name string, value float64, labels ...string)) {
+func (s *issuerCache) size() int {
 	s.mu.Lock()
-	known := len(s.entries)
-	s.mu.Unlock()
-	emit("login_issuers", float64(known))
-	emit("login_key_fetches_total", float64(s.fetches.Load()))
-	emit("login_key_fetches_failed_total", float64(s.fetchFailures.Load()))
+	defer s.mu.Unlock()
+	return len(s.entries)
 }

@@ -20,6 +20,7 @@ const maxKeys = 64
 type issuerKey struct {
 	public crypto.PublicKey
 	alg    string
+	issuer string // Entra ID limits some keys to one tenant
 }
 
 // jwk is the supported subset of a JSON Web Key (RFC 7517).
@@ -33,6 +34,8 @@ type jwk struct {
 	E   string `json:"e"`
 	X   string `json:"x"`
 	Y   string `json:"y"`
+
+	Issuer any `json:"issuer"` // only Entra ID defines its type
 }
 
 // parseKeys parses a JSON Web Key Set into a map keyed by kid. It skips unsupported and weak keys, and returns an error if
@@ -51,6 +54,7 @@ func parseKeys(raw []byte) (map[string]issuerKey, error) {
 			continue
 		}
 		if key, ok := k.publicKey(); ok {
+			key.issuer, _ = k.Issuer.(string)
 			keys[k.Kid] = key
 		}
 	}

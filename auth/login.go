@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
@@ -39,8 +40,14 @@ type LoginConfig struct {
 type OIDCLogin struct {
 	// Issuer is the issuer's URL, which must equal the iss claim of its tokens.
 	Issuer string
-	// Audience lists the accepted client IDs. It has at least one entry.
+	// Audience lists the accepted client IDs. It is empty only if RequiredAudience or Parties is set.
 	Audience []string
+	// RequiredAudience lists values that aud must all contain. It replaces Audience and Parties.
+	RequiredAudience []string
+	// Parties lists the accepted azp claims of tokens without aud.
+	Parties []string
+	// Tenants lists the accepted tid claims, or has the entry "*". If it is set, Issuer contains "{tenantid}".
+	Tenants []string
 	// JWKS is the URL of the key set. If it is empty, the URL comes from OIDC discovery.
 	JWKS string
 }
@@ -84,6 +91,8 @@ func isEnabled(raw json.RawMessage) bool {
 // ParseLogin parses the login configuration that a backend registers. The format is Hathora's authInfo, extended by "oidc":
 //
 //	{"anonymous":{"separator"}, "nickname":{}, "google":{"clientId"}, "oidc":{name:{"issuer","clientId","jwks"}}}
+//
+// An issuer can also have "audience", "authorizedParty" and "tenants"; see [OIDCLogin].
 //
 // For empty input, null, false or {}, ParseLogin returns the zero value.
 // Any other input must be a JSON object of at most 1 MiB. Unknown keys are ignored. Invalid parts are skipped and listed in
@@ -142,7 +151,7 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 		c.ignore(`google: expected an object such as {"clientId": "..."}`)
 		return
 	}
-	clients, err := parseClientIDs(g.ClientID)
+	clients, err := parseList("clientId", g.ClientID)
 	if err != nil {
 		c.ignore("google: %v", err)
 		return
@@ -150,23 +159,23 @@ func (c *LoginConfig) parseGoogle(raw json.RawMessage) {
 	c.Google = clients
 }
 
-// parseClientIDs accepts either a JSON string or an array of strings.
-func parseClientIDs(raw json.RawMessage) ([]string, error) {
+// parseList accepts either a JSON string or an array of strings.
+func parseList(field string, raw json.RawMessage) ([]string, error) {
 	var one string
 	var many []string
 	if json.Unmarshal(raw, &one) == nil {
 		many = []string{one}
 	} else if json.Unmarshal(raw, &many) != nil {
-		return nil, errors.New("clientId must be a string or a list of strings")
+		return nil, fmt.Errorf("%s must be a string or a list of strings", field)
 	}
 	if len(many) == 0 || len(many) > maxClients {
-		return nil, fmt.Errorf("clientId has %d entries, want 1 to %d", len(many), maxClients)
+		return nil, fmt.Errorf("%s has %d entries, want 1 to %d", field, len(many), maxClients)
 	}
 	for i := range many {
 		many[i] = usertext.Trim(many[i])
 	}
 	if slices.Contains(many, "") {
-		return nil, errors.New("clientId contains an empty string")
+		return nil, fmt.Errorf("%s contains an empty string", field)
 	}
 	return many, nil
 }
@@ -204,25 +213,63 @@ func (c *LoginConfig) parseIssuers(raw json.RawMessage) {
 func parseIssuer(raw json.RawMessage) (OIDCLogin, error) {
 	var in struct {
 		Issuer   string          `json:"issuer"`
-		ClientID json.RawMessage `json:"clientId"`
 		JWKS     string          `json:"jwks"`
+		ClientID json.RawMessage `json:"clientId"`
+		Audience json.RawMessage `json:"audience"`
+		Party    json.RawMessage `json:"authorizedParty"`
+		Tenants  json.RawMessage `json:"tenants"`
 	}
 	if err := json.Unmarshal(raw, &in); err != nil {
 		return OIDCLogin{}, errors.New("invalid issuer entry: expected an object with issuer and clientId")
 	}
-	clients, err := parseClientIDs(in.ClientID)
-	if err != nil {
-		return OIDCLogin{}, err
+	var err error
+	optionalList := func(field string, raw json.RawMessage) (list []string) {
+		if err == nil && isEnabled(raw) {
+			list, err = parseList(field, raw)
+		}
+		return list
 	}
-	if err := checkURL(in.Issuer); err != nil {
+	o := OIDCLogin{
+		Issuer: usertext.Trim(in.Issuer), JWKS: usertext.Trim(in.JWKS), Audience: optionalList("clientId", in.ClientID),
+		Parties: optionalList("authorizedParty", in.Party), Tenants: optionalList("tenants", in.Tenants),
+	}
+	if o.Audience == nil { // entries with a clientId may have an audience field of another meaning, as Auth0's SDKs do
+		o.RequiredAudience = optionalList("audience", in.Audience)
+	}
+	switch {
+	case err != nil:
+		return OIDCLogin{}, err
+	case o.Audience == nil && o.RequiredAudience == nil && o.Parties == nil:
+		return OIDCLogin{}, errors.New("clientId is missing; set it, or audience or authorizedParty")
+	case o.RequiredAudience != nil && o.Parties != nil:
+		return OIDCLogin{}, errors.New("audience and authorizedParty exclude each other")
+	}
+	if err := checkURL(o.Issuer); err != nil {
 		return OIDCLogin{}, fmt.Errorf("invalid issuer: %w", err)
 	}
-	if in.JWKS != "" {
-		if err := checkURL(in.JWKS); err != nil {
+	if o.JWKS != "" {
+		if err := checkURL(o.JWKS); err != nil {
 			return OIDCLogin{}, fmt.Errorf("invalid jwks: %w", err)
 		}
 	}
-	return OIDCLogin{Issuer: in.Issuer, Audience: clients, JWKS: in.JWKS}, nil
+	err = o.normalizeTenants()
+	return o, err
+}
+
+// normalizeTenants checks Tenants, and puts tenantPlaceholder into Issuer where Entra ID's documents write "common".
+func (o *OIDCLogin) normalizeTenants() error {
+	if o.Tenants != nil {
+		o.Issuer = strings.Replace(o.Issuer, "/common/", "/"+tenantPlaceholder+"/", 1)
+	}
+	if strings.Contains(o.Issuer, tenantPlaceholder) != (o.Tenants != nil) {
+		return errors.New(`tenants and an issuer with {tenantid} need each other; tenants is a list of tenant IDs, or "*" for all`)
+	}
+	for i := range o.Tenants {
+		if o.Tenants[i] = strings.ToLower(o.Tenants[i]); o.Tenants[i] != anyTenant && !tenantID.MatchString(o.Tenants[i]) {
+			return fmt.Errorf(`tenants contains %.80q, want a tenant's GUID or "*"`, o.Tenants[i])
+		}
+	}
+	return nil
 }
 
 // checkURL accepts absolute HTTP and HTTPS URLs without credentials or a fragment. Its errors omit the URL, which may

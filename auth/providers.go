@@ -39,6 +39,10 @@ type ProvidersConfig struct {
 	Clock func() time.Time
 	// Log receives at most one line per minute for each failing issuer. Required.
 	Log *slog.Logger
+	// OnRejected, if set, is called for each ID token that is not accepted.
+	OnRejected func(app, method string, why *Rejection)
+	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
+	IsListed func(app string) bool
 }
 
 // Providers turns a client's credentials into an Identity. It is safe for concurrent use. It fetches keys on the goroutine
@@ -46,7 +50,9 @@ type ProvidersConfig struct {
 type Providers struct {
 	cfg     ProvidersConfig
 	issuers *issuerCache
-	logins  [numLoginOutcomes]atomic.Uint64
+	// unlistedIssuers keeps unlisted apps from evicting the keys of listed ones, or using up their fetches.
+	unlistedIssuers *issuerCache
+	logins          [numLoginOutcomes]atomic.Uint64
 }
 
 // Login outcomes, used as indexes into the login counters.
@@ -72,7 +78,7 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.GoogleKeys == "" {
 		cfg.GoogleKeys = googleKeys
 	}
-	return &Providers{cfg: cfg, issuers: newIssuerCache(cfg)}, nil
+	return &Providers{cfg: cfg, issuers: newIssuerCache(cfg), unlistedIssuers: newIssuerCache(cfg)}, nil
 }
 
 // LoginRequest is one attempt to log in.
@@ -119,19 +125,38 @@ func (p *Providers) login(ctx context.Context, r *LoginRequest) (Identity, error
 		return p.newNickname(r.Nickname)
 	case TypeGoogle:
 		src := issuerConfig{app: r.App, names: googleIssuers, audience: r.Config.Google, keysURL: p.cfg.GoogleKeys, pinned: true}
-		c, err := p.issuers.verify(ctx, src, r.IDToken, r.Nonce)
+		c, err := p.verify(ctx, r, src)
 		if err != nil {
 			return Identity{}, err
 		}
 		return c.identity(TypeGoogle, ""), nil
 	}
 	o := r.Config.OIDC[r.Method]
-	c, err := p.issuers.verify(ctx, issuerConfig{app: r.App, names: []string{o.Issuer}, audience: o.Audience, keysURL: o.JWKS}, r.IDToken, r.Nonce)
+	c, err := p.verify(ctx, r, issuerConfig{
+		app: r.App, names: []string{o.Issuer}, audience: o.Audience, keysURL: o.JWKS,
+		requiredAudience: o.RequiredAudience, parties: o.Parties, tenants: o.Tenants,
+	})
 	if err != nil {
 		return Identity{}, err
 	}
-	// Two issuers may use the same subject. Prefixing the issuer's name keeps user IDs unique.
-	return c.identity(r.Method, r.Method+":"), nil
+	// Two issuers or tenants may use the same subject. Prefixing their names keeps user IDs unique.
+	prefix := r.Method + ":"
+	if o.Tenants != nil {
+		prefix += c.tenant() + ":"
+	}
+	return c.identity(r.Method, prefix), nil
+}
+
+func (p *Providers) verify(ctx context.Context, r *LoginRequest, src issuerConfig) (*idClaims, error) {
+	issuers := p.issuers
+	if p.cfg.IsListed != nil && !p.cfg.IsListed(r.App) {
+		issuers = p.unlistedIssuers
+	}
+	c, err := issuers.verify(ctx, src, r.IDToken, r.Nonce)
+	if why, ok := errors.AsType[*Rejection](err); ok && p.cfg.OnRejected != nil {
+		p.cfg.OnRejected(r.App, r.Method, why)
+	}
+	return c, err
 }
 
 // newNickname creates an identity with the given name. It generates a name if none is given, because two Hathora SDKs send
@@ -153,5 +178,8 @@ func (p *Providers) Collect(emit func(name string, value float64, labels ...stri
 	for i, outcome := range [numLoginOutcomes]string{"done", "disabled", "refused", "unavailable"} {
 		emit("logins_total", float64(p.logins[i].Load()), "outcome", outcome)
 	}
-	p.issuers.collect(emit)
+	listed, unlisted := p.issuers, p.unlistedIssuers
+	emit("login_issuers", float64(listed.size()+unlisted.size()))
+	emit("login_key_fetches_total", float64(listed.fetches.Load()+unlisted.fetches.Load()))
+	emit("login_key_fetches_failed_total", float64(listed.fetchFailures.Load()+unlisted.fetchFailures.Load()))
 }

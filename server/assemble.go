@@ -136,7 +136,10 @@ func (n *node) openLogins() (err error) {
 	if s.DataDir != "" {
 		path = filepath.Join(s.DataDir, "logins.db")
 	}
-	n.logins, err = logins.Open(path, logins.Config{Retention: s.LoginRetention.Duration(), Clock: time.Now, Log: n.log})
+	n.logins, err = logins.Open(path, logins.Config{
+		Retention: s.LoginRetention.Duration(), Clock: time.Now, Log: n.log,
+		IsListed: func(app [32]byte) bool { return n.cluster.Table().IsListed(app) },
+	})
 	if err != nil {
 		return fmt.Errorf("open login store: %w", err)
 	}
@@ -162,7 +165,14 @@ func (n *node) initTokens() error {
 		return err
 	}
 	n.providers, err = auth.NewProviders(auth.ProvidersConfig{
-		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log,
+		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log, IsListed: n.isListed,
+		OnRejected: func(app, method string, why *auth.Rejection) {
+			kind := "ID token " + why.Claim
+			if n.isListed(app) { // anyone can make up unlisted apps, so they share one limit
+				kind += " " + app + " " + method
+			}
+			n.warnings.Log(slog.LevelWarn, kind, "rejected an ID token; see docs/logins.md", "app", app, "login", method, "claim", why.Claim, "reason", why.Reason)
+		},
 	})
 	return err
 }
