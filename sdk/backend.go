@@ -43,6 +43,10 @@ type Handlers struct {
 	// backend's own storage and returns nil. With or without a Store, an error cancels the move. If Save is nil,
 	// a move needs the flag --discard-state.
 	Save func(r *Room) ([]byte, error)
+	// Moving is called when a node asks the backend to give up the room, after the room's last message has arrived. The move
+	// waits for it. Unlike the other handlers, it may run while a handler of the room is blocked, so that it can interrupt
+	// that handler. It must use [Room.Do] to access the room's state.
+	Moving func(r *Room)
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.
 	Gone func(r *Room)
@@ -62,6 +66,8 @@ type BackendConfig struct {
 	InOrder bool
 	// Secret is the app secret that authenticates the backend to the node.
 	Secret Secret
+	// ExactSecret makes white space and a byte order mark part of Secret. By default they are ignored, as on the command line.
+	ExactSecret bool
 	// BackendName identifies this backend within its app. It is limited to 256 bytes. A replacement process should use the
 	// same name as its predecessor. The default is a random name.
 	BackendName string

@@ -54,6 +54,9 @@ func (n *node) listBackends(r *http.Request) (any, error) {
 func (n *node) describeBackend(b placement.Backend) admin.Backend {
 	at := n.router.Attachment(b.ID)
 	load, _, _ := n.cluster.Load(b.ID)
+	if load >= wire.LoadDegraded {
+		load = 1000
+	}
 	kind := "legacy"
 	if b.Native {
 		kind = "native"
@@ -159,7 +162,7 @@ func (n *node) findRoom(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := r.PathValue("room")
+	name := n.requestedRoom(r)
 	if _, err := wire.RoomOf(wire.AppID{}, name); err != nil {
 		return nil, admin.BadRequest.Errorf("look up room: %v", err)
 	}
