@@ -39,6 +39,7 @@ type Backend struct {
 	handlers     Handlers
 	tunnelConfig tunnel.Config
 	reg          tunnel.Registration
+	secrets      secretReadings
 	tlsConfig    *tls.Config // nil without TLS
 
 	lease           lease.Deadline // handlers start only while it is valid
@@ -71,8 +72,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 			return nil, fmt.Errorf("sdk: invalid address %q in BackendConfig.Addrs: %w", addr, err)
 		}
 	}
-	if cfg.Secret == "" {
-		return nil, errors.New("sdk: BackendConfig.Secret is empty; set it to the app's secret")
+	secrets := readSecret(cfg.Secret, cfg.ExactSecret)
+	if len(secrets) == 0 {
+		return nil, errors.New("sdk: BackendConfig.Secret is empty, or has only white space; set it to the app's secret")
 	}
 	if cfg.Capacity < 0 {
 		return nil, fmt.Errorf("sdk: BackendConfig.Capacity must not be negative, got %d", cfg.Capacity)
@@ -98,18 +100,21 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
+	if secrets[0] != cfg.Secret {
+		cfg.Log.Warn(secretWasCleaned)
+	}
 	login, err := cfg.Login.encode()
 	if err != nil {
 		return nil, err
 	}
 	b := &Backend{
-		cfg: cfg, handlers: h, tunnelConfig: tunnel.Default(),
+		cfg: cfg, handlers: h, secrets: secrets, tunnelConfig: tunnel.Default(),
 		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
 	}
 	b.handoff = make(chan *Room)
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
-		Kind: tunnel.Native, Secret: cfg.Secret, BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
+		Kind: tunnel.Native, BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
 		Capacity: uint32(cfg.Capacity), Login: login, SavesRooms: h.Save != nil,
 	}
 	rand.Read(b.reg.Incarnation[:])
@@ -145,6 +150,10 @@ func (b *Backend) Run(ctx context.Context) error {
 		attached, err := b.attach(ctx, addr, retry)
 		if ctx.Err() != nil {
 			return nil
+		}
+		if b.secrets.advance(attached, err) {
+			b.cfg.Log.Warn("no app has the clean secret, so trying it with its white space or byte order mark")
+			continue
 		}
 		// Retry after CodeTakenOver. A slow node can commit an earlier registration of this process, and that registration
 		// then replaces the current tunnel.
@@ -205,7 +214,7 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 	onConnected()
 	b.reg.Attempt++
 	reg := b.reg
-	reg.Holds = b.heldRooms()
+	reg.Secret, reg.Holds = b.secrets[0], b.heldRooms()
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
 		return nil, err

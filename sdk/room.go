@@ -188,7 +188,9 @@ func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
 }
 
 // isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
-func (s *Session) isPresent() bool { return (s.joined || s.room.showsJoining(s)) && !s.kicked && !s.left }
+func (s *Session) isPresent() bool {
+	return (s.joined || s.room.showsJoining(s)) && !s.kicked && !s.left
+}
 
 // SendUser sends a message to all of a user's sessions in the room.
 func (r *Room) SendUser(user string, data []byte) error {

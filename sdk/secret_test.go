@@ -3,11 +3,13 @@ package sdk
 import (
 	"crypto/ed25519"
 	"encoding/base64"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -57,5 +59,29 @@ func TestTokenFromAFileIsCleaned(t *testing.T) {
 		if got, err := (API{URL: server.URL, App: testApp, HTTPClient: server.Client()}).Create(t.Context(), text, nil); got != "Bearer s3cr3t" {
 			t.Errorf("the API sends %q (error %v)", got, err)
 		}
+	}
+}
+
+func TestBackendTriesTheExactSecretOnlyAfterARejection(t *testing.T) {
+	for _, c := range []struct {
+		exact      bool
+		rejections int
+		want       Secret
+	}{{false, 0, "s3cr3t"}, {false, 1, "\ufeffs3cr3t\n"}, {false, 2, "\ufeffs3cr3t"}, {true, 0, "\ufeffs3cr3t\n"}} {
+		node := newTunnelNode(t)
+		for range c.rejections {
+			node.rejectReasons <- wire.CodeUnknownApp.String()
+		}
+		runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, Secret: "\ufeffs3cr3t\n", ExactSecret: c.exact}, Handlers{})
+		if got := node.nextTunnel(t).reg.Secret; got != c.want {
+			t.Errorf("after %d rejections, the secret is %q, want %q", c.rejections, string(got), string(c.want))
+		}
+	}
+}
+
+func TestAttachedBackendNeverChangesItsApp(t *testing.T) {
+	readings := readSecret("s3cr3t\n", false)
+	if readings.advance(true, io.EOF) || readings.advance(false, &tunnel.CodeError{Code: wire.CodeUnknownApp}) {
+		t.Error("the backend tries another secret")
 	}
 }
