@@ -1,0 +1,16 @@
+// Package released checks that the code still offers everything that a release has offered.
+//
+// Each release has a list in testdata, named after its commit. A line has a kind, a subject and the names that it offers:
+//
+//	flag apps create: admin json max-states
+//
+// The lists come from the source and the binary of each release, and are never edited. This command adds one:
+//
+//	go test -tags e2e ./test/released -run TestRecord -release COMMIT
+//
+// testdata/exceptions names the few items that are gone on purpose, each with its reason.
+//
+// The tests without the tag e2e read the source: JSON fields, query parameters, metrics, close codes and JavaScript exports.
+// The others run the binary for its verbs, flags, variables, configuration keys, routes, responses and series, compare the Go
+// API with apidiff, and run programs of 06d001e9. Those that need a release's source require a full git clone.
+package released
