@@ -45,7 +45,7 @@ func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			release := make(chan struct{})
 			w := newFixture(t, withHold(release), withTLS(cert))
-			c, _ := w.requestUpgrade(wrap(w.dialRaw(w.http)), "/agent/abc?token="+goodToken)
+			c, _ := w.requestUpgrade(wrap(w.dialRaw(w.http)), "/abc?token="+goodToken)
 			s := w.awaitSession()
 
 			// One write has the waiting message, a whole ping and half a ping.
@@ -166,7 +166,7 @@ func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 	w := newFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.onJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
 	})
-	c := w.dial("/agent/abc?token=" + goodToken)
+	c := w.dial("/abc?token=" + goodToken)
 	c.send(0x81, "early")
 	c.ping("no backend yet")
 	close(admit)
