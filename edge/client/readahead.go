@@ -12,8 +12,9 @@ import (
 const (
 	// readAheadDelay is how long the reader must be blocked before a second goroutine reads the socket.
 	readAheadDelay = 10 * time.Millisecond
-	// A readAhead stops reading once it holds the larger of minReadAhead and the client's message limit, plus readAheadMargin.
-	minReadAhead    = 1 << 20
+	// readAheadLimit is the size at which a readAhead stops reading, which is that of the largest pooled buffer. For a larger
+	// frame, the limit is the frame's size plus readAheadMargin.
+	readAheadLimit  = 1 << 20
 	readAheadMargin = 64 << 10
 	// pongInterval is the time between unsolicited pongs.
 	pongInterval = time.Second
@@ -30,6 +31,7 @@ type readAhead struct {
 	c        *client
 	queue    *pipe.Reader // the input that follows the bytes in c.rd
 	scanned  int          // length of the whole frames at the start of the queue, whose pings are answered
+	largest  int          // size of the largest frame so far, up to the client's message limit
 	lastPong time.Time
 
 	timer         *time.Timer   // starts the goroutine; nil while the readAhead is stopped
@@ -99,7 +101,7 @@ func (a *readAhead) run() {
 // isFull reports whether to stop reading. The queue must not cause evictions, so it stays small while memory is short.
 func (a *readAhead) isFull() bool {
 	size := len(a.queue.Buffered())
-	return size >= max(minReadAhead, int(a.c.maxMessage))+readAheadMargin ||
+	return size >= max(readAheadLimit, a.largest+readAheadMargin) ||
 		size >= sessionBufferSize && a.c.srv.deps.Memory.HalfUsed()
 }
 
@@ -110,6 +112,7 @@ func (a *readAhead) answerPings(b []byte) (whole int) {
 	for {
 		frame := b[whole:]
 		headSize, size := frameSize(frame)
+		a.largest = max(a.largest, int(min(size, uint64(a.c.maxMessage))))
 		if len(frame) < headSize || size > uint64(len(frame)-headSize) {
 			break
 		}

@@ -116,7 +116,7 @@ func TestReadingAheadIsBounded(t *testing.T) {
 	for name, c := range map[string]struct {
 		budget *pipe.Budget
 		limit  int64
-	}{"by the message limit": {nil, 3 << 20}, "by the memory budget": {pipe.NewBudget(512 << 10), 512 << 10}} {
+	}{"by its own limit": {nil, 2 * readAheadLimit}, "by the memory budget": {pipe.NewBudget(512 << 10), 512 << 10}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				release := make(chan struct{})
