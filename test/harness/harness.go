@@ -63,13 +63,13 @@ func Main(m *testing.M, roles ...Role) {
 }
 
 // LogPath returns a unique path in the log directory, using name as the suffix.
-func LogPath(t *testing.T, name string) string {
+func LogPath(t testing.TB, name string) string {
 	file := fmt.Sprintf("%s-%d-%s", t.Name(), lastLog.Add(1), name)
 	return filepath.Join(logDir, strings.NewReplacer("/", "_", " ", "_").Replace(file))
 }
 
 // Binary returns the path of the trunkline binary. It builds the binary on first use, unless TRUNKLINE_BINARY is set.
-func Binary(t *testing.T) string {
+func Binary(t testing.TB) string {
 	t.Helper()
 	if path := os.Getenv("TRUNKLINE_BINARY"); path != "" {
 		return path
@@ -79,14 +79,14 @@ func Binary(t *testing.T) string {
 
 // BuildGo builds the program in dir, relative to the module root, and returns the binary's path. Later calls reuse the
 // binary.
-func BuildGo(t *testing.T, dir string) string {
+func BuildGo(t testing.TB, dir string) string {
 	t.Helper()
 	return build(t, dir, fmt.Sprintf("go build -race=%t -o OUT github.com/trunkline-edge/trunkline/%s", Race, dir))
 }
 
 // BuildC compiles a C file, links it with OpenSSL and returns the binary's path. Later calls reuse the binary. The compiler
 // argument may include flags.
-func BuildC(t *testing.T, compiler, file string) string {
+func BuildC(t testing.TB, compiler, file string) string {
 	t.Helper()
 	name := strings.Fields(compiler)[0]
 	testenv.NeedTools(t, name)
@@ -98,7 +98,7 @@ func BuildC(t *testing.T, compiler, file string) string {
 
 // build runs a build command at most once per name and returns the output path. It substitutes that path for the word OUT in
 // the command.
-func build(t *testing.T, name, command string) string {
+func build(t testing.TB, name, command string) string {
 	t.Helper()
 	path, args := filepath.Join(WorkDir, filepath.Base(name)+".bin"), strings.Fields(command)
 	args[slices.Index(args, "OUT")] = path

@@ -17,14 +17,14 @@ import (
 // Process is a child process that logs to a file.
 type Process struct {
 	*process.Process
-	t         *testing.T
+	t         testing.TB
 	name, log string
 	isNode    bool // whether cleanUp checks for crashes and, if the test failed, requests a goroutine dump
 }
 
 // Start starts a process and kills it when the test ends. Output goes to a log file. If onLine is not nil, it receives each
 // line of standard output instead. The test fails if the log contains a secret or a data race report.
-func Start(t *testing.T, name string, cmd *exec.Cmd, onLine func(string)) *Process {
+func Start(t testing.TB, name string, cmd *exec.Cmd, onLine func(string)) *Process {
 	t.Helper()
 	p := &Process{t: t, name: name, log: LogPath(t, name+".log")}
 	file, err := os.Create(p.log)

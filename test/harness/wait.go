@@ -17,7 +17,7 @@ const (
 )
 
 // Check calls t.Fatal if err is not nil.
-func Check(t *testing.T, err error) {
+func Check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -25,7 +25,7 @@ func Check(t *testing.T, err error) {
 }
 
 // Context returns a context that expires after Timeout.
-func Context(t *testing.T) context.Context {
+func Context(t testing.TB) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
 	t.Cleanup(cancel)
 	return ctx
@@ -43,13 +43,13 @@ func Poll(timeout time.Duration, done func() bool) bool {
 
 // WaitFor polls done until it returns true. After Timeout, it fails the test with a message that ends in "waiting for
 // <what>".
-func WaitFor(t *testing.T, what string, done func() bool) {
+func WaitFor(t testing.TB, what string, done func() bool) {
 	t.Helper()
 	WaitWithin(t, Timeout, what, done)
 }
 
 // WaitWithin is like WaitFor, but with a custom timeout. Use it when the time limit is part of the behaviour under test.
-func WaitWithin(t *testing.T, timeout time.Duration, what string, done func() bool) {
+func WaitWithin(t testing.TB, timeout time.Duration, what string, done func() bool) {
 	t.Helper()
 	if !Poll(timeout, done) {
 		t.Fatalf("timed out after %v waiting for %s", timeout, what)
@@ -57,7 +57,7 @@ func WaitWithin(t *testing.T, timeout time.Duration, what string, done func() bo
 }
 
 // Retry calls try until it succeeds. If the timeout expires first, Retry fails the test with the last error.
-func Retry(t *testing.T, timeout time.Duration, try func() error) {
+func Retry(t testing.TB, timeout time.Duration, try func() error) {
 	t.Helper()
 	var err error
 	Poll(timeout, func() bool {
@@ -68,7 +68,7 @@ func Retry(t *testing.T, timeout time.Duration, try func() error) {
 }
 
 // WaitNext waits for the next event in log and returns it. The test fails if the log is closed or Timeout expires first.
-func WaitNext[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
+func WaitNext[T any](t testing.TB, what string, log *eventlog.Log[T]) T {
 	t.Helper()
 	event, err := log.Next(Context(t))
 	if err != nil {
@@ -79,7 +79,7 @@ func WaitNext[T any](t *testing.T, what string, log *eventlog.Log[T]) T {
 
 // Go runs f in a new goroutine. Calling stop cancels f's context and waits for f to return. The test's cleanup calls stop
 // automatically.
-func Go(t *testing.T, f func(context.Context)) (stop func()) {
+func Go(t testing.TB, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { f(ctx) })
@@ -103,6 +103,6 @@ func Repeat(ctx context.Context, interval time.Duration, f func(n int)) {
 }
 
 // RunEvery calls f once per interval in a new goroutine, until the test ends or stop is called.
-func RunEvery(t *testing.T, interval time.Duration, f func(n int)) (stop func()) {
+func RunEvery(t testing.TB, interval time.Duration, f func(n int)) (stop func()) {
 	return Go(t, func(ctx context.Context) { Repeat(ctx, interval, f) })
 }
