@@ -17,7 +17,7 @@ import (
 type agentCommand struct {
 	URL            string          `arg:"" name:"url" help:"URL of the WebSocket server, such as ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
 	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
-	Node           []string        `help:"Tunnel addresses of one or more nodes." placeholder:"HOST:PORT" default:"localhost:7147"`
+	Node           []string        `help:"Tunnel addresses of one or more nodes." placeholder:"HOST:PORT" default:"localhost:7147" case:"lower"`
 	TLS            string          `name:"tls" help:"TLS mode of the tunnel. 'auto' uses TLS unless every --node is a loopback address." enum:"auto,on,off" default:"auto"`
 	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
@@ -25,11 +25,13 @@ type agentCommand struct {
 	ServerWait     server.Duration `help:"Maximum time to keep clients connected while the WebSocket server is unreachable." placeholder:"TIME" default:"30s"`
 	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription." enum:"keep,reconnect" default:"keep"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
+	rawSecretFlag
 }
 
 // sdkFieldsToFlags rewrites the hints in the SDK's errors, which name Go fields, for the command line.
 var sdkFieldsToFlags = strings.NewReplacer(
 	"BackendConfig.Secret", "--app-secret-file", "Plain: true", "--tls off", "unset Plain", "set --tls on", "RootCAs", "--ca",
+	"trim the secret, or set ExactSecret", "save --app-secret-file as plain UTF-8, or pass --raw-secret",
 )
 
 func (c *agentCommand) Run(ctx context.Context, w *cli) error {
@@ -40,6 +42,9 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 	backend.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if err, ok := a.Value.Any().(error); ok {
 			return slog.String(a.Key, sdkFieldsToFlags.Replace(err.Error()))
+		}
+		if a.Key == slog.MessageKey {
+			return slog.String(a.Key, sdkFieldsToFlags.Replace(a.Value.String()))
 		}
 		return a
 	}}))
@@ -78,11 +83,14 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	if c.AppSecretFile == "" && !allLoopback {
 		return cfg, usageErrorf("--app-secret-file is required for a remote --node; get a secret with 'trunkline apps create'")
 	}
-	secret, err := readOptionalSecret("--app-secret-file", c.AppSecretFile)
+	file, err := c.read("--app-secret-file", c.AppSecretFile)
 	if err != nil {
 		return cfg, err
 	}
-	cfg.Secret = sdk.Secret(cmp.Or(secret, server.DevSecret))
+	cfg.Secret, cfg.ExactSecret = sdk.Secret(cmp.Or(file.Text, server.DevSecret)), c.RawSecret
+	if file.Raw != file.Text { // the SDK tries the clean text, and then the forms that an existing app may have
+		cfg.Secret = sdk.Secret(file.Bytes)
+	}
 	if c.CA != "" {
 		cfg.RootCAs, err = loadCertPool("--ca", c.CA)
 	}
