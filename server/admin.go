@@ -70,7 +70,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
 
 		// These handlers are in admin_users.go and admin_names.go.
-		"GET /v1/apps/{app}/users":    n.getOrFindUsers,
+		"GET /v1/apps/{app}/users":    n.requireJoined(n.getOrFindUsers),
 		"DELETE /v1/apps/{app}/users": n.withUser(n.deleteUser),
 
 		// These handlers are in admin_bans.go.
