@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -140,14 +141,25 @@ func loadCertPool(flag, path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// findApp resolves an app's ID, ID prefix or name to its full ID. The name "dev" selects the dev app. An empty text yields
+// findDevApp returns the ID of the dev app, unless the cluster lacks it and has another app named "dev".
+func findDevApp(ctx context.Context, client *admin.Client) string {
+	id := wire.AppIDOf(server.DevSecret).String()
+	apps, _ := client.Apps(ctx) // the command's own request reports an unreachable node
+	named := slices.IndexFunc(apps, func(a admin.App) bool { return a.Settings.Name == "dev" })
+	if named < 0 || slices.ContainsFunc(apps, func(a admin.App) bool { return a.ID == id }) {
+		return id
+	}
+	return apps[named].ID
+}
+
+// findApp resolves an app's ID, ID prefix or name to its full ID. An empty text yields
 // an empty ID, which means all apps. Letter case and surrounding white space count only if an app matches exactly.
 func findApp(ctx context.Context, client *admin.Client, text string) (string, error) {
 	switch {
 	case text == "":
 		return "", nil
 	case text == "dev":
-		return wire.AppIDOf(server.DevSecret).String(), nil
+		return findDevApp(ctx, client), nil
 	}
 	if id, err := wire.ParseAppID(usertext.Trim(text)); err == nil {
 		return id.String(), nil

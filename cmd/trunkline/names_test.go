@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -104,6 +105,15 @@ func TestIDsInUpperCase(t *testing.T) {
 	a.mustFail(t, "drain node dev: no other node", "drain", "DEV", "--dry-run")
 	if status, body := postJSON(t, "http://"+a.ports.Client[0]+"/"+app+"/login/anonymous", ""); status != http.StatusOK {
 		t.Errorf("login: %s", body)
+	}
+}
+
+func TestAppNamedDevIsFoundByItsName(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--node-id", "a", "--data-dir", filepath.Join(t.TempDir(), "data"))
+	id := strings.Fields(a.mustRun(t, "", "apps", "create", "dev"))[1]
+	if out := a.mustRun(t, "", "token", "--app", "dev", "--json"); !strings.Contains(out, id) {
+		t.Error("the token is for another app")
 	}
 }
 
