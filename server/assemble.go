@@ -204,6 +204,7 @@ func (n *node) initEdge() (err error) {
 	public := api.Deps{
 		Tokens: n.clientTokens(), Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
 		Keys: n.publicKeys, Ready: n.checkReady, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
+		IsListed: n.cluster.Table().IsListed,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certificateHash
@@ -221,12 +222,15 @@ func (n *node) initEdge() (err error) {
 	clients.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
 	clients.ProxyHTTP, clients.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
 	clients.ConnsPerIP, clients.ConnsPerApp, clients.ExemptLoopback = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit()), n.dev != nil
+	if clients.ConnsPerApp > 0 {
+		clients.UnlistedConns = max(clients.ConnsPerApp, ConnLimit(halfOfDescriptors).resolve(descriptorLimit()))
+	}
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
 	n.client, err = client.New(clients, client.Deps{
 		Router: n.router.ForClients(), Auth: tokenVerifier{n.clientTokens(), n.checkClusterReady}, Policy: n.apps.Limits,
 		Handler: n.clientHandler(), TLS: n.tls, Log: n.log, Memory: n.memory, OnRTT: n.rtts.Record, OnWrongPort: n.warnOfWrongPort,
-		Recorder: recorder,
+		Recorder: recorder, IsListed: n.cluster.Table().IsListed,
 	})
 	return err
 }

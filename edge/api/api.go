@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // DefaultLogins is the default value of Config.LoginsPerSecond.
@@ -36,14 +37,17 @@ type Config struct {
 
 // API is the http.Handler that serves all endpoints.
 type API struct {
-	cfg          Config
-	deps         Deps
-	mux          *http.ServeMux
-	public       *endpoint // parsed Config.PublicURL; nil means use each request's Host
-	loginBuckets *ratelimit.Buckets[netip.Prefix]
-	attempts     *idempotencyCache
-	counters     counters
+	cfg              Config
+	deps             Deps
+	mux              *http.ServeMux
+	public           *endpoint // parsed Config.PublicURL; nil means use each request's Host
+	loginBuckets     *ratelimit.Buckets[netip.Prefix]
+	attempts         *idempotencyCache
+	unlistedAttempts *idempotencyCache // separate, so that unlisted apps cannot evict the keys of listed ones
+	counters         counters
 }
+
+func (a *API) isUnlisted(app wire.AppID) bool { return a.deps.IsListed != nil && !a.deps.IsListed(app) }
 
 // New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
@@ -57,11 +61,12 @@ func New(cfg Config, deps Deps) (*API, error) {
 		return nil, fmt.Errorf("api: Config.LoginsPerSecond must not be negative, got %v", cfg.LoginsPerSecond)
 	}
 	a := &API{
-		cfg:          cfg,
-		deps:         deps,
-		mux:          http.NewServeMux(),
-		loginBuckets: ratelimit.NewBuckets[netip.Prefix](cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
-		attempts:     newIdempotencyCache(maxIdempotencyEntries),
+		cfg:              cfg,
+		deps:             deps,
+		mux:              http.NewServeMux(),
+		loginBuckets:     ratelimit.NewBuckets[netip.Prefix](cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
+		attempts:         newIdempotencyCache(maxIdempotencyEntries),
+		unlistedAttempts: newIdempotencyCache(maxIdempotencyEntries),
 	}
 	if cfg.PublicURL != "" {
 		public, err := parsePublicURL(cfg.PublicURL)

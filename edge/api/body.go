@@ -27,15 +27,18 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 		w.Header().Set("Connection", "close")
 		return nil, nil, problemBodyLimit(max)
 	}
-	size := 0
+	size, owner := 0, app.Hash()
+	if a.isUnlisted(app) { // all unlisted apps together get the share of one app
+		owner = wire.AppID{}.Hash()
+	}
 	grow := func(to int) bool {
-		if !a.deps.Memory.Reserve(app.Hash(), to-size) {
+		if !a.deps.Memory.Reserve(owner, to-size) {
 			return false
 		}
 		body, size = append(make([]byte, 0, to), body...), to
 		return true
 	}
-	unreserve := func() { a.deps.Memory.Unreserve(app.Hash(), size) }
+	unreserve := func() { a.deps.Memory.Unreserve(owner, size) }
 	reader := newMinRateReader(w, r)
 	defer reader.clearDeadline()
 	for {

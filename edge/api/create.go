@@ -97,7 +97,11 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 		return run(r.Context())
 	}
 	q.IdempotencyKey = key
-	result, replayed, err := a.attempts.runOnce(r.Context(),
+	attempts := a.attempts
+	if a.isUnlisted(q.App) {
+		attempts = a.unlistedAttempts
+	}
+	result, replayed, err := attempts.runOnce(r.Context(),
 		hashParts(q.App[:], []byte(q.User), []byte(key)),
 		hashParts([]byte(kind), []byte(q.BackendVersion), request),
 		a.deps.Clock(),

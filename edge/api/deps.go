@@ -100,6 +100,9 @@ type Region struct{ Name, URL string }
 
 // Deps holds the dependencies of the API. Only Memory and WebTransport are optional.
 type Deps struct {
+	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
+	IsListed func(wire.AppID) bool
+
 	Tokens    Tokens
 	Providers Providers
 	Logins    Logins

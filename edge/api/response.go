@@ -190,5 +190,5 @@ func (a *API) Collect(emit func(name string, value float64, labels ...string)) {
 	emit("logins_limited_total", float64(a.counters.loginsLimited.Load()))
 	emit("logins_not_kept_total", float64(a.counters.loginsNotStored.Load()))
 	emit("create_replayed_total", float64(a.counters.createsReplayed.Load()))
-	emit("idempotency_keys", float64(a.attempts.size()))
+	emit("idempotency_keys", float64(a.attempts.size()+a.unlistedAttempts.size()))
 }

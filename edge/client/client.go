@@ -185,6 +185,8 @@ type Deps struct {
 	Memory *pipe.Budget
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
+	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
+	IsListed func(wire.AppID) bool
 	// Recorder, if set, observes the sessions.
 	Recorder Recorder
 	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
@@ -219,6 +221,8 @@ type Config struct {
 	ConnsPerIP int
 	// ConnsPerApp is the maximum number of sessions per app on this server. Zero means unlimited.
 	ConnsPerApp int
+	// UnlistedConns is the maximum number of sessions of all unlisted apps together. Zero means unlimited.
+	UnlistedConns int
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
 	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.

@@ -39,6 +39,7 @@ type client struct {
 	throttle      throttle     // owned by the reader
 	measured      measured
 	maxMessage    int32 // in bytes
+	unlisted      bool  // the session also counts against Config.UnlistedConns
 	chargedBytes  int32 // bytes charged to the memory budget; owned by the reader
 	handled       int32 // bytes of rd up to the end of the WebSocket message being handled; owned by the reader
 	wheelIndex    int32 // position in the server's timing wheel; -1 if not in the wheel
@@ -195,7 +196,7 @@ func (c *client) teardown() {
 	c.transport.release()
 	if c.session != nil {
 		c.srv.counters.closed.Add(label, 1)
-		c.srv.perApp.Release(c.app)
+		c.srv.releaseSession(c)
 		c.srv.counters.sessions.Add(c.transportName, -1)
 	}
 	c.srv.connClosed(c.addr)

@@ -226,13 +226,13 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 // startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
 func (hs *handshake) startSession(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
-	if !s.perApp.Acquire(c.app, s.cfg.ConnsPerApp) {
+	if !s.acquireSession(c) {
 		hs.rejectAppFull()
 		return false
 	}
 	defer func() {
 		if c.session == nil { // Join rejected the client or panicked
-			s.perApp.Release(c.app)
+			s.releaseSession(c)
 		}
 	}()
 	c.sessionID, c.joinedAt = rand.Uint64(), s.deps.Clock.Now().UnixNano()

@@ -29,6 +29,7 @@ type Server struct {
 	wheel      timingWheel
 	perHost    ratelimit.Quota[netip.Prefix]
 	perApp     ratelimit.Quota[wire.AppID]
+	unlisted   ratelimit.Quota[struct{}] // sessions of all unlisted apps
 	halfOpen   ratelimit.HalfOpen[*handshake]
 	counters   counters
 

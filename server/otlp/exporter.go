@@ -47,7 +47,9 @@ type Config struct {
 
 	// Gather returns the metrics of /metrics. With an error, it may return a part of them.
 	Gather func() ([]*dto.MetricFamily, error)
-	Log    *slog.Logger
+	// IsListed reports whether an operator has created the app. It must not block. If it is nil, all apps count as listed.
+	IsListed func(app string) bool
+	Log      *slog.Logger
 }
 
 // Exporter is safe for concurrent use.
@@ -143,7 +145,8 @@ func (x *Exporter) Enqueue(e admin.Event) {
 }
 
 func (x *Exporter) enqueueLocked(e admin.Event) {
-	if len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp {
+	listedOnly := len(x.events) >= maxQueued/2 && x.cfg.IsListed != nil
+	if listedOnly && !x.cfg.IsListed(e.App) || len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp {
 		x.dropped.Add(1)
 		return
 	}

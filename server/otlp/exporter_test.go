@@ -117,6 +117,17 @@ func TestQueueIsBoundedPerAppAndInTotal(t *testing.T) {
 	}
 }
 
+func TestUnlistedAppsLeaveHalfOfTheQueue(t *testing.T) {
+	x := New(Config{IsListed: func(app string) bool { return app == "listed" }})
+	for app := range maxQueued {
+		x.Enqueue(admin.Event{App: strconv.Itoa(app)})
+	}
+	x.Enqueue(admin.Event{App: "listed"})
+	if len(x.events) != maxQueued/2+1 {
+		t.Errorf("%d events are queued, %d of the listed app", len(x.events), x.perApp["listed"])
+	}
+}
+
 func TestInvalidHeaderIsRejectedWithoutQuotingIt(t *testing.T) {
 	if _, err := ParseHeader("A: b\nAuthorization=Bearer canary-token"); err == nil || strings.Contains(err.Error(), "canary") {
 		t.Errorf("got %v", err)

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func listOnlyTestApp(_ *Config, d *Deps) {
+	d.IsListed = func(app wire.AppID) bool { return app == testApp }
+}
+
+func TestUnlistedAppsEvictNoIdempotencyKeysOfListedOnes(t *testing.T) {
+	r := newTestAPI(t, listOnlyTestApp)
+	r.attempts.max, r.unlistedAttempts.max = 1, 1
+	create := func(app wire.AppID) string {
+		return decode[roomResponse](t, r.do("POST", "/"+app.String()+"/create", "", "Authorization", r.token(app, "ann"), "Idempotency-Key", "k")).RoomID
+	}
+	first := create(testApp)
+	create(otherApp)
+	if again := create(testApp); again != first {
+		t.Errorf("the retry got room %s, want %s", again, first)
+	}
+}
+
+func TestUnlistedAppsLeaveMemoryForBodiesOfListedOnes(t *testing.T) {
+	r := newTestAPI(t, func(c *Config, d *Deps) {
+		listOnlyTestApp(c, d)
+		d.Memory = pipe.NewBudget(400 << 10)
+	})
+	hold := func(app wire.AppID) error {
+		_, _, err := r.readBody(httptest.NewRecorder(), httptest.NewRequest("POST", "/", strings.NewReader(strings.Repeat("x", 40<<10))), app, 1<<20)
+		return err
+	}
+	for i := range byte(10) {
+		_ = hold(wire.AppID{i})
+	}
+	if err := hold(testApp); err != nil {
+		t.Error(err)
+	}
+}
