@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -35,6 +37,7 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 				m := asked.Members()[n.Name]
 				return m.Status == "live" && strings.HasSuffix(m.Version, commit[:12]) == (binary == released)
 			})
+			checkStatusShowsVersions(t, w.nodes, n, commit)
 			l.waitCreate(n)
 			l.waitForReplies()
 			l.stopRequests()
@@ -45,6 +48,24 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	end := time.Now()
 	l.verify()
 	l.checkHandled(end)
+}
+
+// checkStatusShowsVersions checks that `trunkline status` at the asked node tells the upgraded nodes from the others.
+func checkStatusShowsVersions(t *testing.T, nodes harness.Cluster, asked *harness.Node, commit string) {
+	t.Helper()
+	harness.Retry(t, harness.Timeout, func() error {
+		out, err := asked.CLI("status", "--admin", "http://"+asked.Admin)
+		for _, n := range nodes {
+			version := regexp.QuoteMeta(trunkline.Version()) + `\S*`
+			if n.Binary != "" {
+				version = `\S+\+` + commit[:12]
+			}
+			if err == nil && !regexp.MustCompile(`(?m)^`+n.Name+` .* `+version+`$`).Match(out) {
+				err = fmt.Errorf("%s does not have the version %s in:\n%s", n.Name, version, out)
+			}
+		}
+		return err
+	})
 }
 
 // checkHandled checks that the backends have handled every message that an SDK client sent before the given time.
@@ -74,12 +95,10 @@ func (l *workload) checkHandled(before time.Time) {
 // newestRelease matches a version heading in the changelog and captures the commit hash below it.
 var newestRelease = regexp.MustCompile("(?m)^## \\d.*\n+(?:Commit `([0-9a-f]{12,40})`)?")
 
-// buildRelease builds the newest version in the changelog. It uses the flags of `make build` to share the build cache.
+// buildRelease builds the newest version in the changelog.
 func buildRelease(t *testing.T) (binary, commit string) {
 	t.Helper()
-	root, err := filepath.Abs("../..")
-	harness.Check(t, err)
-	text, err := os.ReadFile(filepath.Join(root, "CHANGELOG.md"))
+	text, err := os.ReadFile("../../CHANGELOG.md")
 	harness.Check(t, err)
 	if m := newestRelease.FindSubmatch(text); m != nil {
 		commit = string(m[1])
@@ -87,6 +106,14 @@ func buildRelease(t *testing.T) (binary, commit string) {
 	if commit == "" {
 		t.Fatal("CHANGELOG.md needs the line \"Commit `HASH`.\" below the heading of its newest version, with 12 digits at least")
 	}
+	return buildCommit(t, commit), commit
+}
+
+// buildCommit builds the trunkline of a commit. It uses the flags of `make build` to share the build cache.
+func buildCommit(t *testing.T, commit string) (binary string) {
+	t.Helper()
+	root, err := filepath.Abs("../..")
+	harness.Check(t, err)
 	git := func(args ...string) *exec.Cmd {
 		return exec.Command("git", append([]string{"-c", "safe.directory=" + root, "-C", root}, args...)...)
 	}
@@ -106,5 +133,5 @@ func buildRelease(t *testing.T) (binary, commit string) {
 		}
 	}
 	t.Logf("built %s in %v", commit, time.Since(began).Round(time.Millisecond))
-	return filepath.Join(dir, "trunkline"), commit
+	return filepath.Join(dir, "trunkline")
 }
