@@ -53,6 +53,20 @@ func (s *flagResolver) acceptDeprecatedNames(k *kong.Kong) {
 	}
 }
 
+// acceptSingleDashes rewrites -clients to --clients for the two commands whose flags were spelled with one dash.
+func acceptSingleDashes(args []string) []string {
+	if args[0] != "demo" && args[0] != "bench" {
+		return args
+	}
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if len(arg) > 2 && arg[0] == '-' && arg[1] >= 'a' && arg[1] <= 'z' {
+			args[i] = "-" + arg
+		}
+	}
+	return args
+}
+
 // warnDeprecatedNames prints a warning for each deprecated flag in args, and for its variable if the command reads that.
 func (s *flagResolver) warnDeprecatedNames(w *cli, args []string) {
 	for old, current := range deprecatedFlags {
@@ -166,13 +180,10 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	return nil
 }
 
-// benchArgs translates the arguments of `trunkline bench`, which begin with the benchmark and may have flags with one dash.
+// benchArgs translates the arguments of `trunkline bench`, which begin with the benchmark.
 func benchArgs(binary string, args []string) []string {
 	out := []string{args[0], "--binary", binary}
 	for _, arg := range args[1:] {
-		if len(arg) > 2 && arg[0] == '-' && arg[1] >= 'a' && arg[1] <= 'z' {
-			arg = "-" + arg
-		}
 		switch arg {
 		case "--tls", "--tls=true":
 			out = append(out, "--transport=legacy-tls")

@@ -106,8 +106,16 @@ func TestRequestsMaySetMaxStates(t *testing.T) {
 
 func TestBenchArgumentsAreTranslated(t *testing.T) {
 	t.Parallel()
-	got := benchArgs("/bin/t", strings.Fields("echo -conns 5 --tls -h --json"))
+	got := benchArgs("/bin/t", acceptSingleDashes(strings.Fields("bench echo -conns 5 -tls -h --json"))[1:])
 	if want := strings.Fields("echo --binary /bin/t --conns 5 --transport=legacy-tls -h --json"); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestDemoAcceptsFlagsWithOneDash(t *testing.T) {
+	t.Parallel()
+	term := newTestCLI("")
+	if status := runCLI(t, term, "demo", "-json", "-rooms", "0"); status != exitUsage || !strings.Contains(term.err.String(), "invalid --rooms 0") {
+		t.Errorf("status %d: %s", status, term.err.String())
 	}
 }

@@ -86,7 +86,7 @@ func run(ctx context.Context, args []string, w *cli) (status int) {
 		}
 	}()
 	parser, sources := newParser(new(commands), w)
-	command := expandAliases(args)
+	command := acceptSingleDashes(expandAliases(args))
 	if command[0] == "why" { // the parser would suggest "key"
 		return reportError(w, usageErrorf("unknown command 'why'; did you mean 'trunkline rooms why'?"))
 	}
