@@ -55,7 +55,7 @@ func TestSecretFilesMustBePrivate(t *testing.T) {
 			t.Errorf("mode %o: %d bytes, %v", mode, len(s), err)
 		}
 	}
-	for name, text := range map[string]string{"empty": " \n", "huge": strings.Repeat("x", maxSecretFileBytes+1)} {
+	for name, text := range map[string]string{"empty": " \n", "huge": strings.Repeat("x", 1<<20+1)} {
 		if _, err := ReadSecret("--x", writeFile(t, "token", text, 0o600)); err == nil {
 			t.Errorf("%s: accepted", name)
 		}

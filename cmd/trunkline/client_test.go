@@ -39,7 +39,7 @@ func TestArgumentsCannotSelectAnotherEndpoint(t *testing.T) {
 		t.Errorf("unexpected request %s %s", r.Method, r.URL)
 	}))
 	defer node.Close()
-	for _, args := range [][]string{{"apps", "secret", "remove", "dev", ".."}, {"apps", "delete", "", "--yes"}} {
+	for _, args := range [][]string{{"apps", "secret", "remove", strings.Repeat("a", 64), ".."}, {"apps", "delete", "", "--yes"}} {
 		if runCLI(t, newTestCLI(""), append(args, "--admin", node.URL)...) == exitOK {
 			t.Errorf("%q succeeded", args)
 		}
