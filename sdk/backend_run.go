@@ -39,7 +39,7 @@ type Backend struct {
 	handlers     Handlers
 	tunnelConfig tunnel.Config
 	reg          tunnel.Registration
-	secrets      secretReadings
+	secret       secretSearch
 	tlsConfig    *tls.Config // nil without TLS
 
 	lease           lease.Deadline // handlers start only while it is valid
@@ -100,21 +100,18 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.Default()
 	}
-	if secrets[0] != cfg.Secret {
-		cfg.Log.Warn(secretWasCleaned)
-	}
 	login, err := cfg.Login.encode()
 	if err != nil {
 		return nil, err
 	}
 	b := &Backend{
-		cfg: cfg, handlers: h, secrets: secrets, tunnelConfig: tunnel.Default(),
+		cfg: cfg, handlers: h, secret: newSecretSearch(cfg.Secret, secrets), tunnelConfig: tunnel.Default(),
 		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
 	}
 	b.handoff = make(chan *Room)
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
-		Kind: tunnel.Native, BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
+		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
 		Capacity: uint32(cfg.Capacity), Login: login, SavesRooms: h.Save != nil,
 	}
 	rand.Read(b.reg.Incarnation[:])
@@ -151,8 +148,7 @@ func (b *Backend) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		if b.secrets.advance(attached, err) {
-			b.cfg.Log.Warn("no app has the clean secret, so trying it with its white space or byte order mark")
+		if b.secret.advance(err) {
 			continue
 		}
 		// Retry after CodeTakenOver. A slow node can commit an earlier registration of this process, and that registration
@@ -214,12 +210,14 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 	onConnected()
 	b.reg.Attempt++
 	reg := b.reg
-	reg.Secret, reg.Holds = b.secrets[0], b.heldRooms()
+	reg.Holds = b.heldRooms()
+	b.secret.apply(&reg)
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
 		return nil, err
 	}
 	retry.adaptTimeout(took)
+	b.secret.settle(b.cfg.Log)
 	return &registered{a, addr}, nil
 }
 

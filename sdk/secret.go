@@ -13,8 +13,12 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const secretWasCleaned = "ignoring white space, a line break, a byte order mark (BOM) or UTF-16 in the secret; " +
-	"trim the secret, or set ExactSecret if the app was created with these bytes"
+const (
+	secretWasCleaned = "ignoring white space, a line break, a byte order mark (BOM) or UTF-16 in the secret; " +
+		"trim the secret, or set ExactSecret if the app was created with these bytes"
+	secretWasKept = "using the app whose secret includes white space, a line break, a byte order mark (BOM) or UTF-16; " +
+		"to keep this app, pass exactly those bytes and set ExactSecret, also where you issue tokens"
+)
 
 // warnSecretWasCleaned warns once per process, because a server issues many tokens.
 var warnSecretWasCleaned = sync.OnceFunc(func() { slog.Warn(secretWasCleaned) })
@@ -63,15 +67,39 @@ func (s secretReadings) forApp(app wire.AppID) (Secret, bool) {
 	return s[0], false
 }
 
-// advance drops the first reading if a node has rejected it, and reports whether another one is left to try. After a node has
-// accepted a reading, it is the only one, because the backend's rooms belong to its app.
-func (s *secretReadings) advance(attached bool, err error) bool {
-	if attached {
-		*s = (*s)[:1]
-	}
-	if code, ok := errors.AsType[*tunnel.CodeError](err); !ok || code.Code != wire.CodeUnknownApp || len(*s) == 1 {
+// secretSearch finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use.
+type secretSearch struct {
+	text Secret
+	left secretReadings // the likeliest reading is the last one, and the only one that may create an app
+	done bool
+}
+
+func newSecretSearch(text Secret, readings secretReadings) secretSearch {
+	return secretSearch{text: text, left: slices.Concat(readings[1:], readings[:1])}
+}
+
+// apply puts the current reading into a registration.
+func (s *secretSearch) apply(reg *tunnel.Registration) {
+	reg.Secret, reg.ExistingApp = s.left[0], len(s.left) > 1
+}
+
+// advance moves to the next reading if a node has rejected the current one, and reports whether it did so.
+func (s *secretSearch) advance(err error) bool {
+	if code, ok := errors.AsType[*tunnel.CodeError](err); !ok || code.Code != wire.CodeUnknownApp || len(s.left) == 1 {
 		return false
 	}
-	*s = (*s)[1:]
+	s.left = s.left[1:]
 	return true
+}
+
+// settle keeps the reading that a node has accepted, because the backend's rooms belong to its app.
+func (s *secretSearch) settle(log *slog.Logger) {
+	switch {
+	case s.done:
+	case len(s.left) > 1:
+		log.Warn(secretWasKept)
+	case s.left[0] != s.text:
+		log.Warn(secretWasCleaned)
+	}
+	s.left, s.done = s.left[:1], true
 }

@@ -3,7 +3,7 @@ package sdk
 import (
 	"crypto/ed25519"
 	"encoding/base64"
-	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -62,26 +62,31 @@ func TestTokenFromAFileIsCleaned(t *testing.T) {
 	}
 }
 
-func TestBackendTriesTheExactSecretOnlyAfterARejection(t *testing.T) {
+func TestBackendLooksForAnExistingAppBeforeItCleansItsSecret(t *testing.T) {
 	for _, c := range []struct {
 		exact      bool
 		rejections int
 		want       Secret
-	}{{false, 0, "s3cr3t"}, {false, 1, "\ufeffs3cr3t\n"}, {false, 2, "\ufeffs3cr3t"}, {true, 0, "\ufeffs3cr3t\n"}} {
+		existing   bool
+	}{{false, 0, "\ufeffs3cr3t\n", true}, {false, 1, "\ufeffs3cr3t", true}, {false, 2, "s3cr3t", false}, {true, 0, "\ufeffs3cr3t\n", false}} {
 		node := newTunnelNode(t)
 		for range c.rejections {
 			node.rejectReasons <- wire.CodeUnknownApp.String()
 		}
 		runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, Secret: "\ufeffs3cr3t\n", ExactSecret: c.exact}, Handlers{})
-		if got := node.nextTunnel(t).reg.Secret; got != c.want {
-			t.Errorf("after %d rejections, the secret is %q, want %q", c.rejections, string(got), string(c.want))
+		if got := node.nextTunnel(t).reg; got.Secret != c.want || got.ExistingApp != c.existing {
+			t.Errorf("after %d rejections, the secret is %q (existing app %t), want %q", c.rejections, string(got.Secret), got.ExistingApp, string(c.want))
 		}
 	}
 }
 
 func TestAttachedBackendNeverChangesItsApp(t *testing.T) {
-	readings := readSecret("s3cr3t\n", false)
-	if readings.advance(true, io.EOF) || readings.advance(false, &tunnel.CodeError{Code: wire.CodeUnknownApp}) {
-		t.Error("the backend tries another secret")
+	var log strings.Builder
+	search := newSecretSearch("s3cr3t\n", readSecret("s3cr3t\n", false))
+	for range 2 {
+		search.settle(slog.New(slog.NewTextHandler(&log, nil)))
+	}
+	if search.advance(&tunnel.CodeError{Code: wire.CodeUnknownApp}) || strings.Count(log.String(), "white space") != 1 {
+		t.Errorf("the backend tries another secret, or has not warned once: %s", log.String())
 	}
 }

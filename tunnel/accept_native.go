@@ -76,7 +76,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 	}
 	c := newConn(Native, nc, r, cfg)
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureSave
+	ours.Features |= wire.FeatureSave | wire.FeatureExistingApp
 	hello, err := ours.Negotiate(theirs)
 	if err != nil {
 		t := newNative(c, wire.OurHello(), window)
@@ -96,6 +96,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		t.sendClose(refusalCode(err).String())
 		return nil, nil, err
 	}
+	reg.ExistingApp = hello.Features&wire.FeatureExistingApp != 0
 	return reg, newNative(c, hello, credit), nil
 }
 

@@ -107,6 +107,9 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}
+	if reg.ExistingApp {
+		ours.Features |= wire.FeatureExistingApp
+	}
 	if err := sendRegister(c, ours, reg); err != nil {
 		return nil, err
 	}

@@ -60,6 +60,8 @@ type Registration struct {
 	MaxMessage int
 	// SavesRooms makes Attach offer wire.FeatureSave. The node reads it with [SavesRooms].
 	SavesRooms bool
+	// ExistingApp means that the backend offers wire.FeatureExistingApp.
+	ExistingApp bool
 	// Store is the ID of a native backend's store, or 0.
 	Store wire.StoreID
 	// Login is the login configuration in the legacy JSON form, or nil.

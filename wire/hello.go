@@ -43,6 +43,10 @@ const SequenceStride = 1 << 24
 // FeatureSave states that a backend saves a room's content before a move. Only the two ends of a tunnel add it to OurHello.
 const FeatureSave Features = 32
 
+// FeatureExistingApp asks the node to reject a backend unless the table already has its app, also if the node accepts unlisted
+// apps. Only the two ends of a tunnel add it to OurHello.
+const FeatureExistingApp Features = 64
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {

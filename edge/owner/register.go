@@ -37,6 +37,9 @@ func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn 
 	app, refusal := o.authenticate(reg)
 	if refusal != "" {
 		conn.Close(wire.CodeUnknownApp.String()) // this code stops a native backend from retrying
+		if reg.ExistingApp {
+			return // the backend has only asked, and tries its next secret
+		}
 	} else if o.env.Draining.Load() {
 		refusal = refusedDraining
 		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
@@ -71,7 +74,7 @@ func (o *Owner) authenticate(reg *tunnel.Registration) (app wire.AppID, refusal 
 	if listed, ok := table.AppBySecret(hash); ok { // the backend sent an additional secret without the app's ID
 		return listed, ""
 	}
-	if o.env.Config.OpenApps && secret != "" {
+	if _, exists := table.App(app); o.env.Config.OpenApps && secret != "" && (exists || !reg.ExistingApp) {
 		return app, ""
 	}
 	return app, refusedApp

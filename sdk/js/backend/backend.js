@@ -13,7 +13,7 @@ import { Room, Session } from "./api.js";
 import { encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { Router } from "./router.js";
-import { SECRET_WAS_CLEANED, readSecret } from "./secret.js";
+import { SecretSearch } from "./secret.js";
 import { checkStore } from "./store.js";
 import { Tunnel } from "./tunnel.js";
 
@@ -95,8 +95,7 @@ export function serve(options, handlers) {
 export class Backend {
   #router;
   #registration;
-  /** The readings of the secret to try if a node rejects the current one. */
-  #otherSecrets;
+  #secret;
   #tls;
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
@@ -111,16 +110,14 @@ export class Backend {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
-    const [secret, ...otherSecrets] = readSecret(options.secret, options.exactSecret);
-    this.#otherSecrets = otherSecrets;
-    this.#registration = { ...makeRegistration(options, secret), savesRooms: Boolean(handlers.save), storeID: 0 };
+    this.#secret = new SecretSearch(options.secret, options.exactSecret);
+    this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };
     this.#tls = plain ? undefined : tls;
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
     }, options.store);
-    if (otherSecrets.length) log.warn(SECRET_WAS_CLEANED);
     const running = this.#run(targets, options.store);
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     this.ready = new Promise((resolve, reject) => {
@@ -160,12 +157,7 @@ export class Backend {
       const scale = 2 ** Math.floor(failures / targets.length);
       const { attached, address, error } = await this.#attach(targets, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
       if (signal.aborted) return;
-      if (attached) this.#otherSecrets = []; // the backend's rooms belong to this app
-      if (error instanceof CloseError && error.code === UNKNOWN_SECRET && this.#otherSecrets.length) {
-        log.warn("trunkline: no app has the clean secret, so trying it with its white space or byte order mark");
-        this.#registration.texts[0] = Buffer.from(this.#otherSecrets.shift() ?? "");
-        continue;
-      }
+      if (error instanceof CloseError && error.code === UNKNOWN_SECRET && this.#secret.advance()) continue;
       if (error instanceof CloseError && error.code in REJECTIONS) {
         throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
       }
@@ -226,11 +218,13 @@ export class Backend {
       connected: () => {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.
         if (old) old.ignoresGrants = true;
-        return encodeRegistration(this.#registration, [...router.rooms.values()]);
+        const { current, existingApp } = this.#secret, texts = [Buffer.from(current), ...this.#registration.texts];
+        return encodeRegistration({ ...this.#registration, existingApp, texts }, [...router.rooms.values()]);
       },
       attached: () => {
         old?.abandon();
         this.#tunnel = tunnel;
+        this.#secret.settle(router.log);
         router.resume(tunnel);
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
@@ -266,15 +260,14 @@ function parseAddress(address) {
   return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
 }
 
-/** @param {Options} options @param {string} secret */
-function makeRegistration({ name, region = "", version = "", login, capacity = 0, maxMessage = MAX_MESSAGE }, secret) {
+/** @param {Options} options */
+function makeRegistration({ name, region = "", version = "", login, capacity = 0, maxMessage = MAX_MESSAGE }) {
   const incarnation = randomBytes(16);
   return {
     incarnation,
     capacity: checkInteger("capacity", capacity, 0, 2 ** 31),
     maxMessage: checkInteger("maxMessage", maxMessage, 1, MAX_MESSAGE),
     texts: [
-      checkText("secret", secret, 1, 1024),
       checkText("name", name ?? `${hostname()}-${incarnation.toString("hex", 0, 4)}`, 1, 256),
       checkText("region", region, 0, 64),
       checkText("login as JSON", login ? JSON.stringify(login) : "", 0, 16 << 10),

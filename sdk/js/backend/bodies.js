@@ -15,6 +15,8 @@ export const WINDOW = 1 << 20;
 const FEATURES = 4 | 8 | FEATURE_RESUME;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
+/** The feature that asks the node to reject an app that does not exist yet. */
+const FEATURE_EXISTING_APP = 64;
 
 /**
  * @typedef {object} Registration
@@ -23,6 +25,7 @@ const FEATURE_SAVE = 32;
  * @property {number} maxMessage
  * @property {boolean} savesRooms
  * @property {number} storeID 0 without a store
+ * @property {boolean} [existingApp]
  * @property {Buffer[]} texts the secret, name, region, login configuration and version
  */
 
@@ -38,13 +41,13 @@ let attempts = 0n;
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, texts }, rooms) {
+export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, existingApp, texts }, rooms) {
   const numbers = Buffer.alloc(16);
   const store = storeID ? [{ id: STORE_ROOM, epoch: BigInt(storeID) }] : [];
   rooms = [...rooms, ...store, { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
-  const hello = HELLO.with(-1, FEATURES | (savesRooms ? FEATURE_SAVE : 0));
+  const hello = HELLO.with(-1, FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0));
   const parts = [hello, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
   const holds = Buffer.alloc(16 * rooms.length);

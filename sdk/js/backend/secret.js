@@ -39,3 +39,40 @@ export function readSecret(text, exact) {
 /** The warning for a text with several readings. */
 export const SECRET_WAS_CLEANED = "trunkline: ignoring white space, a line break, a byte order mark (BOM) or UTF-16 in the secret; " +
   "trim the secret, or set exactSecret if the app was created with these bytes";
+const SECRET_WAS_KEPT = "trunkline: using the app whose secret includes white space, a line break, a byte order mark (BOM) or UTF-16; " +
+  "to keep this app, pass exactly those bytes and set exactSecret, also where you issue tokens";
+
+/** Finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use. */
+export class SecretSearch {
+  /** The likeliest reading is the last one, and the only one that may create an app. */
+  #left;
+  #mustWarn;
+
+  /** @param {string} text @param {boolean} [exact] */
+  constructor(text, exact) {
+    const [likeliest, ...others] = readSecret(text, exact);
+    this.#left = [...others, likeliest];
+    this.#mustWarn = others.length > 0;
+  }
+
+  get current() {
+    return this.#left[0];
+  }
+
+  /** Whether the node should accept the current reading only for an app that exists. */
+  get existingApp() {
+    return this.#left.length > 1;
+  }
+
+  /** Moves to the next reading after a rejection, and reports whether there is one. */
+  advance() {
+    return this.existingApp && Boolean(this.#left.shift());
+  }
+
+  /** Keeps the reading that a node has accepted, because the backend's rooms belong to its app. @param {Pick<Console, "warn">} log */
+  settle(log) {
+    if (this.#mustWarn) log.warn(this.existingApp ? SECRET_WAS_KEPT : SECRET_WAS_CLEANED);
+    this.#left = [this.current];
+    this.#mustWarn = false;
+  }
+}

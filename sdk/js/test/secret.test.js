@@ -40,6 +40,18 @@ test("a backend attaches with a saved secret, also if its app has the white spac
   await assert.rejects(new App(t, node).serve({}, { secret: `one-${SECRET}\n`, exactSecret: true }).closed, { code: 4502 });
 });
 
+test("with open apps, an app that exists with the white space stays in use", async (t) => {
+  const node = await startNode(), app = new App(t, node), secret = `${app.secret}\n`;
+  const backendsOf = async (id) => (await (await fetch(`http://${node.admin}/v1/backends`)).text()).split(id).length - 1;
+  await app.serve({}, { secret }).ready;
+  await until(async () => await backendsOf(app.id) === 1);
+  assert.match(app.log, /ignoring white space/);
+  await app.serve({}, { secret, exactSecret: true }).ready;
+  await app.serve({}, { secret }).ready;
+  await until(async () => await backendsOf(appOf(secret)) === 2);
+  assert.match(app.log, /using the app whose secret includes white space/);
+});
+
 test("an unknown option causes one warning", async (t) => {
   const { mock } = t.mock.method(console, "warn", () => {});
   issueToken(SECRET, { user: "ann", rooms: "lobby" });

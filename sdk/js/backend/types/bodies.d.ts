@@ -16,6 +16,7 @@ export type Registration = {
      * 0 without a store
      */
     storeID: number;
+    existingApp?: boolean;
     /**
      * the secret, name, region, login configuration and version
      */
@@ -26,7 +27,7 @@ export type Registration = {
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, texts }: Registration, rooms: {
+export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, existingApp, texts }: Registration, rooms: {
     id: bigint;
     epoch: bigint;
 }[]): Buffer<ArrayBuffer>;

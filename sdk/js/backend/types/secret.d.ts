@@ -9,3 +9,16 @@ export declare const trim: (text: string) => string;
 export declare function readSecret(text: string, exact?: boolean): string[];
 /** The warning for a text with several readings. */
 export declare const SECRET_WAS_CLEANED: string;
+/** Finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use. */
+export declare class SecretSearch {
+    #private;
+    /** @param {string} text @param {boolean} [exact] */
+    constructor(text: string, exact?: boolean);
+    get current(): string;
+    /** Whether the node should accept the current reading only for an app that exists. */
+    get existingApp(): boolean;
+    /** Moves to the next reading after a rejection, and reports whether there is one. */
+    advance(): boolean;
+    /** Keeps the reading that a node has accepted, because the backend's rooms belong to its app. @param {Pick<Console, "warn">} log */
+    settle(log: Pick<Console, "warn">): void;
+}
