@@ -310,7 +310,7 @@ func explainRejectedToken(err error) error {
 	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
 		return client.TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
 	case errors.Is(err, auth.RefusedClaims):
-		return client.TokenError("A claim of the token is missing or too long; check sub, aud, exp, name, room and data in docs/logins.md")
+		return client.TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
 	}
 	return err
 }
