@@ -147,7 +147,7 @@ func TestFullAppIsTheSameOnEveryTransport(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.ConnsPerApp = 1 })
 	w.joinD()
 	for transport, connect := range transports {
-		if got := connect(w, goodToken)(); got != (closeInfo{wire.CodeTryLater, "Too many connections for this app"}) {
+		if got := connect(w, goodToken)(); got != (closeInfo{wire.CodeTryLater, "Too many connections for this app; the limit is 1 (--limit-conns-per-app)"}) {
 			t.Errorf("%s: the client received %v", transport, got)
 		}
 	}

@@ -138,7 +138,7 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	harness.WaitFor(t, "the backend to attach", func() bool { return c.Backends(a)["stalled"].Connected })
 	players := joinPlayers(t, c, a, 20, createRooms(t, c, a, 10))
 
-	checkMemory := c.WatchMemory(64)
+	checkMemory := c.WatchMemory(128) // the node reads 1 MiB ahead for each player
 	flood(t, players)
 	harness.WaitFor(t, "the tunnel to fill up", func() bool { return c.Backends(a)["stalled"].Queued > 0 })
 	harness.WaitWithin(t, 2*stall+harness.Slack, "the tunnel to be closed", func() bool {
