@@ -218,7 +218,7 @@ type appEntry struct {
 	key     uint64 // first 8 bytes of id, for hashing
 	slot    uint32
 	removed atomic.Bool // the app was removed, and its slot may be reused
-	indexed atomic.Bool // the app is in listedApps
+	indexed atomic.Bool // a copy of listed for lock-free readers
 
 	appData
 	rooms int

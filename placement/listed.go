@@ -44,7 +44,6 @@ func (l listedApps) add(e *appEntry) {
 }
 
 func (l listedApps) remove(e *appEntry) {
-	e.indexed.Store(false)
 	l.byName.remove(e.settings.Name, e.id)
 	for i := range e.secrets {
 		l.bySecret.remove(e.secrets[i].Hash, e.id)
@@ -52,7 +51,7 @@ func (l listedApps) remove(e *appEntry) {
 }
 
 // IsListed reports whether an operator has created the app, in order to choose its share of a resource. It is lock-free, so the
-// table's observer may call it. It may return false for the instant in which the app is changed.
+// table's observer may call it.
 func (t *Table) IsListed(app wire.AppID) bool {
 	e := t.state.Load().appIndex.find(app)
 	return e != nil && e.indexed.Load()

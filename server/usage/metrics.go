@@ -1,7 +1,6 @@
 package usage
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,7 +19,13 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 	emit("usage_file_bytes", float64(r.store.usedBytes()))
 	r.mu.Lock()
 	dropped, failed, apps := r.droppedEvents, r.failedWrites, map[string]*totals{}
+	var listed, unlisted []string
 	for id, a := range r.apps {
+		if r.cfg.IsListed == nil || r.cfg.IsListed(id) {
+			listed = append(listed, id.String())
+		} else {
+			unlisted = append(unlisted, id.String())
+		}
 		a.addRecent()
 		t := &totals{}
 		// Prometheus sees an increase only after an earlier sample, so rare events start at zero.
@@ -38,13 +43,16 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 	r.mu.Unlock()
 	emit("usage_events_dropped_total", float64(dropped))
 	emit("usage_writes_failed_total", float64(failed))
-	// A scrape has a limit on series. The fixed order makes it omit the same ones each time, and histograms first.
+	// A scrape has a limit on series. The fixed order makes it omit the same ones each time: histograms first, and among
+	// equals those of unlisted apps.
+	slices.Sort(listed)
+	slices.Sort(unlisted)
 	names := map[string]string{}
 	for _, m := range admin.Metrics() {
 		names[m.Name] = m.PrometheusName()
 	}
 	for _, histograms := range []bool{false, true} {
-		for _, app := range slices.Sorted(maps.Keys(apps)) {
+		for _, app := range slices.Concat(listed, unlisted) {
 			for key, c := range apps[app].series {
 				if name := names[key.metric]; strings.HasSuffix(name, "_seconds") == histograms {
 					collectSeries(emit, name, app, key, *c)

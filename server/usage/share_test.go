@@ -2,14 +2,15 @@ package usage
 
 import (
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestUnlistedAppsLeaveRoomForListedOnes(t *testing.T) {
-	listed := wire.AppID{2: 1}
-	r := &Recorder{cfg: Config{Now: time.Now, IsListed: func(id wire.AppID) bool { return id == listed }}, apps: map[wire.AppID]*app{}}
+	listed := wire.AppID{255, 255}
+	_, nodes := newCluster(t, "a")
+	r := nodes[0].Recorder
+	r.cfg.IsListed = func(id wire.AppID) bool { return id == listed }
 	for i := range maxApps {
 		r.app(wire.AppID{byte(i), byte(i >> 8)})
 	}
@@ -18,5 +19,14 @@ func TestUnlistedAppsLeaveRoomForListedOnes(t *testing.T) {
 	}
 	if r.app(listed) == nil {
 		t.Error("the listed app is not recorded")
+	}
+	var first string
+	r.Collect(func(_ string, _ float64, labels ...string) {
+		if first == "" && len(labels) > 0 {
+			first = labels[1]
+		}
+	})
+	if first != listed.String() {
+		t.Errorf("the metrics begin with the unlisted app %s", first)
 	}
 }
