@@ -40,6 +40,7 @@
 //	 3 Close          │ channel u32 │ seq u64 │ code u16 │ reason
 //	                  Any direction. Ends the sender's side of the channel, with its final seq. The peer replies with Close,
 //	                  which frees the channel number. On a tunnel or during the handshake, channel 0 ends the connection.
+//	                  An AgentTransport session also uses CodeNoStatus and CodeLost.
 //	 4 Ack            │ channel u32 │ seq u64 │
 //	                  B to O to E to C. Confirms that all messages up to seq were handled.
 //	                  E to O to B, after Sequence. Confirms that the client has received all messages up to seq.
@@ -72,7 +73,8 @@
 //	                  O to B. The room has moved. B must drop it without saving it.
 //	17 Heartbeat      │ seq u64 │ index u64 │ size u32 │
 //	                  Any direction. A tunnel sends it every RegisteredBody.HeartbeatMs. From B, index is the session count
-//	                  and size is the load in permille. E sends it to C every second while E is not reading from C.
+//	                  and size is the load in permille, LoadDegraded or LoadFailed.
+//	                  E sends it to C every second while E is not reading from C.
 //	                  From E to C, seq is the number of the last message, so that the reply acknowledges that message.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
 //	                  Echoes the seq of a Heartbeat, to measure the round trip. With FeatureLease, size extends B's lease to
