@@ -82,11 +82,13 @@ unit: ## run go test ./...
 js: build $(JS_TOOLS) ## test the JavaScript packages
 	@$(LOGGED) npm test --silent --prefix $(JS)
 
-lint: $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) ## run gofumpt, vet, staticcheck, ESLint and tsc, and check the Windows and macOS builds
+lint: $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) ## run the linters and tsc, and check the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
 	$(STATICCHECK) -tags e2e,nightly ./...
+	shellcheck test/*.sh test/formats/*.sh
+	pyflakes3 test/real/*.py
 	npm run --silent --prefix $(JS) lint
 	npm run --silent --prefix $(JS) check
 	@$(LOGGED) $(GO_TEST) -run TestOtherSystemsCompile .
@@ -135,7 +137,7 @@ examples: build npm ## test the programs in examples
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/examples
 
 real: build npm ## test with real proxies, clients and servers on both sides of a node
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/real
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
 
 released: build ## check that the programs and names of earlier releases still work
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/released

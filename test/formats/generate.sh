@@ -25,7 +25,8 @@ start() {
   "$T" serve --config trunkline.yaml --ports-file "$work/ports" "$@" 2>>"$work/log" &
   pids+=($!)
   retry port admin
-  export TRUNKLINE_ADMIN=http://$(port admin)
+  TRUNKLINE_ADMIN=http://$(port admin)
+  export TRUNKLINE_ADMIN
   retry curl -sf "$TRUNKLINE_ADMIN/readyz"
 }
 stop() { kill "${pids[@]}"; wait "${pids[@]}"; pids=(); }
