@@ -2,7 +2,7 @@
 // package installs from a clone without a build. `npm run generate` runs this file, and a test checks that they are current.
 
 import { spawnSync } from "node:child_process";
-import { readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { readFileSync, readdirSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 export const PACKAGES = ["client", "backend"];
@@ -26,6 +26,9 @@ export function tsc(...args) {
 export function declare(name, folder) {
   const errors = tsc("-p", inSDK(name), "--noEmit", "false", "--declaration", "--emitDeclarationOnly", "--rootDir", inSDK(name), "--outDir", folder);
   if (errors.length) throw new Error(errors.join("\n"));
+  for (const file of readdirSync(folder).map((file) => join(folder, file))) { // typed arrays are generic only since TypeScript 5.7
+    writeFileSync(file, readFileSync(file, "utf8").replace(/\b(Buffer|\w+Array)<ArrayBuffer(Like)?>/g, "$1"));
+  }
 }
 
 if (realpathSync(process.argv[1]) === import.meta.filename) {

@@ -1,4 +1,10 @@
 // The entry point of the package at the root of the repository. npm installs that package under any name that it is given with a
 // git URL, and npm 11 also does so for a URL that ends in `#path:sdk/js/client`.
+
+// Without these names, an import would fail with a SyntaxError before the explanation below.
+export { auto } from "./client/auto.js";
+export { Message, RoomError, connect, createRoom, login } from "./client/client.js";
+export * from "./backend/backend.js";
+
 throw new Error('This package is the whole repository of Trunkline. Import "@trunkline/client" or "@trunkline/backend". '
   + "To get both, uninstall it and run `npm install GIT-URL`, with no name before the URL and no `#path:` after it.");

@@ -30,7 +30,7 @@ export type Registration = {
 export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, existingApp, texts }: Registration, rooms: {
     id: bigint;
     epoch: bigint;
-}[]): Buffer<ArrayBuffer>;
+}[]): Buffer;
 /** @param {Uint8Array} payload */
 export declare function decodeRegistered(payload: Uint8Array): {
     heartbeatMs: number;

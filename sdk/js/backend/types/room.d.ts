@@ -58,7 +58,7 @@ export declare class RoomState {
     /** @param {SessionState} session @param {CloseError} error */
     closeSession(session: SessionState, error: CloseError): void;
     /** Returns the bytes of a message, or throws if the room cannot send it. @param {Data} data @param {boolean} unreliable */
-    checkSend(data: Data, unreliable: boolean): Buffer<ArrayBuffer> | Uint8Array<ArrayBufferLike>;
+    checkSend(data: Data, unreliable: boolean): Buffer | Uint8Array;
     /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
     broadcast(payload: Uint8Array, except: Session | undefined, unreliable: boolean): boolean;
     /** @param {Task} action @returns {Promise<boolean>} */

@@ -12,5 +12,5 @@ export declare class S3Request {
      * Returns the body of the response, or undefined if the response has the status `expected`.
      * @param {AbortSignal} deadline @param {number} [expected]
      */
-    run(deadline: AbortSignal, expected?: number): Promise<Buffer<ArrayBuffer> | undefined>;
+    run(deadline: AbortSignal, expected?: number): Promise<Buffer | undefined>;
 }

@@ -13,7 +13,7 @@ export declare class StoredRoom {
      * Fences the room's earlier backends, and returns a copy of the stored content. Any client can make up a room, so the store gets a
      * folder only at the first commit.
      */
-    open(): Promise<Buffer<ArrayBuffer> | undefined>;
+    open(): Promise<Buffer | undefined>;
     /** Reports whether an error of `open` means that a few more assignments give the room a high enough epoch. @param {unknown} error */
     needsHigherEpoch(error: unknown): boolean;
     /** Records that a handler runs, and schedules a commit. */
