@@ -265,6 +265,10 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 
 func (hs *handshake) rejectAppFull() {
 	hs.srv.counters.refused.Add("per_app", 1)
+	if hs.c.unlisted { // set only once the app's own limit has allowed the session
+		hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections of unlisted apps; the limit is %d; see 'trunkline apps create'", hs.srv.cfg.UnlistedConns))
+		return
+	}
 	hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", hs.srv.cfg.ConnsPerApp))
 }
 

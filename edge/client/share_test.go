@@ -7,17 +7,19 @@ import (
 )
 
 func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
-	s := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
-		c.UnlistedConns, d.IsListed = 1, func(app wire.AppID) bool { return app == testApp }
-	}).srv
-	first, second, listed := &client{app: wire.AppID{1}}, &client{app: wire.AppID{2}}, &client{app: testApp}
-	if !s.acquireSession(first) || s.acquireSession(second) || !s.acquireSession(listed) {
+	listed, other := &client{app: wire.AppID{1}}, &client{app: wire.AppID{2}}
+	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
+		c.UnlistedConns, d.IsListed = 1, func(app wire.AppID) bool { return app == listed.app }
+	})
+	if !w.srv.acquireSession(other) || !w.srv.acquireSession(listed) {
 		t.Fatal("want a session for the first unlisted app and for the listed one")
 	}
-	s.releaseSession(first)
-	if !s.acquireSession(second) {
-		t.Fatal("the ended session still counts")
+	for transport, connect := range transports {
+		if got := connect(w, goodToken)(); got != (closeInfo{wire.CodeTryLater, "Too many connections of unlisted apps; the limit is 1; see 'trunkline apps create'"}) {
+			t.Errorf("%s: the client of a second unlisted app received %v", transport, got)
+		}
 	}
-	s.releaseSession(second)
-	s.releaseSession(listed)
+	w.srv.releaseSession(other)
+	w.srv.releaseSession(listed)
+	w.joinD()
 }
