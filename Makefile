@@ -140,7 +140,7 @@ real: build npm ## test with real proxies, clients and servers on both sides of 
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
 
 released: build ## check that the programs and names of earlier releases still work
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/released
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released
 
 simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check the invariants
 	@$(LOGGED) $(GO_TEST) ./test/simulation -schedules $(SCHEDULES)
@@ -216,9 +216,9 @@ PLATFORMS ?= linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 windows_amd64 win
 release: build $(NFPM) ## build archives, packages and checksums in dist
 	deploy/package/release.sh "$$(cat VERSION)" $(NFPM) $(PLATFORMS)
 
-packages: ## build the Linux packages and test the Debian service (needs root)
+packages: $(JS_TOOLS) ## build the packages, and install them as docs/operations/install.md says (needs root)
 	$(MAKE) release PLATFORMS=$(HOST)
-	@$(LOGGED) env TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
+	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
 terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) ## check formatting, validate and run `tofu test` in deploy/terraform
