@@ -217,6 +217,7 @@ type fakeOut struct {
 	onFlush    func()
 	closed     atomic.Bool
 	heartbeats atomic.Int32
+	waits      atomic.Int32
 	writeErr   error // the result of Heartbeat
 	charged    atomic.Int64
 
@@ -246,7 +247,7 @@ func (o *fakeOut) RequestAck()                          { o.record("confirm") }
 func (o *fakeOut) Charge(n int)                         { o.charged.Add(int64(n)) }
 func (o *fakeOut) Repeat(next uint64)                   { o.record(fmt.Sprintf("repeat %d", next)) }
 func (o *fakeOut) RepeatPending() bool                  { return false }
-func (o *fakeOut) Waiting()                             {}
+func (o *fakeOut) Waiting()                             { o.waits.Add(1) }
 func (o *fakeOut) Heartbeat() error                     { o.heartbeats.Add(1); return o.writeErr }
 func (o *fakeOut) Queued() int                          { return 0 }
 func (o *fakeOut) Flush() {

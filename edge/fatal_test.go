@@ -169,6 +169,27 @@ func TestFirstFailoverResendsAllMessagesAtOnce(t *testing.T) {
 	})
 }
 
+// Out.Waiting starts to read the client's socket. Beside a reader that is not blocked, it would take bytes out of messages.
+func TestOnlyABlockedReaderAnnouncesAWait(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "first")
+		ann := w.join(secret, 7, "ann")
+		defer ann.leave()
+		ann.send("unacknowledged")
+		ann.waits.Store(0)
+		next := w.attachBackend(tunnel.Native, secret, "second")
+		next.block(make(chan struct{}), 0)
+		w.breakTunnel(b)
+		awaitTimers()
+		if n := ann.waits.Load(); n > 0 {
+			t.Errorf("the resend has called Waiting %d times", n)
+		}
+		if ann.send("behind the resend"); ann.waits.Load() == 0 {
+			t.Error("the blocked reader has not called Waiting")
+		}
+	})
+}
+
 func TestGracefulShutdownsDropNoMessage(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b := owner.attachBackend(tunnel.Native, secret, "first")

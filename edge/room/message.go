@@ -86,7 +86,7 @@ func (s *Session) Down(payload []byte) error {
 			return errClosed
 		}
 		s.Flush()
-		if !s.waitToRetry(&a) {
+		if !s.waitToRetry(&a, true) {
 			return client.ErrConnectionLost
 		}
 	}
@@ -177,8 +177,8 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 
 // waitToRetry blocks until the message can be retried. It sends heartbeats meanwhile, because the blocked reader cannot reply to
 // the client's heartbeats. It returns false if an SDK client's connection is lost during a hold. That client resends the
-// message if it resumes.
-func (s *Session) waitToRetry(a *Attempt) (retry bool) {
+// message if it resumes. isReader tells whether the caller is the client's reader, which alone may call Out.Waiting.
+func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 	var timeout <-chan time.Time
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
@@ -186,7 +186,9 @@ func (s *Session) waitToRetry(a *Attempt) (retry bool) {
 	heartbeat := time.NewTicker(heartbeatInterval)
 	defer heartbeat.Stop()
 	for {
-		s.out.Waiting()
+		if isReader {
+			s.out.Waiting()
+		}
 		select {
 		case <-heartbeat.C:
 			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets the message

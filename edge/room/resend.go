@@ -123,7 +123,7 @@ func (s *Session) resend(ctx context.Context) {
 		case a.Refusal != nil:
 			s.room.Update(func() { s.close(a.Refusal) })
 		default:
-			s.waitToRetry(a)
+			s.waitToRetry(a, false)
 		}
 	}
 }
