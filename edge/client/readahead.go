@@ -49,6 +49,7 @@ func (c *client) Waiting() {
 		c.ahead = newReadAhead(c)
 	}
 	if a := c.ahead; a.timer == nil {
+		_ = c.pc.SetReadDeadline(time.Time{}) // a join may wait for longer than the handshake timeout
 		a.stopping, a.end = make(chan struct{}), make(chan struct{})
 		a.timer = time.AfterFunc(readAheadDelay, a.run)
 	}

@@ -175,6 +175,19 @@ func TestPingsAreAnsweredWhileAJoinWaits(t *testing.T) {
 	}
 }
 
+func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		admit := make(chan struct{})
+		defer close(admit)
+		w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+			r.onJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
+		})
+		c := w.dial("/abc?token=" + goodToken)
+		time.Sleep(Default().Handshake + time.Second)
+		c.ping("no backend yet")
+	})
+}
+
 func TestEmptyFragmentsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 100 })
