@@ -1,6 +1,10 @@
 package sdk
 
-import "github.com/trunkline-edge/trunkline/wire"
+import (
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
 // Health states whether a backend can serve rooms, for example while a server that it depends on is down.
 type Health uint32
@@ -18,8 +22,9 @@ const (
 // SetHealth sets the state that the backend reports with its heartbeats, in place of its load.
 func (b *Backend) SetHealth(h Health) { b.health.Store(uint32(h)) }
 
-// StopMessages prepares a backend for its exit. Running handlers finish, but Handlers.Message is never called again, and the
-// backend becomes Degraded. The remaining messages stay unacknowledged, so the rooms' next backends receive them.
+// StopMessages prepares a backend for its exit. Running handlers finish, Handlers.Message is no longer called, and the
+// backend becomes Degraded. The remaining messages stay unacknowledged, so the rooms' next backends receive them. The exception is
+// a client that leaves meanwhile: no one would resend its messages, so Handlers.Message receives them before Handlers.Leave.
 // A backend that queues work in its handlers can thus finish that work before it cancels the context of Run.
 func (b *Backend) StopMessages() { b.messagesStopped.Store(true) }
 
@@ -29,4 +34,33 @@ func (b *Backend) reportedHealth() Health {
 		return Degraded
 	}
 	return Health(b.health.Load())
+}
+
+// withheldMessage is a message that arrived after StopMessages.
+type withheldMessage struct {
+	event
+	payload []byte
+}
+
+// withhold keeps a reliable message without returning its credit, which makes the senders wait and limits the memory.
+func (s *Session) withhold(e *event, payload []byte) {
+	if e.kind == evData {
+		s.withheld = append(s.withheld, withheldMessage{*e, slices.Clone(payload)})
+	}
+}
+
+// handleWithheld handles the withheld messages if the event end means that the client has left for good.
+func (s *Session) handleWithheld(end *event) {
+	if len(s.withheld) == 0 || end.mayResume {
+		return
+	}
+	s.room.mu.Lock()
+	isNewest := s.att == end.att && s.channel == end.channel
+	s.room.mu.Unlock()
+	if isNewest {
+		for _, m := range s.withheld {
+			s.room.handleMessage(&m.event, m.payload)
+		}
+		s.withheld = nil
+	}
 }

@@ -133,7 +133,11 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 	case evOpen:
 		r.joinOrResume(e)
 	case evData, evUnreliable:
-		r.handleMessage(e, payload)
+		if r.b.messagesStopped.Load() {
+			e.session.withhold(e, payload)
+		} else {
+			r.handleMessage(e, payload)
+		}
 	case evClose:
 		r.handleClose(e)
 	case evExpireSessions:
@@ -287,9 +291,6 @@ func (r *Room) rejectSession(s *Session, err error) {
 // handleMessage calls the Message handler, unless the message is a duplicate or its session is no longer active. For a
 // reliable message, it also schedules the acknowledgement and returns the flow control credit.
 func (r *Room) handleMessage(e *event, payload []byte) {
-	if r.b.messagesStopped.Load() { // the withheld credit makes the senders wait
-		return
-	}
 	s := e.session
 	r.mu.Lock()
 	current := r.phase == phaseActive && r.att == e.att && !s.left && !s.kicked
@@ -369,6 +370,7 @@ func (r *Room) sendAcks() {
 // handleClose closes the event's channel. It also ends the session, unless the client has resumed or may still resume.
 func (r *Room) handleClose(e *event) {
 	s := e.session
+	s.handleWithheld(e)
 	r.mu.Lock()
 	if r.att == e.att {
 		r.up.CloseSession(e.channel, s.sent.last+1, wire.CodeNormal, "")

@@ -42,6 +42,7 @@ type Session struct {
 	// Owned by the worker that runs the room's handlers.
 	lastHandled uint64 // sequence number of the last handled message
 	unacked     bool
+	withheld    []withheldMessage
 
 	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
 }
