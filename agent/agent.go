@@ -48,6 +48,7 @@ type Agent struct {
 	server         *serverHealth
 	engineIO       string              // the URL's parameter EIO, which is empty unless the server uses Socket.IO
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
+	outages        outages
 	warnings       rate.Sometimes
 	silenceWarning rate.Sometimes
 	goroutines     sync.WaitGroup

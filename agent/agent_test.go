@@ -71,6 +71,25 @@ func TestSessionEndsAfterServerWait(t *testing.T) {
 	}
 }
 
+func TestServerWaitContinuesWhenARoomReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const serverWait, visit = 30 * time.Second, 6 * time.Second
+		r := newTestRelay(t, Config{ServerWait: serverWait}, nil)
+		r.url, _ = roomURL("ws://127.0.0.1:0", "")
+		for start := time.Now(); time.Since(start) < 2*serverWait; time.Sleep(visit) { // the room is at another agent
+			r.ctx, r.stop = context.WithCancelCause(t.Context())
+			time.AfterFunc(visit, func() { r.stop(nil) })
+			if err := r.connectLoop(); err != nil {
+				if waited := time.Since(start); !errors.Is(err, errServerUnreachable) || waited < serverWait {
+					t.Errorf("got %v after %v", err, waited)
+				}
+				return
+			}
+		}
+		t.Error("the session outlived ServerWait")
+	})
+}
+
 func TestOnlyJoinedNamespacesAreRejoined(t *testing.T) {
 	var n namespaces
 	for _, packet := range []string{`40{"a":1}`, "40/left,", "40/denied,", "41/left,", `42["event"]`, "3"} {

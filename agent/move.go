@@ -57,3 +57,29 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 		flushes.Wait()
 	})
 }
+
+// outageTTL is how long the agent expects a room to return from another agent whose server has failed too.
+const outageTTL = 4 * failureTTL
+
+// outages remembers since when the sessions of departed rooms have had no server. A room that every server refuses moves
+// between the agents, and its sessions would wait for ever if each visit restarted Config.ServerWait.
+type outages struct{ since sync.Map } // maps a clientKey to a *time.Time
+
+type clientKey struct {
+	user string
+	id   wire.ClientID
+}
+
+func (o *outages) suspend(s *sdk.Session, since time.Time) {
+	key := clientKey{s.User(), s.ClientID()}
+	o.since.Store(key, &since)
+	time.AfterFunc(outageTTL, func() { o.since.CompareAndDelete(key, &since) })
+}
+
+// resume returns the time at which the session began to wait for a server.
+func (o *outages) resume(s *sdk.Session) time.Time {
+	if since, ok := o.since.LoadAndDelete(clientKey{s.User(), s.ClientID()}); ok {
+		return *since.(*time.Time)
+	}
+	return time.Now()
+}

@@ -122,7 +122,7 @@ func (r *relay) run() {
 
 // connectLoop keeps the session connected to the server. It returns a *sdk.CloseError if the client must be disconnected.
 func (r *relay) connectLoop() error {
-	downSince, delay := time.Now(), minRetryDelay
+	downSince, delay := r.agent.outages.resume(r.session), minRetryDelay
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
@@ -146,6 +146,9 @@ func (r *relay) connectLoop() error {
 		case <-recovery:
 			sleep(r.ctx, rand.N(recoverySpread))
 		case <-r.ctx.Done():
+		}
+		if r.ctx.Err() != nil && conn == nil {
+			r.agent.outages.suspend(r.session, downSince)
 		}
 		if r.ctx.Err() != nil || r.finished() {
 			return nil
