@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -82,4 +83,38 @@ func TestOnlyAnAgentThatSentItsHelloGetsPings(t *testing.T) {
 		awaitTimers()
 		ping(1, "")
 	})
+}
+
+func TestClientThatMustShakeHandsAgainIsClosedWhenItsAgentEnds(t *testing.T) {
+	for name, stops := range map[string]bool{"crash": false, "stop": true} {
+		t.Run(name, func(t *testing.T) {
+			withMove(t, func(t *testing.T, m *moveFixture) {
+				m.nodes[1].breakTunnel(m.backends[1])
+				ann := m.join(joinAtAgentPath, "ann")
+				m.greet(ann, wire.AgentReconnects)
+				bob := m.join(joinAtAgentPath, "bob") // has not begun its handshake
+				if stops {
+					m.nodes[0].fromBackend(m.backends[0], tunnel.Sink.Leaving)
+				}
+				m.nodes[0].breakTunnel(m.backends[0])
+				awaitTimers()
+				awaitTimers()
+				if got := ann.takeFrames(); !strings.HasPrefix(got, "closed 1012") {
+					t.Errorf("the client received %q, want 1012", got)
+				}
+				checkReceived(t, "the untouched client", bob.takeFrames(), "")
+
+				joined := make(chan *client.Refusal)
+				go func() {
+					_, refusal := m.clients.r.Join(m.clients.ctx, joinAtAgentPath(secret, 7, "ann", &fakeOut{}))
+					joined <- refusal
+				}()
+				time.Sleep(Default().Hold / 2)
+				m.nodes[0].attach(newFakeTunnel(tunnel.Native), secret, "next")
+				if refusal := <-joined; refusal != nil {
+					t.Errorf("the returning client was refused during the hold: %v", refusal)
+				}
+			})
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package room
 
 import (
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -59,6 +60,28 @@ func (s *Session) leftAgentCleanly(previous Row) bool {
 
 // isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
 func (s *Session) isUntouched() bool { return s.progress.Acked.Load() == 0 && s.delivered.Load() == 0 }
+
+// closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
+// A hold would only let them send messages that no server receives.
+func (r *Room) closeReconnectingClients() (closedAny bool) {
+	for _, s := range slices.Backward(r.sessions) { // a close moves only the last session
+		if s.agentMode() == wire.AgentReconnects && !s.isUntouched() {
+			s.Close(wire.CodeRestart, "The agent has ended; reconnect")
+			closedAny = true
+		}
+	}
+	return closedAny
+}
+
+// admissionWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
+// hold that it has missed.
+func (s *Session) admissionWait() time.Duration {
+	g := s.room.registry
+	if mode, _ := g.agentModes.Get(g.Row(s.room.Key).Backend); s.agent != nil && mode == wire.AgentReconnects {
+		return max(g.env.Config.Hold, g.env.Config.BackendWait)
+	}
+	return g.env.Config.BackendWait
+}
 
 // codeForAgentClient replaces the node's codes that mean "reconnect", because libraries such as y-websocket treat 4400 to 4499
 // as final.

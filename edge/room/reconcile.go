@@ -49,6 +49,7 @@ func (r *Room) reconcile() bool {
 
 	case r.route == nil && len(r.sessions) > 0 && r.endedWithBackend():
 		r.closeSessions(Refusal(wire.CodeRoomNotFound))
+	case r.route == nil && len(r.sessions) > 0 && r.backendEnded() && r.closeReconnectingClients():
 
 	// Limit how long sessions wait for a backend.
 	case held && r.heldSince.IsZero():
@@ -80,9 +81,12 @@ func (r *Room) reconcile() bool {
 
 // endedWithBackend reports whether the backend of the room's sessions has ended, in an app whose rooms end with their backend.
 func (r *Room) endedWithBackend() bool {
-	if app, _ := r.env.Table.App(r.App); !app.Settings.RoomsEndWithBackend {
-		return false
-	}
+	app, _ := r.env.Table.App(r.App)
+	return app.Settings.RoomsEndWithBackend && r.backendEnded()
+}
+
+// backendEnded reports whether the backend of the room's last route is gone for good.
+func (r *Room) backendEnded() bool {
 	_, live := r.env.LiveBackend(r.row.Backend)
 	return !live || r.gracefulShutdown
 }

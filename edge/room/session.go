@@ -135,7 +135,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 	s.out.Waiting()
 	select {
 	case <-wake:
-	case <-time.After(r.env.Config.BackendWait):
+	case <-time.After(s.admissionWait()):
 		r.env.Stats.JoinsTimedOut.Add(1)
 		refusal = s.noBackendRefusal()
 	case <-ctx.Done():
