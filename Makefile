@@ -167,7 +167,7 @@ bench-js: build $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compa
 	node $(JS)/bench/echo.js 100 8
 
 build-bench: build ## build the load generator, bin/trunkline-bench
-	go build -o $(BIN)/ ./cmd/trunkline-bench
+	go build -ldflags "-s -w" -o $(BIN)/ ./cmd/trunkline-bench
 
 bench: build-bench ## run one benchmark: make bench BENCH="echo --conns 100"
 	bin/trunkline-bench $(BENCH)

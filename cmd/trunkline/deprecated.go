@@ -152,8 +152,16 @@ const benchProgram = "trunkline-bench"
 const benchHelp = `Usage: trunkline bench BENCHMARK [flags]
 
 Deprecated: this command runs the program trunkline-bench, which must be beside trunkline or on the PATH.
-Build it with 'make build-bench', or with 'go install ./cmd/trunkline-bench' in a clone of Trunkline.
+The packages and archives include it. In a clone of Trunkline, run 'go install ./cmd/trunkline-bench'.
 `
+
+// sourceBenchmarks maps the benchmarks that measure the inside of a node to the commands that run them in a clone.
+var sourceBenchmarks = map[string]string{
+	"link":    "go test ./edge -run - -bench Flow",
+	"states":  "go test ./cluster -run - -bench Create",
+	"table":   "go test ./placement -run - -bench .",
+	"targets": "make bench-docs",
+}
 
 func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	self, err := os.Executable()
@@ -163,6 +171,9 @@ func (c *benchCommand) Run(ctx context.Context, w *cli) error {
 	if len(c.Args) == 0 || slices.Contains([]string{"help", "-h", "--help"}, c.Args[0]) {
 		_, err := io.WriteString(w.stdout, benchHelp)
 		return err
+	}
+	if command, ok := sourceBenchmarks[c.Args[0]]; ok {
+		return fmt.Errorf("the benchmark %s needs the source; run '%s' in a clone of Trunkline", c.Args[0], command)
 	}
 	path, err := exec.LookPath(filepath.Join(filepath.Dir(self), benchProgram))
 	if err != nil {

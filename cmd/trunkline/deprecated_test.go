@@ -112,6 +112,14 @@ func TestBenchArgumentsAreTranslated(t *testing.T) {
 	}
 }
 
+func TestBenchNamesTheCommandOfABenchmarkInTheSource(t *testing.T) {
+	t.Parallel()
+	term := newTestCLI("")
+	if status := runCLI(t, term, "bench", "table", "-rounds", "1"); status == exitOK || !strings.Contains(term.err.String(), "go test ./placement") {
+		t.Errorf("status %d: %s", status, term.err.String())
+	}
+}
+
 func TestDemoAcceptsFlagsWithOneDash(t *testing.T) {
 	t.Parallel()
 	term := newTestCLI("")

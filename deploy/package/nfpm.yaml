@@ -28,6 +28,9 @@ contents:
   - src: ${FILES}/trunkline
     dst: /usr/bin/trunkline
     expand: true
+  - src: ${FILES}/trunkline-bench
+    dst: /usr/bin/trunkline-bench
+    expand: true
   - src: deploy/systemd/trunkline.service
     dst: /usr/lib/systemd/system/trunkline.service
   - src: deploy/package/trunkline.yaml

@@ -17,12 +17,12 @@ mkdir -p dist "$build/texts"
 bin/trunkline man | gzip -n9 >"$build/texts/trunkline.1.gz"
 for shell in bash fish; do bin/trunkline completion $shell >"$build/texts/trunkline.$shell"; done
 
-# licences prints the licences of Go and of the modules in a binary.
+# licences prints the licences of Go and of the modules in some binaries.
 licences() {
 	local name folder
 	printf 'The Go standard library\n\n'
 	cat "$(go env GOROOT)/LICENSE"
-	go version -m "$1" | awk '$1 == "dep" { print $2 }' | xargs go list -m -f '{{.Path}} {{.Version}} {{.Dir}}' | while read -r name version folder; do
+	go version -m "$@" | awk '$1 == "dep" { print $2 }' | sort -u | xargs go list -m -f '{{.Path}} {{.Version}} {{.Dir}}' | while read -r name version folder; do
 		printf '\n%s\n%s %s\n\n' "$(printf '%080d' 0 | tr 0 -)" "$name" "$version"
 		find "$folder" -maxdepth 1 -type f \( -iname 'licen[sc]e*' -o -iname 'copying*' -o -iname 'notice*' \) | sort | xargs -d '\n' cat
 	done
@@ -32,7 +32,7 @@ for platform in "$@"; do
 	export GOARCH=${platform#*_}
 	export FILES=$build/$platform
 	name=trunkline_${VERSION}_$platform
-	GOOS=${platform%_*} make --no-print-directory build BIN="$FILES"
+	GOOS=${platform%_*} make --no-print-directory build-bench BIN="$FILES"
 	licences "$FILES"/trunkline* >"$FILES/THIRD-PARTY-LICENSES"
 	cp LICENSE "$FILES"
 	chmod -R u=rwX,go=rX "$FILES"
