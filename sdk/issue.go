@@ -40,7 +40,8 @@ type UserToken struct {
 // IssueToken returns a client token, signed with a key derived from the app's secret. It does not contact a node. Call it
 // only on a server, because the secret must stay hidden from users.
 //
-// Like the command line, IssueToken ignores a byte order mark and white space around the secret, unless t.App is derived from them.
+// Like the command line, IssueToken ignores a byte order mark and white space around the secret, unless t.App is derived from
+// them, or a backend of this process has attached with them.
 func IssueToken(secret Secret, t UserToken) (string, error) {
 	secret, app, err := t.signer(secret)
 	if err != nil {
@@ -96,15 +97,21 @@ func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 	if len(readings) == 0 {
 		return "", wire.AppID{}, errors.New("app secret is empty, or has only white space")
 	}
-	secret, app, derived := readings[0], wire.AppIDOf(string(readings[0])), false
+	secret, known := readings[0], false
+	if attached, ok := attachedReadings.Load(text); ok && !t.ExactSecret {
+		secret, known = attached.(Secret), true
+	}
+	app := wire.AppIDOf(string(secret))
 	if t.App != "" {
 		var err error
 		if app, err = wire.ParseAppID(cleanText(t.App)); err != nil {
 			return "", app, fmt.Errorf("parse UserToken.App: %w", err)
 		}
-		secret, derived = readings.forApp(app)
+		if named, ok := readings.forApp(app); ok {
+			secret, known = named, true
+		}
 	}
-	if secret != text && !derived {
+	if secret != text && !known {
 		warnSecretWasCleaned()
 	}
 	return secret, app, nil

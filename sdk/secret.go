@@ -23,6 +23,10 @@ const (
 // warnSecretWasCleaned warns once per process, because a server issues many tokens.
 var warnSecretWasCleaned = sync.OnceFunc(func() { slog.Warn(secretWasCleaned) })
 
+// attachedReadings maps a text to the reading with which a backend of this process last attached. IssueToken contacts no node,
+// so it follows that backend to its app.
+var attachedReadings sync.Map
+
 // cleanText returns the text of a file as the command line reads it. It returns undecodable text unchanged.
 func cleanText(text string) string {
 	clean, err := usertext.Clean([]byte(text))
@@ -57,14 +61,14 @@ func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	return readings
 }
 
-// forApp returns the reading from which an app's ID is derived. If there is none, it returns the first one and false.
+// forApp returns the reading from which an app's ID is derived. It returns false if there is none.
 func (s secretReadings) forApp(app wire.AppID) (Secret, bool) {
 	for _, secret := range s {
 		if wire.AppIDOf(string(secret)) == app {
 			return secret, true
 		}
 	}
-	return s[0], false
+	return "", false
 }
 
 // secretSearch finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use.
@@ -98,8 +102,10 @@ func (s *secretSearch) settle(log *slog.Logger) {
 	case s.done:
 	case len(s.left) > 1:
 		log.Warn(secretWasKept)
+		attachedReadings.Store(s.text, s.left[0])
 	case s.left[0] != s.text:
 		log.Warn(secretWasCleaned)
+		attachedReadings.Store(s.text, s.left[0])
 	}
 	s.left, s.done = s.left[:1], true
 }

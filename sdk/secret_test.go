@@ -68,12 +68,12 @@ func TestBackendLooksForAnExistingAppBeforeItCleansItsSecret(t *testing.T) {
 		rejections int
 		want       Secret
 		existing   bool
-	}{{false, 0, "\ufeffs3cr3t\n", true}, {false, 1, "\ufeffs3cr3t", true}, {false, 2, "s3cr3t", false}, {true, 0, "\ufeffs3cr3t\n", false}} {
+	}{{false, 0, "\ufeffsought\n", true}, {false, 1, "\ufeffsought", true}, {false, 2, "sought", false}, {true, 0, "\ufeffsought\n", false}} {
 		node := newTunnelNode(t)
 		for range c.rejections {
 			node.rejectReasons <- wire.CodeUnknownApp.String()
 		}
-		runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, Secret: "\ufeffs3cr3t\n", ExactSecret: c.exact}, Handlers{})
+		runBackend(t, BackendConfig{Addrs: []string{node.addr()}, Plain: true, Secret: "\ufeffsought\n", ExactSecret: c.exact}, Handlers{})
 		if got := node.nextTunnel(t).reg; got.Secret != c.want || got.ExistingApp != c.existing {
 			t.Errorf("after %d rejections, the secret is %q (existing app %t), want %q", c.rejections, string(got.Secret), got.ExistingApp, string(c.want))
 		}
@@ -82,11 +82,28 @@ func TestBackendLooksForAnExistingAppBeforeItCleansItsSecret(t *testing.T) {
 
 func TestAttachedBackendNeverChangesItsApp(t *testing.T) {
 	var log strings.Builder
-	search := newSecretSearch("s3cr3t\n", readSecret("s3cr3t\n", false))
+	search := newSecretSearch("attached\n", readSecret("attached\n", false))
 	for range 2 {
 		search.settle(slog.New(slog.NewTextHandler(&log, nil)))
 	}
 	if search.advance(&tunnel.CodeError{Code: wire.CodeUnknownApp}) || strings.Count(log.String(), "white space") != 1 {
 		t.Errorf("the backend tries another secret, or has not warned once: %s", log.String())
+	}
+}
+
+func TestTokenIsForTheAppOfTheAttachedBackend(t *testing.T) {
+	const text = "kept\n"
+	for rejections, want := range []Secret{text, "kept"} {
+		search := newSecretSearch(text, readSecret(text, false))
+		for range rejections {
+			search.advance(&tunnel.CodeError{Code: wire.CodeUnknownApp})
+		}
+		search.settle(slog.New(slog.DiscardHandler))
+		if got, app, err := (UserToken{}).signer(text); got != want || app != wire.AppIDOf(string(want)) {
+			t.Errorf("after %d rejections, %q signs for app %s (error %v), want %q", rejections, string(got), app, err, string(want))
+		}
+		if got, _, _ := (UserToken{App: testApp}).signer(text); got != want {
+			t.Errorf("after %d rejections, the second secret of an app is %q, want %q", rejections, string(got), string(want))
+		}
 	}
 }

@@ -42,16 +42,25 @@ export const SECRET_WAS_CLEANED = "trunkline: ignoring white space, a line break
 const SECRET_WAS_KEPT = "trunkline: using the app whose secret includes white space, a line break, a byte order mark (BOM) or UTF-16; " +
   "to keep this app, pass exactly those bytes and set exactSecret, also where you issue tokens";
 
+/**
+ * The reading of each text with which a backend of this process last attached. `issueToken` contacts no node, so it follows that
+ * backend to its app.
+ * @type {Map<string, string>}
+ */
+export const attachedReadings = new Map();
+
 /** Finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use. */
 export class SecretSearch {
   /** The likeliest reading is the last one, and the only one that may create an app. */
   #left;
+  #text;
   #mustWarn;
 
   /** @param {string} text @param {boolean} [exact] */
   constructor(text, exact) {
     const [likeliest, ...others] = readSecret(text, exact);
     this.#left = [...others, likeliest];
+    this.#text = text;
     this.#mustWarn = others.length > 0;
   }
 
@@ -71,7 +80,10 @@ export class SecretSearch {
 
   /** Keeps the reading that a node has accepted, because the backend's rooms belong to its app. @param {Pick<Console, "warn">} log */
   settle(log) {
-    if (this.#mustWarn) log.warn(this.existingApp ? SECRET_WAS_KEPT : SECRET_WAS_CLEANED);
+    if (this.#mustWarn) {
+      log.warn(this.existingApp ? SECRET_WAS_KEPT : SECRET_WAS_CLEANED);
+      attachedReadings.set(this.#text, this.current);
+    }
     this.#left = [this.current];
     this.#mustWarn = false;
   }

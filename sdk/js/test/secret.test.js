@@ -46,10 +46,13 @@ test("with open apps, an app that exists with the white space stays in use", asy
   await app.serve({}, { secret }).ready;
   await until(async () => await backendsOf(app.id) === 1);
   assert.match(app.log, /ignoring white space/);
+  const audience = () => JSON.parse(Buffer.from(issueToken(secret, { user: "ann" }).split(".")[1], "base64url")).aud;
+  assert.equal(audience(), app.id);
   await app.serve({}, { secret, exactSecret: true }).ready;
   await app.serve({}, { secret }).ready;
   await until(async () => await backendsOf(appOf(secret)) === 2);
   assert.match(app.log, /using the app whose secret includes white space/);
+  assert.equal(audience(), appOf(secret));
 });
 
 test("an unknown option causes one warning", async (t) => {
