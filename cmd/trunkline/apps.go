@@ -226,15 +226,30 @@ func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Cli
 }
 
 type appKeyCommand struct {
-	adminFlags
+	Nodes adminFlags `embed:""` // the name keeps bindAdmin from reading the admin token, which most secrets do not need
 	outputFlags
 	SecretFile string `required:"" help:"File (mode 0600) with one of the app's secrets." placeholder:"FILE"`
 	rawSecretFlag
 }
 
+// findSecret is like [secretFile.ofExistingApp], and uses the admin flags only if the file has raw forms.
+func (c *appKeyCommand) findSecret(ctx context.Context, w *cli, file secretFile) (string, error) {
+	if len(file.rawForms()) == 0 {
+		return file.Text, nil
+	}
+	clients, err := c.Nodes.clients(ctx, w)
+	if err != nil {
+		return file.Text, err
+	}
+	client := firstReachable(ctx, clients)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return file.ofExistingApp(ctx, w, client)
+}
+
 // Run derives the private key locally. It prints a JSON Web Key with --json, and PEM (PKCS #8) otherwise. It contacts a node
 // only to learn whether an app has the file's raw bytes as its secret.
-func (c *appKeyCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+func (c *appKeyCommand) Run(ctx context.Context, w *cli) error {
 	if c.SecretFile == "" {
 		return usageErrorf("--secret-file requires a value")
 	}
@@ -242,9 +257,7 @@ func (c *appKeyCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	secret, err := file.ofExistingApp(ctx, w, client)
+	secret, err := c.findSecret(ctx, w, file)
 	if err != nil && file.Raw != file.Text {
 		file.warnOfCleanUse(w)
 	}

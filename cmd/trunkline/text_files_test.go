@@ -167,3 +167,11 @@ func TestAdminTokenWithAByteOrderMark(t *testing.T) {
 		t.Errorf("a script that sends the file's bytes: %v", err)
 	}
 }
+
+func TestKeyOfACleanSecretNeedsNoAdminToken(t *testing.T) {
+	t.Parallel()
+	term := newTestCLI("", "TRUNKLINE_ADMIN_TOKEN_FILE", filepath.Join(t.TempDir(), "missing"))
+	if runCLI(t, term, "apps", "key", "--secret-file", writeFile(t, "secret", "s3cr3t\n", 0o600)) != exitOK {
+		t.Error(term.err.String())
+	}
+}
