@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/agent"
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -32,6 +33,7 @@ type agentCommand struct {
 var sdkFieldsToFlags = strings.NewReplacer(
 	"BackendConfig.Secret", "--app-secret-file", "Plain: true", "--tls off", "unset Plain", "set --tls on", "RootCAs", "--ca",
 	"trim the secret, or set ExactSecret", "save --app-secret-file as plain UTF-8, or pass --raw-secret",
+	"pass exactly those bytes and set ExactSecret, also where you issue tokens", "leave --app-secret-file as it is, or see docs/text-files.md",
 )
 
 func (c *agentCommand) Run(ctx context.Context, w *cli) error {
@@ -88,8 +90,13 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 		return cfg, err
 	}
 	cfg.Secret, cfg.ExactSecret = sdk.Secret(cmp.Or(file.Text, server.DevSecret)), c.RawSecret
-	if file.Raw != file.Text { // the SDK tries the clean text, and then the forms that an existing app may have
-		cfg.Secret = sdk.Secret(file.Bytes)
+	if file.Raw != file.Text {
+		// The SDK first tries the secret as given, which a node of 0.2.0 with open apps accepts. So it must be the one that an
+		// existing app has from this file, unless trimming has cut a character of UTF-16 in half.
+		cfg.Secret = sdk.Secret(file.Raw)
+		if text, _ := usertext.Clean([]byte(file.Raw)); usertext.Trim(text) != file.Text {
+			cfg.Secret = sdk.Secret(file.Bytes)
+		}
 	}
 	if c.CA != "" {
 		cfg.RootCAs, err = loadCertPool("--ca", c.CA)

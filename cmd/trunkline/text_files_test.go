@@ -118,6 +118,11 @@ func TestAppWhoseSecretHasTheRawBytesStaysInUse(t *testing.T) {
 		if !strings.Contains(warning, cause) {
 			t.Errorf("%s: warning %q", form, warning)
 		}
+		if form == "BOM" { // the final line break makes a third secret, which a node of 0.2.0 with open apps would accept too
+			if _, err := client.CreateApp(t.Context(), admin.CreateAppRequest{Secret: data}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		a.expectAgentIn(t, app.ID, file)
 		if form == "BOM" {
 			if key != a.mustRun(t, "", "apps", "key", "--raw-secret", "--secret-file", file) {
