@@ -136,15 +136,21 @@ func ReadPEM(path string) ([]byte, error) {
 	return []byte(strings.Join(List(strings.Split(text, "\n")), "\n") + "\n"), err
 }
 
-// NewReader returns the text of a stream as UTF-8 without a byte order mark. It waits for the stream's first bytes, but never
-// beyond the end of its first line.
+// NewReader returns the text of a stream as UTF-8 without a byte order mark. A stream may be binary, so UTF-16 without a
+// mark must begin with two ASCII characters. NewReader waits for those, and otherwise never beyond the end of the first line.
 func NewReader(stream io.Reader) io.Reader {
 	r := bufio.NewReader(stream)
 	start, _ := r.Peek(1)
 	if len(start) == 1 && start[0] != '\n' {
 		start, _ = r.Peek(2)
 	}
-	if order, ok := detectUTF16(start); ok {
+	order, isUTF16 := detectUTF16(start)
+	if isUTF16 && bytes.IndexByte(start, 0) >= 0 {
+		start, _ = r.Peek(4)
+		second, ok := detectUTF16(start[2:])
+		isUTF16 = ok && second == order
+	}
+	if isUTF16 {
 		return encodings.UTF16(order, encodings.UseBOM).NewDecoder().Reader(r)
 	}
 	if string(start) == bom[:2] {

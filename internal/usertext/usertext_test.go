@@ -86,6 +86,14 @@ func TestReaderReturnsAShortLineWithoutMoreInput(t *testing.T) {
 	}
 }
 
+func TestReaderPassesBinaryInputUnchanged(t *testing.T) {
+	for _, data := range []string{"\x00\x0bhello world\n", "\x0b\x00hello world\n", "A\x00\x00\x00\x01\n", "a\x00", "\x00a\n"} {
+		if got, err := io.ReadAll(usertext.NewReader(strings.NewReader(data))); string(got) != data || err != nil {
+			t.Errorf("got %q, %v, want %q", got, err, data)
+		}
+	}
+}
+
 type countingReader struct {
 	io.Reader
 	reads int
