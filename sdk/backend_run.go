@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -64,6 +65,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err := cfg.applyDeprecated(&h); err != nil {
 		return nil, err
 	}
+	cfg.Addrs = usertext.List(cfg.Addrs)
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: BackendConfig.Addrs is empty; add a node's tunnel address, such as localhost:7147")
 	}

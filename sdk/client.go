@@ -14,6 +14,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -158,6 +159,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if err := cfg.applyDeprecated(); err != nil {
 		return nil, err
 	}
+	cfg.Addrs, cfg.App = usertext.List(cfg.Addrs), cleanText(cfg.App)
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: ClientConfig.Addrs is empty; add a node's URL, such as wss://edge.example.com")
 	}

@@ -13,7 +13,7 @@ import { Room, Session } from "./api.js";
 import { encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { Router } from "./router.js";
-import { SecretSearch } from "./secret.js";
+import { SecretSearch, trim } from "./secret.js";
 import { checkStore } from "./store.js";
 import { Tunnel } from "./tunnel.js";
 
@@ -108,7 +108,7 @@ export class Backend {
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
     const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
-    const targets = [nodes ?? []].flat().map(parseAddress);
+    const targets = [nodes ?? []].flat().map((node) => trim(String(node))).filter(Boolean).map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
     this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };

@@ -10,7 +10,7 @@
 
 /** @param {string | string[]} nodes */
 export const addresses = (nodes) => {
-  const list = [nodes].flat();
+  const list = [nodes].flat().map((node) => String(node).trim()).filter(Boolean);
   if (!list.length || !list.every((node) => /^https?:\/\/./.test(node))) throw new TypeError(`nodes "${nodes}" must begin with http:// or https://`);
   return list.map((node) => node.replace(/\/+$/, ""));
 };
