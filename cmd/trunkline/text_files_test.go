@@ -118,6 +118,11 @@ func TestAppWhoseSecretHasTheRawBytesStaysInUse(t *testing.T) {
 		if !strings.Contains(warning, cause) {
 			t.Errorf("%s: warning %q", form, warning)
 		}
+		if form == "BOM" { // the final line break makes a third secret, which a node of 0.2.0 with open apps would accept too
+			if _, err := client.CreateApp(t.Context(), admin.CreateAppRequest{Secret: data}); err != nil {
+				t.Fatal(err)
+			}
+		}
 		a.expectAgentIn(t, app.ID, file)
 		if form == "BOM" {
 			if key != a.mustRun(t, "", "apps", "key", "--raw-secret", "--secret-file", file) {
@@ -165,5 +170,13 @@ func TestAdminTokenWithAByteOrderMark(t *testing.T) {
 	script, _ := admin.NewClient(a.adminURL(), "\ufeff"+token, httpClient.Transport)
 	if _, err := script.Apps(t.Context()); err != nil {
 		t.Errorf("a script that sends the file's bytes: %v", err)
+	}
+}
+
+func TestKeyOfACleanSecretNeedsNoAdminToken(t *testing.T) {
+	t.Parallel()
+	term := newTestCLI("", "TRUNKLINE_ADMIN_TOKEN_FILE", filepath.Join(t.TempDir(), "missing"))
+	if runCLI(t, term, "apps", "key", "--secret-file", writeFile(t, "secret", "s3cr3t\n", 0o600)) != exitOK {
+		t.Error(term.err.String())
 	}
 }
