@@ -161,7 +161,7 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 	}
 	if r.usesControl {
 		mode := wire.AgentKeeps
-		if a.cfg.Reconnect {
+		if a.cfg.Reconnect || a.engineIO != "" { // no other agent can continue a Socket.IO session
 			mode = wire.AgentReconnects
 		}
 		_ = s.Send(wire.AppendAgentControl(nil, wire.AgentHello, []byte{byte(mode)})) // fails only if the session has ended

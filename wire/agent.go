@@ -38,7 +38,7 @@ const (
 // AgentMode states what an agent does with its clients after a restart. It is 0 for an agent that sends no AgentHello.
 type AgentMode uint8
 
-// The values of the agent's flag --on-restart.
+// The values of the agent's flag --on-restart. An agent for Socket.IO always sends AgentReconnects.
 const (
 	AgentKeeps AgentMode = 1 + iota
 	AgentReconnects

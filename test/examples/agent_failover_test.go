@@ -115,6 +115,17 @@ func (f agentFixture) testSocketIOVariants() {
 	}
 }
 
+func (f agentFixture) testSocketIOWithoutAgent() {
+	agent, accept := f.startServerAndAgentAt("/socket.io/?EIO=4")
+	client, server := f.dial("lobby"), accept()
+	client.send(ws.OpText, "40")
+	server.expect(ws.OpText, "40")
+	server.send(ws.OpText, "40{}")
+	client.expect(ws.OpText, "40{}")
+	agent.Kill()
+	client.expectClose(1012, "The agent has ended")
+}
+
 // echoServer prefixes each reply with its name, and records the messages.
 type echoServer struct {
 	name, addr string

@@ -51,6 +51,7 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 		"dead server":        agentFixture.testDeadServer,
 		"busy shutdown":      agentFixture.testBusyShutdown,
 		"Socket.IO variants": agentFixture.testSocketIOVariants,
+		"Socket.IO alone":    agentFixture.testSocketIOWithoutAgent,
 		"stale ack":          agentFixture.testStaleSocketIOAck,
 		"ws example":         agentFixture.testWSExample,
 		"Socket.IO example":  agentFixture.testSocketIOExample,
