@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"sync"
@@ -69,6 +70,9 @@ func (h *serverHealth) dialed(err error) {
 		return
 	}
 	op, ok := errors.AsType[*net.OpError](err)
+	if dropped := errors.Is(err, io.EOF) || ok && op.Op == "read" && !op.Timeout(); dropped && h.open > 0 {
+		return // many servers reject a single request in this way
+	}
 	h.failedAt, h.portClosed = time.Now(), ok && op.Op == "dial"
 	h.setDown()
 	select {

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,6 +84,21 @@ func TestOnlyFailuresOfTheWholeServerCount(t *testing.T) {
 		}
 		if h.probes.Load() > 0 {
 			t.Error("probed an open port")
+		}
+	})
+}
+
+// Many servers reject a request by dropping its connection. One such client must not keep new rooms away.
+func TestDroppedHandshakeDoesNotCountWhileOtherSessionsAreConnected(t *testing.T) {
+	withHealth(t, func(t *testing.T, h *healthFixture) {
+		h.dialed(nil)
+		for _, err := range []error{io.EOF, &net.OpError{Op: "read", Err: syscall.ECONNRESET}} {
+			h.dialed(err)
+			h.expectAfter(time.Minute)
+		}
+		for _, err := range []error{wsdial.StatusError(503), context.DeadlineExceeded} {
+			h.dialed(err)
+			h.expectAfter(time.Minute, sdk.Degraded, sdk.Healthy)
 		}
 	})
 }
