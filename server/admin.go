@@ -119,7 +119,7 @@ func (n *node) initAdmin() (err error) {
 	n.live = live.NewHub(n.observe)
 	n.admin, err = admin.New(admin.Config{
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
-		Endpoints: addDeprecated(n.adminEndpoints(), n.cluster), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
+		Endpoints: addDeprecated(n.adminEndpoints()), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
 		AppRoutes: appRoutes, AppBySecret: n.appBySecret, IsListed: n.isListed, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
 		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
 	})

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"io"
 	"net/http"
@@ -9,18 +10,17 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/oldjson"
-	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // addDeprecated adds the routes and the JSON fields of release 06d001e9 to the endpoints of the admin API.
-func addDeprecated(endpoints map[string]admin.Endpoint, c *cluster.Node) map[string]admin.Endpoint {
+func addDeprecated(endpoints map[string]admin.Endpoint) map[string]admin.Endpoint {
 	endpoints["GET /v1/instances"] = encodeWith(oldjson.Common.Replace, endpoints["GET /v1/backends"])
 	endpoints["GET /v1/states"] = encodeWith(oldjson.Common.Replace, endpoints["GET /v1/rooms"])
 	endpoints["GET /v1/states/{state}"] = encodeWith(oldjson.Common.Replace, findState(endpoints["GET /v1/rooms/{room}"]))
 
 	endpoints["POST /v1/apps"] = createWithMaxStates(endpoints["POST /v1/apps"])
-	endpoints["PATCH /v1/apps/{app}"] = changeWithMaxStates(endpoints["PATCH /v1/apps/{app}"], c.Table)
+	endpoints["PATCH /v1/apps/{app}"] = changeWithMaxStates(endpoints["PATCH /v1/apps/{app}"])
 	for _, route := range []string{"GET /v1/status", "GET /v1/cluster", "GET /v1/apps", "POST /v1/apps", "GET /v1/apps/{app}", "PATCH /v1/apps/{app}"} {
 		endpoints[route] = encodeWith(oldjson.Common.Add, endpoints[route])
 	}
@@ -70,9 +70,9 @@ func createWithMaxStates(next admin.Endpoint) admin.Endpoint {
 	}
 }
 
-// changeWithMaxStates accepts maxStates for maxRooms. A program that edits the settings of a response sends both names, so
-// maxStates also counts if maxRooms repeats the app's present value.
-func changeWithMaxStates(next admin.Endpoint, table func() *placement.Table) admin.Endpoint {
+// changeWithMaxStates accepts maxStates for maxRooms. A program that edits the settings of a response sends both names, and
+// maxRooms then wins, so that repeating the request changes nothing.
+func changeWithMaxStates(next admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		var body struct {
 			admin.SettingsChange
@@ -81,12 +81,7 @@ func changeWithMaxStates(next admin.Endpoint, table func() *placement.Table) adm
 		if err := admin.Decode(r, &body); err != nil {
 			return nil, err
 		}
-		if body.MaxStates != nil {
-			id, _ := parseHexID("app ID", r.PathValue("app")) // the next endpoint reports an invalid or unknown app
-			if app, _ := table().App(id); body.MaxRooms == nil || *body.MaxRooms == describeApp(app).Settings.MaxRooms {
-				body.MaxRooms = body.MaxStates
-			}
-		}
+		body.MaxRooms = cmp.Or(body.MaxRooms, body.MaxStates)
 		return callWithBody(next, r, body.SettingsChange)
 	}
 }

@@ -86,7 +86,7 @@ func TestRequestsMaySetMaxStates(t *testing.T) {
 	}{
 		{"POST", `{"settings":{"name":"a","maxStates":5}}`, 5},
 		{"PATCH", `{"maxStates":6}`, 6},
-		{"PATCH", `{"maxStates":7,"maxRooms":6}`, 7},
+		{"PATCH", `{"maxStates":7,"maxRooms":6}`, 6},
 		{"PATCH", `{"maxStates":7,"maxRooms":8}`, 8},
 		{"PATCH", `{"greeting":true}`, 8},
 	} {

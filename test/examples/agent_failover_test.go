@@ -38,7 +38,7 @@ func (f agentFixture) testUnchangedCloseFrames() {
 		client.send(ws.OpText, "last")
 		client.conn.Close()
 		server.expect(ws.OpText, "last")
-		if frame, err := ws.ReadFrame(server.reader); err == nil {
+		if frame, err := ws.ReadHeader(server.reader); err == nil {
 			f.Errorf("the server of a lost client received %+v", frame)
 		}
 	}
