@@ -173,6 +173,30 @@ func TestRoomsLoadAgainAfterACrashingBackendIsReplaced(t *testing.T) {
 	})
 }
 
+// The crashes of a faulty release must not lock the stored rooms out of a healthy backend that runs beside it.
+func TestBackendThatLoadsRoomsIsUnaffectedByTheCrashesOfAnother(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.attachBuilderBackend("healthy")
+		w.join(secret, 1, "user0")
+		awaitRoomLoad()
+		app := wire.AppIDOf(secret)
+		for id := range wire.RoomID(3) {
+			faulty := w.attachBackend(tunnel.Legacy, secret, "faulty")
+			for _, b := range w.r.env.Table.Backends(app) {
+				if b.BackendName == "faulty" {
+					w.placer.apply(&placement.Create{App: app, Room: 100 + id, Backend: b.ID, Mode: placement.TentativeRow})
+				}
+			}
+			w.join(secret, 100+id, "ann")
+			w.breakTunnel(faulty)
+		}
+		time.Sleep(10 * time.Second)
+		p := w.join(secret, 7, "user0")
+		awaitRoomLoad()
+		checkAllReceive(t, "after the crashes", []*player{p})
+	})
+}
+
 // One room that crashes its backend must not end the other stored rooms, even if its player keeps returning.
 func TestOneCrashingRoomLeavesOtherRoomsAlone(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {

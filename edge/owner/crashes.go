@@ -34,6 +34,7 @@ const (
 type knownRooms struct {
 	// inheritedUpTo is the index of the newest row that the backend had on another node, or before this node restarted.
 	inheritedUpTo atomic.Uint64
+	hasLoaded     atomic.Bool // the backend has sent a message for a room that was unknown
 
 	mu          sync.Mutex
 	rooms       map[wire.RoomID]struct{}
@@ -85,7 +86,8 @@ func (t *Tunnel) hasEnded(id wire.RoomID, epoch wire.Epoch) bool {
 		return false
 	}
 	app, _ := t.env.Table.App(t.backend.App)
-	return t.owner.crashes.rulesOut(t.key(id)) || app.Settings.RoomsEndWithBackend && epoch.Index() > t.known.inheritedUpTo.Load()
+	return t.owner.crashes.rulesOut(t.key(id), t.known.hasLoaded.Load()) ||
+		app.Settings.RoomsEndWithBackend && epoch.Index() > t.known.inheritedUpTo.Load()
 }
 
 // roomsEnd reports whether the app's rooms end with their backend, by its settings or after its crashes.
@@ -118,13 +120,14 @@ func (c *crashLog) sweep() {
 	c.rooms.Sweep()
 }
 
-// rulesOut reports whether an unknown room would probably crash the app's backend again.
-func (c *crashLog) rulesOut(key room.Key) bool {
+// rulesOut reports whether an unknown room would probably crash the app's backend again. A backend that has loaded a room
+// is judged only by the crashes of this room.
+func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	crashes, recent := c.apps.Get(key.App)
 	of, _ := c.rooms.Get(key)
-	return crashes >= maxCrashes || recent && of.removed
+	return crashes >= maxCrashes && !hasLoaded || recent && of.removed
 }
 
 // add counts a crash, and returns the app's count.
@@ -165,6 +168,7 @@ func (h *Host) markKnown() {
 	h.unknown = false
 	h.tunnel.known.swapLastUnknown(unknownFrame{})
 	h.tunnel.addKnownRoom(h.room.ID)
+	h.tunnel.known.hasLoaded.Store(true)
 	h.owner.crashes.noteLoaded(h.room.App)
 }
 
