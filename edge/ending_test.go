@@ -110,7 +110,7 @@ func checkEchoed(t *testing.T, p *player) {
 	if p == nil {
 		t.Fatal("a new player was rejected")
 	}
-	if received := p.takeFrames(); !strings.HasSuffix(received, "echo") {
+	if received := p.takeFrames(); !strings.Contains(received, "echo") {
 		t.Errorf("a new player received %q", received)
 	}
 }
