@@ -118,3 +118,29 @@ func TestClientThatMustShakeHandsAgainIsClosedWhenItsAgentEnds(t *testing.T) {
 		})
 	}
 }
+
+// The table's change and the flow's frames take different connections, so either can reach the clients' node first.
+func TestLastFramesOfAStoppedAgentArriveAfterItsEnd(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(joinAtAgentPath, "ann")
+		m.greet(ann, wire.AgentKeeps)
+		ann.send("two")
+		ann.send("three")
+		cutLink := func(down bool) {
+			m.cluster.cut(0, 1, down)
+			m.cluster.cut(1, 0, down)
+		}
+		cutLink(true)
+		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) {
+			s.ToSession(m.channel, 2, []byte("last reply"), false)
+			s.Acked(m.channel, 2)
+			s.Leaving()
+		})
+		m.nodes[0].breakTunnel(m.backends[0])
+		synctest.Wait()
+		cutLink(false)
+		awaitTimers()
+		checkReceived(t, "ann", ann.takeFrames(), "last reply; ack 2")
+		m.expect(1, `open 7 ann; data 7 ann 3 "three"`)
+	})
+}

@@ -38,6 +38,7 @@ type Outbound struct {
 	state             atomic.Int32 // flowOpen, flowBroken or flowClosed
 	peerUnreachable   atomic.Bool
 	shuttingDown      atomic.Bool // the backend has announced its shutdown
+	gone              atomic.Bool // the table has marked the backend as gone
 	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
 
 	lastUsed time.Time // guarded by Bridge.mu

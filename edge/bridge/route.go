@@ -21,6 +21,8 @@ import (
 const (
 	// reopenDelay is how long the node waits before it replaces a broken flow.
 	reopenDelay = 200 * time.Millisecond
+	// lastFramesWait is how long a flow stays open after its backend is gone.
+	lastFramesWait = time.Second
 	// idleTimeout is how long an unused flow stays open.
 	idleTimeout = 30 * time.Second
 )
@@ -84,13 +86,26 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 		return
 	}
 	entry, live := b.env.LiveBackend(id)
-	if live && entry.Node == out.node {
+	switch {
+	case live && entry.Node == out.node && !out.gone.Load():
 		out.gen.Store(uint32(entry.Gen))
-		return
+	case live:
+		out.close()
+	case !out.gone.Swap(true):
+		rooms := len(out.Rooms())
+		b.owner.LogGone(out.Process, id, rooms)
+		if rooms > 0 && out.Process.Native && b.IsPeer(out.node) {
+			b.env.Go(out.closeAfterLastFrames)
+		} else {
+			out.close()
+		}
 	}
-	if !live {
-		b.owner.LogGone(out.Process, id, len(out.Rooms()))
-	}
+}
+
+// closeAfterLastFrames closes the flow to a backend that is gone. The table's change can overtake the backend's last messages,
+// acknowledgements and goodbye. The rooms need not wait for the flow's end, because NOT_OWNER follows those frames.
+func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
+	env.Sleep(ctx, lastFramesWait)
 	out.close()
 }
 
