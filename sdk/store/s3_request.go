@@ -20,13 +20,17 @@ import (
 
 const (
 	defaultDeadline = 10 * time.Second
-	// responseTimeout leaves time for a second attempt if a connection has died silently.
+	// responseTimeout leaves time for a second attempt if a connection has died silently. It grows with each attempt, and
+	// by uploadPerByte, because the kernel may still be sending the body.
 	responseTimeout = 4 * time.Second
+	uploadPerByte   = 10 * time.Microsecond
 	// The pauses add up to at least 3.5 seconds, because Cloudflare R2 accepts only one write per second and key.
 	maxAttempts            = 9
 	firstPause, maxPause   = 50 * time.Millisecond, 2 * time.Second
 	maxIdleConnsPerAddress = 256
 )
+
+var errNoResponse = errors.New("timeout awaiting the response")
 
 // defaultClient copies the process's settings for proxies and TLS. It keeps more connections, because rooms commit concurrently.
 var defaultClient = sync.OnceValue(func() *http.Client {
@@ -36,7 +40,7 @@ var defaultClient = sync.OnceValue(func() *http.Client {
 	}
 	transport = transport.Clone()
 	transport.MaxIdleConns, transport.MaxIdleConnsPerHost = 0, maxIdleConnsPerAddress
-	transport.TLSHandshakeTimeout, transport.ResponseHeaderTimeout = responseTimeout, responseTimeout
+	transport.TLSHandshakeTimeout = responseTimeout
 	return &http.Client{Transport: transport}
 })
 
@@ -73,7 +77,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		data, err := r.send(ctx, address, credentials)
+		data, err := r.send(ctx, address, credentials, time.Duration(attempt)*responseTimeout+time.Duration(len(r.body))*uploadPerByte)
 		if err == nil {
 			return data, nil
 		}
@@ -105,8 +109,10 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 	}
 }
 
-// send makes one attempt.
-func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials) ([]byte, error) {
+// send makes one attempt. timeout limits the wait for the response's header.
+func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Credentials, timeout time.Duration) ([]byte, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	req, err := http.NewRequestWithContext(ctx, r.method, address.String(), bytes.NewReader(r.body))
 	if err != nil {
 		return nil, err
@@ -120,8 +126,9 @@ func (r *s3Request) send(ctx context.Context, address *url.URL, credentials Cred
 	// A redirect would reveal the session token, and can turn a PUT into a GET that succeeds.
 	client := *cmp.Or(r.bucket.HTTPClient, defaultClient())
 	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	timer := time.AfterFunc(timeout, func() { cancel(errNoResponse) })
 	resp, err := client.Do(req)
-	if err != nil {
+	if timer.Stop(); err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()

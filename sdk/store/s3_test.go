@@ -205,6 +205,26 @@ func TestS3RequestHasADeadline(t *testing.T) {
 	})
 }
 
+func TestS3WaitsForASlowResponse(t *testing.T) {
+	for size, delays := range map[int][]time.Duration{0: {time.Hour, 5 * time.Second}, 1 << 20: {9 * time.Second}} {
+		synctest.Test(t, func(t *testing.T) {
+			attempts := 0
+			err := transport(func(r *http.Request) *http.Response {
+				attempts++
+				select {
+				case <-time.After(delays[min(attempts, len(delays))-1]):
+					return respond(200, "")
+				case <-r.Context().Done():
+					return respond(0, "")
+				}
+			}).bucket().Create(t.Context(), "room-1", "state", make([]byte, size))
+			if err != nil || attempts != len(delays) {
+				t.Errorf("%d bytes: got %v after %d attempts, want %d", size, err, attempts, len(delays))
+			}
+		})
+	}
+}
+
 func TestS3ListingFollowsTokensAndAlwaysEnds(t *testing.T) {
 	const truncated = "<IsTruncated>true</IsTruncated>"
 	token := func(s string) string { return truncated + "<NextContinuationToken>" + s + "</NextContinuationToken>" }
