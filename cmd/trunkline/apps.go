@@ -199,6 +199,9 @@ func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err := cmp.Or(err, file.checkNewSecret(file.Text)); err != nil {
 		return err
 	}
+	if err := file.repeatRawForms(ctx, client, id); err != nil {
+		return err
+	}
 	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: file.Text, AllowWeakSecret: c.AllowWeakSecret})
 	if err != nil {
 		return err

@@ -74,6 +74,22 @@ func (f secretFile) ofExistingApp(ctx context.Context, w *cli, client *admin.Cli
 	return f.Text, err
 }
 
+// repeatRawForms adds again each raw form that the app has as a secret. A table that came from format 1 thereby gets the
+// form's public key, without which the node rejects the tokens that the form signs.
+func (f secretFile) repeatRawForms(ctx context.Context, client *admin.Client, app appID) error {
+	for _, form := range f.rawForms() {
+		apps, err := client.Apps(ctx)
+		hasForm := func(a admin.App) bool { return a.ID == app && slices.Contains(a.Secrets, wire.AppIDOf(form).String()) }
+		if slices.ContainsFunc(apps, hasForm) && utf8.ValidString(form) {
+			_, err = client.AddSecret(ctx, app, admin.AddSecretRequest{Secret: form, AllowWeakSecret: true})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // checkNewSecret rejects a secret from f that JSON would change on its way to the node.
 func (f secretFile) checkNewSecret(secret string) error {
 	if !utf8.ValidString(secret) {
