@@ -317,6 +317,7 @@ func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error 
 	// Start renewing at once, because the lease could otherwise expire while the replica catches up with the log.
 	j.spawn(func(ctx context.Context) error { return n.renewLoop(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
+	j.spawn(n.logLapses)
 	return nil
 }
 

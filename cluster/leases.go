@@ -149,6 +149,7 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 		return ErrLeaseOver
 	default:
 		n.counts.renewalsFailed.Add(1)
+		n.holder.recordFailure(sent, err)
 	}
 	return nil
 }
@@ -190,6 +191,7 @@ type leaseHolder struct {
 	resigned bool      // the holder ignores granted renewals
 	sentAt   time.Time // send time of the newest granted renewal
 	index    uint64    // the leader's table index at the newest granted renewal
+	failure  error     // why a renewal has failed that was sent after sentAt, or nil
 	extended condition
 }
 
@@ -200,9 +202,29 @@ func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint6
 	defer h.mu.Unlock()
 	if sent.After(h.sentAt) && !h.resigned {
 		h.Extend(sent, duration)
-		h.sentAt, h.index = sent, index
+		h.sentAt, h.index, h.failure = sent, index, nil
 		h.extended.broadcast()
 	}
+}
+
+func (h *leaseHolder) recordFailure(sent time.Time, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if sent.After(h.sentAt) {
+		h.failure = err
+	}
+}
+
+func (h *leaseHolder) lastFailure() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failure
+}
+
+func (h *leaseHolder) hasResigned() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.resigned
 }
 
 // waitForRenewal waits until a renewal sent after the given time is granted, and returns the leader's table index.
