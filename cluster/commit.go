@@ -25,7 +25,6 @@ const (
 	// announceDelay is how long the leader waits for another batch after a commit. If no batch arrives, the leader sends an
 	// empty entry so that followers learn of the commit.
 	announceDelay = time.Millisecond
-	tickTimeout   = 2 * time.Second
 )
 
 // handlePropose commits a batch that another node has forwarded. It never forwards the batch again.
@@ -232,27 +231,17 @@ func countDone(results []placement.Result) (n uint64) {
 	return n
 }
 
-// tickLoop commits empty entries, called ticks. A committed tick proves that this node was still the leader, so tickLoop
-// then grants the renewals received before the tick.
-//
-// A tick also carries the commit index to the followers, which would otherwise receive the index 50 to 100 ms later.
-func (l *Leader) tickLoop(ctx context.Context) {
-	ticker := time.NewTicker(l.node.times().Tick)
-	defer ticker.Stop()
+// announceLoop commits an empty entry after the last of a series of batches. The entry carries the commit index to the
+// followers, which would otherwise receive the index 50 to 100 ms later.
+func (l *Leader) announceLoop(ctx context.Context) {
 	for {
-		announce := false
 		select {
-		case <-ticker.C:
 		case number := <-l.announce:
-			announce = sleep(ctx, announceDelay) == nil && l.batchesStarted.Load() == number
+			if sleep(ctx, announceDelay) == nil && l.batchesStarted.Load() == number {
+				_, _ = l.replica().CommitNoop(ctx) // after a failure, the next request carries the index
+			}
 		case <-ctx.Done():
 			return
-		}
-		if pending := l.granter.TakePending(); announce || len(pending) > 0 {
-			ctx, cancel := context.WithTimeout(ctx, tickTimeout)
-			_, err := l.replica().CommitNoop(ctx)
-			cancel()
-			ResolveRenewals(pending, err == nil)
 		}
 	}
 }

@@ -16,7 +16,7 @@ const pauseThreshold = 3 * time.Second
 type LeaseGranter struct {
 	mu      sync.Mutex
 	leases  map[wire.LeaseID]leaseState // nil between terms
-	pending []PendingRenewal
+	term    uint64
 	checked time.Time // the last call of AllowForPause, or the start of the term
 }
 
@@ -26,32 +26,23 @@ type leaseState struct {
 	overdue      bool   // the leader is ending the lease and rejects its renewals
 }
 
-// A PendingRenewal delivers the result of a lease renewal: true if granted, false if rejected.
-type PendingRenewal chan bool
-
-// ResolveRenewals grants or rejects pending renewals.
-func ResolveRenewals(pending []PendingRenewal, granted bool) {
-	for _, r := range pending {
-		r <- granted
-	}
-}
-
-// AnswerRenewal returns the response to a resolved renewal: the leader's table index, or an error.
-func AnswerRenewal(table *placement.Table, lease wire.LeaseID, granted bool) (index uint64, err error) {
-	if !granted {
+// AnswerRenewal returns the response to a recorded renewal: the leader's table index, or an error. confirmed reports whether the
+// voters have confirmed the leadership since the renewal arrived. Every later leader then starts its term after that arrival.
+func AnswerRenewal(table *placement.Table, lease wire.LeaseID, confirmed bool) (index uint64, err error) {
+	if !confirmed {
 		return 0, ErrNoLeader
 	}
-	if _, ok := table.Lease(lease); !ok { // the lease ended between the renewal and the tick
+	if _, ok := table.Lease(lease); !ok { // the lease ended between the renewal and the confirmation
 		return 0, ErrLeaseOver
 	}
 	return table.Index(), nil
 }
 
 // StartTerm treats every open lease as just renewed, because a new leader has no record of earlier renewals.
-func (g *LeaseGranter) StartTerm(open []placement.Lease, now time.Time) {
+func (g *LeaseGranter) StartTerm(term uint64, open []placement.Lease, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.leases, g.checked = map[wire.LeaseID]leaseState{}, now
+	g.leases, g.term, g.checked = map[wire.LeaseID]leaseState{}, term, now
 	for _, lease := range open {
 		g.leases[lease.ID] = leaseState{renewedAt: now}
 	}
@@ -63,12 +54,11 @@ func (g *LeaseGranter) inTerm() bool {
 	return g.leases != nil
 }
 
-// EndTerm rejects the pending renewals, and all further ones.
+// EndTerm makes g reject all further renewals.
 func (g *LeaseGranter) EndTerm() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	ResolveRenewals(g.pending, false)
-	g.leases, g.pending = nil, nil
+	g.leases = nil
 }
 
 // AllowForPause must precede each check of the leases. A paused process may have missed renewals, so after a pause every lease
@@ -89,45 +79,30 @@ func (g *LeaseGranter) AllowForPause(now time.Time) time.Duration {
 }
 
 // Renew handles a renewal from a node that has applied the log up to the given index. hasReplica is false for a removed node.
-// Renew returns ErrLeaseOver if the node must give up its lease, and ErrNoLeader if the node should retry.
-func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied uint64, hasReplica bool, now time.Time) (PendingRenewal, error) {
+// Renew returns the term that the voters must confirm. It returns ErrLeaseOver if the node must give up its lease, and
+// ErrNoLeader if the node should retry.
+func (g *LeaseGranter) Renew(table *placement.Table, id wire.LeaseID, applied uint64, hasReplica bool, now time.Time) (term uint64, err error) {
 	if !g.inTerm() {
-		return nil, ErrNoLeader
+		return 0, ErrNoLeader
 	}
 	// A term starts after catchUp, so the table is current here. A removed node keeps its lease until it expires, and must not
 	// postpone that by asking again.
 	lease, open := table.Lease(id)
 	if info, _ := table.NodeInfo(lease.Node); !open || info.Revoked || !hasReplica {
-		return nil, ErrLeaseOver
+		return 0, ErrLeaseOver
 	}
-	pending := g.recordRenewal(renewRequest{Lease: id, Applied: applied}, now)
-	if pending == nil {
-		return nil, ErrNoLeader
-	}
-	return pending, nil
+	return g.recordRenewal(renewRequest{Lease: id, Applied: applied}, now)
 }
 
-// recordRenewal restarts the lease's timeout and queues the renewal until the next tick. It returns nil if this node is not
-// the leader or the lease is overdue.
-func (g *LeaseGranter) recordRenewal(req renewRequest, now time.Time) PendingRenewal {
+// recordRenewal restarts the lease's timeout. It returns ErrNoLeader if this node is not the leader or the lease is overdue.
+func (g *LeaseGranter) recordRenewal(req renewRequest, now time.Time) (term uint64, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.leases == nil || g.leases[req.Lease].overdue {
-		return nil
+		return 0, ErrNoLeader
 	}
 	g.leases[req.Lease] = leaseState{renewedAt: now, appliedIndex: req.Applied}
-	r := make(PendingRenewal, 1)
-	g.pending = append(g.pending, r)
-	return r
-}
-
-// TakePending removes and returns the pending renewals. The caller grants them once it has committed another log entry.
-func (g *LeaseGranter) TakePending() []PendingRenewal {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	pending := g.pending
-	g.pending = nil
-	return pending
+	return g.term, nil
 }
 
 // MarkOverdue marks and returns the open leases that were not renewed within limit. It drops the state of ended leases.

@@ -36,7 +36,7 @@ type Leader struct {
 
 	term     atomic.Uint64 // the last term in which catchUp succeeded
 	commits  batcher
-	announce chan uint64 // passes the number of a committed batch to tickLoop
+	announce chan uint64 // passes the number of a committed batch to announceLoop
 	granter  LeaseGranter
 
 	serversLock contextMutex         // serializes joins and voter changes, and guards stableSince
@@ -80,7 +80,7 @@ func waitForChange(ctx context.Context, changed <-chan struct{}) {
 // runTerm runs the leader's tasks until the term ends. Each task has its own goroutine, so a stuck voter change cannot delay
 // lease expiry.
 func (l *Leader) runTerm(ctx context.Context, term uint64) {
-	l.granter.StartTerm(l.table.Leases(), l.cfg.Now())
+	l.granter.StartTerm(term, l.table.Leases(), l.cfg.Now())
 	defer l.granter.EndTerm()
 	l.log.Info("this node leads the cluster", "term", term)
 	var tasks sync.WaitGroup
@@ -88,7 +88,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	sweeper := &sweeper{Leader: l, term: term}
-	tasks.Go(func() { l.tickLoop(ctx) })
+	tasks.Go(func() { l.announceLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
 	tasks.Go(func() {
 		l.runPeriodically(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters)
@@ -167,24 +167,15 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	return err
 }
 
-// handleRenew grants a lease renewal and returns the leader's table index. It first waits for a new commit, which confirms
-// that this node is still the leader.
+// handleRenew grants a lease renewal and returns the leader's table index. It first waits until the voters have
+// confirmed that this node is still the leader, which needs no disk.
 func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewRequest) (index uint64, err error) {
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
 	}
-	pending, err := l.granter.Renew(l.table, req.Lease, req.Applied, l.replica().HasServer(req.Server), l.cfg.Now())
+	term, err := l.granter.Renew(l.table, req.Lease, req.Applied, l.replica().HasServer(req.Server), l.cfg.Now())
 	if err != nil {
 		return 0, err
 	}
-	return l.waitForGrant(ctx, pending, req.Lease)
-}
-
-func (l *Leader) waitForGrant(ctx context.Context, pending PendingRenewal, lease wire.LeaseID) (index uint64, err error) {
-	select {
-	case granted := <-pending:
-		return AnswerRenewal(l.table, lease, granted)
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
+	return AnswerRenewal(l.table, req.Lease, l.replica().ConfirmLeadership(ctx, term) == nil)
 }

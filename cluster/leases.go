@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,7 +23,7 @@ type Times struct {
 	Renew       time.Duration // interval between renewals
 	Lease       time.Duration // lease duration on the node, measured from when it sent the renewal
 	ExpireAfter time.Duration // lease duration on the leader, measured from when it received the renewal
-	Tick        time.Duration // interval between the empty entries that confirm the leadership
+	Tick        time.Duration // time allowed until Raft's next request to the voters, whose answers confirm the leadership
 
 	FailOver     time.Duration // time allowed for electing a new leader
 	RoundTrip    time.Duration // upper bound for the round trip of a renewal, including the wait for a tick
@@ -74,7 +75,11 @@ func (t Times) Validate() error {
 
 func (n *Node) times() Times { return TimesOf(n.state().Cluster.Profile) }
 
-const renewTimeout = 2 * time.Second
+const (
+	renewTimeout = 2 * time.Second
+	// maxRenewals limits the concurrent renewals. It is high enough that stuck calls cannot delay later renewals.
+	maxRenewals = 8
+)
 
 type renewRequest struct {
 	Lease   wire.LeaseID `json:"lease"`
@@ -86,19 +91,20 @@ type renewRequest struct {
 // node gives the lease up because its table is stuck.
 func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(4) // allow concurrent renewals, so that a stuck call cannot delay later renewals
-	var stall tableStall
+	g.SetLimit(maxRenewals)
+	renew := func() { g.TryGo(func() error { return n.renewOnce(ctx, id) }) }
+	g.Go(func() error { return n.renewAfterElections(ctx, renew) })
 	for tick := time.Tick(n.times().Renew); ; {
-		renewals := stall.observe(n.table.Index(), &n.holder)
-		stuck := n.LeaseID() == id && time.Duration(renewals)*n.times().Renew >= n.times().Lease
-		g.TryGo(func() error {
-			if stuck {
+		n.stall.observe(n.table.Index(), &n.holder)
+		if n.LeaseID() == id && n.stalledFor() >= n.times().Lease {
+			g.TryGo(func() error {
 				n.log.Error("the table receives no changes, so this node gives up its lease; check its disk")
 				n.holder.resign()
 				return ErrLeaseOver
-			}
-			return n.renewOnce(ctx, id)
-		})
+			})
+		} else {
+			renew()
+		}
 		select {
 		case <-tick:
 		case <-ctx.Done():
@@ -107,26 +113,58 @@ func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	}
 }
 
+// renewAfterElections calls renew as soon as a new leader is known. A leader grants nothing before its first commit, so the call
+// is repeated with backoff, until a renewal is granted or the next regular one is due.
+func (n *Node) renewAfterElections(ctx context.Context, renew func()) error {
+	for changed := n.leaderChanged(); ; {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		changed = n.leaderChanged()
+		elected := n.holder.Now()
+		for wait := retryInterval; wait < n.times().Renew; wait *= 2 {
+			if _, known := n.Leader(); !known {
+				break
+			}
+			renew()
+			attempt, cancel := context.WithTimeout(ctx, wait)
+			_, err := n.holder.waitForRenewal(attempt, elected.Add(-1))
+			if cancel(); err == nil {
+				break
+			}
+		}
+	}
+}
+
 // tableStall detects a node that reaches the leader but cannot apply its log, for example because its disk is full. Such a
 // node would keep its backends, and never tell them about new rooms.
 type tableStall struct {
-	applied  uint64
-	sentAt   time.Time
-	renewals int
+	applied, leaders uint64 // the indexes of both tables at the last call of observe
+	intervals        atomic.Int64
 }
 
-// observe returns the number of granted renewals during which the table was behind the leader's and did not change.
-func (s *tableStall) observe(applied uint64, h *leaseHolder) (renewals int) {
+// observe counts the renewal intervals in which the leader's table advanced, while the local one was behind and did not. If
+// the leader's table stands still too, no other node would serve the rooms better.
+func (s *tableStall) observe(applied uint64, h *leaseHolder) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if applied != s.applied || applied >= h.index {
-		s.renewals = 0
-	} else if h.sentAt.After(s.sentAt) {
-		s.renewals++
+		s.intervals.Store(0)
+	} else if h.index > s.leaders {
+		s.intervals.Add(1)
 	}
-	s.applied, s.sentAt = applied, h.sentAt
-	return s.renewals
+	s.applied, s.leaders = applied, h.index
 }
+
+func (n *Node) stalledFor() time.Duration {
+	return time.Duration(n.stall.intervals.Load()) * n.times().Renew
+}
+
+// TableStuck reports whether the local table has stopped following the leader's for half a lease. The node gives up its lease
+// after the other half.
+func (n *Node) TableStuck() bool { return n.stalledFor() >= n.times().Lease/2 }
 
 // renewOnce sends one renewal. It returns an error only if the lease has ended.
 func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
@@ -173,7 +211,7 @@ func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.M
 	return resp, err
 }
 
-// CatchUp waits until the local table has every change committed before the call.
+// CatchUp waits until the local table has every change that was acknowledged before the call.
 // Unlike Barrier, it adds no traffic: it waits for the next lease renewal, whose response includes the leader's index.
 func (n *Node) CatchUp(ctx context.Context) error {
 	index, err := n.holder.waitForRenewal(ctx, n.holder.Now())

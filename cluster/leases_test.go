@@ -50,16 +50,11 @@ func TestLeaseExpiresAtItsNodeFirst(t *testing.T) {
 	for _, late := range []time.Duration{0, 300 * time.Millisecond, 5 * time.Second} {
 		var h leaseHolder
 		var g LeaseGranter
-		g.StartTerm(leases(1), start)
+		g.StartTerm(1, leases(1), start)
 		sent := start.Add(10 * time.Second)
 		received := sent.Add(late)
-		r := g.recordRenewal(renewRequest{Lease: 1}, received)
-		if r == nil {
+		if !g.accepts(1, received) {
 			t.Fatal("the leader rejected a renewal")
-		}
-		ResolveRenewals(g.TakePending(), true)
-		if !<-r {
-			t.Fatal("the renewal was not granted")
 		}
 		h.extend(sent, times.Lease, 0)
 		h.Clock = func() time.Time { return received }
@@ -93,11 +88,11 @@ func TestLateResponseDoesNotShortenALease(t *testing.T) {
 func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 	var g LeaseGranter
 	start := time.Unix(0, 0)
-	if g.recordRenewal(renewRequest{Lease: 1}, start) != nil {
+	if g.accepts(1, start) {
 		t.Error("a renewal was accepted before leading")
 	}
-	g.StartTerm(leases(1, 2), start)
-	g.recordRenewal(renewRequest{Lease: 1}, start.Add(5*time.Second))
+	g.StartTerm(1, leases(1, 2), start)
+	g.accepts(1, start.Add(5*time.Second))
 	if over := g.MarkOverdue(leases(1, 2), start.Add(7*time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v", over)
 	}
@@ -108,7 +103,7 @@ func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 	if over := g.MarkOverdue(leases(1, 2), start.Add(time.Hour), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v without leading", over)
 	}
-	g.StartTerm(leases(1, 2), start.Add(time.Hour))
+	g.StartTerm(1, leases(1, 2), start.Add(time.Hour))
 	if over := g.MarkOverdue(leases(1, 2), start.Add(time.Hour+time.Second), 7500*time.Millisecond); len(over) != 0 {
 		t.Errorf("ended %v at the begin of another leadership", over)
 	}
@@ -118,14 +113,14 @@ func TestNewLeaderExpiresNoLeaseAtOnce(t *testing.T) {
 func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 	var g LeaseGranter
 	start := time.Unix(0, 0)
-	g.StartTerm(leases(1, 2), start)
+	g.StartTerm(1, leases(1, 2), start)
 	now := start.Add(time.Minute)
-	g.recordRenewal(renewRequest{Lease: 2}, now)
+	g.accepts(2, now)
 	if over := g.MarkOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
 		t.Fatalf("ended %v, not the one that is silent", over)
 	}
 	for _, when := range []string{"once it is to be ended", "when the leader was paused"} {
-		if g.recordRenewal(renewRequest{Lease: 1}, now) != nil || g.recordRenewal(renewRequest{Lease: 2}, now) == nil {
+		if g.accepts(1, now) || !g.accepts(2, now) {
 			t.Errorf("%s: a renewal was accepted for lease 1, or none for lease 2", when)
 		}
 		if over := g.MarkOverdue(leases(1, 2), now, time.Second); !slices.Equal(over, leases(1)) {
@@ -134,8 +129,8 @@ func TestLeaseThatIsBeingEndedIsGrantedNothing(t *testing.T) {
 		now = now.Add(time.Minute)
 		g.AllowForPause(now)
 	}
-	g.StartTerm(leases(1, 2), now) // the lease is still open, so a new term clears its overdue mark
-	if g.recordRenewal(renewRequest{Lease: 1}, now) == nil {
+	g.StartTerm(1, leases(1, 2), now) // the lease is still open, so a new term clears its overdue mark
+	if !g.accepts(1, now) {
 		t.Error("a lease that was not ended cannot be renewed")
 	}
 }
@@ -174,7 +169,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 func TestLeaseOpenedWhileLeading(t *testing.T) {
 	var g LeaseGranter
 	start := time.Unix(0, 0)
-	g.StartTerm(nil, start)
+	g.StartTerm(1, nil, start)
 	later := start.Add(time.Hour)
 	if over := g.MarkOverdue(leases(3), later, time.Second); len(over) != 0 {
 		t.Errorf("ended %v at first sight", over)
@@ -184,53 +179,47 @@ func TestLeaseOpenedWhileLeading(t *testing.T) {
 	}
 }
 
-// The leader grants a renewal only after committing an entry that was proposed after the renewal arrived. Renewals that are
-// still pending when the term ends are rejected.
+// A renewal is granted only if the voters confirm the term that has recorded it, and its lease is still open then.
 func TestRenewalsOfALostLeadershipAreNotGranted(t *testing.T) {
+	n := startNode(t, Config{NodeID: "a"})
+	opened, err := n.commit(t.Context(), &placement.OpenLease{NodeID: "b"})
+	if err != nil || opened.Outcome != placement.Done {
+		t.Fatal(opened, err)
+	}
 	var g LeaseGranter
-	start := time.Unix(0, 0)
-	g.StartTerm(nil, start)
-	early := g.recordRenewal(renewRequest{Lease: 1}, start)
-	covered := g.TakePending() // simulates the leader proposing a tick
-	late := g.recordRenewal(renewRequest{Lease: 2}, start)
-	ResolveRenewals(covered, true)
-	if !<-early {
-		t.Error("the renewal was not granted")
+	g.StartTerm(7, nil, n.cfg.Now())
+	if term, err := g.Renew(n.table, opened.Node, 0, true, n.cfg.Now()); term != 7 || err != nil {
+		t.Errorf("Renew = %d, %v, want the term 7", term, err)
 	}
-	select {
-	case <-late:
-		t.Error("granted by a tick that was proposed before it came")
-	default:
+	if _, err := AnswerRenewal(n.table, opened.Node, false); !errors.Is(err, ErrNoLeader) {
+		t.Errorf("without a confirmation: %v", err)
 	}
-	g.EndTerm()
-	if <-late {
-		t.Error("granted after the term ended")
+	if _, err := AnswerRenewal(n.table, opened.Node, true); err != nil {
+		t.Errorf("with a confirmation: %v", err)
+	}
+	if _, err := n.commit(t.Context(), &placement.EndLease{Lease: opened.Node, At: 1}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := AnswerRenewal(n.table, opened.Node, true); !errors.Is(err, ErrLeaseOver) {
+		t.Errorf("after the end of the lease: %v", err)
 	}
 }
 
-// The leader must reject a renewal if the lease ends while the renewal is pending.
-func TestRenewalOfAnEndedLeaseIsRejected(t *testing.T) {
-	n := startNode(t, Config{NodeID: "a"})
-	for range 20 {
-		opened, err := n.commit(t.Context(), &placement.OpenLease{NodeID: "b"})
-		if err != nil || opened.Outcome != placement.Done {
-			t.Fatal(opened, err)
+func (g *LeaseGranter) accepts(id wire.LeaseID, now time.Time) bool {
+	_, err := g.recordRenewal(renewRequest{Lease: id}, now)
+	return err == nil
+}
+
+func TestTableIsStuckOnlyWhileTheLeadersAdvances(t *testing.T) {
+	var s tableStall
+	var h leaseHolder
+	for _, step := range []struct {
+		applied, leaders uint64
+		want             int64
+	}{{5, 6, 0}, {5, 6, 0}, {5, 6, 0}, {5, 7, 1}, {5, 9, 2}, {5, 9, 2}, {6, 10, 0}} {
+		h.index = step.leaders
+		if s.observe(step.applied, &h); s.intervals.Load() != step.want {
+			t.Errorf("%+v: stuck for %d intervals", step, s.intervals.Load())
 		}
-		renewed := n.leader.granter.recordRenewal(renewRequest{Lease: opened.Node}, n.cfg.Now())
-		if _, err := n.commit(t.Context(), &placement.EndLease{Lease: opened.Node, At: 1}); err != nil {
-			t.Fatal(err)
-		}
-		n.leader.granter.mu.Lock()
-		before := slices.Contains(n.leader.granter.pending, renewed) // true if the lease ended before the tick was proposed
-		n.leader.granter.mu.Unlock()
-		_, err = n.leader.waitForGrant(t.Context(), renewed, opened.Node)
-		if !before {
-			continue
-		}
-		if !errors.Is(err, ErrLeaseOver) {
-			t.Fatalf("answered %v", err)
-		}
-		return
 	}
-	t.Fatal("the tick was always faster")
 }

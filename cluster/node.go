@@ -43,6 +43,7 @@ type Node struct {
 	nodeAddr     string                        // advertised address of the node port
 
 	holder leaseHolder
+	stall  tableStall
 	loads  loadCache
 	counts nodeCounters
 
@@ -55,6 +56,8 @@ type Node struct {
 	draining atomic.Bool // set by AnnounceStop and AnnounceDraining
 	leaving  atomic.Bool // set by HandOver and Leave
 	left     atomic.Bool // set when Leave has succeeded
+
+	replicaStuck atomic.Bool // the replica's goroutines have outlived its Run
 
 	joined   chan struct{} // closed once the node holds a lease that appears in the local table
 	stopped  chan struct{} // closed by Close, which Run calls before it returns

@@ -1,10 +1,16 @@
 package cluster_test
 
 import (
+	"errors"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
 func TestLossAndReturnOfALeaseAreLogged(t *testing.T) {
@@ -23,6 +29,139 @@ func TestLossAndReturnOfALeaseAreLogged(t *testing.T) {
 		c.WaitUntil("each node logs the return", func() bool { return strings.Count(c.Log(), back) == 3 })
 		if count := strings.Count(c.Log(), lost); count != 3 {
 			t.Errorf("three losses were logged %d times", count)
+		}
+	})
+}
+
+// checkRenewedFor fails if one of the nodes restarts or misses a renewal within d.
+func checkRenewedFor(t *testing.T, d time.Duration, nodes ...*clustertest.Node) {
+	t.Helper()
+	runs := map[*clustertest.Node]*cluster.Node{}
+	for _, n := range nodes {
+		runs[n] = n.Get()
+	}
+	limit := 2 * cluster.TimesOf(placement.OneRegion).Renew
+	for began := time.Now(); time.Since(began) < d; time.Sleep(50 * time.Millisecond) {
+		for n, run := range runs {
+			if n.TryGet() != run || run.SinceRenewal() > limit {
+				t.Fatalf("after %v, %s has restarted, or its last renewal is %v old", time.Since(began), n.Name, run.SinceRenewal())
+			}
+		}
+	}
+}
+
+func TestRenewalsNeedNoDisk(t *testing.T) {
+	slow := func(by time.Duration) func(*clustertest.Disk) {
+		return func(d *clustertest.Disk) { d.SetSyncDelay(by) }
+	}
+	for _, test := range []struct {
+		name  string
+		nodes int
+		fault func(*clustertest.Disk)
+	}{
+		{"slow disks", 3, slow(500 * time.Millisecond)},
+		{"very slow disks", 3, slow(2500 * time.Millisecond)},
+		{"all disks hang", 3, (*clustertest.Disk).Hang},
+		{"the only disk hangs", 1, (*clustertest.Disk).Hang},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			clustertest.Bubble(t, func(t *testing.T) {
+				c := clustertest.Form(t, test.nodes)
+				c.WaitVoters(test.nodes)
+				register(t, c.Leader(), "a")
+				l := startLoad(t, 2, c.All()...)
+				for _, n := range c.All() {
+					test.fault(n.Disk)
+					defer n.Disk.Heal()
+				}
+				checkRenewedFor(t, 30*time.Second, c.All()...)
+				for _, n := range c.All() {
+					n.Disk.Heal()
+				}
+				l.waitForCreates(c, 10)
+				l.stopAndVerify(t, c)
+			})
+		})
+	}
+}
+
+// The longer stall costs the leadership, and the node renews at its successor.
+func TestLeaderOutlastsAStallOfItsDisk(t *testing.T) {
+	for _, stall := range []time.Duration{3 * time.Second, 8 * time.Second} {
+		clustertest.Bubble(t, func(t *testing.T) {
+			c := clustertest.Form(t, 3)
+			c.WaitVoters(3)
+			old := c.Leader()
+			old.Disk.Hang()
+			time.AfterFunc(stall, old.Disk.Heal)
+			checkRenewedFor(t, 20*time.Second, c.All()...)
+			if replaced := c.Leader() != old; replaced != (stall > 4*time.Second) {
+				t.Errorf("a stall of %v: replaced = %v", stall, replaced)
+			}
+			register(t, old, "a")
+		})
+	}
+}
+
+func TestNodeWhoseDiskNeverReturnsWarnsAndThenStops(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		n := c.Follower()
+		run := n.Get()
+		n.Disk.Hang()
+		defer n.Disk.Heal()
+		c.WaitUntil("the table counts as stuck", run.TableStuck)
+		checkRenewedFor(t, 2*time.Second, c.All()...)
+		if err := n.WaitExit(); !errors.Is(err, consensus.ErrStuck) || run.Deadline().Held() {
+			t.Errorf("Run = %v, lease held = %v", err, run.Deadline().Held())
+		}
+	})
+}
+
+func TestSlowDisksCanElectALeader(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		for _, n := range c.All() {
+			n.Disk.SetSyncDelay(500 * time.Millisecond)
+			defer n.Disk.Heal()
+		}
+		checkRenewedFor(t, 3*time.Second, c.All()...)
+		c.Leader().Kill()
+		began := time.Now()
+		register(t, c.Leader(), "a")
+		t.Logf("a commit after %v", time.Since(began))
+	})
+}
+
+func TestLeasesReturnWithTheElection(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		holders := func(want int) func() bool {
+			return func() bool {
+				held := 0
+				for _, n := range c.All() {
+					if n.Get().Deadline().Held() {
+						held++
+					}
+				}
+				return held == want
+			}
+		}
+		for range 5 {
+			c.Partition([]string{"n1"}, []string{"n2"}, []string{"n3"})
+			c.WaitUntil("all leases expire", holders(0))
+			c.Heal()
+			c.WaitUntil("all nodes know a leader", func() bool {
+				return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool { _, known := n.Get().Leader(); return !known })
+			})
+			elected := time.Now()
+			c.WaitUntil("all leases are renewed", holders(3))
+			if took := time.Since(elected); took > cluster.TimesOf(placement.OneRegion).Renew/2 { // in virtual time
+				t.Errorf("the leases returned %v after the election", took)
+			}
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -25,7 +26,11 @@ func (n *Node) Run(ctx context.Context) error {
 	spawn(n.port.Run)
 	spawn(n.client.Run)
 	spawn(newJoiner(n, spawn).run)
-	return errors.Join(n.prepareNextRun(g.Wait()), n.Close())
+	err := n.prepareNextRun(g.Wait())
+	if errors.Is(err, ErrLeaseOver) && n.replicaStuck.Load() { // a new Node would share its files with the blocked replica
+		err = fmt.Errorf("rejoin the cluster: %w; check the disk, and restart the node", consensus.ErrStuck)
+	}
+	return errors.Join(err, n.Close())
 }
 
 // startReplica starts the replica, gossip and the tasks that depend on them.
@@ -48,7 +53,11 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	}
 	n.port.Reauthorize()
 	spawn(n.gossip.Load().Run)
-	spawn(n.replica.Load().Run)
+	spawn(func(ctx context.Context) error {
+		err := n.replica.Load().Run(ctx)
+		n.replicaStuck.Store(errors.Is(err, consensus.ErrStuck))
+		return err
+	})
 	spawn(n.leader.run)
 	spawn(n.watchMembership)
 	if n.state().Forming {

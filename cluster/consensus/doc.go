@@ -5,8 +5,8 @@
 // the help of [PlanVoters].
 //
 // A replica stops rather than diverge from the others. Run fails if the table cannot apply an entry, if a checksum is wrong
-// ([ErrCorrupt]) or if a sync fails. Run also fails if the disk hangs, unless this replica is the only voter ([ErrStuck]).
+// ([ErrCorrupt]) or if a sync fails. A replica waits for a disk that hangs, and a leader then lets another voter lead.
 //
-// New starts no goroutines. Run owns all goroutines, including raft's, and waits for them. The exception is ErrStuck: Run
+// New starts no goroutines. Run owns all goroutines, including raft's, and waits for them. The exception is [ErrStuck]: Run
 // returns without waiting, and the blocked goroutines exit when the disk responds.
 package consensus

@@ -1,9 +1,11 @@
 package consensus
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
@@ -61,94 +63,78 @@ func newGroupWithFaultyDisks(t *testing.T, timing func() Timing) (*group, *[3]fa
 	return g, disks
 }
 
-// A leader with a hung disk still sends heartbeats, so its followers never replace it. The leader must stop itself.
+// hang blocks all syncs until the returned function is called, or the test ends.
+func (d *faultyDisk) hang(t *testing.T) (heal func()) {
+	release := make(chan struct{})
+	d.set(func(d *faultyDisk) { d.unblockSync = release })
+	heal = sync.OnceFunc(func() { close(release) })
+	t.Cleanup(heal)
+	return heal
+}
+
+// checkKeepsLeading checks that lead is confirmed throughout the next half minute, and that no replica stops.
+func (g *group) checkKeepsLeading(lead *peer) {
+	g.t.Helper()
+	term := lead.Term()
+	for range 30 {
+		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
+		if err := lead.ConfirmLeadership(ctx, term); err != nil {
+			g.t.Fatalf("confirm the leadership: %v", err)
+		}
+		<-ctx.Done()
+		cancel()
+	}
+	for _, p := range g.peers {
+		if p == nil {
+			continue
+		}
+		select {
+		case <-p.ended:
+			g.t.Errorf("Run ended with %v", p.err)
+		default:
+		}
+	}
+}
+
+// A leader with a hung disk still sends heartbeats, so its followers would never replace it.
 func TestLeaderWithAHangingDiskGivesUp(t *testing.T) {
 	runWithFakeClock(t, func(t *testing.T) {
 		g, disks := newGroupWithFaultyDisks(t, OneRegion)
 		lead := g.waitLeader()
 		lead.createRooms(t, 10)
-		i := g.index(lead)
-		release := make(chan struct{})
-		free := sync.OnceFunc(func() { close(release) })
-		t.Cleanup(free)
-		began := time.Now()
-		disks[i].set(func(d *faultyDisk) { d.unblockSync = release })
-		<-lead.ended
-		gaveUp := time.Since(began)
+		term, heal := lead.Term(), disks[g.index(lead)].hang(t)
 		next := g.waitLeader(lead)
-		took := time.Since(began)
-		t.Logf("it gave up after %v, another led after %v", gaveUp, took)
-		if !errors.Is(lead.err, ErrStuck) {
-			t.Errorf("Run ended with %v", lead.err)
-		}
 		next.commit(t, &placement.OpenLease{NodeID: "after"})
-		if _, err := lead.Propose([][]byte{placement.AppendEntry(nil)}); !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrUnknown) {
-			t.Errorf("the replica failed a proposal with %v", err)
+		if err := lead.ConfirmLeadership(t.Context(), term); !errors.Is(err, ErrNotLeader) {
+			t.Errorf("the deposed leader's confirmation returned %v", err)
 		}
-		// The disk recovers and the replica restarts.
-		disks[i].set(func(d *faultyDisk) { d.unblockSync = nil })
-		free()
-		waitFor(t, "its log to be closed", func() bool {
-			lead.log.mu.Lock()
-			defer lead.log.mu.Unlock()
-			return lead.log.segments == nil
-		})
-		g.startReplica(i)
+		g.checkKeepsLeading(next)
+		heal()
 		g.waitConverged()
 	})
 }
 
-// A follower with a hung disk stops without disturbing the leader.
-func TestFollowerWithAHangingDiskEnds(t *testing.T) {
-	runWithFakeClock(t, func(t *testing.T) {
-		g, disks := newGroupWithFaultyDisks(t, OneRegion)
-		lead, i := g.waitLeader(), g.follower()
-		term, follower := lead.Term(), g.peers[i]
-		release := make(chan struct{})
-		t.Cleanup(func() { close(release) })
-		disks[i].set(func(d *faultyDisk) { d.unblockSync = release })
-		lead.commit(t, &placement.OpenLease{NodeID: "n"})
-		<-follower.ended
-		if !errors.Is(follower.err, ErrStuck) {
-			t.Errorf("Run ended with %v", follower.err)
-		}
-		lead.commit(t, &placement.OpenLease{NodeID: "n"})
-		if !lead.IsLeader() || lead.Term() != term {
-			t.Error("the leader changed")
-		}
-	})
-}
-
-// If the followers' disks hang, the leadership transfer fails. The followers stop and the leader keeps running.
-func TestLeaderOfHangingFollowersKeepsRunning(t *testing.T) {
-	runWithFakeClock(t, func(t *testing.T) {
-		g, disks := newGroupWithFaultyDisks(t, OneRegion)
-		lead := g.waitLeader()
-		release := make(chan struct{})
-		t.Cleanup(func() { close(release) })
-		var followers []*peer
-		for i, p := range g.peers {
-			if p != lead {
-				disks[i].set(func(d *faultyDisk) { d.unblockSync = release })
-				followers = append(followers, p)
-			}
-		}
-		for _, p := range followers {
-			<-p.ended
-			if !errors.Is(p.err, ErrStuck) {
-				t.Errorf("a follower ended with %v", p.err)
-			}
-		}
-		if lead.counts.transfers.Load() == 0 {
-			t.Error("the leader did not try to hand over")
-		}
-		waitFor(t, "the leader to miss them", func() bool { return !lead.IsLeader() })
-		select {
-		case <-lead.ended:
-			t.Errorf("the leader ended with %v", lead.err)
-		default:
-		}
-	})
+// Without a majority of other voters that can write, an election would only end the confirmations.
+func TestLeaderStaysWhileNoOtherVoterCouldCommit(t *testing.T) {
+	for name, hangs := range map[string][]int{"a follower": {1}, "both followers": {1, 2}, "the leader and a follower": {0, 1}, "all": {0, 1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			runWithFakeClock(t, func(t *testing.T) {
+				g, disks := newGroupWithFaultyDisks(t, OneRegion)
+				lead := g.waitLeader()
+				var heals []func()
+				for _, offset := range slices.Backward(hangs) {
+					heals = append(heals, disks[(g.index(lead)+offset)%3].hang(t))
+					time.Sleep(2 * idleInterval) // the disk gets an entry
+				}
+				g.checkKeepsLeading(lead)
+				for _, heal := range heals {
+					heal()
+				}
+				lead.commit(t, &placement.OpenLease{NodeID: "n"})
+				g.waitConverged()
+			})
+		})
+	}
 }
 
 // A sole voter keeps waiting for a hung disk, because no other replica could take over.
@@ -169,6 +155,9 @@ func TestOnlyVoterWaitsForItsDisk(t *testing.T) {
 		case <-p.ended:
 			t.Errorf("Run ended with %v", p.err)
 		case <-time.After(time.Minute):
+		}
+		if err := p.ConfirmLeadership(t.Context(), p.Term()); err != nil {
+			t.Errorf("confirm the leadership: %v", err)
 		}
 		d.set(func(d *faultyDisk) { d.unblockSync = nil })
 		close(release)

@@ -127,9 +127,7 @@ func (r *Replica) LastAck(id string) time.Time {
 // AckedSince reports whether a replica has acknowledged a request that was sent after the given time. If so, the replica was
 // still alive at that time.
 func (r *Replica) AckedSince(id string, after time.Time) bool {
-	r.contacts.mu.Lock()
-	defer r.contacts.mu.Unlock()
-	return r.contacts.acked[raft.ServerID(id)].After(after)
+	return r.contacts.lastAck(id).After(after)
 }
 
 type contactTracker struct {
@@ -150,6 +148,12 @@ func (c *contactTracker) record(id raft.ServerID, sent time.Time) {
 	if c.acked != nil && sent.After(c.acked[id]) {
 		c.acked[id] = sent
 	}
+}
+
+func (c *contactTracker) lastAck(id string) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.acked[raft.ServerID(id)]
 }
 
 func (c *contactTracker) lastContact(id string) time.Time {

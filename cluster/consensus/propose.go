@@ -234,8 +234,9 @@ func (p *stallTimer) stallDuration() time.Duration {
 	return time.Since(p.since)
 }
 
-func (p *stallTimer) sinceLastBegin() time.Duration {
+// isIdle reports whether no operation is pending, and none has begun within d.
+func (p *stallTimer) isIdle(d time.Duration) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return time.Since(p.lastBegin)
+	return p.pending == 0 && time.Since(p.lastBegin) >= d
 }

@@ -58,7 +58,8 @@ var (
 	ErrNotLeader = errors.New("replica is not the leader")
 	// ErrUnknown means that the replica stopped or lost leadership, so a proposal may or may not be committed.
 	ErrUnknown = errors.New("proposal outcome unknown")
-	// ErrStuck means that a disk write, a leadership transfer or raft's shutdown did not finish in time.
+	// ErrStuck means that raft's shutdown did not finish in time, usually because the disk hangs. Raft may still write to its
+	// files, so the process must not open them again.
 	ErrStuck = errors.New("raft replica is unresponsive")
 	// ErrStaleLog means that the local log lists this replica as the only voter, but another replica is the leader or has
 	// newer entries. Such a log may contain entries that the cluster never committed.
@@ -81,6 +82,8 @@ type Replica struct {
 	disk           diskMonitor
 	progress       stallTimer
 	contacts       contactTracker
+	appends        contactTracker // without heartbeats, which a follower answers even while its disk hangs
+	answers        answerTracker
 	counts         counters
 	activeRestores atomic.Int32
 

@@ -26,12 +26,9 @@ func (r *Replica) Run(ctx context.Context) error {
 	var helpers sync.WaitGroup
 	helpers.Go(func() { r.snapshotLoop(ctx) })
 	helpers.Go(func() { r.proposeWhenIdle(ctx) })
-	err := r.runWatchdog(ctx)
+	err := r.runWatchdog(ctx, &helpers)
 	cancel()
-	if errors.Is(err, ErrStuck) && r.IsLeader() {
-		r.triggerElectionOnPeer()
-	}
-	return errors.Join(err, r.shutdown(&helpers, err))
+	return errors.Join(err, r.shutdown(&helpers))
 }
 
 func (r *Replica) start() (err error) {
@@ -73,6 +70,7 @@ func (r *Replica) observe(o *raft.Observation) bool {
 	switch o := o.Data.(type) {
 	case raft.RaftState:
 		r.contacts.reset(r.cfg.Now())
+		r.appends.reset(r.cfg.Now())
 		r.notifyChanged()
 	case raft.LeaderObservation:
 		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.IsOnlyVoter() {
@@ -102,18 +100,17 @@ func (r *Replica) IsOnlyVoter() bool {
 	return len(voters) == 1 && voters[0].ID == r.cfg.ID
 }
 
-// shutdown waits for pending requests, closes the connections and stops raft. If cause is ErrStuck, shutdown closes the
-// connections and returns at once, leaving the other steps to a goroutine.
-func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
+// shutdown waits for pending requests, closes the connections and stops raft. After shutdownTimeout, it closes the connections
+// and leaves the other steps to a goroutine.
+func (r *Replica) shutdown(helpers *sync.WaitGroup) error {
 	r.mu.Lock()
 	r.closing = true
 	r.mu.Unlock()
-	stuck := errors.Is(cause, ErrStuck)
 	defer r.markStopped()
 	defer r.trans.Close()
 	done := make(chan error, 1)
 	go func() {
-		r.drainRequests(stuck)
+		r.drainRequests()
 		_ = r.trans.Close()
 		err := r.raft.Load().Shutdown().Error()
 		r.trans.CloseStreams()
@@ -123,29 +120,26 @@ func (r *Replica) shutdown(helpers *sync.WaitGroup, cause error) error {
 		r.closeStores()
 		done <- err
 	}()
-	if stuck {
-		return nil
-	}
 	select {
 	case err := <-done:
 		return err
 	case <-time.After(shutdownTimeout):
-		return fmt.Errorf("%w: raft did not stop within %v", ErrStuck, shutdownTimeout)
+		return fmt.Errorf("%w: raft did not stop within %v; check the disk", ErrStuck, shutdownTimeout)
 	}
 }
 
 // drainRequests waits for pending requests, because raft would leave some of them unanswered after its shutdown.
 //
 // Requests hang forever if abort has ended raft's main goroutine, so the wait normally has a timeout. There is no timeout if
-// stuck is true or a restore is running.
-func (r *Replica) drainRequests(stuck bool) {
+// a restore is running.
+func (r *Replica) drainRequests() {
 	answered := make(chan struct{})
 	go func() {
 		r.requests.Wait()
 		close(answered)
 	}()
 	limit := time.After(min(r.cfg.Timing.LeaderLease+500*time.Millisecond, shutdownTimeout/2))
-	if stuck || r.activeRestores.Load() > 0 {
+	if r.activeRestores.Load() > 0 {
 		limit = nil
 	}
 	select {

@@ -187,6 +187,8 @@ func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
 type diskMonitor struct {
 	stallTimer
 	syncs, syncNanos, longestSync atomic.Int64
+	lastSync                      atomic.Int64
+	usualSync                     atomic.Int64 // the shorter of the last two syncs, which ignores a single stall
 }
 
 func (d *diskMonitor) writeAndSync(f File, b []byte, offset int64) error {
@@ -199,6 +201,7 @@ func (d *diskMonitor) writeAndSync(f File, b []byte, offset int64) error {
 	err := f.Sync()
 	took := int64(time.Since(start))
 	d.syncs.Add(1)
+	d.usualSync.Store(min(d.lastSync.Swap(took), took))
 	d.syncNanos.Add(took)
 	d.longestSync.Store(max(d.longestSync.Load(), took))
 	return err

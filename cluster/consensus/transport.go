@@ -20,6 +20,8 @@ type transport struct {
 	logs     raft.LogStore
 	term     func() uint64
 	contacts *contactTracker
+	appends  *contactTracker
+	answers  *answerTracker
 
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
@@ -30,7 +32,10 @@ func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Sec
 
 func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
-	t := &transport{stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, heartbeats: map[raft.ServerID]chan struct{}{}}
+	t := &transport{
+		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers,
+		heartbeats: map[raft.ServerID]chan struct{}{},
+	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
 		MaxRPCsInFlight: 1, // pipelining can deadlock behind a slow follower
@@ -44,15 +49,18 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	reached := t.nextHeartbeat(id)
 	t.extendBatch(args)
-	sent := t.stream.cfg.Now()
+	sent, answered := t.stream.cfg.Now(), t.answers.expect(id, args.Term)
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
 	if err == nil {
 		t.contacts.record(id, sent)
+		answered(resp.Term)
 	}
 	switch heartbeat := args.PrevLogEntry == 0 && args.LeaderCommitIndex == 0 && len(args.Entries) == 0; {
 	case heartbeat && err == nil:
 		t.heartbeatSucceeded(id)
-	case !heartbeat && err != nil:
+	case err == nil:
+		t.appends.record(id, sent)
+	case !heartbeat:
 		select {
 		case <-reached:
 		case <-time.After(maxFailureDelay): // stop waiting, because a removed follower gets no more heartbeats

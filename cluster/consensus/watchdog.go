@@ -2,28 +2,34 @@ package consensus
 
 import (
 	"context"
-	"fmt"
+	"math/rand/v2"
+	"slices"
+	"sync"
 	"time"
 )
 
 // A raft leader keeps sending heartbeats while its disk hangs, so it would lead forever without committing. An idle leader
-// therefore proposes empty entries. If they stall, the watchdog transfers leadership or stops the replica.
+// therefore proposes empty entries. If they stall, the watchdog asks another voter to start an election. A stall never stops
+// the replica, because most disks return.
 const (
 	idleInterval  = 250 * time.Millisecond
 	checkInterval = 100 * time.Millisecond
 
-	slowWriteThreshold = 500 * time.Millisecond         // the watchdog logs a warning if a write blocks this long
-	leaderDiskLimit    = 2 * time.Second                // a stalled leader stops if a write blocks this long
-	diskLimit          = 5 * time.Second                // a replica stops if a write blocks this long, unless it is the only voter
-	stallLimit         = leaderDiskLimit + idleInterval // a leader transfers leadership after this long without a commit
+	slowWriteThreshold = 500 * time.Millisecond // the watchdog logs a warning if a write blocks this long
+	// stallLimit is the time without a commit after which a leader hands over. It is long, because a stall delays only changes
+	// of the table, while an election on slow disks can outlast the leases.
+	stallLimit = 4 * time.Second
 
-	transferTimeout = 2 * time.Second
-	transferBackoff = 5 * time.Second
+	handOverBackoff = 2 * time.Second
 	pauseThreshold  = time.Second // a longer gap between checks means that the process was paused
+
+	// electionSyncs exceeds the syncs that an election waits for: six on the candidate, and then six on a voter.
+	electionSyncs      = 14
+	maxElectionTimeout = 10 * time.Second
 )
 
-// proposeWhenIdle proposes empty entries on an idle leader, so that the watchdog can detect a hung disk. It proposes nothing
-// while this replica is the only voter.
+// proposeWhenIdle proposes empty entries on an idle leader, so that a hung disk shows on the leader and on its followers. It
+// proposes nothing while this replica is the only one.
 func (r *Replica) proposeWhenIdle(ctx context.Context) {
 	tick := time.NewTicker(idleInterval)
 	defer tick.Stop()
@@ -33,19 +39,17 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if r.IsLeader() && r.progress.sinceLastBegin() >= idleInterval && !r.IsOnlyVoter() {
-			limit, cancel := context.WithTimeout(ctx, idleInterval)
-			_, _ = r.CommitNoop(limit) // the watchdog detects a stalled proposal, so the error is not needed
-			cancel()
+		if r.IsLeader() && r.progress.isIdle(idleInterval/2) && len(r.Servers()) > 1 {
+			_, _ = r.CommitNoop(ctx) // the watchdog detects a stalled proposal, so the error is not needed
 		}
 	}
 }
 
 // runWatchdog monitors the disk and commit progress. It returns an error if the replica must stop, and nil when ctx ends.
-func (r *Replica) runWatchdog(ctx context.Context) error {
+func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	w := watchdog{replica: r, lastCheck: time.Now()}
+	w := watchdog{replica: r, helpers: helpers, lastCheck: time.Now()}
 	for {
 		select {
 		case <-r.fsm.failed:
@@ -57,19 +61,19 @@ func (r *Replica) runWatchdog(ctx context.Context) error {
 			if err := r.log.writeError(); err != nil {
 				return err
 			}
-			if err := w.check(ctx); err != nil {
-				return err
-			}
+			w.warnOfSlowWrite()
+			w.fitElectionTimeout()
+			w.handOverIfStalled()
 		}
 	}
 }
 
 type watchdog struct {
-	replica       *Replica
-	transfer      chan error // result of the pending leadership transfer
-	transferStart time.Time
-	warned        bool // the current slow write has been logged
-	lastCheck     time.Time
+	replica      *Replica
+	helpers      *sync.WaitGroup
+	warned       bool // the current slow write has been logged
+	lastCheck    time.Time
+	lastHandOver time.Time
 }
 
 // detectPause restarts the stall timers after a pause of the process, so the pause does not count as a stall.
@@ -81,65 +85,50 @@ func (w *watchdog) detectPause() {
 	w.lastCheck = time.Now()
 }
 
-func (w *watchdog) check(ctx context.Context) error {
-	r := w.replica
-	disk := r.disk.stallDuration()
+func (w *watchdog) warnOfSlowWrite() {
+	disk := w.replica.disk.stallDuration()
 	if disk > slowWriteThreshold && !w.warned {
-		r.cfg.Log.Warn("slow write to the raft log", "waiting", disk)
+		w.replica.cfg.Log.Warn("slow write to the raft log", "waiting", disk)
 	}
 	w.warned = disk > slowWriteThreshold
-	if r.IsOnlyVoter() { // no other replica could take over
-		return nil
-	}
-	if disk > diskLimit {
-		return fmt.Errorf("%w: log write blocked for %v", ErrStuck, disk)
-	}
-	if !r.IsLeader() {
-		w.transfer = nil
-		return nil
-	}
-	stall, now := r.progress.stallDuration(), time.Now()
-	select {
-	case err := <-w.transfer:
-		w.transfer = nil
-		r.cfg.Log.Warn("leadership transfer failed", "err", err)
-	default:
-	}
-	switch {
-	case stall < stallLimit:
-		return nil
-	case disk >= leaderDiskLimit: // the write blocks raft's main goroutine, so a transfer cannot start
-		return fmt.Errorf("%w: no commit for %v, log write blocked for %v", ErrStuck, stall, disk)
-	case w.transfer != nil && now.Sub(w.transferStart) > transferTimeout:
-		return fmt.Errorf("%w: no commit for %v, leadership transfer timed out after %v", ErrStuck, stall, transferTimeout)
-	case w.transfer == nil && now.Sub(w.transferStart) > transferBackoff:
-		r.cfg.Log.Warn("commits are stalled; transferring leadership", "for", stall)
-		r.counts.transfers.Add(1)
-		done := make(chan error, 1)
-		go func() { done <- r.TransferLeadership(ctx, "") }()
-		w.transfer, w.transferStart = done, now
-	}
-	return nil
 }
 
-// triggerElectionOnPeer asks a reachable voter to start an election now, instead of after the election timeout. It sends the
-// request directly through the transport, because raft's main goroutine is blocked.
-func (r *Replica) triggerElectionOnPeer() {
-	const within = 500 * time.Millisecond
-	limit := time.After(within)
-	for _, s := range r.Servers() {
-		if !s.Voter || s.ID == r.cfg.ID || r.cfg.Now().Sub(r.contacts.lastContact(s.ID)) > within {
-			continue
-		}
-		done := make(chan error, 1)
-		go func() { done <- r.trans.timeoutNow(s.ID) }() // closing the transport unblocks this goroutine
-		select {
-		case err := <-done:
-			if err == nil {
-				return
-			}
-		case <-limit:
-			return
+// fitElectionTimeout gives an election the time to store its votes. On slow disks, every election would otherwise time out.
+func (w *watchdog) fitElectionTimeout() {
+	r, rf := w.replica, w.replica.raft.Load()
+	want := max(r.cfg.Timing.Election, min(electionSyncs*time.Duration(r.disk.usualSync.Load()), maxElectionTimeout))
+	if conf := rf.ReloadableConfig(); conf.ElectionTimeout != want {
+		conf.ElectionTimeout = want
+		if err := rf.ReloadConfig(conf); err != nil {
+			r.cfg.Log.Error("cannot set the election timeout", "err", err)
 		}
 	}
+}
+
+// handOverIfStalled asks another voter to start an election. It sends the request directly through the transport, because
+// raft's main goroutine may be blocked. The election deposes this leader, so the other voters must be able to win it alone.
+func (w *watchdog) handOverIfStalled() {
+	r := w.replica
+	stall := r.progress.stallDuration()
+	if stall < stallLimit || !r.IsLeader() || time.Since(w.lastHandOver) < handOverBackoff {
+		return
+	}
+	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.LeaderLease)
+	canVote := func(id string) bool { return id != r.cfg.ID && r.appends.lastAck(id).After(since) }
+	if !isMajority(servers, canVote) {
+		return
+	}
+	servers = slices.DeleteFunc(servers, func(s Server) bool { return !s.Voter || !canVote(s.ID) })
+	if len(servers) == 0 { // the leadership has just ended
+		return
+	}
+	successor := servers[rand.IntN(len(servers))].ID
+	r.cfg.Log.Warn("commits are stalled; transferring leadership", "for", stall, "to", successor)
+	r.counts.transfers.Add(1)
+	w.lastHandOver = time.Now()
+	w.helpers.Go(func() { // closing the transport ends this goroutine
+		if err := r.trans.timeoutNow(successor); err != nil {
+			r.cfg.Log.Warn("leadership transfer failed", "err", err)
+		}
+	})
 }

@@ -21,7 +21,7 @@ func TestProcessPauseIsNotAStuckDisk(t *testing.T) {
 			time.Sleep(checkInterval)
 			w.detectPause()
 		}
-		if disk := r.disk.stallDuration(); disk <= diskLimit {
+		if disk := r.disk.stallDuration(); disk < 6*time.Second {
 			t.Errorf("a write blocked for 6 s counts as %v", disk)
 		}
 	})

@@ -31,7 +31,7 @@ func TestSlowDiskAtTheLeader(t *testing.T) {
 }
 
 // A leader with a hung disk can still send Raft heartbeats. Another node must nevertheless become the leader within six
-// seconds. The old leader exits, and rejoins the cluster after a restart with a working disk.
+// seconds. The old leader keeps its lease, and catches up when its disk returns.
 func TestHangingDiskAtTheLeader(t *testing.T) {
 	runScenario(t, 3, func(w *scenario) {
 		before, leader := w.leases(), w.Leader()
@@ -44,12 +44,9 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 			w.t.Errorf("the election took %v, want at most 6s", took)
 		}
 		w.waitAcks(20)
-		leader.Disk.Heal() // unlike a real process, an in-process node cannot exit while goroutines are blocked on the disk
-		if err := leader.WaitExit(); err == nil {
-			w.t.Error("the node exited without an error")
-		}
-		leader.Start().WaitJoined()
-		w.checkLeasesKept(before, w.nodesExcept(leader)...)
+		leader.Disk.Heal()
+		w.WaitConverged()
+		w.checkLeasesKept(before, w.All()...)
 	})
 }
 

@@ -13,17 +13,8 @@ import (
 // This file stands for the goroutines of cluster.Leader. The real LeaseGranter makes their decisions.
 
 type leadership struct {
-	leads       bool
-	granter     cluster.LeaseGranter
-	renewals    []renewal
-	tickPending bool
-}
-
-type renewal struct {
-	result  cluster.PendingRenewal
-	lease   wire.LeaseID
-	deposed bool // a later term had begun when the renewal arrived
-	respond func(error)
+	leads   bool
+	granter cluster.LeaseGranter
 }
 
 func (n *node) startTerm() {
@@ -31,7 +22,7 @@ func (n *node) startTerm() {
 	term := n.w.term
 	n.leads, n.term, n.leader = true, term, n
 	n.reach("a node is elected", term)
-	n.granter.StartTerm(n.table.Leases(), n.awakeClock())
+	n.granter.StartTerm(term, n.table.Leases(), n.awakeClock())
 	n.every(time.Second, func() bool {
 		if n.term == term {
 			n.expireLeases()
@@ -44,46 +35,37 @@ func (n *node) startTerm() {
 func (n *node) endTerm() {
 	n.leads = false
 	n.granter.EndTerm()
-	n.answerRenewals()
 }
 
 func (n *node) handleRenew(from *node, respond func(error)) {
-	result, err := n.granter.Renew(n.table, from.lease, 0, !from.removed, n.awakeClock())
+	term, err := n.granter.Renew(n.table, from.lease, 0, !from.removed, n.awakeClock())
 	if err != nil {
 		respond(err)
 		return
 	}
-	n.renewals = append(n.renewals, renewal{result, from.lease, n.term != n.w.term, respond})
-	if tick := n.w.times.Tick; !n.tickPending { // ticks without renewals do nothing, so the model skips them
-		n.tickPending = true
-		n.after(tick-n.w.now%tick, n.tick)
-	}
-}
-
-func (n *node) tick() {
-	n.tickPending = false
-	if pending := n.granter.TakePending(); len(pending) > 0 {
-		n.commit(nil, func([]placement.Result) {
-			cluster.ResolveRenewals(pending, true)
-			n.answerRenewals()
-		})
-	}
-}
-
-func (n *node) answerRenewals() {
-	n.renewals = slices.DeleteFunc(n.renewals, func(r renewal) bool {
-		if len(r.result) == 0 {
-			return false
-		}
-		_, err := cluster.AnswerRenewal(n.table, r.lease, <-r.result)
-		if err == nil && r.deposed {
+	lease, deposed := from.lease, n.term != n.w.term
+	n.confirmLeadership(term, func(confirmed bool) {
+		_, err := cluster.AnswerRenewal(n.table, lease, confirmed)
+		if err == nil && deposed {
 			n.w.failf("I6: %v grants a renewal that arrived after the next election", n)
 		}
-		if r.deposed && errors.Is(err, cluster.ErrNoLeader) {
+		if deposed && errors.Is(err, cluster.ErrNoLeader) {
 			n.reach("a deposed leader rejects a renewal")
 		}
-		r.respond(err)
-		return true
+		if err == nil && n.w.now < n.w.diskStalledUntil {
+			n.reach("a leader grants a renewal while it cannot commit")
+		}
+		respond(err)
+	})
+}
+
+// confirmLeadership stands for consensus.Replica.ConfirmLeadership. It waits for the next heartbeat and its answer, and commits
+// nothing. An election may pass between the answer and the grant. In this model, an election raises the term of both other nodes.
+func (n *node) confirmLeadership(term uint64, done func(confirmed bool)) {
+	w := n.w
+	n.after(w.between(0, w.times.Tick)+w.latency, func() {
+		answered := w.term == term && w.hasQuorum(n)
+		n.after(w.between(0, w.latency), func() { done(answered && n.leads && n.term == term) })
 	})
 }
 
@@ -94,7 +76,7 @@ func (n *node) expireLeases() {
 	}
 	for _, l := range n.granter.MarkOverdue(n.table.Leases(), now, n.w.times.ExpireAfter) {
 		term := n.term
-		n.after(pick(n.w, 0, 900*ms), func() { // the proposal may wait for other batches, while ticks do not
+		n.after(pick(n.w, 0, 900*ms), func() { // the proposal may wait for other batches
 			if n.term == term {
 				n.commit([]placement.Command{&placement.EndLease{Lease: l.ID}}, func([]placement.Result) {
 					n.reach("the leader ends a lease", uint64(l.ID))

@@ -17,10 +17,12 @@ type raft struct {
 	leader     *node         // its table has applied the whole log
 	electionAt time.Duration // 0 while the leader has a quorum
 	lagUntil   [nodeCount]time.Duration
+
+	diskStalledUntil time.Duration // nothing is committed earlier, but heartbeats continue
 }
 
 type entry struct {
-	data      []byte // nil for a tick, which only confirms the leadership
+	data      []byte // nil for a barrier
 	joins     bool   // the entry opens a lease
 	results   []placement.Result
 	committed func(results []placement.Result)
@@ -104,7 +106,7 @@ func (n *node) commit(commands []placement.Command, committed func([]placement.R
 }
 
 func (n *node) commitTail(count int) {
-	for w := n.w; count > 0; count-- {
+	for w := n.w; count > 0 && w.now >= w.diskStalledUntil; count-- {
 		e := w.tail[0]
 		w.tail = w.tail[1:]
 		if e.data != nil {

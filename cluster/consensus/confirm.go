@@ -1,0 +1,99 @@
+package consensus
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// confirmInterval is the time between two counts of the voters' answers.
+const confirmInterval = 10 * time.Millisecond
+
+// ConfirmLeadership waits for proof that no leader of a later term was elected before the call. It returns ErrNotLeader once
+// this replica does not lead term. The caller must have committed an entry in term.
+//
+// The proof is a majority of voters that have answered in term, to requests that were sent after the call began. A later leader
+// needs the vote of one of them, and a voter leaves term before it votes. Raft sends and answers heartbeats outside the
+// goroutine that writes the log, so the proof needs no disk. Raft's VerifyLeader would wait for that goroutine, and would also
+// count non-voters and earlier requests.
+//
+// The majority is one of the latest configuration. Raft changes one voter at a time, so that majority overlaps those of the
+// configurations before and after it. A leadership transfer is an election like any other.
+func (r *Replica) ConfirmLeadership(ctx context.Context, term uint64) error {
+	round := r.answers.nextRound()
+	for {
+		confirmed := r.answers.confirm(r.Servers(), r.cfg.ID, term, round)
+		if !r.IsLeader() || r.Term() != term { // this check is the leader's own answer
+			return ErrNotLeader
+		}
+		if confirmed {
+			return nil
+		}
+		select {
+		case <-time.After(confirmInterval):
+		case <-r.stopped:
+			return ErrNotLeader
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// answerTracker records which requests the followers have answered. Rounds order the requests without a clock.
+type answerTracker struct {
+	mu     sync.Mutex
+	round  uint64
+	latest map[raft.ServerID]answer
+}
+
+// An answer shows that a follower was in term after round had begun.
+type answer struct{ term, round uint64 }
+
+func (a *answerTracker) nextRound() uint64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.round++
+	return a.round
+}
+
+// expect must be called before a request of term is sent. The returned function records the term in the response.
+func (a *answerTracker) expect(id raft.ServerID, term uint64) (answered func(followerTerm uint64)) {
+	round := a.nextRound()
+	return func(followerTerm uint64) {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.latest == nil {
+			a.latest = map[raft.ServerID]answer{}
+		}
+		if followerTerm == term && round > a.latest[id].round {
+			a.latest[id] = answer{term, round}
+		}
+	}
+}
+
+// confirm reports whether a majority of the voters has answered requests of term that were sent after round. The leader counts
+// if it is a voter.
+func (a *answerTracker) confirm(servers []Server, leader string, term, round uint64) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return isMajority(servers, func(id string) bool {
+		last := a.latest[raft.ServerID(id)]
+		return id == leader || last.term == term && last.round > round
+	})
+}
+
+// isMajority reports whether more than half of the voters match.
+func isMajority(servers []Server, match func(id string) bool) bool {
+	voters, matches := 0, 0
+	for _, s := range servers {
+		if !s.Voter {
+			continue
+		}
+		if voters++; match(s.ID) {
+			matches++
+		}
+	}
+	return matches > voters/2
+}
