@@ -52,6 +52,8 @@ type fakeTunnel struct {
 	calls            chan func(tunnel.Sink)
 	done             chan string
 	respondsToProbes bool
+	paused           atomic.Bool // a native backend ignores probes
+	keepIfSilent     func() bool
 	onFrame          func(frame string)
 	onFlush          func()
 	onData           func(s *tunnel.Session, seq uint64, p []byte)
@@ -123,8 +125,10 @@ func (f *fakeTunnel) Queued() int        { return 0 }
 func (f *fakeTunnel) RTT() time.Duration { return 0 }
 func (f *fakeTunnel) GoAway()            { f.record("goaway") }
 
+func (f *fakeTunnel) KeepIfSilent(keep func() bool) { f.keepIfSilent = keep }
+
 func (f *fakeTunnel) Probe(ctx context.Context) error {
-	if f.respondsToProbes {
+	if f.respondsToProbes || f.kind == tunnel.Native && !f.paused.Load() {
 		return nil
 	}
 	<-ctx.Done()

@@ -187,6 +187,9 @@ func (n *node) initEdge() (err error) {
 	cfg.TunnelStall, cfg.PlainFrom = s.TunnelStall.Duration(), plainFrom
 	cfg.FollowAfter, cfg.ExemptLoopback = s.FollowAfter.Duration(), n.dev != nil
 	tunnels := tunnel.Default()
+	if n.dev != nil {
+		cfg.WaitForDebugger, tunnels.LegacyIdle = true, 24*time.Hour
+	}
 	n.tunnels = &tunnel.Counters{}
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	n.memory = pipe.NewBudget(s.bufferMemory())

@@ -22,6 +22,7 @@ type connMux struct {
 	tick         time.Duration // interval between the checks for silence, which also send the heartbeats
 	idleTimeout  time.Duration
 	grantsLeases bool
+	keepIfSilent func() bool // may be nil
 }
 
 func newConnMux(c *conn, peerWindow int) *connMux {
@@ -34,6 +35,10 @@ func (m *connMux) RTT() time.Duration { return time.Duration(m.rtt.Load()) }
 
 // Close ends the tunnel. It keeps writing queued frames for up to Config.Linger.
 func (m *connMux) Close(reason string) { m.c.closeWithError(newError(reason, nil)) }
+
+// KeepIfSilent makes the tunnel call keep at each tick at which it would close because the peer is silent. It stays open if
+// keep returns true. Call KeepIfSilent before Run.
+func (m *connMux) KeepIfSilent(keep func() bool) { m.keepIfSilent = keep }
 
 // runTimers sends heartbeats, ends the tunnel if the peer goes silent, and retries Flush while the connection is congested.
 func (m *connMux) runTimers() {
@@ -58,7 +63,7 @@ func (m *connMux) runTimers() {
 			if silent, lastRead = silent+m.tick, now; heard || m.grantsLeases && m.c.handling.Load() {
 				silent = 0
 			}
-			if silent >= m.idleTimeout {
+			if silent >= m.idleTimeout && (m.keepIfSilent == nil || !m.keepIfSilent()) {
 				m.c.closeWithError(newError(ReasonIdle, fmt.Errorf("no data from peer for %v", silent)))
 				continue
 			}

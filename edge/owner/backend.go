@@ -26,7 +26,9 @@ type backend struct {
 	lastGen       atomic.Uint32          // of the last tunnel to this node
 	runningGraces atomic.Int32
 	shuttingDown  atomic.Bool // the backend has announced its shutdown
-	wasSilent     atomic.Bool // the node closed the last tunnel, because the backend stopped sending or reading
+	// silentSince is when the node closed the last tunnel, because the backend stopped sending or reading. It is nil if that
+	// tunnel ended otherwise.
+	silentSince atomic.Pointer[time.Time]
 
 	senders env.Expiring[senderKey, *sender] // empty for a native backend
 
@@ -93,7 +95,9 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	if died {
 		t.recordCrash()
 	}
-	b.wasSilent.Store(reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled)
+	if b.silentSince.Store(nil); reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
+		b.silentSince.Store(new(time.Now()))
+	}
 	b.tunnel.CompareAndSwap(t, nil)
 	b.updateRooms()
 	close(t.ended)
@@ -112,7 +116,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 }
 
 // startGrace marks the backend as gone after the configured grace period plus extra, unless the backend has started to
-// register again.
+// register again. A silent backend may keep its rooms for longer; see awaitReplacement.
 func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	e := b.owner.env
 	grace := e.Config.LegacyGrace
@@ -127,7 +131,9 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 			e.Stats.ProposalsFailed.Add(1)
 			return
 		}
-		if env.Sleep(ctx, grace+extra+b.owner.graceAfterOutage()) && b.isCurrent(gen) && b.isDisconnected() {
+		end := time.Now().Add(grace + extra + b.owner.graceAfterOutage())
+		b.awaitReplacement(ctx, gen)
+		if env.Sleep(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() {
 			b.markGone(ctx, gen)
 		}
 	})
@@ -166,7 +172,7 @@ func (b *backend) endReason() placement.EndReason {
 	switch {
 	case b.shuttingDown.Load():
 		return placement.EndShutdown
-	case b.wasSilent.Load():
+	case b.silentSince.Load() != nil:
 		return placement.EndSilent
 	}
 	return placement.EndDisconnected

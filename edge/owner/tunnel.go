@@ -30,6 +30,7 @@ type Tunnel struct {
 	channels   room.Channels[Member]
 	creates    PendingCreates
 	known      knownRooms // empty for a native backend
+	debug      *debugWait // nil without Config.WaitForDebugger
 	superseded atomic.Bool
 	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.IsolationTimeout
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
@@ -52,6 +53,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	if t.owner.OnAttached != nil {
 		t.owner.OnAttached(b.id)
 	}
+	t.waitForDebugger()
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {
 		if !KeepsRoom(placement.Row(t.row(h.Room)), b.id, h.Epoch) {
@@ -199,7 +201,10 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 }
 
 // Load publishes the backend's reported utilization and session count as a hint for placement.
-func (t *Tunnel) Load(load tunnel.Load) { t.env.Placer.Report(t.Backend, load.Permille, load.Sessions) }
+func (t *Tunnel) Load(load tunnel.Load) {
+	t.debug.heard(t.env.Table)
+	t.env.Placer.Report(t.Backend, load.Permille, load.Sessions)
+}
 
 // Leaving records that the backend is shutting down, so its rooms move without a grace period.
 func (t *Tunnel) Leaving() {

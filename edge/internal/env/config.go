@@ -22,6 +22,8 @@ type Config struct {
 	LegacyGrace time.Duration
 	// TunnelStall is how long the node waits for a backend that has stopped reading before it closes the tunnel.
 	TunnelStall time.Duration
+	// WaitForDebugger keeps the tunnel of a silent native backend open, until another backend of the app attaches.
+	WaitForDebugger bool
 	// FollowAfter is how long most of a room's users must be in another region before the room follows them.
 	FollowAfter time.Duration
 	// AcceptWait is how long the node waits for a native backend to accept a new room.

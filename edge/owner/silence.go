@@ -1,0 +1,90 @@
+package owner
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file decides how long a silent backend keeps its rooms. Its process may only be paused, and may have the only copy of
+// them. So the node takes the rooms only if another backend can run them, or after Config.Hold.
+//
+// These rules only delay the end of a backend, so they cannot give a room two backends. Its lease expires as usual.
+
+const (
+	// replacementPoll is the time between two searches for a backend that can replace a silent one.
+	replacementPoll = 100 * time.Millisecond
+	// maxProbes limits the backends that one search probes, and replacementTimeout limits the wait for one on this node.
+	maxProbes          = 3
+	replacementTimeout = time.Second
+)
+
+// awaitReplacement blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
+// once the backend has reattached.
+func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
+	e, since := b.owner.env, b.silentSince.Load()
+	if since == nil {
+		return
+	}
+	ctx, cancel := context.WithDeadline(ctx, since.Add(e.Config.Hold))
+	defer cancel()
+	for logged := false; ctx.Err() == nil; env.Sleep(ctx, replacementPoll) {
+		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 {
+			return
+		}
+		others := b.replacements()
+		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
+		for _, other := range others[:min(len(others), maxProbes)] {
+			if b.owner.responds(ctx, other.ID) {
+				return
+			}
+		}
+		if !logged {
+			logged = true
+			b.logger().Warn("a silent backend keeps its rooms, because no other backend can run them", "hold", e.Config.Hold)
+		}
+	}
+}
+
+// replacements returns the other backends that the table allows to take b's rooms.
+func (b *backend) replacements() []placement.Candidate {
+	all := slices.DeleteFunc(b.owner.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
+	if len(all) == 0 {
+		return nil
+	}
+	version := b.requiredVersion()
+	return slices.DeleteFunc(all, func(c placement.Candidate) bool { return version != "" && c.Version != version })
+}
+
+// requiredVersion returns the backend's version if all its rooms in use require it, and otherwise "".
+func (b *backend) requiredVersion() (version string) {
+	for _, h := range b.allHosts() {
+		row := b.owner.rooms.Row(h.room.Key)
+		if !row.VersionRequired {
+			return ""
+		}
+		version = row.Version
+	}
+	return version
+}
+
+// responds reports whether a backend answers a heartbeat. Backends on one machine often pause together. A legacy backend has no
+// heartbeats, so its entry in the table suffices.
+func (o *Owner) responds(ctx context.Context, id wire.BackendID) bool {
+	entry, live := o.env.LiveBackend(id)
+	if !live || !entry.Native {
+		return live
+	}
+	if o.Remote.IsPeer(entry.Node) {
+		return o.Remote.Probe(ctx, &entry)
+	}
+	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
+	defer cancel()
+	t := o.Tunnel(id)
+	return t != nil && t.Conn.Probe(ctx) == nil
+}

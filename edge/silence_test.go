@@ -1,0 +1,157 @@
+package edge
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// fallSilent ends a tunnel as the node does when the backend has paused.
+func fallSilent(tun *fakeTunnel) {
+	tun.Close(tunnel.ReasonIdle)
+	synctest.Wait()
+}
+
+func checkKeepsRoom7(t *testing.T, w *testNode, want bool) {
+	t.Helper()
+	if row := w.r.rooms.Row(room7); row.Placed() != want {
+		t.Errorf("the row is %+v; want a live backend: %v", row, want)
+	}
+}
+
+func TestOnlyBackendKeepsItsRoomsThroughAPause(t *testing.T) {
+	for _, reason := range []string{tunnel.ReasonIdle, tunnel.ReasonStalled} {
+		t.Run(reason, func(t *testing.T) {
+			onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+				b := owner.attachBackend(tunnel.Native, secret, "only")
+				ann := edge.joinSDK(secret, 7, "ann")
+				defer ann.leave()
+				before := owner.r.rooms.Row(room7)
+				for range 4 { // a pause is no crash, so the fourth backend is still offered the message
+					ann.send("slow")
+					ann.takeFrames()
+					b.Close(reason)
+					time.Sleep(Default().Hold - time.Second)
+					b = owner.attachBackend(tunnel.Native, secret, "only")
+					awaitTimers()
+					checkReceived(t, "backend", b.takeFrames(), "confirm; open 7 ann")
+					checkReceived(t, "client", ann.takeFrames(), "repeat 1")
+				}
+				if after := owner.r.rooms.Row(room7); !after.Assigns(before.Backend, before.Epoch) {
+					t.Errorf("the row changed from %+v to %+v", before, after)
+				}
+			})
+		})
+	}
+}
+
+func TestRoomsOfASilentBackendMoveWhenAnotherAttaches(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "first")
+		defer edge.joinSDK(secret, 7, "ann").leave()
+		fallSilent(b)
+		time.Sleep(10 * time.Second)
+		next := edge.attachBackend(tunnel.Native, secret, "second")
+		time.Sleep(200 * time.Millisecond)
+		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
+	})
+}
+
+// The backend's lease may last for most of the grace period.
+func TestReplacementDoesNotShortenTheGracePeriod(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "first")
+		defer w.joinSDK(secret, 7, "ann").leave()
+		next := w.attachBackend(tunnel.Native, secret, "second")
+		fallSilent(b)
+		time.Sleep(Default().Grace - time.Millisecond)
+		checkReceived(t, "the next backend", next.takeFrames(), "confirm")
+		time.Sleep(2 * time.Millisecond)
+		checkReceived(t, "the next backend", next.takeFrames(), "open 7 ann")
+	})
+}
+
+func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
+	for name, disable := range map[string]func(w *testNode, other *fakeTunnel){
+		"paused":   func(_ *testNode, other *fakeTunnel) { other.paused.Store(true) },
+		"detached": func(_ *testNode, other *fakeTunnel) { fallSilent(other) },
+		"draining": func(w *testNode, _ *fakeTunnel) {
+			w.placer.apply(&placement.Drain{Backend: w.r.env.Table.Backends(room7.App)[1].ID, Draining: true})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+				b := owner.attachBackend(tunnel.Native, secret, "first")
+				defer edge.joinSDK(secret, 7, "ann").leave()
+				before := owner.r.rooms.Row(room7)
+				disable(edge, edge.attachBackend(tunnel.Native, secret, "second"))
+				fallSilent(b)
+				time.Sleep(20 * time.Second)
+				if after := owner.r.rooms.Row(room7); after != before {
+					t.Errorf("the row changed from %+v to %+v", before, after)
+				}
+			})
+		})
+	}
+}
+
+func TestSilentBackendKeepsRoomsThatRequireItsVersion(t *testing.T) {
+	withRollout(t, func(w []*testNode, version1 *fakeTunnel) {
+		defer w[1].joinVersion("ann", "1").leave()
+		fallSilent(version1)
+		time.Sleep(10 * time.Second)
+		checkKeepsRoom7(t, w[0], true)
+		next := w[0].attachVersion("next", "1")
+		awaitTimers()
+		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
+	})
+}
+
+func TestSilentBackendAndItsClientsWaitOnlyForTheHold(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "only")
+		ann := edge.joinSDK(secret, 7, "ann")
+		defer ann.leave()
+		owner.acceptAll(b)
+		fallSilent(b)
+		time.Sleep(Default().Hold + 2*time.Second)
+		checkKeepsRoom7(t, owner, false)
+		if got := ann.takeFrames(); !strings.Contains(got, "closed 4001") {
+			t.Errorf("the client received %q", got)
+		}
+	})
+}
+
+func TestOnlyBackendThatClosesItsTunnelIsGoneAfterTheGracePeriod(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "only")
+		defer w.joinSDK(secret, 7, "ann").leave()
+		w.breakTunnel(b)
+		time.Sleep(Default().Grace + time.Millisecond)
+		checkKeepsRoom7(t, w, false)
+	})
+}
+
+func TestDevNodeWaitsForADebuggerUntilAnotherBackendAttaches(t *testing.T) {
+	withNode(t, func(c *Config) { c.WaitForDebugger = true }, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "debugged")
+		ann := w.joinSDK(secret, 7, "ann")
+		defer ann.leave()
+		w.attachBackend(tunnel.Native, secret, "earlier")
+		w.fromBackend(b, func(s tunnel.Sink) { s.Load(tunnel.Load{}) })
+		if !b.keepIfSilent() {
+			t.Error("the node closes the tunnel for a backend that attached before the silence")
+		}
+		b.block(make(chan struct{}), 0)
+		ann.send("behind a full window")
+		time.Sleep(10 * Default().Hold)
+		checkReceived(t, "client", ann.takeFrames(), "registered")
+		if w.attachBackend(tunnel.Native, secret, "later"); b.keepIfSilent() {
+			t.Error("the node keeps the tunnel although another backend has attached")
+		}
+	})
+}
