@@ -61,25 +61,26 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 // outageTTL is how long the agent expects a room to return from another agent whose server has failed too.
 const outageTTL = 4 * failureTTL
 
-// outages remembers since when the sessions of departed rooms have had no server. A room that every server refuses moves
-// between the agents, and its sessions would wait for ever if each visit restarted Config.ServerWait.
-type outages struct{ since sync.Map } // maps a clientKey to a *time.Time
+// outages remembers for how long the sessions of departed rooms have had no server. A room that every server refuses moves
+// between the agents, and its sessions would wait for ever if each visit restarted Config.ServerWait. The time at other agents
+// does not count, because their servers may have served the room.
+type outages struct{ waited sync.Map } // maps a clientKey to a *time.Duration
 
 type clientKey struct {
 	user string
 	id   wire.ClientID
 }
 
-func (o *outages) suspend(s *sdk.Session, since time.Time) {
-	key := clientKey{s.User(), s.ClientID()}
-	o.since.Store(key, &since)
-	time.AfterFunc(outageTTL, func() { o.since.CompareAndDelete(key, &since) })
+func (o *outages) suspend(client clientKey, since time.Time) {
+	waited := new(time.Since(since))
+	o.waited.Store(client, waited)
+	time.AfterFunc(outageTTL, func() { o.waited.CompareAndDelete(client, waited) })
 }
 
-// resume returns the time at which the session began to wait for a server.
-func (o *outages) resume(s *sdk.Session) time.Time {
-	if since, ok := o.since.LoadAndDelete(clientKey{s.User(), s.ClientID()}); ok {
-		return *since.(*time.Time)
+// resume returns the time from which the client's wait for a server counts.
+func (o *outages) resume(client clientKey) time.Time {
+	if waited, ok := o.waited.LoadAndDelete(client); ok {
+		return time.Now().Add(-*waited.(*time.Duration))
 	}
 	return time.Now()
 }

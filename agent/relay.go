@@ -122,7 +122,8 @@ func (r *relay) run() {
 
 // connectLoop keeps the session connected to the server. It returns a *sdk.CloseError if the client must be disconnected.
 func (r *relay) connectLoop() error {
-	downSince, delay := r.agent.outages.resume(r.session), minRetryDelay
+	client := clientKey{r.session.User(), r.session.ClientID()}
+	downSince, delay := r.agent.outages.resume(client), minRetryDelay
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
@@ -148,7 +149,7 @@ func (r *relay) connectLoop() error {
 		case <-r.ctx.Done():
 		}
 		if r.ctx.Err() != nil && conn == nil {
-			r.agent.outages.suspend(r.session, downSince)
+			r.agent.outages.suspend(client, downSince)
 		}
 		if r.ctx.Err() != nil || r.finished() {
 			return nil
