@@ -9,6 +9,12 @@ export declare const trim: (text: string) => string;
 export declare function readSecret(text: string, exact?: boolean): string[];
 /** The warning for a text with several readings. */
 export declare const SECRET_WAS_CLEANED: string;
+/**
+ * The reading of each text with which a backend of this process last attached. `issueToken` contacts no node, so it follows that
+ * backend to its app.
+ * @type {Map<string, string>}
+ */
+export declare const attachedReadings: Map<string, string>;
 /** Finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use. */
 export declare class SecretSearch {
     #private;

@@ -40,7 +40,8 @@ export type UserToken = {
  */
 /**
  * Returns a client token without contacting a node. Call it only on a server, because the secret must stay hidden from users.
- * @param {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, unless `app` is derived from them
+ * @param {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, unless `app` is derived from them,
+ *   or a backend of this process has attached with them
  * @param {UserToken} claims
  */
 export declare function issueToken(secret: string, claims: UserToken): string;
