@@ -86,12 +86,6 @@ func (h *requestHead) parseRequestLine(line []byte) (status int) {
 	if len(h.path) == 0 {
 		return http.StatusBadRequest // the target has a query but no path
 	}
-	// A server must also accept a whole URL (RFC 9112 §3.2.2), which some proxies send.
-	if _, rest, ok := bytes.Cut(h.path, []byte("://")); ok && h.path[0] != '/' {
-		if i := bytes.IndexByte(rest, '/'); i >= 0 {
-			h.path = rest[i:]
-		}
-	}
 	return http.StatusOK
 }
 

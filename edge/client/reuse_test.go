@@ -175,10 +175,3 @@ func TestOutdatedKeysDoNotRejectAURLToken(t *testing.T) {
 		t.Error(head)
 	}
 }
-
-func TestUpgradeMayNameAWholeURL(t *testing.T) {
-	w := newFixture(t)
-	c := w.dial("http://edge.example.com:8080/connect/" + testApp.String())
-	c.send(0x82, `{"stateId":"abc","token":"`+goodToken+`"}`)
-	w.awaitSession()
-}
