@@ -54,7 +54,7 @@ fmt: $(GOFUMPT) ## format the tree
 # ---------------------------------------------------------------- tests
 
 test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
-	@test/steps.sh 'unit js'
+	@test/steps.sh build '-j2 unit js'
 
 # Each argument of steps.sh is a stage. The gate comes last, because it checks the logs of all other steps.
 test-all: test ## also run lint, the race detector, browsers, faults, compatibility and real software (needs root)
@@ -76,8 +76,9 @@ GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
 LOGGED   = test/logged.sh $@
 JS_TOOLS := $(JS)/node_modules/.package-lock.json
 
+# Many tests wait for sockets or timers, so more packages run at once than a small machine has cores.
 unit: ## run go test ./...
-	@$(LOGGED) go test -count=1 -v ./...
+	@$(LOGGED) go test -count=1 -p 4 -v ./...
 
 js: build $(JS_TOOLS) ## test the JavaScript packages
 	@$(LOGGED) npm test --silent --prefix $(JS)
