@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
 
@@ -64,7 +65,8 @@ type ClientConfig struct {
 	// OnGap is called when messages may have been lost. The application should reload the room's state.
 	OnGap func(g Gap)
 	// OnDisconnected is called when an established connection is lost. The client then reconnects, unless the close code
-	// forbids a retry.
+	// forbids a retry. If its node asks it to leave, the client keeps the connection until another node has accepted it.
+	// OnDisconnected and OnConnected then follow each other at once.
 	OnDisconnected func(err error)
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
@@ -124,11 +126,14 @@ type Client struct {
 	quicTokens quic.TokenStore // QUIC address validation tokens
 	addrs      []string
 
-	// Owned by the goroutine that calls Run.
-	lastReceived  uint64 // sequence number of the last received message
+	lastReceived atomic.Uint64 // sequence number of the last received message
+
+	tokenMu sync.Mutex // serializes the calls of TokenSource
+	user    string     // user ID in the last token from TokenSource, if known; guarded by tokenMu
+
+	// Owned by the goroutine that calls Run, or by a running nodeSearch.
 	everConnected bool
 	tokenRejected bool   // the node rejected the most recent token
-	user          string // user ID in the last token from TokenSource, if known
 	nearest       string // address in a nearer region to try next, if any
 
 	// callbackMu serializes OnMessage and OnGap between the stream and datagram readers.
@@ -142,6 +147,7 @@ type Client struct {
 	seq          uint64           // sequence number of the last message passed to Send
 	lost         int              // unacknowledged messages dropped since the last connect
 	completed    uint64           // sequence number of the last message that was acknowledged or reported lost
+	announced    uint64           // the first message that a pending connection expects, or 0
 	out          *outbox          // nil while disconnected
 	stopped      bool
 	// flushed wakes Flush when completed or stopped changes.
@@ -241,8 +247,10 @@ func (c *Client) Send(data []byte) error {
 	// A slow backend must not block Send. To make space, drop the oldest messages that were sent but not acknowledged, and
 	// count them for OnGap.
 	for c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep && c.nextUnsent > 0 {
+		if c.pending[0].seq > c.completed {
+			c.lost++
+		}
 		c.dropOldest(1)
-		c.lost++
 	}
 	if c.pendingBytes > 0 && c.pendingBytes+len(data)+messageOverhead > c.cfg.Keep {
 		return ErrFull
@@ -316,20 +324,23 @@ func (c *Client) dropOldest(n int) {
 }
 
 // handleAck drops the pending messages up to seq that were sent on this connection. Messages that still await a resend stay
-// queued even if acknowledged, because the node requires consecutive sequence numbers.
+// queued even if acknowledged, because the node requires consecutive sequence numbers. So do those that a pending connection
+// expects.
 func (c *Client) handleAck(seq uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.dropOldest(c.countUpTo(seq, c.nextUnsent))
-	c.markCompleted(seq)
-	if first := c.firstSeqLocked(); seq < first {
-		c.lost = min(c.lost, int(first-1-seq)) // dropped messages that are now acknowledged no longer count as lost
+	if c.announced == 0 {
+		c.dropOldest(c.countUpTo(seq, c.nextUnsent))
 	}
+	c.markCompleted(seq)
+	lastDropped := c.firstSeqLocked() - 1
+	c.lost = min(c.lost, int(lastDropped-min(seq, lastDropped))) // dropped messages that are now acknowledged no longer count as lost
 }
 
 // startAt drops the pending messages before seq, and queues the rest for sending on a new connection.
 func (c *Client) startAt(seq uint64) {
 	c.mu.Lock()
+	c.announced = 0
 	c.dropOldest(c.countUpTo(seq-1, len(c.pending)))
 	c.markCompleted(seq - 1)
 	c.mu.Unlock()
@@ -366,13 +377,22 @@ func (c *Client) resendFrom(seq uint64) bool {
 	return true
 }
 
-// firstSeq returns the sequence number of the oldest pending message, or of the next message if none is pending.
-func (c *Client) firstSeq() uint64 {
+// announceNext returns the first message for a new connection. The client keeps the messages from there on until startAt or
+// withdrawNext, even if the current connection acknowledges them.
+func (c *Client) announceNext() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.firstSeqLocked()
+	c.announced = c.firstSeqLocked()
+	return c.announced
 }
 
+func (c *Client) withdrawNext() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.announced = 0
+}
+
+// firstSeqLocked returns the sequence number of the oldest pending message, or of the next message if none is pending.
 func (c *Client) firstSeqLocked() uint64 {
 	if len(c.pending) > 0 {
 		return c.pending[0].seq

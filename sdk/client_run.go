@@ -34,38 +34,17 @@ func (c *Client) Run(ctx context.Context) error {
 		c.flushed.Broadcast()
 		c.mu.Unlock()
 	}()
-	retry, logged := newBackoff(c.addrs, c.cfg.InOrder), loggedFailures{}
-	for {
-		if c.nearest != "" {
-			retry.prefer(c.nearest, c.addrs)
-			c.nearest = ""
-		}
-		addr, wait := retry.next()
-		if !sleep(ctx, wait) {
-			return nil
-		}
-		start := time.Now()
-		accepted, err := c.connect(ctx, addr)
-		if ctx.Err() != nil {
-			return nil
-		}
-		if accepted && c.cfg.OnDisconnected != nil {
-			c.cfg.OnDisconnected(err)
-		}
-		if accepted && (time.Since(start) > maxBackoff || errors.Is(err, errGoAway)) {
-			retry.reset()
-		}
-		var closed *CloseError
-		if errors.As(err, &closed) && !c.shouldReconnect(closed.Code, retry) {
-			return err
-		}
-		if accepted {
-			clear(logged)
-			c.cfg.Log.Warn("disconnected from "+addr+", reconnecting", "err", err)
-		} else if logged.shouldLog(addr) {
-			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", addCertHint(err))
+	search := nodeSearch{c: c, retry: newBackoff(c.addrs, c.cfg.InOrder), logged: loggedFailures{}}
+	conn, err := search.run(ctx)
+	for err == nil {
+		if conn, err = c.serveUntilReplaced(ctx, conn, &search); conn == nil && err == nil {
+			conn, err = search.run(ctx)
 		}
 	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
 
 // shouldReconnect reports whether to reconnect after a close code, and updates the backoff. If the token was rejected and
@@ -80,41 +59,49 @@ func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
 	return policy != wire.ReconnectNever
 }
 
-// connect dials addr and serves the connection until it closes. accepted reports whether the handshake succeeded.
-func (c *Client) connect(ctx context.Context, addr string) (accepted bool, err error) {
+// connection is a transport that a node has accepted.
+type connection struct {
+	t     transport
+	in    *frameReader
+	addr  string
+	seen  uint64 // the last received message when the client sent Connect
+	reply *wire.ConnectedBody
+}
+
+// connect dials addr and joins the room.
+func (c *Client) connect(ctx context.Context, addr string) (*connection, error) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	token, err := c.fetchToken(dialCtx, c.tokenRejected)
 	if err != nil {
-		return false, fmt.Errorf("get token from TokenSource: %w", err)
+		return nil, fmt.Errorf("get token from TokenSource: %w", err)
 	}
 	t, err := c.dial(dialCtx, addr)
 	if err != nil {
-		return false, addPortHint(addr, err)
+		return nil, addPortHint(addr, err)
 	}
-	defer t.close()
-	in := &frameReader{t: t}
+	conn := &connection{t: t, in: &frameReader{t: t}, addr: addr, seen: c.lastReceived.Load()}
 	stop := context.AfterFunc(dialCtx, t.close)
-	body, err := c.handshake(t, in, token)
+	conn.reply, err = c.handshake(conn, token)
 	if !stop() && err == nil {
 		err = dialCtx.Err()
 	}
-	if err != nil {
-		if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct
-			return false, err
-		}
-		return false, addPortHint(addr, err)
+	if err == nil {
+		return conn, nil
 	}
-	if c.cfg.Auto {
-		defer c.measureRegions(ctx, addr)()
+	t.close()
+	c.withdrawNext()
+	if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct
+		return nil, err
 	}
-	return true, c.serve(ctx, t, in, addr, body)
+	return nil, addPortHint(addr, err)
 }
 
 // handshake sends the hello and the Connect frame, and reads the node's response.
-func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.ConnectedBody, error) {
+func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody, error) {
+	t, in := conn.t, conn.in
 	body := wire.ConnectBody{
-		App: c.app, Client: c.id, Next: c.firstSeq(), Seen: c.lastReceived, Room: []byte(c.cfg.Room), Token: []byte(token),
+		App: c.app, Client: c.id, Next: c.announceNext(), Seen: conn.seen, Room: []byte(c.cfg.Room), Token: []byte(token),
 		Version: []byte(c.cfg.Version), BackendVersion: []byte(c.cfg.BackendVersion),
 	}
 	if err := body.Check(); err != nil {
@@ -149,9 +136,9 @@ func (c *Client) handshake(t transport, in *frameReader, token string) (*wire.Co
 }
 
 // serve runs one connection. It reads the stream on the calling goroutine, and starts goroutines for writing and for
-// datagrams.
-func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr string, reply *wire.ConnectedBody) error {
-	resumed := c.everConnected
+// datagrams. It calls onGoAway for each GoAway frame.
+func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) error {
+	t, addr, reply, resumed := conn.t, conn.addr, conn.reply, c.everConnected
 	c.everConnected, c.tokenRejected = true, false
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
 	c.mu.Lock()
@@ -160,10 +147,11 @@ func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr s
 	c.lost = 0
 	c.mu.Unlock()
 	c.startAt(reply.Next)
-	if resumed && reply.Down > c.lastReceived+1 {
-		gap.From, gap.To, gap.Certain = c.lastReceived+1, reply.Down-1, true
+	// The reply is outdated if the previous connection has delivered more messages since Connect.
+	if c.lastReceived.CompareAndSwap(conn.seen, max(reply.Down, 1)-1) && resumed && reply.Down > conn.seen+1 {
+		gap.From, gap.To, gap.Certain = conn.seen+1, reply.Down-1, true
 	}
-	c.lastReceived, c.lastUnreliable = max(reply.Down, 1)-1, 0
+	c.lastUnreliable = 0
 	c.cfg.Log.Debug("connected", "addr", addr, "room", reply.Room.String())
 	if c.cfg.OnConnected != nil {
 		c.cfg.OnConnected(Connected{Addr: addr, Room: reply.Room, State: reply.Room, Resumed: resumed})
@@ -177,7 +165,7 @@ func (c *Client) serve(ctx context.Context, t transport, in *frameReader, addr s
 	if d, ok := t.(datagramTransport); ok {
 		wg.Go(func() { c.readDatagrams(d) })
 	}
-	err := c.readLoop(ctx, in, out, &wg)
+	err := c.readLoop(ctx, conn.in, out, &wg, onGoAway)
 	close(ended)
 	t.close()
 	wg.Wait()
@@ -193,7 +181,7 @@ func (c *Client) reportGap(g Gap) {
 	}
 }
 
-func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg *sync.WaitGroup) error {
+func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg *sync.WaitGroup, onGoAway func()) error {
 	var f wire.Frame
 	var message reassembler
 	for {
@@ -211,6 +199,7 @@ func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg 
 			if f.Index == 0 || f.Index >= f.Seq {
 				return fmt.Errorf("read from node: Lost frame has invalid sequence range [%d, %d)", f.Index, f.Seq)
 			}
+			c.withdrawNext() // the next connection must not carry the dropped messages
 			c.handleAck(f.Seq - 1)
 			c.reportGap(Gap{Lost: int(f.Seq - f.Index)})
 		case wire.Repeat:
@@ -222,7 +211,7 @@ func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg 
 			if f.Index < f.Seq {
 				g = Gap{From: f.Index, To: f.Seq - 1, Certain: true}
 			}
-			c.lastReceived = max(f.Seq, 1) - 1
+			c.lastReceived.Store(max(f.Seq, 1) - 1)
 			c.reportGap(g)
 		case wire.Heartbeat:
 			if ctx.Err() != nil {
@@ -238,7 +227,7 @@ func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg 
 				wg.Go(func() { out.renewToken(ctx) })
 			}
 		case wire.GoAway:
-			return errGoAway
+			onGoAway()
 		case wire.Close:
 			return &CloseError{Code: f.Code, Reason: string(f.Payload)}
 		default:
@@ -256,7 +245,7 @@ type reassembler struct {
 // handleData processes a Data frame. It drops duplicates and reports skipped sequence numbers as a gap. Unreliable messages are
 // numbered separately and never cause a gap.
 func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
-	payload := f.Payload
+	payload, last := f.Payload, c.lastReceived.Load()
 	if f.Flags&wire.Unreliable != 0 {
 		c.deliverUnreliable(f)
 		return nil
@@ -264,21 +253,21 @@ func (c *Client) handleData(f *wire.Frame, m *reassembler) error {
 	if f.Flags&(wire.More|wire.Cont) != 0 {
 		var err error
 		payload, err = m.add(f, c.cfg.MaxMessage)
-		if errors.Is(err, ErrTooBig) && f.Seq > c.lastReceived { // otherwise the backend resends it after each reconnect
-			c.reportGap(Gap{From: c.lastReceived + 1, To: f.Seq, Certain: true})
-			c.lastReceived = f.Seq
+		if errors.Is(err, ErrTooBig) && f.Seq > last { // otherwise the backend resends it after each reconnect
+			c.reportGap(Gap{From: last + 1, To: f.Seq, Certain: true})
+			c.lastReceived.Store(f.Seq)
 		}
 		if err != nil || payload == nil {
 			return err
 		}
 	}
-	if f.Seq <= c.lastReceived {
+	if f.Seq <= last {
 		return nil
 	}
-	if f.Seq > c.lastReceived+1 {
-		c.reportGap(Gap{From: c.lastReceived + 1, To: f.Seq - 1, Certain: true})
+	if f.Seq > last+1 {
+		c.reportGap(Gap{From: last + 1, To: f.Seq - 1, Certain: true})
 	}
-	c.lastReceived = f.Seq
+	c.lastReceived.Store(f.Seq)
 	c.callbackMu.Lock()
 	defer c.callbackMu.Unlock()
 	c.deliverLocked(payload)

@@ -232,8 +232,8 @@ func TestClientRejectsAnInvalidHandshake(t *testing.T) {
 			}()
 			ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 			defer cancel()
-			if worked, err := c.connect(ctx, n.addr()); worked || err == nil {
-				t.Fatalf("worked: %v, %v", worked, err)
+			if conn, err := c.connect(ctx, n.addr()); conn != nil || err == nil {
+				t.Fatalf("connection: %v, %v", conn, err)
 			}
 		})
 	}

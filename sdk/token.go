@@ -12,6 +12,8 @@ func (c *Client) fetchToken(ctx context.Context, renew bool) (string, error) {
 	if c.cfg.TokenSource == nil {
 		return cleanText(c.cfg.Token), nil
 	}
+	c.tokenMu.Lock()
+	defer c.tokenMu.Unlock()
 	token, err := c.cfg.TokenSource(ctx, renew)
 	if err != nil {
 		return "", err

@@ -27,7 +27,7 @@ func TestClientStaysWhileTheNodeHoldsItsMessages(t *testing.T) {
 		ended := make(chan error, 1)
 		transport := &tcpTransport{ours}
 		go func() {
-			ended <- c.serve(ctx, transport, &frameReader{t: transport}, "tcp://node:1", &wire.ConnectedBody{Next: 1, Down: 1})
+			ended <- c.serve(ctx, &connection{t: transport, in: &frameReader{t: transport}, reply: &wire.ConnectedBody{Next: 1, Down: 1}}, nil)
 		}()
 		beat := func() error {
 			time.Sleep(time.Second)

@@ -1,0 +1,103 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// nodeSearch finds a client's next connection. One goroutine uses it at a time.
+type nodeSearch struct {
+	c      *Client
+	retry  *backoff
+	logged loggedFailures
+}
+
+// run tries one address after another until a node accepts the client. It fails if ctx ends, or a close code forbids a retry.
+func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
+	c := s.c
+	if c.nearest != "" {
+		s.retry.prefer(c.nearest, c.addrs)
+		c.nearest = ""
+	}
+	for {
+		addr, wait := s.retry.next()
+		if !sleep(ctx, wait) {
+			return nil, ctx.Err()
+		}
+		conn, err := c.connect(ctx, addr)
+		if err == nil {
+			clear(s.logged)
+			return conn, nil
+		}
+		if ctx.Err() != nil || s.isFinal(err) {
+			return nil, err
+		}
+		if s.logged.shouldLog(addr) {
+			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", addCertHint(err))
+		}
+	}
+}
+
+// isFinal reports whether err forbids a retry. Otherwise it adjusts the backoff to err.
+func (s *nodeSearch) isFinal(err error) bool {
+	closed, ok := errors.AsType[*CloseError](err)
+	return ok && !s.c.shouldReconnect(closed.Code, s.retry)
+}
+
+// serveUntilReplaced serves conn until it ends. After GoAway, it runs the search in the background, and closes conn only once
+// another connection is accepted. It returns that connection, if any. An error means that the client must stop.
+func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, search *nodeSearch) (next *connection, _ error) {
+	start, stopMeasuring := time.Now(), func() {}
+	if c.cfg.Auto {
+		stopMeasuring = sync.OnceFunc(c.measureRegions(ctx, conn.addr))
+	}
+	searchCtx, cancelSearch := context.WithCancel(ctx)
+	defer cancelSearch()
+	var searching sync.WaitGroup
+	replaced := make(chan struct{})
+	err := c.serve(ctx, conn, sync.OnceFunc(func() {
+		stopMeasuring()
+		search.retry.reset()
+		searching.Go(func() {
+			if next, _ = search.run(searchCtx); next != nil { // after a final refusal, conn stays in use
+				close(replaced)
+				conn.t.close()
+			}
+		})
+	}))
+	stopMeasuring()
+	closed, hasCode := errors.AsType[*CloseError](err)
+	select {
+	case <-replaced:
+		if !hasCode {
+			err = errGoAway
+		}
+	default:
+	}
+	if ctx.Err() == nil && c.cfg.OnDisconnected != nil {
+		c.cfg.OnDisconnected(err)
+	}
+	if hasCode && closed.Code.Reconnect() == wire.ReconnectNever {
+		cancelSearch()
+	}
+	searching.Wait()
+	if time.Since(start) > maxBackoff {
+		search.retry.reset()
+	}
+	if next != nil && searchCtx.Err() == nil {
+		c.cfg.Log.Info("moved from " + conn.addr + " to " + next.addr + " at the node's request")
+		return next, nil
+	}
+	if next != nil {
+		next.t.close()
+	}
+	if ctx.Err() != nil || search.isFinal(err) {
+		return nil, err
+	}
+	c.cfg.Log.Warn("disconnected from "+conn.addr+", reconnecting", "err", err)
+	return nil, nil
+}
