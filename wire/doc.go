@@ -107,6 +107,9 @@
 //	31 Sequence       │ channel u32 │ seq u64 │ index u64 │
 //	                  B to O to E, with FeatureResume. Starts each channel. The channel's next reliable Data or Broadcast has the
 //	                  number seq, and B can resend from index. Seq 0 excludes the session from broadcasts until Accept.
+//	32 Nodes          │ addresses as text, each IP:PORT, separated by one space │
+//	                  With FeatureNodes. B to O and C to E, it names the address that the dialer has reached. The node responds
+//	                  with at most MaxNodes addresses of the cluster, the best first, and again when they change.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

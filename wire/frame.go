@@ -310,6 +310,7 @@ var layouts = [typeEnd]layout{
 	RoomStore:    {"room_store", fRoom | fEpoch, 0},
 	Handled:      {"handled", fRoom | fEpoch | fClient | fIndex | fUser, 0},
 	Sequence:     {"sequence", fChannel | fSeq | fIndex, 0},
+	Nodes:        {"nodes", fPayload, 0},
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

@@ -92,6 +92,7 @@ var goldenFrames = []struct {
 		"00000031 1e 00 0123456789abcdef 0000010000000203 " + gClient + " 0000000000000009 0005 616c696365",
 	},
 	{"sequence", Frame{Type: Sequence, Channel: 7, Seq: 9, Index: 8}, "00000016 1f 00 00000007 0000000000000009 0000000000000008"},
+	{"nodes", Frame{Type: Nodes, Payload: []byte("[::1]:80")}, "0000000a 20 00 5b3a3a315d3a3830"},
 }
 
 func clientIDOf(s string) (id ClientID) {

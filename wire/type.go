@@ -38,6 +38,7 @@ const (
 	RoomStore
 	Handled
 	Sequence
+	Nodes
 	typeEnd
 )
 
