@@ -176,7 +176,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"nothing", "", ErrShort},
 		{"a type alone", "02", ErrShort},
 		{"type 0", "0000", ErrType},
-		{"a type after the last", "2000", ErrType},
+		{"a type after the last", fmt.Sprintf("%02x00", uint8(typeEnd)), ErrType},
 		{"type 255", "ff00", ErrType},
 		{"an unknown flag", "0240 00000007 0000000000000009", ErrFlags},
 		{"a flag of another type", "0401 00000007 0000000000000009", ErrFlags},
