@@ -48,7 +48,15 @@ type Settings struct {
 	FollowPlayers bool `json:"followPlayers"` // whether rooms move to the region of most of their users
 	// RoomsEndWithBackend closes a room's clients with 4000 when its backend ends, instead of moving the room.
 	RoomsEndWithBackend bool `json:"roomsEndWithBackend,omitempty"`
+	// WithoutQuorum is what the app's rooms do on a node whose lease has expired. Responses omit the default.
+	WithoutQuorum string `json:"withoutQuorum,omitempty"`
 }
+
+// The values of Settings.WithoutQuorum.
+const (
+	WithoutQuorumPause = "pause" // the default: a room never runs on two backends
+	WithoutQuorumServe = "serve" // rooms keep running, even if a majority elsewhere has moved them
+)
 
 // SettingsChange is a partial update of Settings. A nil field leaves its setting unchanged. Setting PinnedLogin to JSON null
 // removes the override.
@@ -61,6 +69,8 @@ type SettingsChange struct {
 
 	FollowPlayers       *bool `json:"followPlayers,omitempty"`
 	RoomsEndWithBackend *bool `json:"roomsEndWithBackend,omitempty"`
+
+	WithoutQuorum *string `json:"withoutQuorum,omitempty"`
 }
 
 // Apply returns s with the change applied.
@@ -71,6 +81,7 @@ func (c SettingsChange) Apply(s Settings) Settings {
 	s.Greeting = *cmp.Or(c.Greeting, &s.Greeting)
 	s.FollowPlayers = *cmp.Or(c.FollowPlayers, &s.FollowPlayers)
 	s.RoomsEndWithBackend = *cmp.Or(c.RoomsEndWithBackend, &s.RoomsEndWithBackend)
+	s.WithoutQuorum = *cmp.Or(c.WithoutQuorum, &s.WithoutQuorum)
 	if c.PinnedLogin != nil {
 		s.PinnedLogin = c.PinnedLogin
 	}

@@ -46,7 +46,8 @@ type Deps struct {
 	Log    *slog.Logger
 	Tunnel tunnel.Config
 
-	// Lease is the end of this node's lease. The router passes frames only before it. A nil Lease never expires.
+	// Lease is the end of this node's lease. The router passes frames only before it, except for apps that serve
+	// without a quorum. A nil Lease never expires.
 	Lease *lease.Deadline
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
@@ -93,7 +94,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r := &Router{env: e, startIndex: e.Table.Index(), startBackends: e.Table.AllBackends()}
 	r.changed.wake = make(chan struct{}, 1)
 	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
-	e.Lease, e.Tunnel.NodeLease, e.Tunnel.BackendLease = deps.Lease, deps.Lease, cfg.BackendLease()
+	e.Lease, e.Tunnel.BackendLease = deps.Lease, cfg.BackendLease()
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
 	e.OnPause = deps.OnPause
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {

@@ -47,7 +47,7 @@ const (
 	KindRequireVersion    Kind = 39
 	KindTransfer          Kind = 40
 	KindSetFollowingApp   Kind = 50
-	KindSetEndingApp      Kind = 51
+	KindSetAppOptions     Kind = 51
 	KindFillKey           Kind = 52
 
 	KindRegisterAttempt Kind = 31

@@ -22,8 +22,8 @@ func (s *SetFollowingApp) apply(c *tableState, index uint64) Result {
 // Command returns the command that stores all of s.Settings.
 func (s *SetApp) Command() Command {
 	switch {
-	case s.Settings.RoomsEndWithBackend:
-		return &SetEndingApp{*s}
+	case s.Settings.RoomsEndWithBackend || s.Settings.ServeWithoutQuorum:
+		return &SetAppOptions{*s}
 	case s.Settings.FollowPlayers:
 		return &SetFollowingApp{*s}
 	}

@@ -60,7 +60,7 @@ func sampleCommands() []Command {
 			},
 		},
 		&SetFollowingApp{SetApp{App: app, Expect: 12, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{Name: "game"}}},
-		&SetEndingApp{SetApp{App: app, Expect: 12, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{FollowPlayers: true}}},
+		&SetAppOptions{SetApp{App: app, Expect: 12, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{FollowPlayers: true, ServeWithoutQuorum: true}}},
 		&FillKey{App: app, Secret: Secret{Hash: [32]byte{13}, Key: [32]byte{23}}},
 		&DeleteApp{App: app, Expect: 12},
 		&PutRecord{Name: "certificates/edge.key", Expect: 22, Data: []byte{23}},

@@ -229,8 +229,8 @@ func (s *restorer) readApp(in *reader) error {
 	if s.c.level >= FollowLevel {
 		st.settings.FollowPlayers = in.bool()
 	}
-	if s.c.level >= EndingLevel {
-		st.settings.RoomsEndWithBackend = in.bool()
+	if s.c.level >= OptionsLevel {
+		st.settings.RoomsEndWithBackend, st.settings.ServeWithoutQuorum = in.bool(), in.bool()
 	}
 	if in.failed {
 		return snapshotError("malformed app %s", id)

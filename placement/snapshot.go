@@ -200,8 +200,8 @@ func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 			if s.level >= FollowLevel {
 				b = appendBool(b, e.settings.FollowPlayers)
 			}
-			if s.level >= EndingLevel {
-				b = appendBool(b, e.settings.RoomsEndWithBackend)
+			if s.level >= OptionsLevel {
+				b = appendBool(appendBool(b, e.settings.RoomsEndWithBackend), e.settings.ServeWithoutQuorum)
 			}
 		}
 		o.writeSection(sectionApps, b)

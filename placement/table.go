@@ -270,7 +270,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindClaim:             func() Command { return new(Claim) },
 	KindSetApp:            func() Command { return new(SetApp) },
 	KindSetFollowingApp:   func() Command { return new(SetFollowingApp) },
-	KindSetEndingApp:      func() Command { return new(SetEndingApp) },
+	KindSetAppOptions:     func() Command { return new(SetAppOptions) },
 	KindFillKey:           func() Command { return new(FillKey) },
 	KindDeleteApp:         func() Command { return new(DeleteApp) },
 	KindForm:              func() Command { return new(Form) },

@@ -118,8 +118,10 @@ type AppSettings struct {
 	PinnedLogin json.RawMessage
 	// FollowPlayers lets rooms move to the region of their users. A plain SetApp does not store it.
 	FollowPlayers bool
-	// RoomsEndWithBackend ends the rooms of a backend that is gone, instead of moving them. Only SetEndingApp stores it.
+	// RoomsEndWithBackend ends the rooms of a backend that is gone, instead of moving them. Only SetAppOptions stores it.
 	RoomsEndWithBackend bool
+	// ServeWithoutQuorum keeps the rooms running on a node whose lease has expired. Only SetAppOptions stores it.
+	ServeWithoutQuorum bool
 }
 
 // Secret holds the public values derived from an app secret.

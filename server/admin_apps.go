@@ -63,10 +63,14 @@ func describeApp(a placement.App) admin.App {
 }
 
 func apiSettings(s placement.AppSettings) admin.Settings {
-	return admin.Settings{
+	out := admin.Settings{
 		Name: s.Name, MaxRooms: int(s.MaxRooms), MaxMessage: int(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
 		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
 	}
+	if s.ServeWithoutQuorum {
+		out.WithoutQuorum = admin.WithoutQuorumServe
+	}
+	return out
 }
 
 func tableSettings(s admin.Settings) placement.AppSettings {
@@ -75,7 +79,7 @@ func tableSettings(s admin.Settings) placement.AppSettings {
 	}
 	return placement.AppSettings{
 		Name: s.Name, MaxRooms: uint64(s.MaxRooms), MaxMessage: uint32(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
-		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend, ServeWithoutQuorum: s.WithoutQuorum == admin.WithoutQuorumServe,
 	}
 }
 
@@ -83,8 +87,17 @@ func (n *node) checkSettings(id wire.AppID, s admin.Settings) error {
 	if s.FollowPlayers && n.cluster.Table().Level() < placement.FollowLevel {
 		return fmt.Errorf("--follow-players needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.FollowLevel)
 	}
-	if s.RoomsEndWithBackend && n.cluster.Table().Level() < placement.EndingLevel {
-		return fmt.Errorf("--rooms-end-with-backend needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.EndingLevel)
+	if s.RoomsEndWithBackend && n.cluster.Table().Level() < placement.OptionsLevel {
+		return fmt.Errorf("--rooms-end-with-backend needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.OptionsLevel)
+	}
+	switch s.WithoutQuorum {
+	case "", admin.WithoutQuorumPause:
+	case admin.WithoutQuorumServe:
+		if n.cluster.Table().Level() < placement.OptionsLevel {
+			return fmt.Errorf("--without-quorum serve needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.OptionsLevel)
+		}
+	default:
+		return fmt.Errorf("invalid withoutQuorum %.64q: must be %q or %q", s.WithoutQuorum, admin.WithoutQuorumPause, admin.WithoutQuorumServe)
 	}
 	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), n.apps.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }

@@ -18,9 +18,9 @@ type Config struct {
 	Counters *Counters
 	// Now returns the current time, with a monotonic reading. A backend's lease uses it too.
 	Now func() time.Time
-	// NodeLease is the lease of the node that accepts the tunnel. While it has expired, the tunnel passes no frames from the
-	// backend. It may be nil.
-	NodeLease *lease.Deadline
+	// NodeLease is the accepting node's permit for the backend's app. While it has expired, the tunnel passes no frames from the
+	// backend. The tunnel first uses it in Run.
+	NodeLease lease.Permit
 	// BackendLease is the longest lease that the node grants to a backend with wire.FeatureLease. Zero disables these leases.
 	BackendLease time.Duration
 	// RegisterTimeout limits the duration of Accept and Attach.

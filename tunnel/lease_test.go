@@ -45,7 +45,7 @@ func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.
 		p.nodeConn.Conn, p.backendConn.Conn = net.Pipe()
 		p.nodeLease.Extend(lease.Now(), nodeLease)
 		cfg := Default()
-		cfg.NodeLease, cfg.BackendLease = &p.nodeLease, testLease
+		cfg.NodeLease.Node, cfg.BackendLease = &p.nodeLease, testLease
 		go func() {
 			_, tun, err := Accept(ctx, newPipeConn(&p.nodeConn, cfg), cfg)
 			if err == nil {

@@ -47,12 +47,14 @@ type appSettings struct {
 
 	FollowPlayers       *bool `help:"Whether rooms move to the region of most of their users." negatable:""`
 	RoomsEndWithBackend *bool `help:"Whether rooms end with their backend, and their clients are closed with 4000. For backends that keep rooms only in memory." negatable:""`
+
+	WithoutQuorum *string `help:"What rooms do on a node that has lost the quorum: 'pause' (the default) or 'serve'. With 'serve', a room can run on two backends during a partition." enum:"pause,serve" placeholder:"MODE"`
 }
 
 func (s *appSettings) toChange() (admin.SettingsChange, error) {
 	out := admin.SettingsChange{
 		Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting,
-		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend, WithoutQuorum: s.WithoutQuorum,
 	}
 	switch s.Login {
 	case "":
@@ -166,8 +168,8 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		return err
 	}
 	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil &&
-		change.FollowPlayers == nil && change.RoomsEndWithBackend == nil {
-		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players, --rooms-end-with-backend or --login")
+		change.FollowPlayers == nil && change.RoomsEndWithBackend == nil && change.WithoutQuorum == nil {
+		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players, --rooms-end-with-backend, --without-quorum or --login")
 	}
 	app, err := client.SetApp(ctx, id, change)
 	if err != nil {
@@ -181,6 +183,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		writeRow(t, "greeting", yesNo(app.Settings.Greeting))
 		writeRow(t, "follow players", yesNo(app.Settings.FollowPlayers))
 		writeRow(t, "rooms end with backend", yesNo(app.Settings.RoomsEndWithBackend))
+		writeRow(t, "without quorum", cmp.Or(app.Settings.WithoutQuorum, admin.WithoutQuorumPause))
 		var login bytes.Buffer
 		_ = json.Compact(&login, app.Settings.PinnedLogin) // fails only if no login is pinned
 		writeRow(t, "pinned login", cmp.Or(login.String(), "none"))

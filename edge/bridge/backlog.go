@@ -129,7 +129,7 @@ func (in *Inbound) QueuedBytes() (toBackend, toPeer int) {
 func (rr *remoteRoom) drain(ctx context.Context, q request) {
 	defer rr.in.env.Recover(rr.in.Cut)
 	var f pendingFlush
-	for more := true; more && rr.in.env.AwaitLease(); {
+	for more := true; more && rr.in.permit.Wait(rr.in.env.Done()); {
 		done, retry := rr.tryHandle(&q, &f)
 		if done {
 			if q.session != nil && q.session.backlog.Load() == 1 {

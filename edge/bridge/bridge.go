@@ -12,7 +12,7 @@
 // holding a room's lock, but never the reverse.
 //
 // Link readers call rooms and tunnels directly. Background goroutines drain backlogs, clean up ended flows, run deferred
-// flushes and retry notices that arrived early. The router's Env owns these goroutines.
+// flushes, wait for the node's lease and retry notices that arrived early. The router's Env owns these goroutines.
 package bridge
 
 import (
@@ -62,6 +62,7 @@ type Bridge struct {
 	name   string         // this node's name, which stays the same across leases
 	leases []wire.LeaseID // the peers at the last call of NodesChanged
 
+	postponed    postponed
 	inbound      sync.Map // set of *Inbound
 	creates      sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
 	synced       env.Expiring[syncKey, struct{}]
@@ -77,7 +78,7 @@ type Bridge struct {
 func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, error) {
 	self, _ := e.Table.Lease(e.Node)
 	b := &Bridge{
-		env: e, deps: deps, rooms: rooms, owner: o, name: self.Node,
+		env: e, deps: deps, rooms: rooms, owner: o, name: self.Node, postponed: postponed{env: e},
 		outbound: make(map[wire.BackendID]*Outbound), changed: make(chan struct{}),
 	}
 	b.synced.Limit, b.leases = maxSyncNotices, b.peers()
@@ -86,10 +87,14 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, 
 		dial = func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed }
 	}
 	accept := func(from wire.LeaseID, backend wire.BackendID, gen wire.Gen, flow *link.Flow) link.Receiver {
-		return b.Accept(from, backend, gen, flow)
+		in := b.Accept(from, backend, gen, flow)
+		return &gatedFlow{flowReceiver: in, permit: in.permit, later: &b.postponed}
+	}
+	onNotice := func(from wire.LeaseID, notice []byte) {
+		b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 	}
 	var err error
-	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: b.HandleNotice, Log: e.Log})
+	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})
 	return b, err
 }
 

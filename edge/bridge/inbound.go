@@ -3,7 +3,6 @@ package bridge
 import (
 	"cmp"
 	"context"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -30,6 +30,7 @@ const (
 type Inbound struct {
 	bridge *Bridge
 	env    *env.Env
+	permit lease.Permit
 	node   wire.LeaseID
 	target owner.Attachment // the backend and generation that the peer named when it opened the flow
 	flow   meteredFlow
@@ -53,9 +54,6 @@ type Inbound struct {
 
 // Receive handles a batch of frames from the peer.
 func (in *Inbound) Receive(batch []byte) error {
-	if !in.env.AwaitLease() {
-		return net.ErrClosed
-	}
 	in.env.Stats.BatchesToOwner.Add(1)
 	return in.far.Receive(batch, in)
 }
@@ -192,6 +190,12 @@ func (in *Inbound) Flush() {
 	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
 		in.ackTimer.Reset(ackDelay)
 	}
+}
+
+// TryFlush calls Flush, which never waits for the permit.
+func (in *Inbound) TryFlush() bool {
+	in.Flush()
+	return true
 }
 
 func (in *Inbound) flushAcks() {

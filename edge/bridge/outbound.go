@@ -2,7 +2,6 @@ package bridge
 
 import (
 	"cmp"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -106,9 +105,6 @@ func (c *channel) Repeat(first uint64) {
 
 // Receive handles a batch of frames from the owner node.
 func (out *Outbound) Receive(batch []byte) error {
-	if !out.env.AwaitLease() {
-		return net.ErrClosed
-	}
 	out.env.Stats.BatchesFromOwner.Add(1)
 	return out.near.Receive(batch, out)
 }
@@ -117,6 +113,15 @@ func (out *Outbound) Receive(batch []byte) error {
 func (out *Outbound) Flush() {
 	out.batch.Flush()
 	out.near.Flush()
+}
+
+// TryFlush is like Flush, but returns false instead of waiting for the permit.
+func (out *Outbound) TryFlush() bool {
+	if !out.batch.TryFlush() {
+		return false
+	}
+	out.near.Flush()
+	return true
 }
 
 // Writable sends queued frames once the link has space again.

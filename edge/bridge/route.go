@@ -55,13 +55,14 @@ func (b *Bridge) Connect(id wire.BackendID) *Outbound {
 
 func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out := &Outbound{
-		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.Batch{Env: b.env},
+		Process: owner.ProcessOf(entry), Backend: entry.ID, bridge: b, env: b.env, node: entry.Node, batch: room.NewBatch(b.env, entry.App),
 		opened: make(chan struct{}), done: make(chan struct{}), isolation: make(chan struct{}, 1),
 		routes: make(map[wire.RoomID]*route), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
 	defer close(out.opened)
 	out.gen.Store(uint32(entry.Gen))
-	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, out), func() { out.Ended(errCut) })
+	gated := &gatedFlow{flowReceiver: out, permit: b.env.Permit(entry.App), later: &b.postponed}
+	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, gated), func() { out.Ended(errCut) })
 	out.flow.memory.SetOwner(entry.App.Hash())
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
 	b.env.Stats.OutboundFlows.Add(1)

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -109,7 +110,9 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 		raw.Close()
 		return nil, nil, refusal
 	}
+	var app wire.AppID
 	cfg := o.env.Tunnel
+	cfg.NodeLease = o.env.LatePermit(func() wire.AppID { return app })
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := o.authenticate(reg)
 		return refusal == ""
@@ -118,7 +121,8 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 	if err != nil {
 		return nil, nil, tunnel.ReasonOf(err)
 	}
-	if app, refusal := o.authenticate(reg); refusal == "" {
+	if id, refusal := o.authenticate(reg); refusal == "" {
+		app = id
 		raw.SetOwner(app.Hash())
 	}
 	return reg, conn, ""

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Output is a connection that a Batch flushes.
@@ -26,12 +28,16 @@ type Output struct {
 type Batch struct {
 	Env *env.Env
 
+	permit            lease.Permit
 	outputs           []*Output
 	acksDue           []*Session    // clients without an SDK, for which Flush acknowledges
 	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
 	background        chan struct{} // closed when all background flushes have finished; nil if there are none
 	readAhead         int           // bytes delivered since the background flushes started
 }
+
+// NewBatch returns an empty Batch for the outputs of one app.
+func NewBatch(e *env.Env, app wire.AppID) Batch { return Batch{Env: e, permit: e.Permit(app)} }
 
 // Add marks an output for the next Flush.
 func (b *Batch) Add(o *Output) {
@@ -48,13 +54,16 @@ func (b *Batch) RecordDelivery(payload []byte, recipients int) {
 }
 
 // Flush flushes all outputs. After a large broadcast, it flushes the first InlineFlushes outputs itself and the rest in the
-// background. It blocks while the node has no lease. The caller must hold no lock.
+// background. It blocks while the node has no permit. The caller must hold no lock.
 func (b *Batch) Flush() {
-	if len(b.outputs) > 0 && !b.Env.AwaitLease() {
-		return
+	for !b.TryFlush() && b.permit.Wait(b.Env.Done()) {
 	}
-	if b.background != nil {
-		b.limitReadAhead()
+}
+
+// TryFlush is like Flush, but returns false instead of waiting for the permit.
+func (b *Batch) TryFlush() bool {
+	if b.background != nil && !b.limitReadAhead() || len(b.outputs) > 0 && !b.permit.Held() {
+		return false
 	}
 	inline := b.outputs
 	if b.hasLargeBroadcast && len(inline) > InlineFlushes {
@@ -69,14 +78,20 @@ func (b *Batch) Flush() {
 	}
 	clear(b.acksDue)
 	b.acksDue = b.acksDue[:0]
+	return true
 }
 
 // limitReadAhead blocks until the background flushes finish, if the batch has delivered MaxReadAhead bytes since they
-// started.
-func (b *Batch) limitReadAhead() {
-	if b.readAhead >= MaxReadAhead {
+// started. It returns false if the permit expires first, because those flushes then wait for it.
+func (b *Batch) limitReadAhead() bool {
+	for b.readAhead >= MaxReadAhead && b.background != nil && !b.Env.Stopped() {
+		if !b.permit.Held() {
+			return false
+		}
 		select {
 		case <-b.background:
+			b.background = nil
+		case <-time.After(b.permit.Grant(time.Second)):
 		case <-b.Env.Done():
 		}
 	}
@@ -85,6 +100,7 @@ func (b *Batch) limitReadAhead() {
 		b.background = nil
 	default:
 	}
+	return true
 }
 
 // flushInBackground flushes outputs in a new goroutine, after the previous background flush has finished.
@@ -101,7 +117,7 @@ func (b *Batch) flushInBackground(outputs []*Output) {
 		}
 		var deadline time.Time
 		for chunk := range slices.Chunk(outputs, InlineFlushes) {
-			if !b.Env.AwaitLease() {
+			if !b.permit.Wait(b.Env.Done()) {
 				return
 			}
 			deadline = flushOutputs(chunk, deadline)

@@ -5,22 +5,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Without its lease, a node cannot know whether its table is current. Its rooms then behave as if their backends were unreachable.
+// Without its lease, a node cannot know whether its table is current. Its rooms then behave as if their backends were unreachable,
+// unless their app serves without a quorum.
 
 var refusalNoLease = &client.Refusal{Code: wire.CodeTryLater, Reason: "The node has lost contact with its cluster; connect to another node"}
 
-// hasLease reports whether this node's lease is valid. If not, a later Sweep reconciles all rooms.
-func (g *Registry) hasLease() bool {
-	held := g.env.Lease.Held()
+// hasPermit reports whether this node may pass the room's frames. If not, a later Sweep reconciles all rooms.
+func (r *Room) hasPermit() bool {
+	held := r.permit.Held()
 	if !held {
-		g.leaseWasMissing.Store(true)
+		r.registry.leaseWasMissing.Store(true)
 	}
 	return held
 }
 
 // sweepLease starts the rooms' holds after the lease has expired, and ends them after a renewal.
 func (g *Registry) sweepLease() {
-	if g.leaseWasMissing.Swap(false) || !g.hasLease() {
+	if missing := !g.env.Lease.Held(); g.leaseWasMissing.Swap(missing) || missing {
 		for _, r := range g.All() {
 			r.Update(nil)
 		}
@@ -33,6 +34,6 @@ func (s *Session) mustWaitForLease(a *Attempt) bool {
 	if s.unflushed != nil {
 		return false
 	}
-	a.Space = s.room.env.Lease.Expired()
+	a.Space = s.room.permit.Expired()
 	return a.Space != nil
 }

@@ -242,7 +242,7 @@ func (s *Session) Datagram(payload []byte) {
 // SendUnreliable queues an unreliable message and returns the connection to flush. It returns nil if it dropped the message.
 func (r *Room) SendUnreliable(ch Channel, payload []byte) Flusher {
 	switch downlink := ch.Downlink(); {
-	case downlink == nil || !r.env.Lease.Held():
+	case downlink == nil || !r.permit.Held():
 		r.env.Stats.DroppedNotReady.Add(1)
 	case downlink.tooBig(payload):
 		r.env.Stats.DroppedTooBig.Add(1)

@@ -25,7 +25,7 @@ func (r *Room) reconcile() bool {
 	row := r.registry.Row(r.Key)
 	staleHost := r.Host != nil && r.Host.Stale(row)
 	staleRoute := r.route != nil && r.route.Stale(row)
-	ready := r.route != nil && r.route.Ready() && r.registry.hasLease()
+	ready := r.route != nil && r.route.Ready() && r.hasPermit()
 	unbound := r.route == nil && r.HasClients() && !r.frozen
 	held := len(r.sessions) > 0 && !ready
 

@@ -124,7 +124,7 @@ func (g *Registry) findOrCreate(key Key) *Room {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if sh.rooms[key] == nil {
-		sh.rooms[key] = &Room{Key: key, env: g.env, registry: g}
+		sh.rooms[key] = &Room{Key: key, env: g.env, permit: g.env.Permit(key.App), registry: g}
 	}
 	return sh.rooms[key]
 }

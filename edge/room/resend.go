@@ -139,7 +139,7 @@ func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
 		return nil, true
 	}
 	downlink := s.channel.Downlink()
-	if a.Space = s.room.env.Lease.Expired(); a.Space != nil || !s.send(downlink, k.queue[0], a) {
+	if a.Space = s.room.permit.Expired(); a.Space != nil || !s.send(downlink, k.queue[0], a) {
 		s.prepareWait(a)
 		return nil, false
 	}

@@ -25,6 +25,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -90,6 +91,7 @@ type Room struct {
 	Host Host
 
 	env      *env.Env
+	permit   lease.Permit
 	registry *Registry
 	name     string // empty if clients address the room by ID
 	removed  bool   // the room has left the registry

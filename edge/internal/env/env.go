@@ -87,8 +87,18 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// AwaitLease blocks while this node's lease has expired. It returns false if the router stops first.
-func (e *Env) AwaitLease() bool { return e.Lease.Wait(e.Done()) }
+// Permit returns this node's right to pass the frames of an app. Code that passes frames checks a permit instead of e.Lease.
+func (e *Env) Permit(app wire.AppID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.ServesWithoutQuorum(app) }}
+}
+
+// LatePermit is like Permit, for a connection whose app is not known yet. Until then, app returns the zero ID.
+func (e *Env) LatePermit(app func() wire.AppID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool {
+		id := app()
+		return id != wire.AppID{} && e.Table.ServesWithoutQuorum(id)
+	}}
+}
 
 // Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
 func (e *Env) Recover(cleanup func()) {

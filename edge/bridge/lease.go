@@ -1,0 +1,165 @@
+package bridge
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/lease"
+)
+
+// This file stops the flows of an app while the node has no permit for it. A flow has one app, but a link carries the flows
+// of many. The link's reader therefore leaves the work of paused apps in a queue, and continues for those that serve without a quorum.
+
+// maxPostponedBytes limits that queue. The node cuts a flow whose frames do not fit.
+const maxPostponedBytes = 64 << 20
+
+// flowReceiver is an Inbound or an Outbound. Its Flush may wait for the permit.
+type flowReceiver interface {
+	link.Receiver
+	// TryFlush is like Flush, but returns false instead of waiting.
+	TryFlush() bool
+}
+
+// gatedFlow passes a flow's events to its receiver in order, and its frames only with a permit. It implements link.Receiver.
+type gatedFlow struct {
+	flowReceiver
+	permit lease.Permit
+	later  *postponed
+	queued atomic.Int32 // events in later; while there are any, the link's reader leaves the receiver alone
+	failed atomic.Bool  // a postponed event has ended the flow
+}
+
+func (f *gatedFlow) Receive(batch []byte) error {
+	// A paused app also queues behind other flows, because one of them may precede this flow to the same backend.
+	mayOvertake := !f.later.active.Load() || f.queued.Load() == 0 && f.permit.Exempt()
+	switch {
+	case f.failed.Load():
+		return nil
+	case mayOvertake && f.permit.Held():
+		return f.flowReceiver.Receive(batch)
+	case f.later.full():
+		return errCut
+	}
+	kept := bytes.Clone(batch)
+	f.postpone(len(kept), func() {
+		if f.failed.Load() || !f.permit.Wait(f.later.env.Done()) {
+			return
+		}
+		if err := f.flowReceiver.Receive(kept); err != nil {
+			f.fail(fmt.Errorf("%w: %w", errCut, err))
+		}
+	})
+	return nil
+}
+
+func (f *gatedFlow) Flush() {
+	if f.queued.Load() > 0 || !f.TryFlush() {
+		f.postpone(0, f.flowReceiver.Flush)
+	}
+}
+
+func (f *gatedFlow) Ended(err error) {
+	if f.queued.Load() == 0 {
+		f.flowReceiver.Ended(err)
+	} else {
+		f.postpone(0, func() { f.flowReceiver.Ended(err) })
+	}
+}
+
+func (f *gatedFlow) postpone(size int, event func()) {
+	f.queued.Add(1)
+	f.later.add(size, func() {
+		defer f.queued.Add(-1)
+		defer f.later.env.Recover(func() { f.fail(errCut) })
+		event()
+	})
+}
+
+func (f *gatedFlow) fail(err error) {
+	f.failed.Store(true)
+	f.flowReceiver.Ended(err)
+}
+
+// postponed holds the events of all links that wait for this node's lease. One goroutine runs them in order.
+type postponed struct {
+	env    *env.Env
+	active atomic.Bool // the goroutine is running
+	bytes  atomic.Int64
+
+	mu         sync.Mutex
+	events     []postponedEvent
+	drained    chan struct{} // closed when the goroutine ends
+	keepsLinks bool          // an app needs the links' readers while the node has no lease
+}
+
+type postponedEvent struct {
+	size int64
+	run  func()
+}
+
+func (p *postponed) full() bool { return p.bytes.Load() >= maxPostponedBytes }
+
+// add queues an event, and blocks the link's reader until the queue is empty, which slows the peer down. If any app serves
+// without a quorum, add blocks only while the node has its lease.
+func (p *postponed) add(size int, run func()) {
+	e := postponedEvent{int64(size) + requestOverhead, run}
+	p.bytes.Add(e.size)
+	p.mu.Lock()
+	p.events = append(p.events, e)
+	if !p.active.Swap(true) {
+		p.drained, p.keepsLinks = make(chan struct{}), p.env.Table.AnyAppServesWithoutQuorum()
+		p.env.Go(p.drain)
+	}
+	drained, keepsLinks := p.drained, p.keepsLinks
+	p.mu.Unlock()
+
+	var leaseEnds <-chan time.Time
+	if keepsLinks {
+		leaseEnds = time.After(p.env.Lease.Left())
+	}
+	select {
+	case <-drained:
+	case <-leaseEnds:
+	case <-p.env.Done():
+	}
+}
+
+func (p *postponed) drain(context.Context) {
+	for events := p.take(); events != nil; events = p.take() {
+		for i, e := range events {
+			p.env.CallWithRecover(e.run)
+			p.bytes.Add(-e.size)
+			events[i].run = nil
+		}
+	}
+}
+
+// take removes all events. If there are none, the caller's goroutine must end.
+func (p *postponed) take() (events []postponedEvent) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if events, p.events = p.events, nil; events == nil {
+		p.active.Store(false)
+		close(p.drained)
+	}
+	return events
+}
+
+// inOrder handles a notice after the frames that have arrived before it.
+func (p *postponed) inOrder(notice []byte, handle func([]byte)) {
+	switch {
+	case !p.active.Load():
+		handle(notice)
+	case p.full():
+		p.env.Stats.NoticesRejected.Add(1)
+	default:
+		kept := bytes.Clone(notice)
+		p.add(len(kept), func() { handle(kept) })
+	}
+}
