@@ -33,7 +33,20 @@ func (s *SetAppOptions) apply(c *tableState, index uint64) Result {
 func (t *Table) ServesWithoutQuorum(app wire.AppID) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	e := t.state.Load().appIndex.find(app)
+	return t.state.Load().servesWithoutQuorum(app)
+}
+
+// BackendServesWithoutQuorum is like ServesWithoutQuorum, for the app of a backend.
+func (t *Table) BackendServesWithoutQuorum(id wire.BackendID) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	c := t.state.Load()
+	slot, known := c.byID[id]
+	return known && c.servesWithoutQuorum(c.backend(slot).App)
+}
+
+func (c *tableState) servesWithoutQuorum(app wire.AppID) bool {
+	e := c.appIndex.find(app)
 	return e != nil && !e.deleting && e.settings.ServeWithoutQuorum
 }
 

@@ -95,6 +95,20 @@ func TestAppNamesAreUnique(t *testing.T) {
 	a.mustRun(t, "", "token", "--app", "shop")
 }
 
+func TestWithoutQuorumIsSetAndOutlastsOtherChanges(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "serve", "--tls", "off", "--data-dir", t.TempDir(), "--node-id", "n1")
+	a.mustRun(t, "", "apps", "create", "--name", "shop", "--without-quorum", "serve")
+	for _, step := range [][3]string{
+		{"--max-rooms", "7", "serve"}, {"--without-quorum", "pause", "pause"}, {"--max-rooms", "8", "pause"}, {"--without-quorum", "serve", "serve"},
+	} {
+		out := a.mustRun(t, "", "apps", "set", "shop", step[0], step[1])
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), "without quorum "+step[2]) {
+			t.Errorf("after %s %s, want %s:\n%s", step[0], step[1], step[2], out)
+		}
+	}
+}
+
 // A removed secret stays invalid even with --apps open, which accepts any other secret.
 func TestRemovedAppSecretIsRejected(t *testing.T) {
 	t.Parallel()

@@ -63,10 +63,7 @@ func (b *Bridge) Accept(from wire.LeaseID, backend wire.BackendID, gen wire.Gen,
 		bridge: b, env: b.env, node: from, target: owner.Attachment{Backend: backend, Gen: gen},
 		rooms: make(map[wire.RoomID]*remoteRoom), sessions: make(map[uint32]*remoteSession),
 	}
-	in.permit = b.env.LatePermit(func() wire.AppID {
-		entry, _ := b.env.Table.Backend(backend)
-		return entry.App
-	})
+	in.permit = b.env.BackendPermit(backend)
 	in.flow = b.newMeteredFlow(flow, in.Cut)
 	in.far = tunnel.NewFar(in.flow, b.env.Tunnel)
 	in.output.To, in.output.Throttle = in.far, in.throttle

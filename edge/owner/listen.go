@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -110,9 +110,9 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 		raw.Close()
 		return nil, nil, refusal
 	}
-	var app wire.AppID
+	permit := lease.Permit{Node: o.env.Lease} // until the backend has proved its app
 	cfg := o.env.Tunnel
-	cfg.NodeLease = o.env.LatePermit(func() wire.AppID { return app })
+	cfg.NodeLease = lease.Permit{Node: o.env.Lease, Waived: func() bool { return permit.Exempt() }}
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := o.authenticate(reg)
 		return refusal == ""
@@ -121,8 +121,8 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 	if err != nil {
 		return nil, nil, tunnel.ReasonOf(err)
 	}
-	if id, refusal := o.authenticate(reg); refusal == "" {
-		app = id
+	if app, refusal := o.authenticate(reg); refusal == "" {
+		permit = o.env.Permit(app)
 		raw.SetOwner(app.Hash())
 	}
 	return reg, conn, ""

@@ -50,6 +50,7 @@ type clientSummary struct {
 	answeredSentAt      int64
 	gap                 bool // whether a gap was reported since the last new answer
 	lost, acknowledged  int
+	gaps                int
 }
 
 type epochSummary struct {
@@ -144,7 +145,7 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "answer":
 		k.checkAnswer(c, e)
 	case "gap":
-		c.gap, c.lost = true, c.lost+e.Lost
+		c.gap, c.gaps, c.lost = true, c.gaps+1, c.lost+e.Lost
 		if e.Lost > 0 && !k.mayDrop {
 			k.fail("I3", e, "%s has lost %d of its messages", e.User, e.Lost)
 		}

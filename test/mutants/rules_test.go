@@ -53,6 +53,7 @@ var simulated = []string{
 	"an overdue lease is not renewed",
 	"a renewal restarts the leader's timeout",
 	"a deposed leader grants nothing",
+	"an app without the setting pauses",
 
 	"an opener seals the room",
 	"an opener stops at a higher epoch",

@@ -14,6 +14,7 @@ import (
 )
 
 // The invariants. Those with a star need clocks within 1 % of the true rate. The others hold with any clocks.
+// An app that serves without a quorum gives up I2* and the leases of its backends, and keeps the rest.
 //
 //	I1          The epochs of the frames that a node or a backend accepts never fall.
 //	I2*         No backend can run a room's handlers after the room was loaded in a later epoch.
@@ -55,6 +56,10 @@ func (w *world) checkHandlers() {
 			if r == nil || r.writer == nil || r.released || r.epoch >= w.rooms[r.id].ran || b.dead || !b.deadline.Held() {
 				continue
 			}
+			if w.serves {
+				b.reach("two copies of a serving app's room run")
+				continue
+			}
 			if w.clocksAreGood() {
 				w.failf("I2: %v runs room %d in epoch %d after epoch %d", b, r.id, r.epoch.Index(), w.rooms[r.id].ran.Index())
 			}
@@ -69,7 +74,7 @@ func (w *world) checkCommit() {
 		w.checkNodeLease(n)
 	}
 	for _, b := range w.backends {
-		if b == nil || b.dead || !w.clocksAreGood() || !b.deadline.Held() {
+		if b == nil || b.dead || w.serves || !w.clocksAreGood() || !b.deadline.Held() {
 			continue
 		}
 		if _, live := w.leader.table.BackendByName(app, backendNames[b.machine-nodeCount], true, b.incarnation); !live {

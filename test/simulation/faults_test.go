@@ -15,6 +15,7 @@ const firstFaultAt = time.Second
 // plan holds the choices of one schedule. Each schedule enables only some kinds of faults, so that rare combinations occur.
 type plan struct {
 	mild        bool          // the only fault is one that must interrupt no lease
+	serves      bool          // the app serves without a quorum
 	maxDrift    time.Duration // in thousandths
 	riskyOneIn  int           // 0 disables faults at risky moments
 	bucketOneIn int           // 0 disables faults in calls to the bucket
@@ -57,6 +58,7 @@ func (w *world) planFaults() {
 		w.after(w.between(firstFaultAt, w.lastFaultAt), w.mildFault)
 		return
 	}
+	w.serves = w.oneIn(6)
 	w.maxDrift = pick[time.Duration](w, 0, 10, 10, 10, 10, 300)
 	w.lossyOneIn, w.riskyOneIn, w.bucketOneIn = pick(w, 0, 0, 20, 100), pick(w, 0, 2, 4), pick(w, 0, 0, 20, 60)
 	for range 1 + w.intn(5) {

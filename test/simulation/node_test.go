@@ -37,6 +37,7 @@ type node struct {
 
 func (w *world) startNode(machine int, table *placement.Table) *node {
 	n := &node{process: w.newProcess(machine), table: table}
+	n.permit.Node, n.permit.Waived = &n.deadline, func() bool { return table.ServesWithoutQuorum(app) }
 	w.nodes[machine] = n
 	n.after(0, n.join)
 	return n

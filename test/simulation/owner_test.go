@@ -144,7 +144,7 @@ func (n *node) isConnected(id wire.BackendID) bool {
 // sweepTunnels closes silent tunnels, and starts the grace periods that a failed registration has left out.
 func (n *node) sweepTunnels(elapsed time.Duration) {
 	for _, t := range slices.Backward(n.tunnels) {
-		if t.atNode.silence += elapsed; t.id != 0 && t.atNode.silence > realtunnel.SilentBackendTimeout && n.deadline.Held() {
+		if t.atNode.silence += elapsed; t.id != 0 && t.atNode.silence > realtunnel.SilentBackendTimeout && n.permit.Held() {
 			n.reach("a node closes a silent tunnel")
 			t.atNode.fail()
 		}
@@ -181,7 +181,7 @@ func (n *node) serves(t *tunnel, room wire.RoomID, epoch wire.Epoch) bool {
 }
 
 func (n *node) heartbeat(t *tunnel, sent time.Time) {
-	granted := n.deadline.Grant(n.w.config.BackendLease())
+	granted := n.permit.Grant(n.w.config.BackendLease())
 	if granted < n.w.config.BackendLease() {
 		n.reach("a node's lease limits a backend's lease")
 	}

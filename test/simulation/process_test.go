@@ -22,7 +22,8 @@ type process struct {
 	suspended time.Duration
 
 	deadline lease.Deadline
-	unleased []event // frames that wait for the lease
+	permit   lease.Permit // of a node
+	unleased []event      // frames that wait for the lease
 
 	pausedUntil time.Duration
 	inCall      bool    // the process is paused inside a call to the bucket
@@ -76,12 +77,15 @@ func (p *process) handle(e event) {
 	case s == nil:
 		e.run()
 	case s.closed:
-	case s.needsLease && (len(p.unleased) > 0 || !p.deadline.Held()):
+	case s.needsLease && (len(p.unleased) > 0 || !p.permit.Held()):
 		if len(p.unleased) == 0 {
 			p.reach("a frame waits for the node's lease")
 		}
 		p.unleased = append(p.unleased, e)
 	default:
+		if s.needsLease && !p.deadline.Held() {
+			p.reach("a frame passes without the node's lease")
+		}
 		s.silence = 0
 		e.run()
 	}

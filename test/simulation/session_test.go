@@ -122,7 +122,7 @@ func (s *session) reconcile() {
 		c.atSession.fail()
 	}
 	switch {
-	case s.channel != nil || !n.deadline.Held():
+	case s.channel != nil || !n.permit.Held():
 	case known && !row.Free:
 		s.open(row)
 	case !n.placing[id]:

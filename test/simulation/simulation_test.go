@@ -52,7 +52,12 @@ func (w *world) startCluster() {
 		w.startNode(i, placement.New())
 	}
 	w.elect()
-	w.append(&entry{data: placement.AppendEntry(nil, &placement.Form{Generation: 1}, &placement.RaiseLevel{Level: placement.MaxLevel})})
+	first := []placement.Command{&placement.Form{Generation: 1}, &placement.RaiseLevel{Level: placement.MaxLevel}}
+	if w.serves {
+		set := placement.SetApp{App: app, Secrets: []placement.Secret{{}}, Settings: placement.AppSettings{ServeWithoutQuorum: true}}
+		first = append(first, set.Command())
+	}
+	w.append(&entry{data: placement.AppendEntry(nil, first...)})
 	for _, n := range w.nodes {
 		n.follow(w.leader, w.term, 1)
 	}

@@ -92,12 +92,9 @@ func (e *Env) Permit(app wire.AppID) lease.Permit {
 	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.ServesWithoutQuorum(app) }}
 }
 
-// LatePermit is like Permit, for a connection whose app is not known yet. Until then, app returns the zero ID.
-func (e *Env) LatePermit(app func() wire.AppID) lease.Permit {
-	return lease.Permit{Node: e.Lease, Waived: func() bool {
-		id := app()
-		return id != wire.AppID{} && e.Table.ServesWithoutQuorum(id)
-	}}
+// BackendPermit is like Permit, for the app of a backend that this node's table may not have yet.
+func (e *Env) BackendPermit(id wire.BackendID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.BackendServesWithoutQuorum(id) }}
 }
 
 // Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
