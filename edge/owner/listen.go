@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -109,7 +110,9 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 		raw.Close()
 		return nil, nil, refusal
 	}
+	permit := lease.Permit{Node: o.env.Lease} // until the backend has proved its app
 	cfg := o.env.Tunnel
+	cfg.NodeLease = lease.Permit{Node: o.env.Lease, Waived: func() bool { return permit.Exempt() }}
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := o.authenticate(reg)
 		return refusal == ""
@@ -119,6 +122,7 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 		return nil, nil, tunnel.ReasonOf(err)
 	}
 	if app, refusal := o.authenticate(reg); refusal == "" {
+		permit = o.env.Permit(app)
 		raw.SetOwner(app.Hash())
 	}
 	return reg, conn, ""
