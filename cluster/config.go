@@ -15,6 +15,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
@@ -59,6 +60,8 @@ type Config struct {
 	// zone. The node shares all three fields with its peers through gossip.
 	IPv4, IPv6 netip.Addr
 	DNS        bool
+	// Listeners, if set, are shared in the same way, so that SDKs can learn them.
+	Listeners gossip.Listeners
 
 	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster.
 	Profile uint8

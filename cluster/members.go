@@ -23,8 +23,9 @@ type Member struct {
 	Status               string // "live", "suspect" (unreachable), "left" or "gone" (lease expired)
 	Draining             bool
 	Revoked              bool
-	DNS                  bool          // the node serves the cluster's DNS zone
-	IPv4, IPv6           netip.Addr    // addresses for clients, if known
+	DNS                  bool       // the node serves the cluster's DNS zone
+	IPv4, IPv6           netip.Addr // addresses for clients, if known
+	Listeners            gossip.Listeners
 	RTT                  time.Duration // round-trip time of the last gossip probe, or 0
 
 	// LeaseLeft and Lag are known only to the leader, and are negative on other nodes.
@@ -67,7 +68,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		Node: lease.Node, Number: lease.Number, Boot: lease.Boot, Lease: lease.ID, Region: lease.Region,
 		NodeAddr: lease.NodeAddr, GossipAddr: lease.GossipAddr, Role: cmp.Or(role, "joining"),
 		Version: meta.Version, Draining: meta.Draining, DNS: meta.DNS, IPv4: meta.IPv4, IPv6: meta.IPv6, RTT: peer.RTT,
-		Status: "suspect", LeaseLeft: -1, Lag: -1,
+		Listeners: meta.Listeners, Status: "suspect", LeaseLeft: -1, Lag: -1,
 	}
 	info, _ := n.table.NodeInfo(lease.Node)
 	m.Revoked = info.Revoked

@@ -31,6 +31,10 @@ type ClientConfig struct {
 	Addrs []string
 	// InOrder makes the client start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
+	// FixedAddrs makes the client dial only Addrs. By default, it learns the IP addresses of the other nodes from its node, and
+	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A client that reaches its node
+	// through a proxy or a load balancer learns no addresses.
+	FixedAddrs bool
 	// Auto makes a connected client measure its latency to each region in the background. The next reconnect tries the
 	// nearest region first. Auto requires WebSocket or QUIC addresses.
 	Auto bool
@@ -84,7 +88,7 @@ type ClientConfig struct {
 
 // Connected describes a newly established connection.
 type Connected struct {
-	// Addr is the URL of the node that the client is connected to.
+	// Addr is the URL of the node that the client is connected to. A learned node has its IP address as the host.
 	Addr string
 	// Room is the ID of the room that the client joined.
 	Room wire.RoomID
@@ -125,6 +129,7 @@ type Client struct {
 	tlsConfig  *tls.Config
 	quicTokens quic.TokenStore // QUIC address validation tokens
 	addrs      []string
+	nodes      nodeDialer[clientEndpoint]
 
 	lastReceived atomic.Uint64 // sequence number of the last received message
 
@@ -206,7 +211,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		cfg.Log = slog.Default()
 	}
 	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), addrs: cfg.Addrs, quicTokens: quic.NewLRUTokenStore(8, 2)}
-	c.flushed.L = &c.mu
+	c.flushed.L, c.nodes.connect = &c.mu, c.dialEndpoint
 	rand.Read(c.id[:])
 	return c, nil
 }

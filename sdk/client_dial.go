@@ -53,7 +53,7 @@ func (s *nodeSearch) isFinal(err error) bool {
 func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, search *nodeSearch) (next *connection, _ error) {
 	start, stopMeasuring := time.Now(), func() {}
 	if c.cfg.Auto {
-		stopMeasuring = sync.OnceFunc(c.measureRegions(ctx, conn.addr))
+		stopMeasuring = sync.OnceFunc(c.measureRegions(ctx, conn.origin))
 	}
 	searchCtx, cancelSearch := context.WithCancel(ctx)
 	defer cancelSearch()
@@ -61,6 +61,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	replaced := make(chan struct{})
 	err := c.serve(ctx, conn, sync.OnceFunc(func() {
 		stopMeasuring()
+		c.nodes.avoid(conn.remote)
 		search.retry.reset()
 		searching.Go(func() {
 			if next, _ = search.run(searchCtx); next != nil { // after a final refusal, conn stays in use

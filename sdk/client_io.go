@@ -18,6 +18,7 @@ type outbox struct {
 	ready chan struct{}
 	// renewing is true during a token renewal, so that renewals never overlap.
 	renewing atomic.Bool
+	watch    silenceWatch
 
 	mu               sync.Mutex
 	controlFrames    []byte
@@ -38,6 +39,22 @@ func (o *outbox) sendControl(f *wire.Frame) {
 	o.controlFrames = wire.AppendFrame(o.controlFrames, f)
 	o.mu.Unlock()
 	o.wake()
+}
+
+// sendHeartbeat queues a heartbeat. It returns the time in which a slow network carries the largest unacknowledged message,
+// because the node may have nothing to say until then.
+func (o *outbox) sendHeartbeat() time.Duration {
+	o.sendControl(&wire.Frame{Type: wire.Heartbeat})
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	if o.c.lost > 0 { // the sizes are unknown, and a new connection could not resend these messages
+		return readTimeout
+	}
+	largest := 0
+	for _, m := range o.c.pending[:o.c.nextUnsent] {
+		largest = max(largest, len(m.data))
+	}
+	return time.Duration(largest) * time.Second / slowestUpload
 }
 
 // sendUnreliable sends data as a datagram if possible, and otherwise queues it for the stream. If the queue is full, data
@@ -79,7 +96,10 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	defer beat.Stop()
 	var b []byte
 	for {
-		b = o.nextBatch(b[:0])
+		var hasMessages bool
+		if b, hasMessages = o.nextBatch(b[:0]); hasMessages {
+			o.watch.use()
+		}
 		if len(b) > 0 {
 			if o.t.write(b) != nil {
 				o.t.close()
@@ -91,7 +111,7 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 		select {
 		case <-o.ready:
 		case <-beat.C:
-			o.sendControl(&wire.Frame{Type: wire.Heartbeat})
+			o.watch.probe()
 		case <-ctx.Done():
 			_ = o.t.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal}))
 			o.t.close()
@@ -105,8 +125,9 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 
 // nextBatch appends the next batch to b. Control frames come first, then unreliable messages, then whole reliable messages up to
 // about writeBatch bytes.
-func (o *outbox) nextBatch(b []byte) []byte {
+func (o *outbox) nextBatch(b []byte) (_ []byte, hasMessages bool) {
 	o.mu.Lock()
+	hasMessages = len(o.unreliableFrames) > 0
 	b = append(append(b, o.controlFrames...), o.unreliableFrames...)
 	o.controlFrames, o.unreliableFrames = o.controlFrames[:0], o.unreliableFrames[:0]
 	o.mu.Unlock()
@@ -114,10 +135,10 @@ func (o *outbox) nextBatch(b []byte) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.nextUnsent < len(c.pending) && len(b) < writeBatch {
-		b = appendMessage(b, &c.pending[c.nextUnsent])
+		b, hasMessages = appendMessage(b, &c.pending[c.nextUnsent]), true
 		c.nextUnsent++
 	}
-	return b
+	return b, hasMessages
 }
 
 // appendMessage appends a message as one or more Data frames.
@@ -140,16 +161,17 @@ func appendMessage(b []byte, m *pendingMessage) []byte {
 
 // frameReader splits a transport's byte stream into frames.
 type frameReader struct {
-	t    transport
-	buf  []byte
-	used int
+	t     transport
+	buf   []byte
+	used  int
+	watch *silenceWatch // nil during the handshake
 }
 
 // fill discards the consumed bytes and reads at least one more byte into the buffer.
 func (in *frameReader) fill() error {
 	in.buf = append(in.buf[:0], in.buf[in.used:]...)
 	in.used = 0
-	b, err := in.t.read(in.buf)
+	b, err := in.watch.read(in.t, in.buf)
 	if err != nil {
 		if errors.Is(err, io.EOF) && len(b) > 0 {
 			err = io.ErrUnexpectedEOF

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -13,7 +14,7 @@ import (
 
 const (
 	heartbeatInterval = 15 * time.Second
-	// readTimeout is how long the client waits for any data before it reconnects.
+	// readTimeout is the longest time that the client waits for any data. A silenceWatch usually gives up sooner.
 	readTimeout = 40 * time.Second
 )
 
@@ -34,6 +35,7 @@ func (c *Client) Run(ctx context.Context) error {
 		c.flushed.Broadcast()
 		c.mu.Unlock()
 	}()
+	defer c.nodes.stop()
 	search := nodeSearch{c: c, retry: newBackoff(c.addrs, c.cfg.InOrder), logged: loggedFailures{}}
 	conn, err := search.run(ctx)
 	for err == nil {
@@ -66,6 +68,11 @@ type connection struct {
 	addr  string
 	seen  uint64 // the last received message when the client sent Connect
 	reply *wire.ConnectedBody
+
+	origin   string // the configured address that has led to the node
+	remote   netip.AddrPort
+	dialTime time.Duration
+	features wire.Features
 }
 
 // connect dials addr and joins the room.
@@ -76,11 +83,14 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 	if err != nil {
 		return nil, fmt.Errorf("get token from TokenSource: %w", err)
 	}
-	t, err := c.dial(dialCtx, addr)
-	if err != nil {
-		return nil, addPortHint(addr, err)
+	d := c.nodes.dial(dialCtx, addr)
+	if d.err != nil {
+		return nil, addPortHint(addr, d.err)
 	}
-	conn := &connection{t: t, in: &frameReader{t: t}, addr: addr, seen: c.lastReceived.Load()}
+	t := d.conn.transport
+	conn := &connection{
+		t: t, in: &frameReader{t: t}, addr: nodeURL(d), seen: c.lastReceived.Load(), origin: d.origin, remote: d.remote, dialTime: d.took,
+	}
 	stop := context.AfterFunc(dialCtx, t.close)
 	conn.reply, err = c.handshake(conn, token)
 	if !stop() && err == nil {
@@ -91,6 +101,12 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 	}
 	t.close()
 	c.withdrawNext()
+	if blamesNode(err) {
+		c.nodes.avoid(d.remote)
+	}
+	if d.learned {
+		return nil, fmt.Errorf("connect to the learned node %s: %w", d.remote, err)
+	}
 	if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct
 		return nil, err
 	}
@@ -112,6 +128,9 @@ func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody,
 		f.Flags = wire.Resumed
 	}
 	ours := wire.OurHello()
+	if !c.cfg.FixedAddrs {
+		ours.Features |= wire.FeatureNodes
+	}
 	if err := t.write(wire.AppendFrame(wire.AppendHello(nil, ours), &f)); err != nil {
 		return nil, err
 	}
@@ -129,6 +148,7 @@ func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody,
 		if err := ours.Check(theirs); err != nil {
 			return nil, err
 		}
+		conn.features = theirs.Features
 		var reply wire.ConnectedBody
 		return &reply, reply.Decode(f.Payload)
 	}
@@ -141,6 +161,9 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	t, addr, reply, resumed := conn.t, conn.addr, conn.reply, c.everConnected
 	c.everConnected, c.tokenRejected = true, false
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
+	out.watch.onSilent, out.watch.ping = t.close, func() time.Duration { return conn.dialTime + out.sendHeartbeat() }
+	conn.in.watch = &out.watch
+	c.watchNodes(conn, out)
 	c.mu.Lock()
 	c.out = out
 	gap := Gap{Lost: c.lost}
@@ -165,7 +188,11 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	if d, ok := t.(datagramTransport); ok {
 		wg.Go(func() { c.readDatagrams(d) })
 	}
-	err := c.readLoop(ctx, conn.in, out, &wg, onGoAway)
+	err := c.readLoop(ctx, conn, out, &wg, onGoAway)
+	if out.watch.stop() || errors.Is(err, errUnresponsive) {
+		err = errUnresponsive
+		c.nodes.avoid(conn.remote)
+	}
 	close(ended)
 	t.close()
 	wg.Wait()
@@ -181,15 +208,16 @@ func (c *Client) reportGap(g Gap) {
 	}
 }
 
-func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg *sync.WaitGroup, onGoAway func()) error {
+func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg *sync.WaitGroup, onGoAway func()) error {
 	var f wire.Frame
 	var message reassembler
 	for {
-		if err := in.readFrame(&f); err != nil {
+		if err := conn.in.readFrame(&f); err != nil {
 			return err
 		}
 		switch f.Type {
 		case wire.Data:
+			out.watch.use()
 			if err := c.handleData(&f, &message); err != nil {
 				return err
 			}
@@ -225,6 +253,10 @@ func (c *Client) readLoop(ctx context.Context, in *frameReader, out *outbox, wg 
 		case wire.Token:
 			if c.cfg.TokenSource != nil && out.renewing.CompareAndSwap(false, true) {
 				wg.Go(func() { out.renewToken(ctx) })
+			}
+		case wire.Nodes:
+			if err := c.handleNodes(conn, &f); err != nil {
+				return err
 			}
 		case wire.GoAway:
 			onGoAway()

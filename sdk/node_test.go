@@ -128,6 +128,8 @@ func (w *wsServerTransport) read(b []byte) ([]byte, error) {
 func (w *wsServerTransport) write(b []byte) error       { return wsutil.WriteServerBinary(w.nc, b) }
 func (w *wsServerTransport) extendWriteDeadline() error { return nil }
 
+func (w *wsServerTransport) RemoteAddr() net.Addr { return w.nc.RemoteAddr() }
+
 func (w *wsServerTransport) close() { w.nc.Close() }
 
 // accept completes the handshake. The client's sequence numbers start at next, and the node's sequence numbers start at
@@ -155,12 +157,17 @@ func (peer *nodeClient) send(all ...wire.Frame) {
 	peer.write(b)
 }
 
+// readFrame answers heartbeats, and returns the next other frame.
 func (peer *nodeClient) readFrame() wire.Frame {
 	peer.t.Helper()
 	var f wire.Frame
 	_ = peer.nc.SetReadDeadline(time.Now().Add(testTimeout))
 	if err := peer.in.readFrame(&f); err != nil {
 		peer.t.Fatalf("client's next frame: %v", err)
+	}
+	if f.Type == wire.Heartbeat {
+		peer.send(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+		return peer.readFrame()
 	}
 	return f
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
 )
 
 func TestWebSocketAddressKeepsItsPrefix(t *testing.T) {
@@ -26,7 +28,7 @@ func TestWebSocketAddressKeepsItsPrefix(t *testing.T) {
 			}
 		}))
 		u, _ := url.Parse(strings.Replace(server.URL, "http", "ws", 1) + path)
-		if conn, err := dialWebSocket(t.Context(), u, "app", nil); err != nil {
+		if conn, err := dialWebSocket(t.Context(), u, "app", wsdial.Options{}); err != nil {
 			t.Errorf("the address with the path %q did not reach %s: %v", path, want, err)
 		} else {
 			conn.close()

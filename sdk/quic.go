@@ -96,6 +96,9 @@ func (t *quicTransport) read(b []byte) ([]byte, error) {
 	t.requestPing()
 	if closed, ok := errors.AsType[*quic.ApplicationError](err); ok && closed.ErrorMessage != "" {
 		err = fmt.Errorf("QUIC connection closed: %s", closed.ErrorMessage)
+		if !closed.Remote { // only the monitor gives a reason
+			err = fmt.Errorf("QUIC connection closed: %w", errUnresponsive)
+		}
 	}
 	return b, err
 }
@@ -110,6 +113,8 @@ func (t *quicTransport) write(b []byte) error {
 }
 
 func (t *quicTransport) extendWriteDeadline() error { return extendWriteDeadline(t.stream) }
+
+func (t *quicTransport) RemoteAddr() net.Addr { return t.conn.RemoteAddr() }
 
 func (t *quicTransport) close() {
 	t.closeOnce.Do(func() {

@@ -98,6 +98,8 @@ func (n *quicNode) read(b []byte) ([]byte, error) { return readSome(n.stream, n.
 func (n *quicNode) write(b []byte) error          { return writeAll(n.stream, b) }
 func (n *quicNode) extendWriteDeadline() error    { return nil }
 
+func (n *quicNode) RemoteAddr() net.Addr { return nil }
+
 func (n *quicNode) close() {}
 
 // accept completes the handshake with the next client.

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -11,6 +12,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -43,32 +45,38 @@ type transport interface {
 	write(b []byte) error
 	// extendWriteDeadline restarts the timeout of a blocked write.
 	extendWriteDeadline() error
+	RemoteAddr() net.Addr
 	close()
 }
 
-func (c *Client) dial(ctx context.Context, addr string) (transport, error) {
+// dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
+func (c *Client) dial(ctx context.Context, addr string, at netip.AddrPort) (transport, error) {
 	u, err := url.Parse(addr)
 	if err != nil {
 		return nil, fmt.Errorf("invalid address %q: %w", addr, err)
 	}
-	tlsConfig := c.tlsConfigFor(u)
+	tlsConfig, learned := c.tlsConfigFor(u), ""
+	if at.IsValid() {
+		learned = at.String()
+	}
+	host := cmp.Or(learned, u.Host)
 	switch u.Scheme {
 	case "quic":
-		return c.dialQUIC(ctx, u, tlsConfig)
+		return c.dialQUIC(ctx, &url.URL{Scheme: u.Scheme, Host: host}, tlsConfig)
 	case "tcp":
-		nc, err := new(net.Dialer).DialContext(ctx, "tcp", u.Host)
+		nc, err := new(net.Dialer).DialContext(ctx, "tcp", host)
 		if err != nil {
 			return nil, fmt.Errorf("connect to %s: %w", addr, err)
 		}
 		return &tcpTransport{nc}, nil
 	case "tls":
-		nc, err := (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, "tcp", u.Host)
+		nc, err := (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, "tcp", host)
 		if err != nil {
 			return nil, fmt.Errorf("connect to %s: %w", addr, err)
 		}
 		return &tcpTransport{nc}, nil
 	}
-	return dialWebSocket(ctx, u, c.cfg.App, tlsConfig)
+	return dialWebSocket(ctx, u, c.cfg.App, wsdial.Options{TLS: tlsConfig, Addr: learned})
 }
 
 func (c *Client) tlsConfigFor(u *url.URL) *tls.Config {
@@ -126,6 +134,8 @@ func writeAll(nc deadlineWriter, b []byte) error {
 
 func (t *tcpTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }
 
+func (t *tcpTransport) RemoteAddr() net.Addr { return t.nc.RemoteAddr() }
+
 func (t *tcpTransport) close() { t.nc.Close() }
 
 // wsTransport is a WebSocket with the native subprotocol.
@@ -140,8 +150,8 @@ type wsTransport struct {
 
 // dialWebSocket connects to the node at u, whose path is the prefix of a proxy. If nothing is served under that path, it
 // connects to the root, so that an address may also end in a path that is no prefix, such as "/connect/APP".
-func dialWebSocket(ctx context.Context, u *url.URL, app string, tlsConfig *tls.Config) (transport, error) {
-	options := wsdial.Options{Protocol: subprotocol, TLS: tlsConfig}
+func dialWebSocket(ctx context.Context, u *url.URL, app string, options wsdial.Options) (transport, error) {
+	options.Protocol = subprotocol
 	root := &url.URL{Scheme: u.Scheme, User: u.User, Host: u.Host, Path: "/"}
 	conn, err := wsdial.Dial(ctx, root.JoinPath(u.EscapedPath(), "connect", app), options)
 	if errors.Is(err, wsdial.StatusError(http.StatusNotFound)) && strings.Trim(u.Path, "/") != "" {
@@ -260,5 +270,7 @@ func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
 }
 
 func (t *wsTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }
+
+func (t *wsTransport) RemoteAddr() net.Addr { return t.nc.RemoteAddr() }
 
 func (t *wsTransport) close() { t.nc.Close() }

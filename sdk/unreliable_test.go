@@ -113,7 +113,7 @@ func TestNewestUnreliableMessageOfAClientWins(t *testing.T) {
 	for i := range 200 {
 		o.sendUnreliable(append(make([]byte, 1000), byte(i)))
 	}
-	b := o.nextBatch(nil)
+	b, _ := o.nextBatch(nil)
 	if len(b) > maxUnreliableBytes+2000 || b[len(b)-1] != 199 {
 		t.Errorf("%d bytes wait, the last message is %d", len(b), b[len(b)-1])
 	}

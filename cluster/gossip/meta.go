@@ -33,7 +33,12 @@ type Meta struct {
 	// IPv4 and IPv6 are the addresses at which clients reach the node. Either may be unset.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`
+	// Listeners is zero unless the node announces itself to SDKs.
+	Listeners Listeners `json:"listen,omitzero"`
 }
+
+// Listeners are the bound addresses for backends, for WebSocket and QUIC clients, and for TCP clients.
+type Listeners [3]netip.AddrPort
 
 func (m Meta) encode() []byte {
 	b, _ := json.Marshal(m) // cannot fail for these field types

@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -187,6 +188,8 @@ type Deps struct {
 	OnRTT func(client netip.Addr, rtt time.Duration)
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool
+	// Nodes, if set, has the addresses that SDK clients may learn.
+	Nodes *nodelist.Directory
 	// Recorder, if set, observes the sessions.
 	Recorder Recorder
 	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.

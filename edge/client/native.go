@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -29,6 +30,8 @@ type native struct {
 	helloSent      bool
 	sent           uint64 // sequence number of the last reliable message sent
 	sentUnreliable uint64 // sequence number of the last unreliable message sent
+
+	nodes nodelist.Subscription
 
 	datagramThrottle   throttle      // owned by the caller of receiveDatagram
 	receivedUnreliable atomic.Uint64 // sequence number of the newest unreliable message received
@@ -63,7 +66,9 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	if err == nil {
 		err = body.Decode(f.Payload)
 	}
-	answer, mismatch := wire.OurHello().Negotiate(hello)
+	ours := wire.OurHello()
+	ours.Features |= wire.FeatureNodes
+	answer, mismatch := ours.Negotiate(hello)
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:
 		n.c.Close(wire.CodeVersion, "")

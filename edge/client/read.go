@@ -260,6 +260,8 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Ack, wire.Repeat: // these frames only keep the connection alive
 	case wire.GoAway:
 		c.handleGoAway(f.Code)
+	case wire.Nodes:
+		return n.handleNodes(f)
 	case wire.Token:
 		return c.refreshToken(f.Payload)
 	case wire.Close:

@@ -77,6 +77,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
 	c.session.Sweep()
+	c.announceNodes()
 	if s.deps.Recorder != nil {
 		c.measure()
 	}

@@ -178,6 +178,7 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 		f.Seq = n.sent
 	case wire.GoAway:
 		n.c.sentGoAway.Store(true)
+		b = n.appendNodes(b)
 	}
 	return n.appendFrame(b, &f)
 }

@@ -45,6 +45,7 @@ type Options struct {
 	Header   http.Header
 	Protocol string // the subprotocol to offer
 	TLS      *tls.Config
+	Addr     string // replaces the host and the port that are dialed. It requires TLS.ServerName for wss
 }
 
 // Conn is an upgraded connection. Read its frames from Reader, which may hold the first ones already.
@@ -71,7 +72,7 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	} else if u.Scheme != "ws" {
 		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
 	}
-	nc, err := dial(ctx, "tcp", Addr(u))
+	nc, err := dial(ctx, "tcp", cmp.Or(o.Addr, Addr(u)))
 	if err != nil {
 		return nil, err
 	}

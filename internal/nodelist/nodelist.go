@@ -1,0 +1,141 @@
+// Package nodelist tells the SDKs at which addresses they can reach the other nodes.
+//
+// An SDK names the address that it has reached. It gets a list only if that address belongs to this node, so an SDK behind a
+// proxy or a load balancer learns nothing. The list has only addresses of the same scope. A secret that was sent without TLS
+// to a loopback or private address therefore never goes to a public one.
+//
+// The package starts no goroutines.
+package nodelist
+
+import (
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// rttStep is the difference up to which two nodes count as equally near. SDKs spread over such nodes.
+const rttStep = 20 * time.Millisecond
+
+// Node is one node of the cluster.
+type Node struct {
+	// Addrs has the addresses of each listener. All nodes list their listeners in the same order.
+	Addrs [][]netip.AddrPort
+	Self  bool
+	Ready bool
+	RTT   time.Duration // from this node
+}
+
+// Directory has the current nodes. It is safe for concurrent use. The zero value and nil have no nodes.
+type Directory struct {
+	current atomic.Pointer[snapshot]
+}
+
+type snapshot struct {
+	nodes   []Node
+	version uint64 // rises with each change other than that of a round trip
+}
+
+// Set replaces the nodes. Calls must not overlap.
+func (d *Directory) Set(nodes []Node) {
+	old := d.load()
+	next := &snapshot{nodes, old.version}
+	if !slices.EqualFunc(old.nodes, nodes, func(a, b Node) bool {
+		return a.Ready == b.Ready && slices.EqualFunc(a.Addrs, b.Addrs, slices.Equal)
+	}) {
+		next.version++
+	}
+	d.current.Store(next)
+}
+
+var empty = &snapshot{version: 1}
+
+func (d *Directory) load() *snapshot {
+	if d == nil {
+		return empty
+	}
+	return cmp.Or(d.current.Load(), empty)
+}
+
+// list returns the addresses for an SDK that has reached this node at the given address. Ready nodes come first, the nearest
+// first, and this node comes last. The other nodes stay in the list, because they all look unready to a node that is cut off.
+func (s *snapshot) list(reached netip.AddrPort) (addrs []netip.AddrPort) {
+	self := slices.IndexFunc(s.nodes, func(n Node) bool { return n.Self })
+	if self < 0 {
+		return nil
+	}
+	listener := slices.IndexFunc(s.nodes[self].Addrs, func(own []netip.AddrPort) bool { return slices.Contains(own, reached) })
+	if listener < 0 {
+		return nil
+	}
+	nodes := slices.Clone(s.nodes)
+	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	slices.SortStableFunc(nodes, func(a, b Node) int { return cmp.Compare(a.distance(), b.distance()) })
+	for _, n := range nodes {
+		for _, addr := range n.Addrs[listener] {
+			if addr != reached && scopeOf(addr.Addr()) == scopeOf(reached.Addr()) && !slices.Contains(addrs, addr) {
+				addrs = append(addrs, addr)
+			}
+		}
+	}
+	return append(addrs[:min(len(addrs), wire.MaxNodes-1)], reached)
+}
+
+func (n Node) distance() time.Duration {
+	if n.Self || !n.Ready {
+		return time.Hour + n.RTT.Truncate(rttStep)
+	}
+	return n.RTT.Truncate(rttStep)
+}
+
+// scope is the part of the network in which an address is valid.
+type scope struct{ ipv4, loopback, linkLocal, private, shared bool }
+
+// sharedRange is the range of RFC 6598, which overlay networks use.
+var sharedRange = netip.MustParsePrefix("100.64.0.0/10")
+
+func scopeOf(a netip.Addr) scope {
+	return scope{a.Is4(), a.IsLoopback(), a.IsLinkLocalUnicast(), a.IsPrivate(), sharedRange.Contains(a)}
+}
+
+// Subscription is the state of one connection. It is safe for concurrent use. The zero value has not subscribed.
+type Subscription struct {
+	request atomic.Pointer[request]
+}
+
+type request struct {
+	reached netip.AddrPort
+	sent    atomic.Uint64 // version of the last list
+}
+
+// Start handles the payload of the SDK's Nodes frame.
+func (s *Subscription) Start(payload []byte) error {
+	addrs, err := wire.ParseNodes(payload)
+	if err != nil {
+		return err
+	}
+	if len(addrs) != 1 || !s.request.CompareAndSwap(nil, &request{reached: addrs[0]}) {
+		return errors.New("a connection may send one Nodes frame, with one address")
+	}
+	return nil
+}
+
+// Outdated reports whether Update would return a frame.
+func (s *Subscription) Outdated(d *Directory) bool {
+	r := s.request.Load()
+	return r != nil && r.sent.Load() != d.load().version
+}
+
+// Update returns the frame with the current list. It returns nil if the SDK has that list, or has not subscribed.
+func (s *Subscription) Update(d *Directory) *wire.Frame {
+	r, now := s.request.Load(), d.load()
+	if r == nil || r.sent.Swap(now.version) == now.version {
+		return nil
+	}
+	return &wire.Frame{Type: wire.Nodes, Payload: wire.AppendNodes(nil, now.list(r.reached)...)}
+}

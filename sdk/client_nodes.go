@@ -1,0 +1,62 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// clientEndpoint adapts a transport to a nodeDialer.
+type clientEndpoint struct{ transport }
+
+func (e clientEndpoint) Close() error {
+	e.close()
+	return nil
+}
+
+func (c *Client) dialEndpoint(ctx context.Context, origin string, at netip.AddrPort) (clientEndpoint, error) {
+	t, err := c.dial(ctx, origin, at)
+	return clientEndpoint{t}, err
+}
+
+// nodeURL returns the URL of the node that a dial has reached.
+func nodeURL(d dialed[clientEndpoint]) string {
+	u, err := url.Parse(d.origin)
+	if err != nil || !d.learned {
+		return d.origin
+	}
+	u.Host = d.remote.String()
+	return u.String()
+}
+
+// blamesNode reports whether another node might accept a client whose handshake has failed with err.
+func blamesNode(err error) bool {
+	closed, ok := errors.AsType[*CloseError](err)
+	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere
+}
+
+// watchNodes asks the node for the addresses of the cluster.
+func (c *Client) watchNodes(conn *connection, out *outbox) {
+	c.nodes.accepted()
+	if conn.features&wire.FeatureNodes == 0 {
+		c.nodes.learn("", nil)
+		return
+	}
+	out.sendControl(&wire.Frame{Type: wire.Nodes, Payload: wire.AppendNodes(nil, conn.remote)})
+}
+
+func (c *Client) handleNodes(conn *connection, f *wire.Frame) error {
+	if conn.features&wire.FeatureNodes == 0 {
+		return fmt.Errorf("read from node: unexpected %v frame", f.Type)
+	}
+	addrs, err := wire.ParseNodes(f.Payload)
+	if err != nil {
+		return fmt.Errorf("read from node: %w", err)
+	}
+	c.nodes.learn(conn.origin, addrs)
+	return nil
+}

@@ -1,0 +1,122 @@
+package sdk
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	silenceTick = 500 * time.Millisecond
+	// answerTimeout is how long the node has to send anything after a heartbeat. A node that is not reading sends its own
+	// heartbeat every second.
+	answerTimeout = 2 * time.Second
+	// watchTicks is the number of ticks for which a connection is watched after its last message.
+	watchTicks = 10
+	// slowestUpload is the assumed speed, in bytes per second, of a message that is ahead of the heartbeat.
+	slowestUpload = 16 << 10
+)
+
+// silenceWatch notices within 3 seconds that the node of a busy client has fallen silent. If a tick passes without input, it
+// sends a heartbeat and waits for any byte. An idle client has no running timer, and is checked only with its regular heartbeat.
+//
+// The watch counts ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
+type silenceWatch struct {
+	// ping sends a heartbeat. It returns the extra time that the answer may need.
+	ping func() time.Duration
+	// onSilent is called at most once.
+	onSilent func()
+
+	used    atomic.Bool // a message has passed since the last tick
+	heard   atomic.Bool // a read has returned since the last tick
+	reading atomic.Bool // the reader waits for the node, and not for a callback
+
+	mu        sync.Mutex
+	timer     *time.Timer   // nil while the connection is idle
+	ticksLeft int           // until the connection counts as idle
+	patience  time.Duration // time left for the answer, or 0 if no heartbeat is pending
+	stopped   bool
+}
+
+// read reads from t, and records that the node has been heard. w may be nil.
+func (w *silenceWatch) read(t transport, b []byte) ([]byte, error) {
+	if w == nil {
+		return t.read(b)
+	}
+	w.reading.Store(true)
+	b, err := t.read(b)
+	w.heard.Store(true)
+	w.reading.Store(false)
+	return b, err
+}
+
+// use records that a message has been sent or received.
+func (w *silenceWatch) use() {
+	if !w.used.Load() {
+		w.used.Store(true)
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.startLocked()
+	}
+}
+
+// probe sends the regular heartbeat, and waits for its answer.
+func (w *silenceWatch) probe() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.startLocked()
+	if extra := w.ping(); w.patience == 0 {
+		w.patience = answerTimeout + extra
+	}
+}
+
+func (w *silenceWatch) startLocked() {
+	if w.timer == nil && !w.stopped {
+		w.heard.Store(false)
+		w.timer = time.AfterFunc(silenceTick, func() {
+			if w.tick() {
+				w.onSilent()
+			}
+		})
+	}
+}
+
+// tick reports whether the node is silent.
+func (w *silenceWatch) tick() (silent bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.stopped {
+		return false
+	}
+	if w.ticksLeft--; w.used.Swap(false) {
+		w.ticksLeft = watchTicks
+	}
+	switch {
+	case w.heard.Swap(false) || !w.reading.Load():
+		w.patience = 0
+	case w.patience == 0:
+		w.patience = answerTimeout + w.ping()
+	case w.patience < silenceTick*3/2:
+		w.stopped = true
+		return true
+	default:
+		w.patience -= silenceTick
+	}
+	if w.ticksLeft > 0 || w.patience > 0 {
+		w.timer.Reset(silenceTick)
+	} else {
+		w.timer = nil
+	}
+	return false
+}
+
+// stop ends the watch, and reports whether it has found the node silent.
+func (w *silenceWatch) stop() (silent bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer != nil {
+		w.timer.Stop()
+	}
+	silent, w.stopped = w.stopped, true
+	return silent
+}

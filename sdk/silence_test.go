@@ -1,0 +1,134 @@
+package sdk
+
+import (
+	"errors"
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// watchedClient is a client on a pipe. Its node answers heartbeats until it is muted.
+type watchedClient struct {
+	*Client
+	node       net.Conn
+	muted      atomic.Bool
+	heartbeats atomic.Int64
+	ended      chan error
+}
+
+func runWatchedClient(t *testing.T, onMessage func([]byte)) *watchedClient {
+	c, err := NewClient(ClientConfig{Addrs: []string{"tcp://node:1"}, App: testApp, Room: "5", OnMessage: onMessage})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ours, theirs := net.Pipe()
+	w, transport := &watchedClient{Client: c, node: theirs, ended: make(chan error, 1)}, &tcpTransport{ours}
+	t.Cleanup(func() { theirs.Close() })
+	go func() {
+		w.ended <- c.serve(t.Context(), &connection{t: transport, in: &frameReader{t: transport}, reply: &wire.ConnectedBody{Next: 1, Down: 1}}, nil)
+	}()
+	go func() {
+		in := frameReader{t: &tcpTransport{theirs}}
+		for f := new(wire.Frame); in.readFrame(f) == nil; {
+			if f.Type == wire.Heartbeat && w.heartbeats.Add(1) > 0 && !w.muted.Load() {
+				w.deliver(wire.Frame{Type: wire.HeartbeatAck})
+			}
+		}
+	}()
+	return w
+}
+
+func (w *watchedClient) deliver(f wire.Frame) { _, _ = w.node.Write(wire.AppendFrame(nil, &f)) }
+
+func (w *watchedClient) expectConnected(t *testing.T) {
+	t.Helper()
+	if synctest.Wait(); len(w.ended) > 0 {
+		t.Fatalf("the client left a healthy node: %v", <-w.ended)
+	}
+}
+
+func TestClientLeavesASilentNode(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, after func(*watchedClient) // the node falls silent between them
+		limit         time.Duration
+	}{
+		"after sending":            {after: func(w *watchedClient) { w.Send([]byte("a")) }, limit: 3 * time.Second},
+		"after sending unreliably": {after: func(w *watchedClient) { w.SendUnreliable([]byte("a")) }, limit: 3 * time.Second},
+		"while it sends without pause": {limit: 3 * time.Second, after: func(w *watchedClient) {
+			for len(w.ended) == 0 {
+				w.Send(make([]byte, 1000))
+				time.Sleep(10 * time.Millisecond)
+			}
+		}},
+		"between two rare messages": {limit: 3 * time.Second, before: func(w *watchedClient) {
+			w.deliver(wire.Frame{Type: wire.Data, Seq: 1})
+			time.Sleep(2600 * time.Millisecond)
+		}},
+		"while idle": {limit: heartbeatInterval + 3*time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := runWatchedClient(t, nil)
+				if c.before != nil {
+					c.before(w)
+				}
+				w.muted.Store(true)
+				start := time.Now()
+				if c.after != nil {
+					c.after(w)
+				}
+				if err := <-w.ended; !errors.Is(err, errUnresponsive) || time.Since(start) > c.limit {
+					t.Errorf("got %v after %v, want %v within %v", err, time.Since(start), errUnresponsive, c.limit)
+				}
+			})
+		})
+	}
+}
+
+func TestIdleClientSendsOnlyItsRegularHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWatchedClient(t, nil)
+		w.Send([]byte("a"))
+		time.Sleep(10 * time.Second)
+		before := w.heartbeats.Load()
+		time.Sleep(4 * heartbeatInterval)
+		if w.expectConnected(t); w.heartbeats.Load()-before != 4 {
+			t.Errorf("got %d heartbeats in four intervals", w.heartbeats.Load()-before)
+		}
+	})
+}
+
+func TestSlowCallbackIsNoSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWatchedClient(t, func([]byte) { time.Sleep(8 * time.Second) })
+		w.deliver(wire.Frame{Type: wire.Data, Seq: 1})
+		time.Sleep(20 * time.Second)
+		w.expectConnected(t)
+	})
+}
+
+func TestLargeMessageGetsTimeToArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWatchedClient(t, nil)
+		w.muted.Store(true)
+		w.Send(make([]byte, 10*slowestUpload))
+		time.Sleep(10 * time.Second)
+		w.expectConnected(t)
+	})
+}
+
+func TestMessageLargerThanTheSendBufferGetsTimeToArrive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWatchedClient(t, nil)
+		w.muted.Store(true)
+		w.Send(make([]byte, 2*defaultKeep))
+		synctest.Wait()
+		w.Send([]byte("a"))
+		time.Sleep(20 * time.Second)
+		w.expectConnected(t)
+	})
+}
