@@ -104,6 +104,27 @@ func TestBotsSurviveAStoppedBackendAndACutLink(t *testing.T) {
 	}
 }
 
+func TestBotsLeaveADrainedNode(t *testing.T) {
+	t.Parallel()
+	a := startDevCluster(t, "--nodes=2", "--bots=4")
+	client, err := admin.NewClient(a.adminURL(), "", httpClient.Transport)
+	if err != nil {
+		t.Fatal(err)
+	}
+	drain := func(req admin.NodeDrainRequest) func(context.Context) (admin.NodeDrain, error) {
+		return func(ctx context.Context) (admin.NodeDrain, error) { return client.DrainNode(ctx, "dev-2", req) }
+	}
+	before := pollAdmin(t, "the bots to join", drain(admin.NodeDrainRequest{DryRun: true}), func(d admin.NodeDrain) bool {
+		return d.SDKClients == 2 && len(d.Tunnels) == 1
+	})
+	pollAdmin(t, "the players to leave", drain(admin.NodeDrainRequest{Clients: 100}), func(d admin.NodeDrain) bool { return d.SDKClients == 0 })
+	pollAdmin(t, "the backend to leave", drain(admin.NodeDrainRequest{Backend: before.Tunnels[0].Backend}), func(d admin.NodeDrain) bool {
+		return len(d.Tunnels) == 0
+	})
+	backends := func(ctx context.Context) ([]admin.Backend, error) { return client.Backends(ctx, "") }
+	pollAdmin(t, "all bots to play", backends, func(list []admin.Backend) bool { return len(list) == 2 && list[0].Sessions+list[1].Sessions == 4 })
+}
+
 func TestDevActionsRequireBots(t *testing.T) {
 	t.Parallel()
 	startNode(t, "dev").expectPostStatus(t, "/v1/dev/links/dev/dev/cut", http.StatusNotFound)

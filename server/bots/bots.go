@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -71,14 +72,20 @@ func (g *Group) Run(ctx context.Context, nodes []Node) error {
 		doneAttaching := sync.OnceFunc(attaching.Done)
 		running.Go(func() error {
 			defer doneAttaching()
-			return b.run(ctx, nodes[i%len(nodes)], doneAttaching)
+			return b.run(ctx, startingAt(nodes, i), doneAttaching)
 		})
 	}
 	attaching.Wait()
 	for i := range g.players {
-		running.Go(func() error { return runPlayer(ctx, i, nodes[i%len(nodes)]) })
+		running.Go(func() error { return runPlayer(ctx, i, startingAt(nodes, i)) })
 	}
 	return running.Wait()
+}
+
+// startingAt rotates the nodes for the bot with the given index. The bot uses the first one, and the others after a drain.
+func startingAt(nodes []Node, index int) []Node {
+	first := index % len(nodes)
+	return slices.Concat(nodes[first:], nodes[:first])
 }
 
 // StopBackend stops the named backend, which restarts after downtime. It reports whether the backend belongs to the group.
@@ -95,10 +102,13 @@ func (g *Group) StopBackend(name string, downtime time.Duration) bool {
 	return false
 }
 
-func (b backend) run(ctx context.Context, node Node, onAttached func()) error {
+func (b backend) run(ctx context.Context, nodes []Node, onAttached func()) error {
 	cfg := sdk.BackendConfig{
-		Addrs: []string{node.TunnelAddr}, Plain: !node.TLS, TLS: &tls.Config{InsecureSkipVerify: true},
+		InOrder: true, Plain: !nodes[0].TLS, TLS: &tls.Config{InsecureSkipVerify: true},
 		Secret: Secret, BackendName: b.name, OnAttached: func(string) { onAttached() }, Log: slog.New(slog.DiscardHandler),
+	}
+	for _, node := range nodes {
+		cfg.Addrs = append(cfg.Addrs, node.TunnelAddr)
 	}
 	for ctx.Err() == nil {
 		downtime, err := b.serveUntilStopped(ctx, cfg)
@@ -136,14 +146,18 @@ func (b backend) serveUntilStopped(ctx context.Context, cfg sdk.BackendConfig) (
 // saveNothing lets a room move on command. The bots' rooms have no state.
 func saveNothing(*sdk.Room) ([]byte, error) { return nil, nil }
 
-func runPlayer(ctx context.Context, index int, node Node) error {
+func runPlayer(ctx context.Context, index int, nodes []Node) error {
 	user := sdk.UserToken{User: fmt.Sprintf("bot-%d", index+1), Name: playerNames[index%len(playerNames)]}
-	url := "ws://" + node.ClientAddr
-	if node.TLS {
-		url = "wss://" + node.ClientAddr
+	var urls []string
+	for _, node := range nodes {
+		scheme := "ws://"
+		if node.TLS {
+			scheme = "wss://"
+		}
+		urls = append(urls, scheme+node.ClientAddr)
 	}
 	cfg := sdk.ClientConfig{
-		Addrs: []string{url}, TLS: &tls.Config{InsecureSkipVerify: true}, Log: slog.New(slog.DiscardHandler),
+		Addrs: urls, InOrder: true, TLS: &tls.Config{InsecureSkipVerify: true}, Log: slog.New(slog.DiscardHandler),
 		App: App.String(), Room: fmt.Sprintf("arena-%d", index/playersPerRoom+1),
 		TokenSource: func(context.Context, bool) (string, error) { return sdk.IssueToken(Secret, user) },
 	}
