@@ -22,7 +22,7 @@ type Move struct {
 	FromName string  `json:"fromName"`
 	To       uint64  `json:"to"`
 	ToName   string  `json:"toName"`
-	Millis   float64 `json:"durationMillis"` // excludes the time that the target needs to load the room
+	Millis   float64 `json:"durationMillis"` // includes the time that the target needs to load the room
 }
 
 // DrainRequest is the body of POST /v1/drain.
@@ -32,7 +32,8 @@ type DrainRequest struct {
 	DryRun  bool   `json:"dryRun,omitempty"` // checks the request and changes nothing
 }
 
-// MoveRoom moves a room to another backend, and waits for the result. The app is required only if several apps have the room.
+// MoveRoom moves a room to another backend, and waits until that backend has loaded it. The app is required only if several apps
+// have the room.
 func (c *Client) MoveRoom(ctx context.Context, app, room string, req MoveRequest) (m Move, err error) {
 	return m, c.do(ctx, http.MethodPost, roomPath(room)+"/move", appFilter(app), req, &m)
 }

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
@@ -36,6 +37,16 @@ func (r *Router) HostedRooms(id wire.BackendID) (ids []wire.RoomID) {
 // AcceptHandover prepares a room's move to a backend of this node.
 func (r *Router) AcceptHandover(q Handover) error { return r.owner.AcceptHandover(q) }
 
+// ProbeTarget returns an error if the target of a move, a backend of this node, does not respond.
+func (r *Router) ProbeTarget(ctx context.Context, id wire.BackendID) error {
+	return r.owner.ProbeTarget(ctx, id)
+}
+
+// AwaitArrival waits until the target of a move, a backend of this node, has loaded the room. Call it after MoveRoom.
+func (r *Router) AwaitArrival(ctx context.Context, q MoveRequest) error {
+	return r.owner.AwaitArrival(ctx, q)
+}
+
 func (r *Router) collectMoves(emit func(name string, value float64, labels ...string)) {
 	withResult := func(result string) func(string, float64, ...string) {
 		return func(name string, value float64, labels ...string) {
@@ -46,8 +57,9 @@ func (r *Router) collectMoves(emit func(name string, value float64, labels ...st
 	r.env.Stats.MovesFailed.Collect(withResult("failed"), "edge_moves_total", "cause")
 }
 
-// IsOtherStore reports whether a move has failed because of the target's store. It compares text, because the error may
-// come from another node.
-func IsOtherStore(err error) bool {
-	return err != nil && strings.Contains(err.Error(), owner.ErrOtherStore.Error())
+// IsUnfitTarget reports whether a move has failed because the target has another store or is silent. It compares text, because
+// the error may come from another node.
+func IsUnfitTarget(err error) bool {
+	text := fmt.Sprint(err)
+	return strings.Contains(text, owner.ErrOtherStore.Error()) || strings.Contains(text, owner.ErrTargetSilent.Error())
 }

@@ -24,10 +24,11 @@ const (
 	handoverTimeout = 3 * time.Second
 )
 
-// Both methods respond with the text of an error, which is empty on success.
+// These methods respond with the text of an error, which is empty on success.
 var (
 	methodMove     = rpc.Raw{Name: "move", Bulk: true}
 	methodHandover = rpc.Raw{Name: "handover", Bulk: true}
+	methodArrival  = rpc.Raw{Name: "arrival", Bulk: true}
 )
 
 func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
@@ -61,7 +62,7 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
 	q.App, q.ID = f.App, id
 	err = callOwnerNode(ctx, n, from.ID, methodMove, n.moveLocalRoom, q)
-	for tried := []wire.BackendID{to.ID}; req.To == "" && edge.IsOtherStore(err); tried = append(tried, to.ID) {
+	for tried := []wire.BackendID{to.ID}; req.To == "" && edge.IsUnfitTarget(err); tried = append(tried, to.ID) {
 		if to, _ = n.chooseTarget(from, row, tried...); to.ID == 0 {
 			break
 		}
@@ -71,8 +72,14 @@ func (n *node) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)
 	}
+	err = callOwnerNode(ctx, n, to.ID, methodArrival, n.awaitArrival, q)
 	took := time.Since(start)
 	_ = n.cluster.Barrier(ctx) // lets the next request see the move; a failure only leaves this node's table behind
+
+	if err != nil && !errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
+		return nil, admin.Unavailable.Errorf("move room %q: the room has left backend %q, but %v; see the log of backend %q and 'trunkline rooms why'",
+			f.Room, from.BackendName, err, to.BackendName)
+	}
 	return admin.Move{
 		App: f.App.String(), Room: id.String(), From: uint64(from.ID), FromName: from.BackendName, To: uint64(to.ID), ToName: to.BackendName,
 		Millis: millis(took),
@@ -190,8 +197,24 @@ func (n *node) handOver(ctx context.Context, q edge.Handover) error {
 	return callOwnerNode(ctx, n, q.To, methodHandover, n.acceptHandover, q)
 }
 
-func (n *node) acceptHandover(_ context.Context, q edge.Handover) (failure string) {
-	if err := n.router.AcceptHandover(q); err != nil {
+func (n *node) acceptHandover(ctx context.Context, q edge.Handover) (failure string) {
+	err := n.router.AcceptHandover(q)
+	if err == nil && q.Probe {
+		err = n.router.ProbeTarget(ctx, q.To)
+	}
+	return failureText(err)
+}
+
+func (n *node) awaitArrival(ctx context.Context, q edge.MoveRequest) (failure string) {
+	err := n.cluster.Table().WaitIndex(ctx, q.Epoch.Index())
+	if err == nil {
+		err = n.router.AwaitArrival(ctx, q)
+	}
+	return failureText(err)
+}
+
+func failureText(err error) string {
+	if err != nil {
 		return err.Error()
 	}
 	return ""

@@ -54,6 +54,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodWebhookCounts.Handler(jsonHandler(n, n.countDeliveries)),
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
 		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
+		methodArrival.Handler(jsonHandler(n, n.awaitArrival)),
 		methodDrain.Handler(jsonHandler(n, n.drainStep)),
 		methodRTTs.Handler(n.handleRTTs),
 	}

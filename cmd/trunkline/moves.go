@@ -3,8 +3,11 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -62,6 +65,8 @@ type plannedMove struct {
 	To       uint64 `json:"to,omitempty"`
 	ToName   string `json:"toName,omitempty"`
 	Error    string `json:"error,omitempty"` // why the room has not moved
+
+	attempted bool // the node began the move, so the room may have left its backend
 }
 
 func planMove(room admin.Room, to admin.Backend) plannedMove {
@@ -116,7 +121,8 @@ func (f *planFlags) runPlan(ctx context.Context, w *cli, client *admin.Client, c
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				p.Error = err.Error()
+				failure, answered := errors.AsType[*admin.Failure](err)
+				p.Error, p.attempted = err.Error(), !answered || failure.Status == http.StatusServiceUnavailable
 				report.Left = append(report.Left, p)
 			} else {
 				report.Moved = append(report.Moved, move)
@@ -190,35 +196,45 @@ func (c *drainCommand) drainBackend(ctx context.Context, w *cli, client *admin.C
 	if c.Cancel {
 		return c.print(w, backend, func(t io.Writer) { writeRow(t, "backend "+backend.BackendName+" gets new rooms again") })
 	}
-	plan, err := planDrain(ctx, client, backend)
+	rooms, err := roomsByBackend(ctx, client, backend.App)
 	if err != nil {
 		return err
+	}
+	var plan []plannedMove
+	for _, room := range rooms[backend.ID] {
+		plan = append(plan, planMove(room, admin.Backend{}))
 	}
 	if c.DryRun {
 		return c.printPlan(w, plan)
 	}
 	report := c.runPlan(ctx, w, client, "drain", plan)
-	failures := map[string]string{}
-	for _, p := range report.Left {
-		failures[p.Room] = p.Error
-	}
-	// The table decides what is left, because a room can end or arrive during the drain.
-	if report.Left, err = planDrain(ctx, client, backend); err != nil {
+	if rooms, err = roomsByBackend(ctx, client, backend.App); err != nil {
 		return err
 	}
-	for i, p := range report.Left {
-		report.Left[i].Error = cmp.Or(failures[p.Room], "room "+p.Room+" arrived during the drain; repeat the command")
-	}
+	report.Left = leftByDrain(backend.ID, rooms, report.Left)
 	return c.printReport(w, "drain backend "+c.Name, report)
 }
 
-func planDrain(ctx context.Context, client *admin.Client, backend admin.Backend) ([]plannedMove, error) {
-	rooms, err := roomsByBackend(ctx, client, backend.App)
-	plan := []plannedMove{}
-	for _, room := range rooms[backend.ID] {
-		plan = append(plan, planMove(room, admin.Backend{}))
+// leftByDrain returns the rooms that are still on the drained backend, and those that have left it but not reached their target.
+// It relies on the table, because a room can end or arrive during the drain.
+func leftByDrain(drained uint64, rooms map[uint64][]admin.Room, failed []plannedMove) []plannedMove {
+	failures := map[string]plannedMove{}
+	for _, p := range failed {
+		failures[p.Room] = p
 	}
-	return plan, err
+	left := []plannedMove{}
+	for _, backend := range slices.Sorted(maps.Keys(rooms)) {
+		for _, room := range rooms[backend] {
+			if failure := failures[room.Room]; failure.attempted {
+				left = append(left, failure)
+			} else if backend == drained {
+				p := planMove(room, admin.Backend{})
+				p.Error = cmp.Or(failure.Error, "room "+p.Room+" arrived during the drain; repeat the command")
+				left = append(left, p)
+			}
+		}
+	}
+	return left
 }
 
 type rebalanceCommand struct{ planFlags }

@@ -34,3 +34,23 @@ func TestRebalanceEvensOutByCapacityWithinAGroup(t *testing.T) {
 		t.Errorf("plan is %v, want %s", got, want)
 	}
 }
+
+func TestDrainReportsARoomThatItsTargetHasNotLoaded(t *testing.T) {
+	rooms := map[uint64][]admin.Room{
+		1: {{Room: "stays"}, {Room: "new"}},
+		2: {{Room: "moved"}, {Room: "unloaded"}, {Room: "moved-by-another"}},
+	}
+	failed := []plannedMove{
+		{Room: "stays", Error: "pending"},
+		{Room: "unloaded", Error: "load failed", attempted: true},
+		{Room: "moved-by-another", Error: "not on backend 1"},
+		{Room: "ended", Error: "assignment changed", attempted: true},
+	}
+	var got []string
+	for _, p := range leftByDrain(1, rooms, failed) {
+		got = append(got, p.Room+": "+p.Error)
+	}
+	if want := "[stays: pending new: room new arrived during the drain; repeat the command unloaded: load failed]"; fmt.Sprint(got) != want {
+		t.Errorf("left: %v, want %s", got, want)
+	}
+}

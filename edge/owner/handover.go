@@ -36,6 +36,7 @@ type Handover struct {
 	To      wire.BackendID
 	Store   wire.StoreID // the store that the next backend must have, or 0
 	Handled []tunnel.Handled
+	Probe   bool // the room still runs, and moves only if ProbeTarget succeeds
 }
 
 // handledList keeps the newest entries that fit in maxHandledBytes.
@@ -62,6 +63,7 @@ func (o *Owner) AcceptHandover(q Handover) error {
 	case q.Store != 0 && t.store != q.Store:
 		return fmt.Errorf("backend %d has another store, so %w", q.To, ErrOtherStore)
 	}
+	o.expectArrival(arrivalKey{q.Key, q.To})
 	if len(q.Handled) > 0 {
 		o.handovers.put(q)
 	}
@@ -86,6 +88,7 @@ type handovers struct {
 	mu       sync.Mutex
 	rooms    env.Expiring[room.Key, keptHandover]
 	appBytes map[wire.AppID]int
+	arrivals env.Expiring[arrivalKey, arrival]
 }
 
 type keptHandover struct {
@@ -95,7 +98,8 @@ type keptHandover struct {
 
 func newHandovers() *handovers {
 	s := &handovers{appBytes: make(map[wire.AppID]int)}
-	s.rooms.Limit = math.MaxInt // appBytes is the limit
+	s.rooms.Limit = math.MaxInt    // appBytes is the limit
+	s.arrivals.Limit = math.MaxInt // only moves add entries
 	s.rooms.OnRemove = func(key room.Key, kept keptHandover) {
 		if s.appBytes[key.App] -= kept.bytes; s.appBytes[key.App] == 0 {
 			delete(s.appBytes, key.App)
@@ -132,4 +136,5 @@ func (s *handovers) sweep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rooms.Sweep()
+	s.arrivals.Sweep()
 }

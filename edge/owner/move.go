@@ -64,7 +64,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 			o.env.Stats.MovesFailed.Add(q.Cause, 1)
 		}
 	}()
-	handover := Handover{Key: q.Key, To: q.To}
+	handover := Handover{Key: q.Key, To: q.To, Probe: true}
 	if source := o.Tunnel(o.rooms.Row(q.Key).Backend); source != nil && !q.DiscardState {
 		handover.Store = source.store
 	}
@@ -94,7 +94,7 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 		h.endMove()
 		h.room.Unfreeze(nil)
 	})
-	handover.Handled = m.handled.entries
+	handover.Handled, handover.Probe = m.handled.entries, false
 	if len(handover.Handled) == 0 { // the backend may never have loaded the room
 		handover.Handled = o.handovers.take(q.Key, h.backend.id)
 	}
