@@ -87,8 +87,15 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// AwaitLease blocks while this node's lease has expired. It returns false if the router stops first.
-func (e *Env) AwaitLease() bool { return e.Lease.Wait(e.Done()) }
+// Permit returns this node's right to pass the frames of an app. Code that passes frames checks a permit instead of e.Lease.
+func (e *Env) Permit(app wire.AppID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.ServesWithoutQuorum(app) }}
+}
+
+// BackendPermit is like Permit, for the app of a backend that this node's table may not have yet.
+func (e *Env) BackendPermit(id wire.BackendID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.BackendServesWithoutQuorum(id) }}
+}
 
 // Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
 func (e *Env) Recover(cleanup func()) {
