@@ -10,6 +10,14 @@ const MAX_ENTRIES = 200;
 const MAX_TEXT = 8000; // characters shown of a text message
 const MAX_BINARY = 64; // bytes shown of a binary message
 const RESUMED_TEXT = "The room continues after an interruption. Your game gets a gap event here, to reload its state.";
+const WAIT_TEXTS = {
+  "no-backend": "it has no backend",
+  "silent-backend": "its backend does not respond",
+  "moving": "it is moving to another backend",
+  "no-quorum": "a node has lost contact with most of its cluster",
+  "no-link": "the node cannot reach the node of its backend",
+  "loading": "its backend is loading it",
+};
 
 export class Player {
   /** Entries with `text` and a `kind`: "sent", "received", "note" or "bad". */
@@ -88,6 +96,7 @@ export class Player {
     on("message", (message) => this.#logMessage(message));
     on("gap", ({ certain }) => this.#append("note", certain ? "Messages from the backend are missing." : RESUMED_TEXT));
     on("lost", ({ from, to }) => this.#append("bad", `The backend will not handle ${count(to - from + 1, "message")}.`));
+    on("waiting", (reason) => this.#append("note", reason ? `The room is waiting: ${WAIT_TEXTS[reason] ?? reason}.` : "The room runs again."));
     on("status", (status, why) => {
       if (why?.code === DROP_CODE) return this.#append("bad", "Dropped the connection.");
       if (status !== "connected") return this.#append("bad", `${why.reason} (code ${why.code})`);

@@ -47,6 +47,8 @@ export function view() {
 function playerCard(player, index) {
   const connected = player.status === "connected";
   const closed = player.status === "closed";
+  const waiting = connected && player.room.waiting;
+  const status = closed ? "not joined" : waiting ? `waiting: ${waiting.replace("-", " ")}` : player.status;
   function send({ message }, formElement) {
     player.send(message);
     formElement.reset();
@@ -54,7 +56,7 @@ function playerCard(player, index) {
   return h("section.half", { id: `player-${index + 1}` },
     h("div.row",
       h("b", player.name),
-      h("span.status.dot.grow", { class: closed ? "muted" : connected ? "good" : "bad" }, closed ? "not joined" : player.status),
+      h("span.status.dot.grow", { class: closed ? "muted" : connected && !waiting ? "good" : "bad" }, status),
       h("button.compact", { disabled: !connected, onclick: () => player.dropConnection() }, "Drop connection"),
       closed
         ? h("button.compact.primary", { onclick: () => player.join(app, room) }, "Join")

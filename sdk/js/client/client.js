@@ -1,6 +1,6 @@
-import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
+import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
 import { addresses, createRoom, login, warnUnknown } from "./api.js";
-import { codeOfStatus, Message, reconnect, RoomError } from "./events.js";
+import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./api.js").App} App */
@@ -8,6 +8,7 @@ import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./events.js").Events} Events */
 /** @typedef {import("./events.js").Reconnect} Reconnect */
 /** @typedef {import("./events.js").Status} Status */
+/** @typedef {import("./events.js").WaitReason} WaitReason */
 /** @typedef {import("./events.js").Why} Why */
 /** @typedef {import("./transport.js").Pipe} Pipe */
 
@@ -49,6 +50,8 @@ export const connect = (options) => new Room(options);
 export class Room {
   /** @type {Status} */
   status = "connecting";
+  /** Why the room handles no messages, or undefined while it runs. `status` stays "connected". @type {WaitReason | undefined} */
+  waiting;
   /** The node that the client is connected to. */
   node = "";
   /** "websocket" or "webtransport" */
@@ -63,7 +66,7 @@ export class Room {
   #options;
   #keep;
   /** @type {Record<keyof Events, Set<any>>} */
-  #listeners = { message: new Set(), status: new Set(), gap: new Set(), lost: new Set(), moved: new Set() };
+  #listeners = { message: new Set(), status: new Set(), waiting: new Set(), gap: new Set(), lost: new Set(), moved: new Set() };
   #id = crypto.getRandomValues(new Uint8Array(16)); // identifies this client across reconnects
   /** Messages that the backend has not acknowledged. @type {{ seq: number, bytes: Uint8Array }[]} */
   #kept = [];
@@ -215,6 +218,12 @@ export class Room {
     this.#emit("status", status, why);
   }
 
+  /** @param {number} number the reason's number in a heartbeat, or 0 */
+  #setWaiting(number) {
+    const reason = number ? WAIT_REASONS[number - 1] ?? "unknown" : undefined;
+    if (this.waiting !== reason) this.#emit("waiting", this.waiting = reason);
+  }
+
   /** Connects to one node after another until the room is closed. @param {string | string[]} given */
   async #run(given) {
     for (let turn = 0; !this.#end; turn++) {
@@ -313,11 +322,12 @@ export class Room {
   }
 
   /** @param {Connection} connection @param {Required<Frame>} frame @param {string} node */
-  #handleFrame(connection, { type, flags, seq, index, code, payload, next, down, room }, node) {
+  #handleFrame(connection, { type, flags, seq, index, size, code, payload, next, down, room }, node) {
     if (type === CLOSE) connection.end(code, new TextDecoder().decode(payload));
     else if (type === CONNECTED) this.#join(connection, node, next, down, room.toString(36));
     else if (type === DATA) this.#receive(new Message(payload), flags & UNRELIABLE ? 0 : seq);
     else if (type === GAP) this.#miss(index, seq);
+    else if (type === HEARTBEAT && connection === this.#current) this.#setWaiting(size);
     else if (type === TOKEN) this.#renewToken(connection);
     else if (type === REPEAT) this.#kept.forEach((message) => message.seq >= seq && this.#write(connection, message));
     else if (this.#next) return; // the pending connection still needs every message from the number it announced
@@ -353,6 +363,7 @@ export class Room {
     this.id = id;
     this.#settle.resolve();
     this.#set("connected");
+    this.#setWaiting(0); // the new node reports a wait that continues
     if (moved && !this.#end) this.#emit("moved", { node, transport: this.transport });
   }
 
@@ -414,7 +425,7 @@ export class Room {
     for (const event of EVENTS) globalThis.removeEventListener?.(event, this.#retryNow);
     this.#current?.leave();
     this.#next?.leave();
-    this.#current = this.#next = undefined;
+    this.#current = this.#next = this.waiting = undefined;
     this.#settle.reject(new RoomError(why));
     this.#set("closed", why);
     this.#wake();

@@ -35,7 +35,7 @@ export class Connection {
   /**
    * @param {Pipe} pipe
    * @param {object} on
-   * @param {(frame: Required<Frame>) => void} on.frame receives reassembled messages and all other frames except heartbeats
+   * @param {(frame: Required<Frame>) => void} on.frame receives reassembled messages and all other frames except replies to heartbeats
    * @param {(why: { code: number, reason: string }) => void} on.end is called once
    * @param {() => number} on.backlog returns how many bytes the node may have to read before it can answer
    */
@@ -141,7 +141,7 @@ export class Connection {
   /** @param {Required<Frame>} frame */
   #handleFrame(frame) {
     const { type, flags, payload, seq } = frame;
-    if (type === HEARTBEAT) return this.send({ type: HEARTBEAT_ACK, seq });
+    if (type === HEARTBEAT) this.send({ type: HEARTBEAT_ACK, seq });
     if (type === HEARTBEAT_ACK) {
       if (this.#pingSent) this.rtt = Date.now() - this.#pingSent;
       this.#pingSent = 0;

@@ -3,6 +3,14 @@
 /** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
 
 /**
+ * Why a room handles no messages. "unknown" stands for a reason of a later version.
+ * @typedef {"no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "unknown"} WaitReason
+ */
+
+/** The reasons by their numbers in a heartbeat, starting at 1. @type {WaitReason[]} */
+export const WAIT_REASONS = ["no-backend", "silent-backend", "moving", "no-quorum", "no-link", "loading"];
+
+/**
  * The reason a connection ended or failed. If `final` is true, the client does not reconnect.
  * @typedef {{ code: number, reason: string, final: boolean }} Why
  */
@@ -11,6 +19,7 @@
  * @typedef {object} Events
  * @property {(message: Message, info: { unreliable: boolean }) => void} message
  * @property {(status: Status, why?: Why) => void} status
+ * @property {(reason: WaitReason | undefined) => void} waiting the room has started to wait, waits for another reason, or runs again
  * @property {(gap: { from: number, to: number, certain: boolean }) => void} gap messages from the backend are missing, or may be if
  *   `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
  * @property {(lost: { from: number, to: number }) => void} lost messages with these numbers, which `send` returned, will not be

@@ -5,6 +5,7 @@ export type Frame = import("./codec.js").Frame;
 export type Events = import("./events.js").Events;
 export type Reconnect = import("./events.js").Reconnect;
 export type Status = import("./events.js").Status;
+export type WaitReason = import("./events.js").WaitReason;
 export type Why = import("./events.js").Why;
 export type Pipe = import("./transport.js").Pipe;
 /** @typedef {import("./api.js").App} App */
@@ -12,6 +13,7 @@ export type Pipe = import("./transport.js").Pipe;
 /** @typedef {import("./events.js").Events} Events */
 /** @typedef {import("./events.js").Reconnect} Reconnect */
 /** @typedef {import("./events.js").Status} Status */
+/** @typedef {import("./events.js").WaitReason} WaitReason */
 /** @typedef {import("./events.js").Why} Why */
 /** @typedef {import("./transport.js").Pipe} Pipe */
 export { createRoom, login, Message, RoomError };
@@ -62,6 +64,8 @@ export declare class Room {
     #private;
     /** @type {Status} */
     status: Status;
+    /** Why the room handles no messages, or undefined while it runs. `status` stays "connected". @type {WaitReason | undefined} */
+    waiting: WaitReason | undefined;
     /** The node that the client is connected to. */
     node: string;
     /** "websocket" or "webtransport" */

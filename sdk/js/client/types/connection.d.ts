@@ -8,7 +8,7 @@ export declare class Connection {
     /**
      * @param {Pipe} pipe
      * @param {object} on
-     * @param {(frame: Required<Frame>) => void} on.frame receives reassembled messages and all other frames except heartbeats
+     * @param {(frame: Required<Frame>) => void} on.frame receives reassembled messages and all other frames except replies to heartbeats
      * @param {(why: { code: number, reason: string }) => void} on.end is called once
      * @param {() => number} on.backlog returns how many bytes the node may have to read before it can answer
      */

@@ -1,4 +1,12 @@
 export type Status = "connecting" | "connected" | "reconnecting" | "closed";
+export type WaitReason = "no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "unknown";
+/** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
+/**
+ * Why a room handles no messages. "unknown" stands for a reason of a later version.
+ * @typedef {"no-backend" | "silent-backend" | "moving" | "no-quorum" | "no-link" | "loading" | "unknown"} WaitReason
+ */
+/** The reasons by their numbers in a heartbeat, starting at 1. @type {WaitReason[]} */
+export declare const WAIT_REASONS: WaitReason[];
 export type Why = {
     code: number;
     reason: string;
@@ -9,6 +17,10 @@ export type Events = {
         unreliable: boolean;
     }) => void;
     status: (status: Status, why?: Why) => void;
+    /**
+     * the room has started to wait, waits for another reason, or runs again
+     */
+    waiting: (reason: WaitReason | undefined) => void;
     /**
      * messages from the backend are missing, or may be if
      * `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
@@ -34,7 +46,6 @@ export type Events = {
         transport: string;
     }) => void;
 };
-/** @typedef {"connecting" | "connected" | "reconnecting" | "closed"} Status */
 /**
  * The reason a connection ended or failed. If `final` is true, the client does not reconnect.
  * @typedef {{ code: number, reason: string, final: boolean }} Why
@@ -43,6 +54,7 @@ export type Events = {
  * @typedef {object} Events
  * @property {(message: Message, info: { unreliable: boolean }) => void} message
  * @property {(status: Status, why?: Why) => void} status
+ * @property {(reason: WaitReason | undefined) => void} waiting the room has started to wait, waits for another reason, or runs again
  * @property {(gap: { from: number, to: number, certain: boolean }) => void} gap messages from the backend are missing, or may be if
  *   `certain` is false: reload the room. `from` and `to` are the first and last sequence numbers, or 0 if unknown
  * @property {(lost: { from: number, to: number }) => void} lost messages with these numbers, which `send` returned, will not be
