@@ -19,8 +19,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap and OnDisconnected are optional. They run
-// one at a time and finish before [Client.Run] returns.
+// ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap, OnWaiting and OnDisconnected are optional.
+// They run one at a time and finish before [Client.Run] returns.
 type ClientConfig struct {
 	// Addrs lists the URLs of one or more nodes. The client tries them in turn. The scheme selects the transport:
 	//   - "wss://host[:port][/prefix]" or "ws://host[:port][/prefix]" for WebSocket
@@ -68,6 +68,10 @@ type ClientConfig struct {
 	OnConnected func(c Connected)
 	// OnGap is called when messages may have been lost. The application should reload the room's state.
 	OnGap func(g Gap)
+	// OnWaiting is called when the room has handled no messages for about half a second, although the client is connected. It is
+	// called again when the reason changes, and with wire.NotWaiting when the room runs or the client has reconnected. Send keeps
+	// working meanwhile. A node of version 0.2.0 reports no waits.
+	OnWaiting func(reason wire.WaitReason)
 	// OnDisconnected is called when an established connection is lost. The client then reconnects, unless the close code
 	// forbids a retry. If its node asks it to leave, the client keeps the connection until another node has accepted it.
 	// OnDisconnected and OnConnected then follow each other at once.
@@ -132,6 +136,7 @@ type Client struct {
 	nodes      nodeDialer[clientEndpoint]
 
 	lastReceived atomic.Uint64 // sequence number of the last received message
+	waiting      atomic.Uint32 // a wire.WaitReason
 
 	tokenMu sync.Mutex // serializes the calls of TokenSource
 	user    string     // user ID in the last token from TokenSource, if known; guarded by tokenMu

@@ -31,6 +31,7 @@ func (c *Client) Run(ctx context.Context) error {
 	defer func() {
 		c.mu.Lock()
 		c.stopped = true
+		c.waiting.Store(uint32(wire.NotWaiting))
 		c.pending, c.pendingBytes, c.nextUnsent = nil, 0, 0
 		c.flushed.Broadcast()
 		c.mu.Unlock()
@@ -128,6 +129,7 @@ func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody,
 		f.Flags = wire.Resumed
 	}
 	ours := wire.OurHello()
+	ours.Features |= wire.FeatureWaiting
 	if !c.cfg.FixedAddrs {
 		ours.Features |= wire.FeatureNodes
 	}
@@ -179,6 +181,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	if c.cfg.OnConnected != nil {
 		c.cfg.OnConnected(Connected{Addr: addr, Room: reply.Room, State: reply.Room, Resumed: resumed})
 	}
+	c.setWaiting(wire.NotWaiting) // the new node reports a wait that continues
 	if gap != (Gap{}) {
 		c.reportGap(gap)
 	}
@@ -249,6 +252,7 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 			// The node stops reading while the room has no backend. The heartbeat shows that the node is alive, so a blocked
 			// write may keep waiting.
 			_ = out.t.extendWriteDeadline()
+			c.setWaiting(wire.WaitReason(f.Size))
 		case wire.HeartbeatAck:
 		case wire.Token:
 			if c.cfg.TokenSource != nil && out.renewing.CompareAndSwap(false, true) {

@@ -32,6 +32,7 @@ type leasedPair struct {
 	nodeLease, backendLease lease.Deadline
 	nodeConn, backendConn   mutableConn
 	attachment              *Attachment
+	tunnel                  Tunnel
 	sink                    *recorder
 	nodeEnd, backendEnd     chan error
 }
@@ -49,6 +50,7 @@ func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.
 		go func() {
 			_, tun, err := Accept(ctx, newPipeConn(&p.nodeConn, cfg), cfg)
 			if err == nil {
+				p.tunnel = tun
 				tun.Confirm(1, 1)
 				tun.Flush()
 				err = tun.Run(ctx, p.sink)
@@ -78,6 +80,20 @@ func TestBackendKeepsItsLeaseWhileTheTunnelWorks(t *testing.T) {
 		p.attachment.Close("going_away")
 		if <-p.backendEnd; p.backendLease.Held() {
 			t.Error("the lease outlives the tunnel")
+		}
+	})
+}
+
+func TestBackendIsQuietOnlyWhileItMissesRenewals(t *testing.T) {
+	withLeasedPair(t, time.Hour, func(t *testing.T, p *leasedPair) {
+		for _, muted := range []bool{false, true, false} {
+			p.backendConn.muted.Store(muted)
+			time.Sleep(time.Second)
+			for range 10 {
+				if time.Sleep(100 * time.Millisecond); IsQuiet(p.tunnel) != muted {
+					t.Fatalf("IsQuiet returned %v", !muted)
+				}
+			}
 		}
 	})
 }

@@ -76,6 +76,7 @@
 //	                  and size is the load in permille, LoadDegraded or LoadFailed.
 //	                  E sends it to C every second while E is not reading from C.
 //	                  From E to C, seq is the number of the last message, so that the reply acknowledges that message.
+//	                  With FeatureWaiting, size is then the room's WaitReason.
 //	18 HeartbeatAck   │ seq u64 │ size u32 │
 //	                  Echoes the seq of a Heartbeat, to measure the round trip. With FeatureLease, size extends B's lease to
 //	                  that many milliseconds after B sent the Heartbeat.

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 type connectCommand struct {
@@ -55,6 +56,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 			_, _ = fmt.Fprintf(w.stderr, "messages may be missing: %s\n", words)
 		}
 	}
+	cfg.OnWaiting = func(reason wire.WaitReason) { _, _ = fmt.Fprintln(w.stderr, describeWait(reason)) }
 	cfg.Log = slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{ReplaceAttr: dropTimeAndLevel}))
 	client, err := sdk.NewClient(cfg)
 	if err != nil {
@@ -140,6 +142,13 @@ func (c *connectCommand) sendLines(ctx context.Context, client *sdk.Client, in i
 		return fmt.Errorf("wait for the backend to acknowledge messages: %w; check the backend or increase --timeout", err)
 	}
 	return nil
+}
+
+func describeWait(reason wire.WaitReason) string {
+	if reason == wire.NotWaiting {
+		return "the room runs again"
+	}
+	return "the room is waiting: " + reason.Text()
 }
 
 func describeGap(g sdk.Gap) string {

@@ -28,8 +28,9 @@ type native struct {
 
 	// Guarded by the client's Writer, between Acquire and Release.
 	helloSent      bool
-	sent           uint64 // sequence number of the last reliable message sent
-	sentUnreliable uint64 // sequence number of the last unreliable message sent
+	waitReason     wire.WaitReason // what each heartbeat reports
+	sent           uint64          // sequence number of the last reliable message sent
+	sentUnreliable uint64          // sequence number of the last unreliable message sent
 
 	nodes nodelist.Subscription
 
@@ -67,7 +68,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 		err = body.Decode(f.Payload)
 	}
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureNodes
+	ours.Features |= wire.FeatureNodes | wire.FeatureWaiting
 	answer, mismatch := ours.Negotiate(hello)
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:
@@ -132,7 +133,7 @@ func (n *native) appendJoined(b []byte) []byte {
 func (n *native) resumes() bool { return n.hello.Features&wire.FeatureResume != 0 }
 
 func (n *native) appendPing(b []byte) []byte {
-	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat})
+	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat, Size: uint32(n.waitReason)})
 }
 
 func (n *native) appendClose(b []byte, code wire.Code, reason string) []byte {

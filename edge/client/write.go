@@ -175,7 +175,7 @@ func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 	case wire.Gap:
 		n.sent = f.Seq - 1
 	case wire.Heartbeat: // the client echoes the number after it has read all earlier frames
-		f.Seq = n.sent
+		f.Seq, f.Size = n.sent, uint32(n.waitReason)
 	case wire.GoAway:
 		n.c.sentGoAway.Store(true)
 		b = n.appendNodes(b)

@@ -1,0 +1,44 @@
+package wire
+
+// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason as its size. The two ends add it to OurHello.
+const FeatureWaiting Features = 256
+
+// WaitReason says why a room handles no messages. Later versions may add reasons.
+type WaitReason uint32
+
+// The reasons for which a room waits.
+const (
+	NotWaiting        WaitReason = iota // the room runs
+	WaitNoBackend                       // the room's backend is disconnected, or the app has no backend for the room
+	WaitSilentBackend                   // the room's backend is connected but sends nothing, as at a breakpoint
+	WaitMoving                          // one backend saves the room, or the next one loads it
+	WaitNoQuorum                        // the client's node or the owner node has no lease
+	WaitNoLink                          // the client's node cannot reach the owner node
+	WaitLoading                         // the backend has yet to accept the room's first session
+)
+
+var waitReasons = [...]struct{ name, text string }{
+	NotWaiting:        {"", "the room runs"},
+	WaitNoBackend:     {"no-backend", "the room has no backend"},
+	WaitSilentBackend: {"silent-backend", "the room's backend does not respond"},
+	WaitMoving:        {"moving", "the room is moving to another backend"},
+	WaitNoQuorum:      {"no-quorum", "a node has lost contact with most of its cluster"},
+	WaitNoLink:        {"no-link", "the node cannot reach the node of the room's backend"},
+	WaitLoading:       {"loading", "the backend is loading the room"},
+}
+
+// String returns the reason's name in the JavaScript client, such as "no-backend". It is empty for NotWaiting.
+func (r WaitReason) String() string {
+	if r >= WaitReason(len(waitReasons)) {
+		return "unknown"
+	}
+	return waitReasons[r].name
+}
+
+// Text describes the reason in English.
+func (r WaitReason) Text() string {
+	if r >= WaitReason(len(waitReasons)) {
+		return "the reason is unknown to this version"
+	}
+	return waitReasons[r].text
+}
