@@ -23,6 +23,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/certs"
@@ -82,6 +83,7 @@ type node struct {
 	providers   *auth.Providers
 	router      *edge.Router
 	tunnels     *tunnel.Counters
+	directory   nodelist.Directory
 	endpoints   *api.API
 	client      *client.Server
 	quic        *quicport.Port // nil if disabled
@@ -146,6 +148,7 @@ func (n *node) start(ctx context.Context) error {
 		return fmt.Errorf("load certificates: %w", err)
 	}
 	run.start(ctx, "session tickets", n.syncTicketKeys)
+	run.start(ctx, "announcements", announcer{n.cluster, &n.directory}.run)
 	run.start(ctx, "router", n.router.Run)
 	run.start(ctx, "evacuation", evacuator{n}.run)
 	run.start(ctx, "console", n.live.Run)

@@ -1,0 +1,74 @@
+package server
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
+)
+
+// announceInterval is the time between two updates of the nodes that SDKs learn.
+const announceInterval = 250 * time.Millisecond
+
+// announced returns the listeners that SDKs may dial.
+func (b sockets) announced() (listeners gossip.Listeners) {
+	for i, name := range [len(listeners)]string{"tunnel", "client", "tcp"} {
+		for _, ln := range b.tcp[name] {
+			addr, err := netip.ParseAddrPort(ln.Addr().String())
+			if err == nil && addr.Addr().Zone() == "" && (!listeners[i].IsValid() || listeners[i].Addr().IsLoopback() && !addr.Addr().IsLoopback()) {
+				listeners[i] = addr
+			}
+		}
+	}
+	return listeners
+}
+
+// announcer keeps the directory current from which SDKs learn the nodes.
+type announcer struct {
+	cluster   *cluster.Node
+	directory *nodelist.Directory
+}
+
+func (a announcer) run(ctx context.Context) error {
+	for tick := time.Tick(announceInterval); ; {
+		var nodes []nodelist.Node
+		for _, m := range a.cluster.Members() {
+			// A node without a lease may return, but its address may also have a new owner by then.
+			if self := m.Lease == a.cluster.LeaseID(); m.Lease != 0 && (self || !m.Revoked && m.Status != "left") {
+				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining, RTT: m.RTT})
+			}
+		}
+		// A node that leaves gives up its lease first. Its SDKs then need the last list.
+		if slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return n.Self }) {
+			a.directory.Set(nodes)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+		}
+	}
+}
+
+// dialableListeners returns the addresses of each of a node's listeners: the bound or advertised one, and those of --public-addr.
+func dialableListeners(m cluster.Member) [][]netip.AddrPort {
+	advertised, _ := netip.ParseAddrPort(m.NodeAddr)
+	all := make([][]netip.AddrPort, len(m.Listeners))
+	for i, bound := range m.Listeners {
+		own := bound.Addr()
+		if own.IsUnspecified() {
+			own = advertised.Addr()
+		}
+		for k, ip := range []netip.Addr{own, m.IPv4, m.IPv6} {
+			// Without --public-addr, the public address is the advertised one, at which this listener may not be bound.
+			if bound.IsValid() && ip.IsValid() && !ip.IsUnspecified() && ip.Zone() == "" && (k == 0 || ip != advertised.Addr()) {
+				all[i] = append(all[i], netip.AddrPortFrom(ip, bound.Port()))
+			}
+		}
+	}
+	return all
+}
