@@ -14,6 +14,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -49,6 +50,8 @@ type Deps struct {
 	// Lease is the end of this node's lease. The router passes frames only before it, except for apps that serve
 	// without a quorum. A nil Lease never expires.
 	Lease *lease.Deadline
+	// Gate, if set, can turn new clients and tunnels away.
+	Gate Gate
 	// DialLink connects to a peer and verifies its node lease. If it is nil, the node has no peers.
 	DialLink func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// Probe calls ProbeBackend on a peer. If Probe is nil, the node assumes that every tunnel on a peer is dead.
@@ -96,7 +99,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
 	e.Lease, e.Tunnel.BackendLease = deps.Lease, cfg.BackendLease()
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
-	e.OnPause = deps.OnPause
+	e.OnPause, e.Gate = deps.OnPause, cmp.Or(deps.Gate, e.Gate)
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)
 		return ok
@@ -153,6 +156,9 @@ func (r *Router) Run(ctx context.Context) error {
 func (r *Router) Join(ctx context.Context, q client.JoinRequest) (client.Session, *client.Refusal) {
 	if r.env.Draining.Load() {
 		return nil, refusalDraining
+	}
+	if !r.Admits(q.App, q.Room) {
+		return nil, refusalDroppedOut
 	}
 	return r.rooms.Join(ctx, &q)
 }

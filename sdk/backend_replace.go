@@ -3,6 +3,8 @@ package sdk
 import (
 	"context"
 	"errors"
+	"net"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -17,14 +19,21 @@ type registered struct {
 // awaitReplacement tries each address once for every GoAway on old. The rooms keep running on old in the meantime. It returns
 // the first new tunnel after closing old, or nil if old has ended without a replacement.
 func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
-	for {
+	for logged := (loggedFailures{}); ; {
 		select {
 		case <-old.tun.Done():
 			return nil
 		case <-old.goAway:
 		}
 		for range retry.addrs { // the current address comes last, and may lead to another node by now
-			next, keepOld := b.tryReplacement(ctx, old.tun, retry)
+			addr := retry.rotate()
+			next, keepOld, err := b.tryReplacement(ctx, old.tun, addr, retry, old.tun.MustProbe())
+			if errors.Is(err, tunnel.ErrNoProbes) {
+				next, keepOld, err = b.tryReplacement(ctx, old.tun, addr, retry, false)
+			}
+			if err != nil && ctx.Err() == nil && logged.shouldLog(addr) {
+				b.cfg.Log.Warn("cannot move the tunnel to "+addr, "err", err)
+			}
 			if !keepOld {
 				old.tun.Close("going_away")
 				return next
@@ -33,23 +42,38 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 	}
 }
 
-// tryReplacement registers at the next address. keepOld is true if the registration certainly had no effect.
+// tryReplacement registers at addr, after a probe if asked to. keepOld is true if the registration certainly had no effect.
 //
 // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
 // backend ignores its grants from the moment it sends the registration.
-func (b *Backend) tryReplacement(ctx context.Context, old *tunnel.Attachment, retry *backoff) (next *registered, keepOld bool) {
-	addr, sent := retry.rotate(), false
-	next, err := b.register(ctx, addr, retry, func() {
-		sent = true
+func (b *Backend) tryReplacement(
+	ctx context.Context, old *tunnel.Attachment, addr string, retry *backoff, probe bool,
+) (next *registered, keepOld bool, err error) {
+	attempt, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stopProbeTimer, sent := func() bool { return true }, false
+	if probe { // the old node's lease is running out, so a dead address must not take long
+		stopProbeTimer = time.AfterFunc(retry.timeout/3, func() { cancel(context.DeadlineExceeded) }).Stop
+		defer stopProbeTimer()
+	}
+	next, err = b.register(attempt, addr, retry, func(nc net.Conn) error {
+		if probe {
+			if err := tunnel.ProbeNode(attempt, nc); err != nil {
+				return err
+			}
+		}
+		if sent = stopProbeTimer(); !sent {
+			return context.DeadlineExceeded
+		}
 		old.IgnoreGrants(true)
+		return nil
 	})
 	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
-		return next, next == nil
+		return next, next == nil, err
 	}
-	b.cfg.Log.Warn("cannot move the tunnel to "+addr, "err", err)
 	if refusal, ok := errors.AsType[*tunnel.CodeError](err); sent && (!ok || refusal.Code != wire.CodeRestart) {
-		return nil, false
+		return nil, false, err
 	}
 	old.IgnoreGrants(false)
-	return nil, true
+	return nil, true, err
 }

@@ -190,7 +190,7 @@ func (b *Backend) addConfigHint(err error) error {
 // attach dials addr and serves the tunnel and its replacements until the last one ends. attached reports whether the node
 // accepted the registration.
 func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (attached bool, err error) {
-	next, err := b.register(ctx, addr, retry, func() {})
+	next, err := b.register(ctx, addr, retry, func(net.Conn) error { return nil })
 	for attached = err == nil; next != nil; {
 		next, err = b.serve(ctx, next, retry)
 	}
@@ -198,7 +198,7 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 }
 
 // register dials addr and registers the backend. It calls onConnected before it sends the registration.
-func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onConnected func()) (*registered, error) {
+func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onConnected func(net.Conn) error) (*registered, error) {
 	start := time.Now()
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
@@ -209,7 +209,10 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 		return nil, err
 	}
 	took := time.Since(start)
-	onConnected()
+	if err := onConnected(nc); err != nil {
+		nc.Close()
+		return nil, err
+	}
 	b.reg.Attempt++
 	reg := b.reg
 	reg.Holds = b.heldRooms()

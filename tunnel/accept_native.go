@@ -67,6 +67,12 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 	}
 }
 
+func nodeHello() wire.Hello {
+	hello := wire.OurHello()
+	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave
+	return hello
+}
+
 // acceptNative reads a backend's hello, Register frame and Hold frames. It rejects an invalid registration with a Close
 // frame. A valid registration gets its reply later, from Confirm.
 func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunnel, error) {
@@ -75,9 +81,10 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	c := newConn(Native, nc, r, cfg)
-	ours := wire.OurHello()
-	ours.Features |= wire.FeatureSave | wire.FeatureExistingApp
-	hello, err := ours.Negotiate(theirs)
+	if theirs, err = answerProbe(c, r, theirs); err != nil {
+		return nil, nil, err
+	}
+	hello, err := nodeHello().Negotiate(theirs)
 	if err != nil {
 		t := newNative(c, wire.OurHello(), window)
 		t.sendClose(wire.CodeVersion.String())

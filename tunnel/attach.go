@@ -51,6 +51,7 @@ type Attachment struct {
 	longestLease time.Duration   // 0 if the node grants no leases
 	deadline     *lease.Deadline // nil until Renew is called
 	ignoreGrants atomic.Bool
+	mustProbe    atomic.Bool
 }
 
 // Dial connects to a node's tunnel port at addr. It uses plain TCP if tlsConfig is nil. The TLS server name defaults to the
@@ -104,6 +105,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*Attachment, error) {
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
+	ours.Features |= wire.FeatureLeave
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}
@@ -209,6 +211,7 @@ func (a *Attachment) Resumes() bool { return a.features&wire.FeatureResume != 0 
 func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	switch f.Type {
 	case wire.GoAway:
+		a.mustProbe.Store(f.Code == wire.CodeTryLater)
 		h.GoAway()
 	case wire.HeartbeatAck:
 		a.extendLease(f)

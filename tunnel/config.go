@@ -39,6 +39,8 @@ type Config struct {
 	IsKnownApp func(*Registration) bool
 	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
 	AllowResume func() bool
+	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
+	CanRegister func() bool
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
 	OnWrongPort func(local net.Addr)
 	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, Admit makes senders wait.

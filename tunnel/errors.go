@@ -26,6 +26,7 @@ const (
 	ReasonIdle             = "idle"              // the read timeout expired
 	ReasonStalled          = "stalled"           // the peer read too slowly
 	ReasonRefused          = "refused"           // the node closed the tunnel, and the cause is a *CodeError
+	ReasonProbe            = "probe"             // the node has told a probing backend to stay where it is
 	ReasonPanic            = "panic"             // a local handler panicked
 	ReasonLimit            = "limit"             // the node has too many tunnels
 	ReasonQuota            = "share"             // the app or the address has too many tunnels

@@ -47,6 +47,10 @@ const FeatureSave Features = 32
 // apps. Only the two ends of a tunnel add it to OurHello.
 const FeatureExistingApp Features = 64
 
+// FeatureLeave allows a probe before a registration, and states that a backend probes the next node after a GoAway with
+// CodeTryLater. Only the two ends of a tunnel add it to OurHello.
+const FeatureLeave Features = 1024
+
 // Hello is the first message in each direction of a native connection. The dialer's Hello offers a range of versions and a
 // set of features. The response holds the negotiated version and features.
 type Hello struct {

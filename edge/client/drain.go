@@ -24,6 +24,20 @@ func (c *client) isNative() bool {
 
 func (c *client) isOpen() bool { return c.closed.Load() == nil && c.pc.Err() == nil }
 
+func (c *client) sendGoAway() {
+	c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
+	c.Flush()
+}
+
+// AskToLeave sends GoAway to the native clients of the matching rooms, unless they already have one. It closes no connection.
+func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
+	for _, c := range s.wheel.all() {
+		if c.isNative() && !c.sentGoAway.Load() && matches(c.app, c.expiry.room) {
+			c.sendGoAway()
+		}
+	}
+}
+
 // Clients returns the number of joined clients with and without an SDK.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
 	for _, c := range s.wheel.all() {
@@ -47,8 +61,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 		// Count from the end, so that the first batch is never empty.
 		for _, c := range all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches] {
 			if c.isNative() {
-				c.queueControl(wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway, Payload: []byte(wire.CodeGoingAway.Reason())})
-				c.Flush()
+				c.sendGoAway()
 			} else {
 				c.Close(wire.CodeGoingAway, "")
 			}

@@ -113,6 +113,7 @@ func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tl
 	permit := lease.Permit{Node: o.env.Lease} // until the backend has proved its app
 	cfg := o.env.Tunnel
 	cfg.NodeLease = lease.Permit{Node: o.env.Lease, Waived: func() bool { return permit.Exempt() }}
+	cfg.CanRegister = func() bool { return o.env.AdmitsTunnel() && o.env.Gate.HearsLeader() }
 	cfg.IsKnownApp = func(reg *tunnel.Registration) bool {
 		_, refusal := o.authenticate(reg)
 		return refusal == ""

@@ -40,7 +40,7 @@ func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn 
 		if reg.ExistingApp {
 			return // the backend has only asked, and tries its next secret
 		}
-	} else if o.env.Draining.Load() {
+	} else if !o.env.AdmitsTunnel() {
 		refusal = refusedDraining
 		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
 	} else if refusal = o.registerAndRun(ctx, app, reg, conn, remote); refusal != "" {

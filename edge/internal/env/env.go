@@ -33,6 +33,7 @@ type Env struct {
 	Table  *placement.Table
 	Node   wire.LeaseID    // this node's lease
 	Lease  *lease.Deadline // the end of this node's lease; nil means never
+	Gate   Gate
 	Stats  Stats
 
 	// Draining is set while the node rejects new clients and tunnels.
@@ -54,7 +55,7 @@ type Env struct {
 
 // New returns an Env that uses placer's table and lease.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
-	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID()}
+	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID(), Gate: openGate{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
 }

@@ -68,6 +68,7 @@ const FAILURE_LOG_INTERVAL_MS = 60_000;
 const DRAIN_MS = 5000, FINISH_MS = 2000;
 /** The close code with which a draining or full node rejects a registration before it has any effect. */
 const NODE_IS_DRAINING = 1012;
+const PROTOCOL_ERROR = 1002;
 const UNKNOWN_SECRET = 4502;
 
 /** The close codes that reject a backend permanently, with the next step. @type {Record<number, string>} */
@@ -102,6 +103,8 @@ export class Backend {
   #tunnel;
   /** The newest connection, which may still be registering. @type {Tunnel | undefined} */
   #newest;
+  /** @type {Map<string, number>} */
+  #quietUntil = new Map();
   #attempts = 0;
   #onAttached = () => {};
 
@@ -151,8 +154,6 @@ export class Backend {
   async #run(targets, store) {
     const { signal } = this.#stop, { log } = this.#router;
     if (store) this.#registration.storeID = await checkStore(store);
-    /** @type {Map<string, number>} */
-    const quietUntil = new Map();
     for (let failures = 0; !signal.aborted;) {
       const scale = 2 ** Math.floor(failures / targets.length);
       const { attached, address, error } = await this.#attach(targets, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
@@ -163,15 +164,19 @@ export class Backend {
       }
       failures = attached ? 0 : failures + 1;
       if (attached) {
-        quietUntil.clear();
+        this.#quietUntil.clear();
         log.warn(`trunkline: detached from ${address}, reconnecting: ${error.message}`);
-      } else if (performance.now() >= (quietUntil.get(address) ?? 0)) {
-        quietUntil.set(address, performance.now() + FAILURE_LOG_INTERVAL_MS);
-        log.warn(`trunkline: cannot attach to ${address}, retrying: ${explain(error, Boolean(this.#tls))}`);
-      }
+      } else this.#warnOfFailure(address, `cannot attach to ${address}, retrying: ${explain(error, Boolean(this.#tls))}`);
       const backoff = Math.min(attached ? MIN_BACKOFF_MS : scale * MIN_BACKOFF_MS, MAX_BACKOFF_MS);
       if (failures % targets.length === 0) await sleep(randomInt(backoff / 2, backoff), undefined, { signal }).catch(() => {});
     }
+  }
+
+  /** Logs at most one failure per address and minute. @param {string} address @param {string} message */
+  #warnOfFailure(address, message) {
+    if (performance.now() < (this.#quietUntil.get(address) ?? 0)) return;
+    this.#quietUntil.set(address, performance.now() + FAILURE_LOG_INTERVAL_MS);
+    this.#router.log.warn(`trunkline: ${message}`);
   }
 
   /**
@@ -193,10 +198,16 @@ export class Backend {
    */
   async #replace(old, targets) {
     for (let i = 0; i < targets.length && !this.#stop.signal.aborted; i++) {
-      const next = this.#open(targets, MIN_ATTACH_MS, old);
+      let next = this.#open(targets, MIN_ATTACH_MS, old, old.mustProbe);
       if (await next.tunnel.opened) return next;
-      const error = await next.tunnel.closed;
-      this.#router.log.warn(`trunkline: cannot move the tunnel to ${next.address}: ${error.message}`);
+      let error = await next.tunnel.closed;
+      if (next.tunnel.probing && error instanceof CloseError && error.code === PROTOCOL_ERROR) { // the node knows no probes
+        this.#attempts--;
+        next = this.#open(targets, MIN_ATTACH_MS, old);
+        if (await next.tunnel.opened) return next;
+        error = await next.tunnel.closed;
+      }
+      this.#warnOfFailure(next.address, `cannot move the tunnel to ${next.address}: ${error.message}`);
       if (old.ignoresGrants && !(error instanceof CloseError && error.code === NODE_IS_DRAINING)) return void old.abandon();
       old.ignoresGrants = false;
     }
@@ -207,13 +218,14 @@ export class Backend {
    * @param {ReturnType<typeof parseAddress>[]} targets
    * @param {number} timeout
    * @param {Tunnel} [old] the tunnel to replace
+   * @param {boolean} [probe] ask the node before registering
    */
-  #open(targets, timeout, old) {
+  #open(targets, timeout, old, probe) {
     const router = this.#router, { capacity } = this.#registration, { address, host, port } = targets[this.#attempts++ % targets.length];
     /** @type {NodeJS.Timeout | undefined} */
     let rejoinTimer;
     /** @type {Tunnel} */
-    const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout }, {
+    const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout, probe }, {
       lease: router.lease,
       connected: () => {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.

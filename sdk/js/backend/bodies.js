@@ -1,6 +1,6 @@
 // Encodes and decodes the bodies of the frames that only backends use. See `go doc ./wire` for the layouts.
 
-import { FRAGMENT, HELLO, HOLD, REGISTER, encode } from "./codec.js";
+import { FRAGMENT, HEARTBEAT, HELLO, HOLD, REGISTER, encode } from "./codec.js";
 
 /** The frame types of a move. They are defined here to keep them out of the client's bundle. */
 export const ROOM_STORE = 29, HANDLED = 30;
@@ -17,6 +17,8 @@ const FEATURES = 4 | 8 | FEATURE_RESUME;
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */
 const FEATURE_EXISTING_APP = 64;
+/** The backend probes the next node if a GoAway asks for that. */
+const FEATURE_LEAVE = 1024;
 
 /**
  * @typedef {object} Registration
@@ -36,6 +38,16 @@ const STORE_ROOM = ATTEMPT_ROOM - 1n;
 /** Backends can share this counter, because the numbers only need to increase. */
 let attempts = 0n;
 
+/** @param {number} features */
+function encodeHello(features) {
+  const hello = Buffer.from(HELLO);
+  hello.writeUInt32BE(features | FEATURE_LEAVE, hello.length - 4);
+  return hello;
+}
+
+/** Returns the bytes that ask a node whether it can register a backend at once. They have no effect on the node. */
+export const encodeProbe = () => Buffer.concat([encodeHello(FEATURES), encode({ type: HEARTBEAT })]);
+
 /**
  * Returns the first bytes of a tunnel: the hello, the Register frame, and the Hold frames for the rooms in memory.
  * @param {Registration} registration
@@ -47,7 +59,7 @@ export function encodeRegistration({ incarnation, capacity, maxMessage, savesRoo
   rooms = [...rooms, ...store, { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
-  const hello = HELLO.with(-1, FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0));
+  const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0));
   const parts = [hello, encode({ type: REGISTER, payload: Buffer.concat([incarnation, numbers, ...prefixed]) })];
 
   const holds = Buffer.alloc(16 * rooms.length);

@@ -1,7 +1,7 @@
 import net from "node:net";
 import tls from "node:tls";
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
-import { FEATURE_RESUME, decodeRegistered } from "./bodies.js";
+import { FEATURE_RESUME, decodeRegistered, encodeProbe } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
 /** @import { Lease, Moment } from "./lease.js" */
@@ -18,6 +18,8 @@ const MAX_SILENT_HEARTBEATS = 3;
 const MAX_RENEW_MS = 500, SILENT_NODE_MS = 2500;
 const MAX_UNANSWERED_HEARTBEATS = 256;
 const LINGER_MS = 2000;
+// A GoAway with this code means that other nodes may have no leader. The old node's lease is running out, so a probe is short.
+const TRY_LATER = 1013, PROBE_MS = 1000;
 
 /**
  * @typedef {object} TunnelEvents
@@ -45,12 +47,17 @@ export class Tunnel {
   resumes = false;
   /** Whether the node's grants no longer extend the lease. */
   ignoresGrants = false;
+  /** Whether the node's last GoAway has asked the backend to probe the next node. */
+  mustProbe = false;
+  /** Whether the node has yet to answer a probe. The registration follows the answer. */
+  probing = false;
 
   #sentHeartbeat = 0;
   /** The number of heartbeats in the node's heartbeat interval. It exceeds 1 if they also renew a lease. */
   #heartbeatsPerInterval = 1;
   #socket;
   #events;
+  #timeout;
   #timer;
   /** @type {Buffer} */
   #input = Buffer.alloc(0);
@@ -73,16 +80,18 @@ export class Tunnel {
   #error = new Error("the node closed the connection");
 
   /**
-   * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number }} target
+   * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number, probe?: boolean }} target
    * @param {TunnelEvents} events
    */
-  constructor({ host, port, tls: options, timeout }, events) {
+  constructor({ host, port, tls: options, timeout, probe = false }, events) {
     const servername = net.isIP(host) ? undefined : host;
     const socket = options ? tls.connect({ servername, ...options, host, port }) : net.connect({ host, port });
     this.#socket = socket.setNoDelay();
     this.#events = events;
-    this.#timer = setTimeout(() => socket.destroy(new Error(`no response within ${timeout} ms`)), timeout);
-    socket.once(options ? "secureConnect" : "connect", () => socket.write(events.connected()));
+    this.#timeout = timeout;
+    this.probing = probe;
+    this.#timer = this.#expireAfter(probe ? PROBE_MS : timeout);
+    socket.once(options ? "secureConnect" : "connect", () => socket.write(probe ? encodeProbe() : events.connected()));
     socket.on("error", (error) => this.#error = error);
     socket.on("data", (/** @type {Buffer} */ chunk) => {
       try {
@@ -96,6 +105,11 @@ export class Tunnel {
     /** Resolves with whether the node has accepted the registration. @type {Promise<boolean>} */
     this.opened = new Promise((resolve) => this.#resolveOpened = resolve);
     socket.on("close", () => this.#finish());
+  }
+
+  /** @param {number} ms @returns {NodeJS.Timeout} */
+  #expireAfter(ms) {
+    return setTimeout(() => this.#socket.destroy(new Error(`no response within ${ms} ms`)), ms);
   }
 
   /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
@@ -195,6 +209,7 @@ export class Tunnel {
   #handle(frame) {
     if (!this.#resolveClosed) return;
     if (frame.type === CLOSE && frame.channel === 0) throw new CloseError(frame.code, String(frame.payload));
+    if (this.probing) return this.#completeProbe(frame);
     if (!this.window) return this.#completeHandshake(frame);
     switch (frame.type) {
       case HEARTBEAT:
@@ -202,10 +217,20 @@ export class Tunnel {
       case HEARTBEAT_ACK:
         return this.#extendLease(frame);
       case GO_AWAY:
+        this.mustProbe = frame.code === TRY_LATER;
         return this.#resolveGoAway(true);
       default:
         this.#events.frame(frame);
     }
+  }
+
+  /** @param {Required<Frame>} frame */
+  #completeProbe(frame) {
+    if (frame.type !== HEARTBEAT_ACK) throw new Error(`the node replied to the probe with frame type ${frame.type}`);
+    this.probing = this.#helloRead = false;
+    clearTimeout(this.#timer);
+    this.#timer = this.#expireAfter(this.#timeout);
+    this.#socket.write(this.#events.connected());
   }
 
   /** @param {Required<Frame>} frame */

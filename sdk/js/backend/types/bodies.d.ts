@@ -22,6 +22,8 @@ export type Registration = {
      */
     texts: Buffer[];
 };
+/** Returns the bytes that ask a node whether it can register a backend at once. They have no effect on the node. */
+export declare const encodeProbe: () => Buffer;
 /**
  * Returns the first bytes of a tunnel: the hello, the Register frame, and the Hold frames for the rooms in memory.
  * @param {Registration} registration

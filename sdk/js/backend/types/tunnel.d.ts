@@ -62,15 +62,20 @@ export declare class Tunnel {
     resumes: boolean;
     /** Whether the node's grants no longer extend the lease. */
     ignoresGrants: boolean;
+    /** Whether the node's last GoAway has asked the backend to probe the next node. */
+    mustProbe: boolean;
+    /** Whether the node has yet to answer a probe. The registration follows the answer. */
+    probing: boolean;
     /**
-     * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number }} target
+     * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number, probe?: boolean }} target
      * @param {TunnelEvents} events
      */
-    constructor({ host, port, tls: options, timeout }: {
+    constructor({ host, port, tls: options, timeout, probe }: {
         host: string;
         port: number;
         tls?: tls.ConnectionOptions;
         timeout: number;
+        probe?: boolean;
     }, events: TunnelEvents);
     /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
     nextGoAway(): Promise<boolean>;

@@ -1,0 +1,128 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Standing finds out why a node misses its renewals: the whole cluster is electing, or the node has dropped out of it. Its
+// results are hints for sending clients and backends elsewhere. Only the leases decide who may run a room.
+type Standing struct {
+	n       *Node
+	dropout atomic.Pointer[Dropout]
+}
+
+// Dropout describes a node that misses its renewals, although no election is in sight.
+type Dropout struct {
+	// PeerIsRenewed is true if a peer is known to have a leader and a fresh lease. If it is false, the node reaches no majority of
+	// the voters. It cannot know whether they are down or cut off.
+	PeerIsRenewed bool
+	// Reached lists this node and the peers that still answer.
+	Reached []wire.LeaseID
+}
+
+// NewStanding returns the Standing of a node. The caller must call Run after the node has joined.
+func NewStanding(n *Node) *Standing { return &Standing{n: n} }
+
+// standingTimes follow from Raft's heartbeat timeout. The leader sends a heartbeat at least five times in that time.
+type standingTimes struct {
+	heard  time.Duration // a node hears the leader if its last contact is more recent
+	silent time.Duration // exceeds heard by more than a heartbeat interval, so no peer still hears a leader that has died
+	survey time.Duration // how long the peers have to answer
+}
+
+func (s *Standing) times() standingTimes {
+	timeout := consensus.OneRegion().Heartbeat
+	if s.n.state().Cluster.Profile == placement.MultiRegion {
+		timeout = consensus.MultiRegion().Heartbeat
+	}
+	return standingTimes{heard: timeout * 40 / 100, silent: timeout * 75 / 100, survey: timeout * 65 / 100}
+}
+
+// Dropout returns nil while the node is renewed, or the whole cluster is electing.
+func (s *Standing) Dropout() *Dropout {
+	if d := s.dropout.Load(); d != nil && s.missesRenewals() {
+		return d
+	}
+	return nil
+}
+
+// HearsLeader reports whether a proposal of this node is likely to commit at once.
+func (s *Standing) HearsLeader() bool { return s.silence() < s.times().heard && !s.missesRenewals() }
+
+func (s *Standing) missesRenewals() bool {
+	t := s.n.times()
+	return s.n.SinceRenewal() > t.Renew+t.RoundTrip+t.Tick
+}
+
+// silence returns the time since the node last heard from a leader.
+func (s *Standing) silence() time.Duration {
+	if r := s.n.replica.Load(); r != nil {
+		if _, known := r.Leader(); known {
+			return s.n.cfg.Now().Sub(r.LastContact())
+		}
+	}
+	return time.Hour
+}
+
+// Run asks the peers for their status while the leader is silent or renewals are missing. It calls onDropout after each
+// survey that finds a Dropout, and returns when ctx is canceled.
+func (s *Standing) Run(ctx context.Context, onDropout func()) {
+	t := s.times()
+	for behind := 0; ctx.Err() == nil; {
+		if left := t.silent - s.silence(); left > 0 && !s.missesRenewals() {
+			behind = 0
+			s.dropout.Store(nil)
+			_ = sleep(ctx, min(left, t.heard))
+			continue
+		}
+		wasSilent := s.silence() >= t.silent
+		d, hasMajority := s.survey(ctx)
+		if behind++; !d.PeerIsRenewed {
+			behind = 0
+		}
+		// A node that hears the leader may have lost a few packets, or lag just after an election. It waits for more surveys.
+		silent := wasSilent && s.silence() >= t.silent
+		if behind > 2 || silent && (d.PeerIsRenewed || !hasMajority) {
+			s.dropout.Store(d)
+			onDropout()
+		} else {
+			s.dropout.Store(nil)
+		}
+	}
+}
+
+// survey asks all peers. hasMajority reports whether a majority of the voters has answered. A survey always takes its whole time,
+// in which a leader that the peers have just elected reaches this node too.
+func (s *Standing) survey(ctx context.Context) (_ *Dropout, hasMajority bool) {
+	t, leases := s.times(), s.n.times()
+	ctx, cancel := context.WithTimeout(ctx, t.survey)
+	defer cancel()
+	d, answered := &Dropout{}, []string{}
+	for _, st := range s.n.Status(ctx) {
+		if st.Error != "" {
+			continue
+		}
+		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
+		hears := st.Leader != "" && st.LastContact >= 0 && st.LastContact < t.heard.Milliseconds()
+		if st.Node != s.n.cfg.NodeID && !st.Draining && hears && st.LeaseLeft > (leases.Lease-2*leases.Renew).Milliseconds() {
+			d.PeerIsRenewed = true
+		}
+	}
+	<-ctx.Done()
+	lead := 0
+	for node, role := range s.n.roles() {
+		if role == "voter" && slices.Contains(answered, node) {
+			lead++
+		} else if role == "voter" {
+			lead--
+		}
+	}
+	return d, lead > 0
+}

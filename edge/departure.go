@@ -1,0 +1,37 @@
+package edge
+
+import (
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var refusalDroppedOut = &client.Refusal{Code: wire.CodeRestart, Reason: "The node has lost contact with its cluster; connect to another node"}
+
+// Gate turns clients and backends away from a node that has dropped out of its cluster.
+type Gate = env.Gate
+
+// Admits reports whether the node takes and keeps the clients of a room. If the app serves without a quorum, the clients stay with
+// a backend on this node, which may be unable to reach another.
+func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
+	row := r.rooms.Row(room.Key{App: app, ID: id})
+	switch local := row.Node == r.env.Node; {
+	case !row.Placed(), !r.env.Permit(app).Held(), local && r.owner.Tunnel(row.Backend) == nil: // the table may be outdated
+		return r.env.Gate.AdmitsClient(0)
+	case local && r.env.Table.ServesWithoutQuorum(app):
+		return true
+	}
+	return r.env.Gate.AdmitsClient(row.Node)
+}
+
+// AskBackendsToLeave sends GoAway to the backends that keep their tunnel until another node has accepted them. If onlyProbing is
+// set, it skips those that could pause by registering at a node without a leader.
+func (r *Router) AskBackendsToLeave(onlyProbing bool) {
+	for _, id := range r.owner.Backends() {
+		if t := r.owner.Tunnel(id); t != nil && t.CanRedirect() && (!onlyProbing || tunnel.Probes(t.Conn)) {
+			tunnel.AskToLeave(t.Conn)
+		}
+	}
+}

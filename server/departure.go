@@ -1,0 +1,101 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// departureTick is how soon a client follows a backend that has left.
+	departureTick = 100 * time.Millisecond
+	// departureRepeat is the time between two requests to a backend, which tries each of its addresses once per request.
+	departureRepeat = 500 * time.Millisecond
+)
+
+var errDroppedOut = errors.New("the node misses its lease renewals, and other nodes do not; check its disk, and that it can reach the leader")
+
+// departure sends backends and SDK clients to other nodes while this node has dropped out of its cluster, so that they are
+// gone before its lease ends. It only asks and refuses. A tunnel moves by an ordinary registration, so all fencing rules apply.
+//
+// If a peer is known to be renewed, everyone is asked to leave. Otherwise the cluster may have no quorum, and no node may be
+// better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
+// node first.
+type departure struct {
+	standing *cluster.Standing
+	log      *slog.Logger
+}
+
+// AdmitsClient implements edge.Gate.
+func (d departure) AdmitsClient(ownerNode wire.LeaseID) bool {
+	out := d.standing.Dropout()
+	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
+}
+
+// AdmitsTunnel implements edge.Gate.
+func (d departure) AdmitsTunnel() bool { return d.standing.Dropout() == nil }
+
+// HearsLeader implements edge.Gate.
+func (d departure) HearsLeader() bool { return d.standing.HearsLeader() }
+
+// checkReady fails only if another node is ready. Otherwise load balancers could be left with no node.
+func (d departure) checkReady() error {
+	if out := d.standing.Dropout(); out != nil && out.PeerIsRenewed {
+		return errDroppedOut
+	}
+	return nil
+}
+
+func (d departure) run(ctx context.Context, router *edge.Router, clients *client.Server) error {
+	droppedOut := make(chan struct{}, 1)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	wg.Go(func() {
+		d.standing.Run(ctx, func() {
+			select {
+			case droppedOut <- struct{}{}:
+			default:
+			}
+		})
+	})
+	for {
+		select {
+		case <-droppedOut:
+			d.askToLeave(ctx, router, clients)
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// askToLeave returns when the dropout has ended.
+func (d departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
+	out := d.standing.Dropout()
+	if out == nil {
+		return
+	}
+	d.log.Warn("this node misses its lease renewals, and asks its backends and clients to move to other nodes",
+		"peers_reached", len(out.Reached)-1, "peer_is_renewed", out.PeerIsRenewed)
+	var asked time.Time
+	for tick := time.Tick(departureTick); out != nil; out = d.standing.Dropout() {
+		if time.Since(asked) >= departureRepeat {
+			asked = time.Now()
+			router.AskBackendsToLeave(!out.PeerIsRenewed)
+		}
+		clients.AskToLeave(func(app wire.AppID, room wire.RoomID) bool { return !router.Admits(app, room) })
+		select {
+		case <-tick:
+		case <-ctx.Done():
+			return
+		}
+	}
+	d.log.Info("this node has stopped asking its backends and clients to move")
+}

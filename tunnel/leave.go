@@ -1,0 +1,98 @@
+package tunnel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file implements wire.FeatureLeave. A backend ignores the grants of its old node from the moment it registers at another, so a
+// registration that hangs pauses its rooms. If the other nodes may have no leader, the backend therefore probes them first. A probe
+// is a hello and a Heartbeat before the usual handshake, and has no effect.
+
+// ErrNoProbes means that a node is running, but is too old to answer a probe.
+var ErrNoProbes = errors.New("the node does not support probes")
+
+// Probes reports whether a tunnel's backend probes the next node after AskToLeave.
+func Probes(t Tunnel) bool { return t.Features()&wire.FeatureLeave != 0 }
+
+// AskToLeave is like Tunnel.GoAway, but warns the backend that other nodes may be unable to take it.
+func AskToLeave(t Tunnel) {
+	if n, ok := t.(*native); ok && Probes(t) {
+		n.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeTryLater})
+		n.Flush()
+	} else {
+		t.GoAway()
+	}
+}
+
+// MustProbe reports whether the node's last GoAway came from AskToLeave.
+func (a *Attachment) MustProbe() bool { return a.mustProbe.Load() }
+
+// ProbeNode returns nil if the node on nc can register a backend at once. The caller then passes nc to Attach, or else closes it.
+func ProbeNode(ctx context.Context, nc net.Conn) error {
+	stop := context.AfterFunc(ctx, func() { _ = nc.SetReadDeadline(time.Unix(1, 0)) })
+	f, err := exchangeProbe(nc)
+	switch {
+	case !stop():
+		return fmt.Errorf("probe the node: %w", context.Cause(ctx))
+	case err != nil:
+		return fmt.Errorf("probe the node: %w", err)
+	case f.Type == wire.HeartbeatAck:
+		return nil
+	case f.Code == wire.CodeProtocol:
+		return ErrNoProbes
+	}
+	return &CodeError{Code: f.Code, Reason: string(f.Payload)}
+}
+
+// exchangeProbe reads no byte beyond the answer, because the node sends nothing more until the registration.
+func exchangeProbe(nc net.Conn) (f wire.Frame, err error) {
+	hello := wire.OurHello()
+	hello.Features |= wire.FeatureLeave
+	if _, err := nc.Write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Heartbeat})); err != nil {
+		return f, err
+	}
+	b := make([]byte, 512)
+	have, err := io.ReadAtLeast(nc, b, wire.HelloSize)
+	if err == nil {
+		_, _, err = wire.ParseHello(b[:have])
+	}
+	for size := 0; err == nil; {
+		if size, err = f.DecodeFirst(b[wire.HelloSize:have]); size > 0 || err != nil {
+			break
+		}
+		size, err = io.ReadAtLeast(nc, b[have:], 1)
+		have += size
+	}
+	return f, err
+}
+
+// answerProbe handles a probe, if one follows the hello, and returns the hello of the registration.
+func answerProbe(c *conn, r *pipe.Reader, theirs wire.Hello) (wire.Hello, error) {
+	hello, err := nodeHello().Negotiate(theirs)
+	if err != nil || hello.Features&wire.FeatureLeave == 0 {
+		return theirs, nil
+	}
+	var f wire.Frame
+	done, err := readFrame(r, &f)
+	if err != nil || f.Type != wire.Heartbeat {
+		return theirs, nil // reading the registration meets the same frame or error
+	}
+	done()
+	if c.cfg.CanRegister != nil && !c.cfg.CanRegister() {
+		newNative(c, hello, window).sendCloseCode(wire.CodeRestart, "the node is draining or hears no leader")
+		return theirs, newError(ReasonProbe, errors.New("answer a probe: the node cannot register a backend"))
+	}
+	c.w.Release(wire.AppendFrame(wire.AppendHello(c.w.Acquire(), hello), &wire.Frame{Type: wire.HeartbeatAck}))
+	if err := c.w.Flush(); err != nil {
+		return theirs, err
+	}
+	return readHello(r)
+}
