@@ -19,8 +19,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap and OnDisconnected are optional. They run
-// one at a time and finish before [Client.Run] returns.
+// ClientConfig configures a client. The callbacks OnMessage, OnConnected, OnGap, OnWaiting and OnDisconnected are optional.
+// They run one at a time and finish before [Client.Run] returns.
 type ClientConfig struct {
 	// Addrs lists the URLs of one or more nodes. The client tries them in turn. The scheme selects the transport:
 	//   - "wss://host[:port][/prefix]" or "ws://host[:port][/prefix]" for WebSocket
@@ -31,6 +31,10 @@ type ClientConfig struct {
 	Addrs []string
 	// InOrder makes the client start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
+	// FixedAddrs makes the client dial only Addrs. By default, it learns the IP addresses of the other nodes from its node, and
+	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A client that reaches its node
+	// through a proxy or a load balancer learns no addresses.
+	FixedAddrs bool
 	// Auto makes a connected client measure its latency to each region in the background. The next reconnect tries the
 	// nearest region first. Auto requires WebSocket or QUIC addresses.
 	Auto bool
@@ -64,6 +68,10 @@ type ClientConfig struct {
 	OnConnected func(c Connected)
 	// OnGap is called when messages may have been lost. The application should reload the room's state.
 	OnGap func(g Gap)
+	// OnWaiting is called when the room has handled no messages for about half a second, although the client is connected. It is
+	// called again when the reason changes, and with wire.NotWaiting when the room runs or the client has reconnected. Send keeps
+	// working meanwhile. A node of version 0.2.0 reports no waits.
+	OnWaiting func(reason wire.WaitReason)
 	// OnDisconnected is called when an established connection is lost. The client then reconnects, unless the close code
 	// forbids a retry. If its node asks it to leave, the client keeps the connection until another node has accepted it.
 	// OnDisconnected and OnConnected then follow each other at once.
@@ -84,7 +92,7 @@ type ClientConfig struct {
 
 // Connected describes a newly established connection.
 type Connected struct {
-	// Addr is the URL of the node that the client is connected to.
+	// Addr is the URL of the node that the client is connected to. A learned node has its IP address as the host.
 	Addr string
 	// Room is the ID of the room that the client joined.
 	Room wire.RoomID
@@ -125,8 +133,10 @@ type Client struct {
 	tlsConfig  *tls.Config
 	quicTokens quic.TokenStore // QUIC address validation tokens
 	addrs      []string
+	nodes      nodeDialer[clientEndpoint]
 
 	lastReceived atomic.Uint64 // sequence number of the last received message
+	waiting      atomic.Uint32 // a wire.WaitReason
 
 	tokenMu sync.Mutex // serializes the calls of TokenSource
 	user    string     // user ID in the last token from TokenSource, if known; guarded by tokenMu
@@ -206,7 +216,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 		cfg.Log = slog.Default()
 	}
 	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), addrs: cfg.Addrs, quicTokens: quic.NewLRUTokenStore(8, 2)}
-	c.flushed.L = &c.mu
+	c.flushed.L, c.nodes.connect = &c.mu, c.dialEndpoint
 	rand.Read(c.id[:])
 	return c, nil
 }
