@@ -98,6 +98,9 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 	if !s.joined || s.member.ShouldDrop(seq) {
 		return true
 	}
+	if a.Space = s.member.AwaitTurn(seq); a.Space != nil {
+		return false
+	}
 	downlink := s.member.Downlink()
 	if !r.Admit(downlink, payload, a) {
 		return false

@@ -54,7 +54,7 @@ func (b *Bridge) SendSynced(entry *placement.Backend) {
 		}
 		out.near.Flush()
 	}
-	b.notify(entry, appendSynced(nil, owner.Attachment{Backend: entry.ID, Gen: entry.Gen}))
+	b.notify(entry.Node, entry.ID, appendSynced(nil, owner.Attachment{Backend: entry.ID, Gen: entry.Gen}))
 }
 
 // AwaitSessions implements owner.Remote.
@@ -74,7 +74,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	for !entry.Native && len(sessions) > 0 {
 		var notice []byte
 		notice, sessions = appendLeaves(nil, entry.ID, sessions)
-		b.notify(entry, notice)
+		b.notify(entry.Node, entry.ID, notice)
 	}
 	if len(sessions) == 0 {
 		return
@@ -90,9 +90,9 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	}
 }
 
-func (b *Bridge) notify(entry *placement.Backend, notice []byte) {
-	if err := b.Links.Notify(entry.Node, entry.ID, notice); err != nil {
-		b.env.Log.Debug("sending a notice failed", "node", uint64(entry.Node), "backend", uint64(entry.ID), "err", err)
+func (b *Bridge) notify(to wire.LeaseID, backend wire.BackendID, notice []byte) {
+	if err := b.Links.Notify(to, backend, notice); err != nil {
+		b.env.Log.Debug("sending a notice failed", "node", uint64(to), "backend", uint64(backend), "err", err)
 	}
 }
 
@@ -101,6 +101,10 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 	if to, ok := decodeSynced(notice); ok {
 		b.synced.Add(syncKey{from, to}, struct{}{}, 2*syncTimeout)
 		b.signalPeersChanged()
+		return
+	}
+	if app, backend, report, ok := decodeInFlight(notice); ok {
+		b.rooms.Crashes.Add(app, backend, report)
 		return
 	}
 	id, sessions, ok := decodeLeaves(notice)

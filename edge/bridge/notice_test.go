@@ -3,10 +3,12 @@ package bridge
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -40,12 +42,25 @@ func TestNoticesHaveFixedBytes(t *testing.T) {
 	}
 }
 
+func TestInFlightNoticeHasFixedBytes(t *testing.T) {
+	got := fmt.Sprintf("%x", appendInFlight(nil, wire.AppID{0xaa}, 5, []room.InFlight{{Sender: room.Sender{0xbb}, Epoch: 6, First: 7, Last: 8}}))
+	want := "04" + "aa" + strings.Repeat("00", 31) + "0000000000000005" +
+		"bb" + strings.Repeat("00", 15) + "0000000000000006" + "0000000000000007" + "0000000000000008"
+	if got != want {
+		t.Errorf("the notice is %s, want %s", got, want)
+	}
+}
+
 func FuzzNotice(f *testing.F) {
 	f.Add(appendSynced(nil, owner.Attachment{Backend: 5, Gen: 2}))
 	f.Add([]byte{noticeSynced})
 	leaves, _ := appendLeaves(nil, 5, []tunnel.Session{{Room: 7, User: "ann"}, {Room: 8}})
 	f.Add(leaves)
+	f.Add(appendInFlight(nil, wire.AppID{1}, 5, []room.InFlight{{Sender: room.Sender{2}, Epoch: 6, First: 7, Last: 8}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
+		if app, id, report, ok := decodeInFlight(b); ok && !bytes.Equal(appendInFlight(nil, app, id, report), b) {
+			t.Errorf("%x changed in a round trip", b)
+		}
 		if to, ok := decodeSynced(b); ok && !bytes.Equal(appendSynced(nil, to), b) {
 			t.Errorf("%x changed in a round trip", b)
 		}

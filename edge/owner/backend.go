@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -30,7 +31,8 @@ type backend struct {
 	// tunnel ended otherwise.
 	silentSince atomic.Pointer[time.Time]
 
-	senders env.Expiring[senderKey, *sender] // empty for a native backend
+	senders  env.Expiring[senderKey, *sender]         // empty for a native backend
+	departed env.Expiring[room.Sender, room.InFlight] // see noteDeparture
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -94,6 +96,8 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	died := !b.Native && reason == tunnel.ReasonPeer && !e.Stopped()
 	if died {
 		t.recordCrash()
+	} else if b.Native && !b.shuttingDown.Load() && !e.Stopping.Load() && !t.superseded.Load() {
+		e.CallWithRecover(t.reportInFlight)
 	}
 	if b.silentSince.Store(nil); reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
 		b.silentSince.Store(new(time.Now()))

@@ -95,6 +95,9 @@ func (h *Host) SwitchTunnel() {
 	}
 	h.tunnel = t
 	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
+	if t.debug != nil {
+		h.downlink.InDebugger = t.debug.isStopped
+	}
 	members := h.membersInJoinOrder()
 	if h.backend.Native {
 		for _, m := range members {

@@ -3,8 +3,6 @@ package owner
 import (
 	"context"
 	"time"
-
-	"github.com/trunkline-edge/trunkline/edge/room"
 )
 
 // A backend from Hathora's builder loads a room on the first SUBSCRIBE. If a second SUBSCRIBE arrives meanwhile, the backend
@@ -14,6 +12,9 @@ import (
 // loadTimeout is how long the host waits for the backend's first message before assuming that the room has loaded. Some
 // backends stay silent until a client sends a message.
 const loadTimeout = time.Second
+
+// isolationTimeout is the longest time that a room waits for the isolation semaphore, after a backend has died while loading it.
+const isolationTimeout = 3 * time.Second
 
 // roomLoad tracks a room that a legacy backend is loading. The room's lock guards all fields.
 type roomLoad struct {
@@ -52,7 +53,7 @@ func (h *Host) startLoad(first *Member) {
 			select {
 			case t.isolation <- struct{}{}:
 				defer func() { <-t.isolation }()
-			case <-time.After(room.IsolationTimeout):
+			case <-time.After(isolationTimeout):
 			case <-l.done:
 			case <-ctx.Done():
 			}

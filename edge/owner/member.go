@@ -50,6 +50,10 @@ type Member struct {
 	announced      bool // the member was open on this or an earlier tunnel
 	awaitingResend bool // the client was asked to resend, and its first resent message has not arrived yet
 	progress       room.Progress
+
+	lastSuspect uint64 // messages up to this sequence number are suspect
+	turn        *turn  // nil until a suspect message has waited on the current tunnel
+	isolation   room.Isolation
 }
 
 // memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
@@ -118,6 +122,9 @@ func (m *Member) open(sendFrame bool) {
 	m.info.Gen, m.info.Next = h.tunnel.Gen, m.progress.Sent+1
 	if h.backend.Native {
 		m.info.Channel = h.tunnel.channels.Add(m)
+		if m.info.Resumed {
+			m.lastSuspect, m.turn = h.owner.rooms.Crashes.LastSuspect(h.room.App, m.info), nil
+		}
 	}
 	if h.load == nil || !m.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
 		m.resume()
@@ -200,6 +207,7 @@ func (m *Member) remove() bool {
 	}
 	if h.backend.Native && m.state == memberOpen {
 		h.tunnel.channels.Remove(m.info.Channel)
+		m.noteDeparture()
 	}
 	if h.members[m.key()] == m {
 		delete(h.members, m.key())

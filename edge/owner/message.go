@@ -66,7 +66,9 @@ func (m *Member) Repeat(first uint64) {
 // Acked forwards the backend's acknowledgement to a client.
 func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	if m := t.channels.Get(channel); m != nil && seq > 0 && seq >= m.progress.Acked.Load() {
-		m.progress.Acked.Store(seq)
+		if m.progress.Acked.Swap(seq) < seq {
+			m.isolation.End()
+		}
 		m.client.Acked(&t.batch, seq)
 	}
 }

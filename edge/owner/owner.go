@@ -47,6 +47,8 @@ type Remote interface {
 	SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	// AnnounceShutdown notifies peers that a backend on this node is shutting down.
 	AnnounceShutdown(id wire.BackendID)
+	// AnnounceInFlight sends all peers the messages that a backend had not acknowledged when its tunnel ended.
+	AnnounceInFlight(app wire.AppID, id wire.BackendID, report []room.InFlight)
 	// AwaitSessions waits until all peers have reopened their sessions on a new tunnel, or until it times out.
 	AwaitSessions(ctx context.Context, to Attachment)
 }
@@ -139,6 +141,7 @@ func (o *Owner) Sweep() {
 	for _, id := range o.Backends() {
 		if b := o.find(id); b != nil {
 			b.senders.Sweep()
+			b.departed.Sweep()
 		}
 	}
 }
@@ -189,7 +192,7 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	if o.backends[id] == nil {
 		if entry, ok := o.env.LiveBackend(id); ok {
 			o.backends[id] = &backend{Process: ProcessOf(&entry), owner: o, id: id, hosts: make(map[wire.RoomID]*Host)}
-			o.backends[id].senders.Limit = maxSenders
+			o.backends[id].senders.Limit, o.backends[id].departed.Limit = maxSenders, maxDeparted
 		}
 	}
 	return o.backends[id]

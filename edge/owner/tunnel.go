@@ -32,7 +32,7 @@ type Tunnel struct {
 	known      knownRooms // empty for a native backend
 	debug      *debugWait // nil without Config.WaitForDebugger
 	superseded atomic.Bool
-	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.IsolationTimeout
+	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.Isolation
 	ended      chan struct{} // closed when the reader has returned and the rooms are paused
 
 	// syncing is set while other nodes reopen their sessions on a legacy tunnel. It delays leave notifications, because the

@@ -1,9 +1,7 @@
 package room
 
 import (
-	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -17,22 +15,14 @@ import (
 // if the backend resends the room's whole state. The node assumes that the app's Join handler does so after the room has moved.
 // It assumes the same of a legacy backend after each SUBSCRIBE.
 
-// IsolationTimeout is the longest time that a caller waits for, or holds, a backend's isolation semaphore. After backends
-// crash, the semaphore makes the node retry messages and rooms one at a time, to identify the cause.
-const IsolationTimeout = 3 * time.Second
-
-// delivery tracks which of a session's messages the backend has acknowledged.
-//
-// A message is suspect if two backends have died before acknowledging it. The next backend receives suspect messages one at a
-// time. If that backend dies too, the node drops the message in flight, so that one message cannot crash every backend. The
-// first crash makes no message suspect, because waiting for each acknowledgement would slow down every failover.
+// delivery tracks which of a session's messages the backend has acknowledged. crashes.go explains suspect messages.
 type delivery struct {
 	progress    Progress
-	lastInCrash uint64                 // messages up to this sequence number were unacknowledged when a backend died
-	lastSuspect uint64                 // messages up to this sequence number are suspect
-	isolation   atomic.Pointer[func()] // releases the backend's isolation semaphore; nil if not held
-	kept        *keptMessages          // nil for an SDK client
-	gapOnReopen bool                   // the previous route may have lost messages to the client
+	unreported  []crash // the crashes that are missing from Registry.Crashes
+	lastSuspect uint64  // messages up to this sequence number are suspect
+	isolation   Isolation
+	kept        *keptMessages // nil for an SDK client
+	gapOnReopen bool          // the previous route may have lost messages to the client
 }
 
 // Progress tracks how many of a client's messages were sent to the backend, and how many were acknowledged.
@@ -65,9 +55,10 @@ func (s *Session) reopen(previous Row) {
 	}
 	if moved && !s.room.gracefulShutdown {
 		if _, live := s.room.env.LiveBackend(previous.Backend); !live { // a live backend has released the room, and has not crashed
-			s.markSuspects()
+			s.noteCrash(previous)
 		}
 	}
+	s.applyCrashes()
 	if first, count := s.progress.Unacked(); count > 0 && s.closeReason == nil {
 		s.ResendToBackend(first)
 	}
@@ -109,44 +100,6 @@ func (s *Session) RouteLost(gap bool) {
 	s.room.env.Stats.Unacked.Add(count)
 	s.gapOnReopen = gap
 	s.Pause()
-}
-
-// markSuspects records a crash for the unacknowledged messages. They become suspect if the oldest of them has seen an earlier
-// crash. If that message was already suspect, markSuspects drops it.
-func (s *Session) markSuspects() {
-	first, count := s.progress.Unacked()
-	if count == 0 {
-		return
-	}
-	if r := s.room; first <= s.lastSuspect {
-		s.progress.Acked.Store(first)
-		if s.out.Lost(first, first+1); !s.usesSDK {
-			s.closeUndelivered()
-		}
-		if r.env.MayLog("dropped", r.App.String()) {
-			r.AfterUnlock(func() {
-				r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
-			})
-		}
-	}
-	if first <= s.lastInCrash {
-		s.lastSuspect = max(s.lastSuspect, s.progress.Sent)
-	}
-	s.lastInCrash = max(s.lastInCrash, s.progress.Sent)
-}
-
-// beginIsolation records that the session has acquired the isolation semaphore. The session releases the semaphore at the
-// next acknowledgement, or after IsolationTimeout.
-func (s *Session) beginIsolation(semaphore chan struct{}) {
-	release := sync.OnceFunc(func() { <-semaphore })
-	s.isolation.Store(&release)
-	time.AfterFunc(IsolationTimeout, release)
-}
-
-func (s *Session) endIsolation() {
-	if release := s.isolation.Swap(nil); release != nil {
-		(*release)()
-	}
 }
 
 // closeUndelivered closes a session that has lost messages, if the client has no other way to learn of the loss.

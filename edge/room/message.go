@@ -57,6 +57,8 @@ type Downlink struct {
 	Conn       Flusher
 	MaxMessage int  // the backend's message size limit in bytes, or 0 if unknown
 	NoAcks     bool // set for a legacy backend's tunnel; the node then acknowledges messages itself
+	// InDebugger, if set, reports whether the backend is stopped in a debugger. Messages then wait beyond Config.Hold.
+	InDebugger func() bool
 }
 
 func (l *Downlink) tooBig(payload []byte) bool {
@@ -124,7 +126,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
 	r := s.room
 	if downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation() {
-		a.isolation, a.timeout = r.route.Isolation(), IsolationTimeout
+		a.isolation, a.timeout = r.route.Isolation(), SuspectTimeout
 		return false
 	}
 	if !r.Admit(downlink, payload, a) {
@@ -167,6 +169,9 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 	// Limit the wait. The node does not read from a blocked client, so it would never notice a disconnect.
 	stats.WaitsForSpace.Add(1)
 	now := time.Now()
+	if downlink.InDebugger != nil && downlink.InDebugger() {
+		a.Since, r.stuckSince = now, now
+	}
 	a.Since, r.stuckSince = cmp.Or(a.Since, now), cmp.Or(r.stuckSince, now)
 	a.timeout = r.env.Config.Hold - min(now.Sub(a.Since), now.Sub(r.stuckSince))
 	if a.timeout <= 0 {
@@ -183,20 +188,21 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 	if a.timeout > 0 {
 		timeout = time.After(a.timeout)
 	}
-	heartbeat := time.NewTicker(heartbeatInterval)
-	defer heartbeat.Stop()
 	for {
+		var heartbeat <-chan time.Time
 		if isReader {
 			s.out.Waiting()
+			heartbeat = s.nextHeartbeat()
 		}
 		select {
-		case <-heartbeat.C:
+		case <-heartbeat:
+			s.heartbeatDue = time.Now().Add(heartbeatInterval)
 			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets the message
 				return false
 			}
 			continue
 		case a.isolation <- struct{}{}:
-			s.beginIsolation(a.isolation)
+			s.isolation.Begin(a.isolation)
 			a.awaitedIsolation = a.isolation
 		case <-timeout:
 			a.awaitedIsolation = cmp.Or(a.isolation, a.awaitedIsolation)
@@ -208,6 +214,15 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		a.Space, a.isolation, a.timeout = nil, nil, 0
 		return true
 	}
+}
+
+// nextHeartbeat returns the timer of a waiting reader's next heartbeat. Consecutive waits share one schedule, because the client
+// may hear nothing between them.
+func (s *Session) nextHeartbeat() <-chan time.Time {
+	if time.Since(s.heartbeatDue) > heartbeatInterval {
+		s.heartbeatDue = time.Now().Add(heartbeatInterval)
+	}
+	return time.After(time.Until(s.heartbeatDue))
 }
 
 // Flush writes the messages that Down has queued, and acknowledges them if the backend uses the legacy protocol.
@@ -282,8 +297,8 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 		return
 	}
 	s.progress.Acked.Store(seq)
-	if seq > previous && s.isolation.Load() != nil {
-		s.endIsolation()
+	if seq > previous {
+		s.isolation.End()
 	}
 	if s.kept != nil {
 		s.kept.dropThrough(seq)

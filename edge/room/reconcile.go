@@ -53,7 +53,7 @@ func (r *Room) reconcile() bool {
 
 	// Limit how long sessions wait for a backend.
 	case held && r.heldSince.IsZero():
-		r.heldSince = time.Now()
+		r.heldSince = r.holdStart()
 	case held && time.Since(r.heldSince) >= r.env.Config.Hold:
 		r.expireHold()
 	case !held && !r.heldSince.IsZero():
@@ -182,6 +182,15 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 		return env.Sleep(ctx, maxBackoff), nil
 	}
 	return false, Refusal(wire.CodeInternal)
+}
+
+// holdStart returns the start of a new hold. A route to a peer stays ready while its backend is detached, so the sessions may
+// have waited long before that backend is gone.
+func (r *Room) holdStart() time.Time {
+	if r.route == nil && r.pause.held && r.backendEnded() {
+		return r.pause.since
+	}
+	return time.Now()
 }
 
 func (r *Room) expireHold() {

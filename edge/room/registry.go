@@ -39,7 +39,8 @@ type Subscriber interface {
 // Registry holds the rooms of a node. It is safe for concurrent use.
 type Registry struct {
 	// OnHold is edge.Deps.OnHold, and may be nil. It must be set before the Registry is used.
-	OnHold func(Hold)
+	OnHold  func(Hold)
+	Crashes CrashLog
 
 	env        *env.Env
 	backends   Backends
@@ -87,6 +88,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 		waiting:   make(map[wire.AppID]*waitList),
 		goneSince: make(map[wire.BackendID]time.Time),
 	}
+	g.Crashes.init(e)
 	g.denied.Limit, g.agentModes.Limit = maxDenied, maxAgentModes
 	g.denied.ShareBy(e, func(k Key) wire.AppID { return k.App })
 	for i := range g.shards {
@@ -164,6 +166,7 @@ func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.De
 func (g *Registry) Sweep() {
 	g.sweepLease()
 	g.denied.Sweep()
+	g.Crashes.sweep()
 	g.agentModes.Sweep()
 	g.forgetRemovedBackends()
 }

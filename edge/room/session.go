@@ -41,8 +41,9 @@ type Session struct {
 	numbering
 
 	// Only the goroutine that reads from the client uses these fields.
-	unflushed Flusher // the connection that the next Flush must write to
-	ackDue    uint64  // sequence number to acknowledge on behalf of a legacy backend, or 0
+	unflushed    Flusher   // the connection that the next Flush must write to
+	heartbeatDue time.Time // when a waiting reader sends its next heartbeat
+	ackDue       uint64    // sequence number to acknowledge on behalf of a legacy backend, or 0
 }
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
@@ -173,6 +174,9 @@ func (r *Room) admitNext(row Row) {
 	r.sessions = append(r.sessions, s)
 	r.users[s.Info.User] = s
 	s.out.Registered() // the client must receive this confirmation before the backend's first message
+	if s.Info.Resumed && s.usesSDK {
+		s.applyCrashes()
+	}
 	if s.Info.Resumed && s.mayResend {
 		s.SuspectGap()
 	}
@@ -224,7 +228,6 @@ func (s *Session) Leave(mayResume bool) {
 	if s.kept != nil {
 		s.awaitResend()
 	}
-	s.endIsolation()
 	s.room.Update(func() {
 		code := wire.CodeNormal
 		if mayResume && s.usesSDK && s.room.row.Native {

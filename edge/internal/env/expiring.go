@@ -72,6 +72,20 @@ func (e *Expiring[K, V]) Take(k K) V {
 	return e.entries[k].value
 }
 
+// TakeAll empties the map, and returns its unexpired entries.
+func (e *Expiring[K, V]) TakeAll() map[K]V {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	all, now := make(map[K]V), time.Now()
+	for k, x := range e.entries {
+		if now.Before(x.expires) {
+			all[k] = x.value
+		}
+		e.removeLocked(k)
+	}
+	return all
+}
+
 // Sweep frees the expired entries.
 func (e *Expiring[K, V]) Sweep() {
 	e.mu.Lock()

@@ -1,0 +1,98 @@
+package owner
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+)
+
+// This file is the owner node's part in finding a message that stops every backend. edge/room/crashes.go has the rules.
+
+const (
+	// departedTTL is how long the messages of a closed session count as in flight. Their acknowledgements no longer arrive.
+	departedTTL = 30 * time.Second
+	maxDeparted = 10_000
+)
+
+// inFlight returns the member's unacknowledged messages. The range is empty if First exceeds Last.
+func (m *Member) inFlight() room.InFlight {
+	first, _ := m.progress.Unacked()
+	return room.InFlight{Sender: room.SenderOf(m.info), Epoch: m.host.epoch, First: first, Last: m.progress.Sent}
+}
+
+// merge combines the ranges of two sessions of one client. An old that is zero or from another epoch has no effect.
+func merge(old, f room.InFlight) room.InFlight {
+	if old.Epoch == f.Epoch {
+		f.First, f.Last = max(f.First, old.First), max(f.Last, old.Last)
+	}
+	return f
+}
+
+// noteDeparture keeps the unacknowledged messages of a member that closes, because its client may resend them.
+func (m *Member) noteDeparture() {
+	if _, count := m.progress.Unacked(); count > 0 {
+		f, departed := m.inFlight(), &m.host.backend.departed
+		departed.Add(f.Sender, merge(departed.Take(f.Sender), f), departedTTL)
+	}
+}
+
+// reportInFlight tells all nodes which messages the backend has not acknowledged on a tunnel that has ended.
+func (t *Tunnel) reportInFlight() {
+	b := t.backend
+	all := b.departed.TakeAll()
+	for _, h := range b.allHosts() {
+		h.room.Lock()
+		for _, m := range h.members {
+			if h.tunnel == t && m.state == memberOpen {
+				f := m.inFlight()
+				all[f.Sender] = merge(all[f.Sender], f)
+			}
+		}
+		h.room.Unlock()
+	}
+	var report []room.InFlight
+	for _, f := range all {
+		if f.First <= f.Last {
+			report = append(report, f)
+		}
+	}
+	if len(report) > 0 {
+		t.owner.rooms.Crashes.Add(b.App, b.id, report)
+		t.owner.Remote.AnnounceInFlight(b.App, b.id, report)
+	}
+}
+
+// A turn is the wait of one suspect message for the tunnel's isolation semaphore.
+type turn struct {
+	seq   uint64
+	ready chan struct{}
+}
+
+// AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspect, and the caller must call AwaitTurn
+// again when the channel is closed. Each node isolates only its own clients, so the owner node isolates them from each other.
+func (m *Member) AwaitTurn(seq uint64) <-chan struct{} {
+	if seq > m.lastSuspect || m.Downlink() == nil {
+		return nil
+	}
+	if m.turn == nil || m.turn.seq != seq {
+		m.turn = &turn{seq, make(chan struct{})}
+		t, ready := m.host.tunnel, m.turn.ready
+		t.env.Go(func(ctx context.Context) {
+			defer close(ready)
+			select {
+			case t.isolation <- struct{}{}:
+				m.isolation.Begin(t.isolation)
+			case <-time.After(room.SuspectTimeout):
+			case <-t.ended:
+			case <-ctx.Done():
+			}
+		})
+	}
+	select {
+	case <-m.turn.ready:
+		return nil
+	default:
+		return m.turn.ready
+	}
+}

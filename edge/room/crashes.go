@@ -1,0 +1,165 @@
+package room
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file finds a message that crashes or blocks every backend.
+//
+// A message is suspect if two backends have ended before acknowledging it. The next backend receives suspect messages one at a
+// time. If that backend ends too, the node drops the message in flight. The first crash makes no message suspect, because waiting
+// for each acknowledgement would slow down every failover.
+//
+// When a tunnel ends, its owner node reports the unacknowledged messages to all nodes. So the count follows a client to any
+// node. A report counts only once its backend is gone: a backend that returns with its rooms has not crashed.
+
+const (
+	crashTTL = 10 * time.Minute
+	// maxCrashes limits the crashes that are kept for one client, and maxCrashedClients the clients.
+	maxCrashes        = 8
+	maxCrashedClients = 100_000
+)
+
+// A Sender identifies one client in one room, across its connections.
+type Sender [16]byte
+
+// SenderOf returns the Sender of a session. Client IDs are not secret, so it depends on the user too.
+func SenderOf(s *tunnel.Session) Sender {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 128), uint64(s.Room))
+	sum := sha256.Sum256(append(append(b, s.Client[:]...), s.User...))
+	return Sender(sum[:])
+}
+
+// InFlight is the range of a client's messages that a backend has been sent in an epoch, and has not acknowledged.
+type InFlight struct {
+	Sender      Sender
+	Epoch       wire.Epoch
+	First, Last uint64
+}
+
+type crash struct {
+	InFlight
+	backend wire.BackendID
+}
+
+// withCrash returns a copy of crashes in which c is the only entry of its epoch. The oldest epoch comes first.
+func withCrash(crashes []crash, c crash) []crash {
+	crashes = append(slices.DeleteFunc(slices.Clone(crashes), func(old crash) bool { return old.Epoch == c.Epoch }), c)
+	slices.SortFunc(crashes, func(a, b crash) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	return crashes[max(0, len(crashes)-maxCrashes):]
+}
+
+// CrashLog holds the reports of all owner nodes. It is safe for concurrent use.
+type CrashLog struct {
+	env *env.Env
+
+	mu       sync.Mutex // makes Add atomic
+	crashes  env.Expiring[appSender, []crash]
+	reported env.Expiring[wire.BackendID, bool] // false if a part of the report did not fit
+}
+
+type appSender struct {
+	app    wire.AppID
+	sender Sender
+}
+
+func (l *CrashLog) init(e *env.Env) {
+	l.env, l.crashes.Limit, l.reported.Limit = e, maxCrashedClients, maxCrashedClients
+	l.crashes.ShareBy(e, func(k appSender) wire.AppID { return k.app })
+}
+
+func (l *CrashLog) sweep() {
+	l.crashes.Sweep()
+	l.reported.Sweep()
+}
+
+// Add records messages that were in flight when a tunnel of the backend ended.
+func (l *CrashLog) Add(app wire.AppID, backend wire.BackendID, report []InFlight) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	complete, known := l.reported.Get(backend)
+	complete = complete || !known
+	for _, f := range report {
+		key := appSender{app, f.Sender}
+		complete = l.crashes.Add(key, withCrash(l.crashes.Take(key), crash{f, backend}), crashTTL) && complete
+	}
+	l.reported.Take(backend)
+	l.reported.Add(backend, complete, crashTTL)
+}
+
+func (l *CrashLog) hasReport(backend wire.BackendID) bool {
+	complete, _ := l.reported.Get(backend)
+	return complete
+}
+
+// LastSuspect returns the sequence number up to which a session's messages are suspect, or 0.
+func (l *CrashLog) LastSuspect(app wire.AppID, s *tunnel.Session) uint64 {
+	lastSuspect, _ := l.judge(app, s, nil)
+	return lastSuspect
+}
+
+// judge returns the last suspect message of a session, and the last message to drop. Each is 0 if there is none. unreported
+// has the crashes that only the session knows.
+func (l *CrashLog) judge(app wire.AppID, s *tunnel.Session, unreported []crash) (lastSuspect, drop uint64) {
+	l.mu.Lock()
+	crashes, _ := l.crashes.Get(appSender{app, SenderOf(s)})
+	l.mu.Unlock()
+	for _, c := range unreported {
+		crashes = withCrash(crashes, c)
+	}
+	var lastInCrash uint64
+	for _, c := range crashes {
+		if _, live := l.env.LiveBackend(c.backend); live {
+			continue
+		}
+		if c.First <= lastSuspect {
+			drop = c.First
+		}
+		if c.First <= lastInCrash {
+			lastSuspect = max(lastSuspect, c.Last)
+		}
+		lastInCrash = max(lastInCrash, c.Last)
+	}
+	return lastSuspect, drop
+}
+
+// noteCrash records the end of the backend in previous, unless its owner node has reported it. That node may have died too, or
+// may run an older version.
+func (s *Session) noteCrash(previous Row) {
+	if first, count := s.progress.Unacked(); count > 0 && !s.room.registry.Crashes.hasReport(previous.Backend) {
+		s.unreported = withCrash(s.unreported, crash{InFlight{Epoch: previous.Epoch, First: first, Last: s.progress.Sent}, previous.Backend})
+	}
+}
+
+// applyCrashes marks the session's suspect messages, and drops one that has been in flight in a third crash.
+func (s *Session) applyCrashes() {
+	r := s.room
+	lastSuspect, drop := r.registry.Crashes.judge(r.App, &s.Info, s.unreported)
+	s.lastSuspect = lastSuspect
+	first, _ := s.progress.Unacked()
+	if drop < first {
+		return
+	}
+	s.progress.Acked.Store(drop)
+	s.out.Lost(first, drop+1) // starts before drop if the client has missed acknowledgements
+	r.FlushLater(s.out)
+	if !s.usesSDK {
+		s.closeUndelivered()
+	} else if s.progress.Sent < drop { // the client has reconnected, and is about to resend the message
+		s.ResendToBackend(drop + 1)
+	}
+	if r.env.MayLog("dropped", r.App.String()) {
+		r.AfterUnlock(func() {
+			r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
+		})
+	}
+}
