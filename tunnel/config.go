@@ -18,9 +18,9 @@ type Config struct {
 	Counters *Counters
 	// Now returns the current time, with a monotonic reading. A backend's lease uses it too.
 	Now func() time.Time
-	// NodeLease is the lease of the node that accepts the tunnel. While it has expired, the tunnel passes no frames from the
-	// backend. It may be nil.
-	NodeLease *lease.Deadline
+	// NodeLease is the accepting node's permit for the backend's app. While it has expired, the tunnel passes no frames from the
+	// backend. The tunnel first uses it in Run.
+	NodeLease lease.Permit
 	// BackendLease is the longest lease that the node grants to a backend with wire.FeatureLease. Zero disables these leases.
 	BackendLease time.Duration
 	// RegisterTimeout limits the duration of Accept and Attach.
@@ -39,6 +39,8 @@ type Config struct {
 	IsKnownApp func(*Registration) bool
 	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
 	AllowResume func() bool
+	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
+	CanRegister func() bool
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
 	OnWrongPort func(local net.Addr)
 	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, Admit makes senders wait.

@@ -92,6 +92,7 @@ var goldenFrames = []struct {
 		"00000031 1e 00 0123456789abcdef 0000010000000203 " + gClient + " 0000000000000009 0005 616c696365",
 	},
 	{"sequence", Frame{Type: Sequence, Channel: 7, Seq: 9, Index: 8}, "00000016 1f 00 00000007 0000000000000009 0000000000000008"},
+	{"nodes", Frame{Type: Nodes, Payload: []byte("[::1]:80")}, "0000000a 20 00 5b3a3a315d3a3830"},
 }
 
 func clientIDOf(s string) (id ClientID) {
@@ -175,7 +176,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"nothing", "", ErrShort},
 		{"a type alone", "02", ErrShort},
 		{"type 0", "0000", ErrType},
-		{"a type after the last", "2000", ErrType},
+		{"a type after the last", fmt.Sprintf("%02x00", uint8(typeEnd)), ErrType},
 		{"type 255", "ff00", ErrType},
 		{"an unknown flag", "0240 00000007 0000000000000009", ErrFlags},
 		{"a flag of another type", "0401 00000007 0000000000000009", ErrFlags},

@@ -3,7 +3,6 @@ package bridge
 import (
 	"cmp"
 	"context"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -30,6 +30,7 @@ const (
 type Inbound struct {
 	bridge *Bridge
 	env    *env.Env
+	permit lease.Permit
 	node   wire.LeaseID
 	target owner.Attachment // the backend and generation that the peer named when it opened the flow
 	flow   meteredFlow
@@ -53,9 +54,6 @@ type Inbound struct {
 
 // Receive handles a batch of frames from the peer.
 func (in *Inbound) Receive(batch []byte) error {
-	if !in.env.AwaitLease() {
-		return net.ErrClosed
-	}
 	in.env.Stats.BatchesToOwner.Add(1)
 	return in.far.Receive(batch, in)
 }
@@ -99,6 +97,9 @@ func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *roo
 	defer r.Unlock()
 	if !s.joined || s.member.ShouldDrop(seq) {
 		return true
+	}
+	if a.Space = s.member.AwaitTurn(seq); a.Space != nil {
+		return false
 	}
 	downlink := s.member.Downlink()
 	if !r.Admit(downlink, payload, a) {
@@ -192,6 +193,12 @@ func (in *Inbound) Flush() {
 	if in.far.FlushUrgent() && !in.ackScheduled.Swap(true) {
 		in.ackTimer.Reset(ackDelay)
 	}
+}
+
+// TryFlush calls Flush, which never waits for the permit.
+func (in *Inbound) TryFlush() bool {
+	in.Flush()
+	return true
 }
 
 func (in *Inbound) flushAcks() {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -27,8 +28,11 @@ type native struct {
 
 	// Guarded by the client's Writer, between Acquire and Release.
 	helloSent      bool
-	sent           uint64 // sequence number of the last reliable message sent
-	sentUnreliable uint64 // sequence number of the last unreliable message sent
+	waitReason     wire.WaitReason // what each heartbeat reports
+	sent           uint64          // sequence number of the last reliable message sent
+	sentUnreliable uint64          // sequence number of the last unreliable message sent
+
+	nodes nodelist.Subscription
 
 	datagramThrottle   throttle      // owned by the caller of receiveDatagram
 	receivedUnreliable atomic.Uint64 // sequence number of the newest unreliable message received
@@ -63,7 +67,9 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 	if err == nil {
 		err = body.Decode(f.Payload)
 	}
-	answer, mismatch := wire.OurHello().Negotiate(hello)
+	ours := wire.OurHello()
+	ours.Features |= wire.FeatureNodes | wire.FeatureWaiting
+	answer, mismatch := ours.Negotiate(hello)
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:
 		n.c.Close(wire.CodeVersion, "")
@@ -127,7 +133,7 @@ func (n *native) appendJoined(b []byte) []byte {
 func (n *native) resumes() bool { return n.hello.Features&wire.FeatureResume != 0 }
 
 func (n *native) appendPing(b []byte) []byte {
-	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat})
+	return n.appendFrame(b, &wire.Frame{Type: wire.Heartbeat, Size: uint32(n.waitReason)})
 }
 
 func (n *native) appendClose(b []byte, code wire.Code, reason string) []byte {

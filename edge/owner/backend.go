@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -26,9 +27,12 @@ type backend struct {
 	lastGen       atomic.Uint32          // of the last tunnel to this node
 	runningGraces atomic.Int32
 	shuttingDown  atomic.Bool // the backend has announced its shutdown
-	wasSilent     atomic.Bool // the node closed the last tunnel, because the backend stopped sending or reading
+	// silentSince is when the node closed the last tunnel, because the backend stopped sending or reading. It is nil if that
+	// tunnel ended otherwise.
+	silentSince atomic.Pointer[time.Time]
 
-	senders env.Expiring[senderKey, *sender] // empty for a native backend
+	senders  env.Expiring[senderKey, *sender]         // empty for a native backend
+	departed env.Expiring[room.Sender, room.InFlight] // see noteDeparture
 
 	mu    sync.Mutex
 	hosts map[wire.RoomID]*Host
@@ -92,8 +96,12 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	died := !b.Native && reason == tunnel.ReasonPeer && !e.Stopped()
 	if died {
 		t.recordCrash()
+	} else if b.Native && !b.shuttingDown.Load() && !e.Stopping.Load() && !t.superseded.Load() {
+		e.CallWithRecover(t.reportInFlight)
 	}
-	b.wasSilent.Store(reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled)
+	if b.silentSince.Store(nil); reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
+		b.silentSince.Store(new(time.Now()))
+	}
 	b.tunnel.CompareAndSwap(t, nil)
 	b.updateRooms()
 	close(t.ended)
@@ -112,7 +120,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 }
 
 // startGrace marks the backend as gone after the configured grace period plus extra, unless the backend has started to
-// register again.
+// register again. A silent backend may keep its rooms for longer; see awaitReplacement.
 func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	e := b.owner.env
 	grace := e.Config.LegacyGrace
@@ -127,7 +135,9 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 			e.Stats.ProposalsFailed.Add(1)
 			return
 		}
-		if env.Sleep(ctx, grace+extra+b.owner.graceAfterOutage()) && b.isCurrent(gen) && b.isDisconnected() {
+		end := time.Now().Add(grace + extra + b.owner.graceAfterOutage())
+		b.awaitReplacement(ctx, gen)
+		if env.Sleep(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() {
 			b.markGone(ctx, gen)
 		}
 	})
@@ -166,7 +176,7 @@ func (b *backend) endReason() placement.EndReason {
 	switch {
 	case b.shuttingDown.Load():
 		return placement.EndShutdown
-	case b.wasSilent.Load():
+	case b.silentSince.Load() != nil:
 		return placement.EndSilent
 	}
 	return placement.EndDisconnected

@@ -40,7 +40,7 @@ func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn 
 		if reg.ExistingApp {
 			return // the backend has only asked, and tries its next secret
 		}
-	} else if o.env.Draining.Load() {
+	} else if !o.env.AdmitsTunnel() {
 		refusal = refusedDraining
 		conn.Close(wire.CodeRestart.String()) // this code lets a native backend keep its previous tunnel
 	} else if refusal = o.registerAndRun(ctx, app, reg, conn, remote); refusal != "" {
@@ -108,7 +108,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 
 	t := &Tunnel{
 		Conn: conn, RemoteAddr: remote.String(), Version: reg.Version,
-		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, store: reg.Store, batch: room.Batch{Env: o.env},
+		env: o.env, owner: o, named: reg.Named, maxMessage: reg.MaxMessage, store: reg.Store, batch: room.NewBatch(o.env, app),
 		isolation: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	if refusal = o.register(ctx, app, reg, t); refusal == "" {

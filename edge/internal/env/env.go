@@ -33,6 +33,7 @@ type Env struct {
 	Table  *placement.Table
 	Node   wire.LeaseID    // this node's lease
 	Lease  *lease.Deadline // the end of this node's lease; nil means never
+	Gate   Gate
 	Stats  Stats
 
 	// Draining is set while the node rejects new clients and tunnels.
@@ -54,7 +55,7 @@ type Env struct {
 
 // New returns an Env that uses placer's table and lease.
 func New(cfg Config, placer Placer, log *slog.Logger) *Env {
-	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID()}
+	e := &Env{Config: cfg, Log: log, Placer: placer, Table: placer.Table(), Node: placer.LeaseID(), Gate: openGate{}}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	return e
 }
@@ -87,8 +88,15 @@ func (e *Env) Done() <-chan struct{} { return e.ctx.Done() }
 // Stopped reports whether Stop was called.
 func (e *Env) Stopped() bool { return e.ctx.Err() != nil }
 
-// AwaitLease blocks while this node's lease has expired. It returns false if the router stops first.
-func (e *Env) AwaitLease() bool { return e.Lease.Wait(e.Done()) }
+// Permit returns this node's right to pass the frames of an app. Code that passes frames checks a permit instead of e.Lease.
+func (e *Env) Permit(app wire.AppID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.ServesWithoutQuorum(app) }}
+}
+
+// BackendPermit is like Permit, for the app of a backend that this node's table may not have yet.
+func (e *Env) BackendPermit(id wire.BackendID) lease.Permit {
+	return lease.Permit{Node: e.Lease, Waived: func() bool { return e.Table.BackendServesWithoutQuorum(id) }}
+}
 
 // Recover recovers from a panic, logs the panic, and then calls cleanup, which may be nil. It must be deferred directly.
 func (e *Env) Recover(cleanup func()) {
