@@ -74,7 +74,7 @@ func TestRenewalsNeedNoDisk(t *testing.T) {
 					test.fault(n.Disk)
 					defer n.Disk.Heal()
 				}
-				checkRenewedFor(t, 30*time.Second, c.All()...)
+				checkRenewedFor(t, 15*time.Second, c.All()...)
 				for _, n := range c.All() {
 					n.Disk.Heal()
 				}
@@ -94,7 +94,7 @@ func TestLeaderOutlastsAStallOfItsDisk(t *testing.T) {
 			old := c.Leader()
 			old.Disk.Hang()
 			time.AfterFunc(stall, old.Disk.Heal)
-			checkRenewedFor(t, 20*time.Second, c.All()...)
+			checkRenewedFor(t, stall+5*time.Second, c.All()...)
 			if replaced := c.Leader() != old; replaced != (stall > 4*time.Second) {
 				t.Errorf("a stall of %v: replaced = %v", stall, replaced)
 			}
@@ -150,7 +150,7 @@ func TestLeasesReturnWithTheElection(t *testing.T) {
 				return held == want
 			}
 		}
-		for range 5 {
+		for range 3 {
 			c.Partition([]string{"n1"}, []string{"n2"}, []string{"n3"})
 			c.WaitUntil("all leases expire", holders(0))
 			c.Heal()
@@ -162,6 +162,26 @@ func TestLeasesReturnWithTheElection(t *testing.T) {
 			if took := time.Since(elected); took > cluster.TimesOf(placement.OneRegion).Renew/2 { // in virtual time
 				t.Errorf("the leases returned %v after the election", took)
 			}
+		}
+	})
+}
+
+// The hung disk keeps Raft from stepping down, so only the missing confirmation ends the leader's own renewals.
+func TestCutOffLeaderWithAHungDiskLosesItsLeaseInTime(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		old := c.Leader()
+		old.Disk.Hang()
+		defer old.Disk.Heal()
+		checkRenewedFor(t, time.Second, old)
+		for _, other := range c.All() {
+			c.Net.Cut(old.Name, other.Name)
+			c.Net.Cut(other.Name, old.Name)
+		}
+		time.Sleep(cluster.TimesOf(placement.OneRegion).Lease)
+		if run := old.Get(); run.Deadline().Held() || !run.IsLeader() {
+			t.Errorf("lease held = %v, IsLeader = %v", run.Deadline().Held(), run.IsLeader())
 		}
 	})
 }

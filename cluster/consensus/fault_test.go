@@ -72,11 +72,11 @@ func (d *faultyDisk) hang(t *testing.T) (heal func()) {
 	return heal
 }
 
-// checkKeepsLeading checks that lead is confirmed throughout the next half minute, and that no replica stops.
+// checkKeepsLeading checks that lead is confirmed throughout three times the stall limit, and that no replica stops.
 func (g *group) checkKeepsLeading(lead *peer) {
 	g.t.Helper()
 	term := lead.Term()
-	for range 30 {
+	for range 3 * stallLimit / time.Second {
 		ctx, cancel := context.WithTimeout(g.t.Context(), time.Second)
 		if err := lead.ConfirmLeadership(ctx, term); err != nil {
 			g.t.Fatalf("confirm the leadership: %v", err)

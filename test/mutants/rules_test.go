@@ -37,7 +37,14 @@ var tableMutants = []mutant{
 var granterMutants = []mutant{
 	{"an overdue lease is not renewed", "cluster/granter.go", "g.leases[req.Lease].overdue", "false", "cluster", "BeingEnded"},
 	{"a renewal restarts the leader's timeout", "cluster/granter.go", "renewedAt: now, appliedIndex", "renewedAt: g.leases[req.Lease].renewedAt, appliedIndex", "cluster", "NewLeaderExpires"},
-	{"a deposed leader grants nothing", "cluster/granter.go", "ResolveRenewals(g.pending, false)", "ResolveRenewals(g.pending, true)", "cluster", "LostLeadership"},
+	{"a deposed leader grants nothing", "cluster/granter.go", "if !confirmed {", "if false {", "cluster", "LostLeadership"},
+	{"a grant waits for the voters", "cluster/leader.go", "l.replica().ConfirmLeadership(ctx, term) == nil", "term > 0", "cluster", "CutOffLeaderWithAHung"},
+	{"only voters confirm a leader", "cluster/consensus/confirm.go", "if !s.Voter {", "if false {", "cluster/consensus", "Confirmation"},
+	{"only later requests confirm a leader", "cluster/consensus/confirm.go", " && last.round > round", "", "cluster/consensus", "Confirmation"},
+	{"only requests of its term confirm a leader", "cluster/consensus/confirm.go", "last.term == term && ", "", "cluster/consensus", "Confirmation"},
+	{"a voter in a later term confirms nothing", "cluster/consensus/confirm.go", "followerTerm == term && ", "", "cluster/consensus", "Confirmation"},
+	{"half of the voters confirm nothing", "cluster/consensus/confirm.go", "matches > voters/2", "matches >= voters/2", "cluster/consensus", "Confirmation"},
+	{"a leader confirms only its current term", "cluster/consensus/confirm.go", " || r.Term() != term", "", "cluster/consensus", "Confirmation"},
 }
 
 // simulated lists the rules for which a schedule of test/simulation must fail too. The simulation only models the code of most

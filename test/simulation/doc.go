@@ -22,6 +22,7 @@
 // The files of this package model the rest, so the simulation checks the design of these parts, and not their code:
 //
 //   - Raft is one log with terms, elections, lagging replicas and lost entries. All three nodes always vote.
+//     A stalled disk delays the commits, but not the heartbeats that confirm a leader.
 //   - The goroutines of nodes and SDKs are event handlers. They include the grace period, the steps of a move, the lease checks
 //     before frames and handlers, and the backend's check for duplicates.
 //   - Connections carry function calls instead of bytes, without flow control.

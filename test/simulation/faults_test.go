@@ -61,6 +61,9 @@ func (w *world) planFaults() {
 	w.serves = w.oneIn(6)
 	w.maxDrift = pick[time.Duration](w, 0, 10, 10, 10, 10, 300)
 	w.lossyOneIn, w.riskyOneIn, w.bucketOneIn = pick(w, 0, 0, 20, 100), pick(w, 0, 2, 4), pick(w, 0, 0, 20, 60)
+	if w.oneIn(8) {
+		w.after(w.between(firstFaultAt, w.lastFaultAt), func() { w.stallDisks(w.faultLength()) })
+	}
 	for range 1 + w.intn(5) {
 		w.after(w.between(firstFaultAt, w.lastFaultAt), w.randomFault)
 	}
@@ -78,14 +81,23 @@ func (w *world) faultLength() time.Duration {
 
 func (w *world) mildFault() {
 	w.calmAt = max(w.calmAt, w.now+w.times.Lease)
-	switch w.intn(3) {
+	switch w.intn(4) {
 	case 0:
 		w.crashNode(w.leader, w.times.FailOver)
 	case 1:
 		w.elect()
+	case 2:
+		w.stallDisks(w.times.ExpireAfter)
 	default:
 		w.lostRenewal[w.intn(nodeCount)] = 2
 	}
+}
+
+// stallDisks delays all commits for d.
+func (w *world) stallDisks(d time.Duration) {
+	w.leader.reach("fault: stalled disks", uint64(d/ms))
+	w.diskStalledUntil = w.now + d
+	w.calmAt = max(w.calmAt, w.diskStalledUntil)
 }
 
 func (w *world) randomFault() {
