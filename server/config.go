@@ -43,6 +43,7 @@ type Config struct {
 	NodeAddr      string   `help:"Listen address for traffic between nodes: Raft, RPC and forwarded messages." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
 	AdvertiseAddr string   `help:"Address that other nodes use to reach this node. PORT must reach --gossip-addr, and PORT+1 must reach --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
 	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients, with any path prefix. Default: derived from each request's Host header, or from a trusted proxy's headers." placeholder:"URL" group:"Addresses"`
+	AnnounceNodes bool     `help:"Whether SDKs that connect directly learn the addresses of this node and of the other nodes, to try them after a failure." default:"true" negatable:"" group:"Addresses"`
 	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
 	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'. See also --proxy-protocol." placeholder:"CIDR" default:"none" group:"Addresses"`
