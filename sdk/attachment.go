@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"context"
+	"net/netip"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -15,6 +16,7 @@ import (
 type attachment struct {
 	b              *Backend
 	tun            *tunnel.Attachment
+	remote         netip.AddrPort
 	flushRequests  chan struct{} // asks controlLoop to flush the tunnel
 	goAway         chan struct{} // signaled when the node sends GoAway
 	flushTimer     *time.Timer   // flushes the output of slow handlers
@@ -237,6 +239,7 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 
 // GoAway makes Backend.awaitReplacement look for another node.
 func (att *attachment) GoAway() {
+	att.b.nodes.avoid(att.remote)
 	select {
 	case att.goAway <- struct{}{}:
 	default:

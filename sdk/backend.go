@@ -64,6 +64,10 @@ type BackendConfig struct {
 	Addrs []string
 	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
+	// FixedAddrs makes the backend dial only Addrs. By default, it learns the IP addresses of the other nodes from its node, and
+	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A backend that reaches its node
+	// through a proxy or a load balancer learns no addresses.
+	FixedAddrs bool
 	// Secret is the app secret that authenticates the backend to the node.
 	Secret Secret
 	// ExactSecret makes white space and a byte order mark part of Secret. By default they are ignored, as on the command line.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"net/netip"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -13,7 +14,8 @@ import (
 // registered is a tunnel that a node has accepted.
 type registered struct {
 	*tunnel.Attachment
-	addr string
+	addr   string
+	remote netip.AddrPort
 }
 
 // awaitReplacement tries each address once for every GoAway on old. The rooms keep running on old in the meantime. It returns

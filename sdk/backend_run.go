@@ -41,6 +41,7 @@ type Backend struct {
 	tunnelConfig tunnel.Config
 	reg          tunnel.Registration
 	secret       secretSearch
+	nodes        nodeDialer[net.Conn]
 	tlsConfig    *tls.Config // nil without TLS
 
 	lease           lease.Deadline // handlers start only while it is valid
@@ -110,7 +111,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 		cfg: cfg, handlers: h, secret: newSecretSearch(cfg.Secret, secrets), tunnelConfig: tunnel.Default(),
 		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
 	}
-	b.handoff = make(chan *Room)
+	b.handoff, b.nodes.connect = make(chan *Room), b.dial
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
@@ -137,11 +138,13 @@ func (b *Backend) Run(ctx context.Context) error {
 	defer b.wg.Wait()
 	defer b.evictAll()
 	defer close(b.stopped)
+	defer b.nodes.stop()
 	if b.cfg.Load != nil {
 		b.wg.Go(b.sampleLoad)
 	}
 	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loggedFailures{}
 	for {
+		retry.urgent = b.Rooms() > 0
 		addr, wait := retry.next()
 		if !sleep(ctx, wait) {
 			return nil
@@ -153,11 +156,7 @@ func (b *Backend) Run(ctx context.Context) error {
 		if b.secret.advance(err) {
 			continue
 		}
-		// Retry after CodeTakenOver. A slow node can commit an earlier registration of this process, and that registration
-		// then replaces the current tunnel.
-		var code *tunnel.CodeError
-		if errors.As(err, &code) && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever &&
-			code.Code != wire.CodeTakenOver {
+		if isPermanentRejection(err) {
 			return fmt.Errorf("attach to %s: %w", addr, b.addConfigHint(err))
 		}
 		if attached {
@@ -167,6 +166,13 @@ func (b *Backend) Run(ctx context.Context) error {
 			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.addConfigHint(err))
 		}
 	}
+}
+
+// isPermanentRejection reports whether err forbids a retry. CodeTakenOver does not: a slow node can commit an earlier
+// registration of this process, and that registration then replaces the current tunnel.
+func isPermanentRejection(err error) bool {
+	code, ok := errors.AsType[*tunnel.CodeError](err)
+	return ok && code.Code >= wire.CodeVersion && code.Code.Reconnect() == wire.ReconnectNever && code.Code != wire.CodeTakenOver
 }
 
 // addConfigHint adds a hint to a connection error that is probably caused by the configuration.
@@ -199,19 +205,19 @@ func (b *Backend) attach(ctx context.Context, addr string, retry *backoff) (atta
 
 // register dials addr and registers the backend. It calls onConnected before it sends the registration.
 func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onConnected func(net.Conn) error) (*registered, error) {
-	start := time.Now()
 	dialCtx, cancel := context.WithTimeout(ctx, 2*retry.timeout)
 	defer cancel()
 	connectCtx, connected := context.WithTimeout(dialCtx, retry.timeout)
-	nc, err := tunnel.Dial(connectCtx, addr, b.tlsConfig, writeTimeout, b.tunnelConfig)
+	d := b.nodes.dial(connectCtx, addr)
 	connected()
-	if err != nil {
-		return nil, err
+	retry.recordDial(d.err)
+	if d.err != nil {
+		return nil, d.err
 	}
-	took := time.Since(start)
+	nc := d.conn
 	if err := onConnected(nc); err != nil {
 		nc.Close()
-		return nil, err
+		return nil, b.refusedBy(d, err)
 	}
 	b.reg.Attempt++
 	reg := b.reg
@@ -219,16 +225,17 @@ func (b *Backend) register(ctx context.Context, addr string, retry *backoff, onC
 	b.secret.apply(&reg)
 	a, err := tunnel.Attach(dialCtx, nc, &reg, b.loadReport, b.tunnelConfig)
 	if err != nil {
-		return nil, err
+		return nil, b.refusedBy(d, err)
 	}
-	retry.adaptTimeout(took)
+	retry.adaptTimeout(d.took)
 	b.secret.settle(b.cfg.Log)
-	return &registered{a, addr}, nil
+	return b.acceptedBy(d, a), nil
 }
 
 // serve runs the rooms on a tunnel until the tunnel ends. It returns the tunnel's replacement, if any.
 func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (next *registered, err error) {
 	att := newAttachment(b, a.Attachment)
+	att.remote = a.remote
 	b.resumeRooms(att)
 	a.Renew(&b.lease)
 	b.cfg.Log.Info("attached to "+a.addr, "backend", uint64(a.Backend()))
@@ -237,7 +244,9 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	}
 	replacement := make(chan *registered)
 	go func() { replacement <- b.awaitReplacement(ctx, att, retry) }()
-	err = att.serve(ctx)
+	if err = att.serve(ctx); tunnel.ReasonOf(err) == tunnel.ReasonIdle {
+		b.nodes.avoid(a.remote)
+	}
 	b.suspendRooms(att)
 	if b.cfg.OnDetached != nil {
 		b.cfg.OnDetached(err)

@@ -20,6 +20,8 @@ import (
 const (
 	minBackoff = 100 * time.Millisecond
 	maxBackoff = 5 * time.Second
+	// maxUrgentBackoff replaces maxBackoff while a backend has rooms, because their clients are waiting.
+	maxUrgentBackoff = 500 * time.Millisecond
 )
 
 // backoff chooses the address and the delay of each connection attempt. A round tries each address once. The delay between
@@ -32,6 +34,8 @@ type backoff struct {
 	// timeout is the backend's dial timeout. It doubles after each failed round, up to dialTimeout, in case the network or
 	// DNS is slow. Clients do not use it.
 	timeout time.Duration
+	urgent  bool // the backend has rooms
+	reached bool // a node has accepted a TCP connection in the current round
 }
 
 func newBackoff(addrs []string, inOrder bool) *backoff {
@@ -47,12 +51,24 @@ func (b *backoff) next() (addr string, wait time.Duration) {
 	if b.attempts == len(b.addrs) {
 		b.attempts = 0
 		b.delay = min(max(2*b.delay, minBackoff), maxBackoff)
-		b.timeout = min(2*b.timeout, dialTimeout)
+		if !b.urgent || !b.reached { // otherwise the network is fine, and a dead address must not hold up each round for longer
+			b.timeout = min(2*b.timeout, dialTimeout)
+		}
+		b.reached = false
+	}
+	if b.urgent {
+		b.delay = min(b.delay, maxUrgentBackoff)
 	}
 	if b.attempts++; b.attempts == 1 && b.delay > 0 {
 		wait = b.delay/2 + rand.N(b.delay/2)
 	}
 	return b.rotate(), wait
+}
+
+// recordDial records the result of a backend's dial. A node without a lease ends the TLS handshake at once.
+func (b *backoff) recordDial(err error) {
+	failed, isNetwork := errors.AsType[*net.OpError](err)
+	b.reached = b.reached || err == nil || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
 }
 
 // rotate returns the next address without counting an attempt.

@@ -14,6 +14,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -107,6 +108,7 @@ type tunnelNode struct {
 	*eventLog
 	t                 testing.TB
 	ln                net.Listener
+	nodes             nodelist.Directory
 	tunnels           chan *nodeTunnel
 	rejectReasons     chan string                    // reasons for rejecting the next registrations
 	quiet             bool                           // omit acknowledgements and joins from the log
@@ -162,7 +164,8 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 		}
 		cfg := tunnel.Default()
 		cfg.Linger, cfg.AllowResume = 200*time.Millisecond, c.resumes.Load
-		if cfg.NodeLease = c.lease.Load(); cfg.NodeLease != nil {
+		cfg.Nodes = &c.nodes
+		if cfg.NodeLease.Node = c.lease.Load(); cfg.NodeLease.Node != nil {
 			cfg.BackendLease = 400 * time.Millisecond
 		}
 		if beat := time.Duration(c.heartbeatInterval.Load()); beat > 0 {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
@@ -47,6 +48,8 @@ type Attachment struct {
 	backend  wire.BackendID
 	gen      wire.Gen
 	features wire.Features
+
+	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
 
 	longestLease time.Duration   // 0 if the node grants no leases
 	deadline     *lease.Deadline // nil until Renew is called
@@ -105,7 +108,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*Attachment, error) {
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureLeave
+	ours.Features |= wire.FeatureLeave | wire.FeatureNodes
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}
@@ -213,6 +216,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	case wire.GoAway:
 		a.mustProbe.Store(f.Code == wire.CodeTryLater)
 		h.GoAway()
+	case wire.Nodes:
+		return a.handleNodes(f)
 	case wire.HeartbeatAck:
 		a.extendLease(f)
 		fallthrough

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/lease"
 )
 
@@ -41,6 +42,8 @@ type Config struct {
 	AllowResume func() bool
 	// CanRegister, if set, answers the probes of backends. It reports whether a registration is likely to succeed at once.
 	CanRegister func() bool
+	// Nodes, if set, has the addresses that backends may learn.
+	Nodes *nodelist.Directory
 	// OnWrongPort, if set, is called when Accept rejects a peer that uses another protocol, such as a client.
 	OnWrongPort func(local net.Addr)
 	// RoomMark is the high-water mark of each room's queue, in bytes. Above it, Admit makes senders wait.

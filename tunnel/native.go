@@ -1,12 +1,16 @@
 package tunnel
 
-import "github.com/trunkline-edge/trunkline/wire"
+import (
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
 // native is the node's end of a native tunnel.
 type native struct {
 	*connMux
 	hello     wire.Hello // the reply to the backend's hello
-	helloSent bool       // guarded by the lock of w
+	nodes     nodelist.Subscription
+	helloSent bool // guarded by the lock of w
 }
 
 func newNative(c *conn, hello wire.Hello, peerWindow int) *native {
@@ -81,6 +85,7 @@ func closeCodeFor(reason string) wire.Code {
 func (t *native) SendConnected(string) {}
 
 func (t *native) GoAway() {
+	t.announceNodes()
 	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	t.Flush()
 }

@@ -81,7 +81,10 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 	switch f.Type {
 	case wire.GoAway:
 		sink.Leaving()
+	case wire.Nodes:
+		return t.handleNodes(f)
 	case wire.Heartbeat:
+		t.announceNodes()
 		sink.Load(Load{Permille: f.Size, Sessions: f.Index})
 		t.handleHeartbeat(f)
 	case wire.HeartbeatAck:

@@ -19,6 +19,7 @@ type agentCommand struct {
 	URL            string          `arg:"" name:"url" help:"URL of the WebSocket server, such as ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
 	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
 	Node           []string        `help:"Tunnel addresses of one or more nodes." placeholder:"HOST:PORT" default:"localhost:7147" case:"lower"`
+	LearnNodes     bool            `help:"Whether to also try the other nodes that a directly reached node announces." default:"true" negatable:""`
 	TLS            string          `name:"tls" help:"TLS mode of the tunnel. 'auto' uses TLS unless every --node is a loopback address." enum:"auto,on,off" default:"auto"`
 	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
@@ -66,7 +67,7 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 }
 
 func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
-	cfg := sdk.BackendConfig{Addrs: c.Node, BackendName: c.Name, Version: c.BackendVersion}
+	cfg := sdk.BackendConfig{Addrs: c.Node, FixedAddrs: !c.LearnNodes, BackendName: c.Name, Version: c.BackendVersion}
 	if len(c.Name) > wire.MaxBackendName {
 		return cfg, usageErrorf("invalid --name %.64q: must be at most %d bytes", c.Name, wire.MaxBackendName)
 	}

@@ -6,16 +6,18 @@
 /// <reference types="node" preserve="true" />
 
 import { randomBytes, randomInt } from "node:crypto";
+import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { GO_AWAY } from "./codec.js";
 import { Room, Session } from "./api.js";
-import { encodeRegistration } from "./bodies.js";
+import { NODES, encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
+import { NodeDialer, parseAddress, waitAtMost } from "./nodes.js";
 import { Router } from "./router.js";
 import { SecretSearch, trim } from "./secret.js";
 import { checkStore } from "./store.js";
-import { Tunnel } from "./tunnel.js";
+import { PROBE_MS, Tunnel } from "./tunnel.js";
 
 export { CloseError, Room, Session };
 export { directoryBucket } from "./buckets.js";
@@ -28,6 +30,7 @@ export { issueToken } from "./token.js";
 /**
  * @typedef {object} Options
  * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn
+ * @property {boolean} [fixedNodes] whether to dial only `nodes`. By default, the backend also tries the nodes that its node announces
  * @property {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
  * @property {boolean} [plain] whether to connect without TLS
@@ -58,10 +61,13 @@ export { issueToken } from "./token.js";
  */
 
 const OPTION_NAMES = [
-  "nodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep", "rejoinWait", "store", "log",
+  "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
+  "rejoinWait", "store", "log",
 ];
 const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
+/** The longest backoff of a backend with rooms, whose clients are waiting. */
+const MAX_URGENT_BACKOFF_MS = 500;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
 const FAILURE_LOG_INTERVAL_MS = 60_000;
@@ -98,6 +104,8 @@ export class Backend {
   #registration;
   #secret;
   #tls;
+  #nodes;
+  #fixedNodes;
   #stop = new AbortController();
   /** @type {Tunnel | undefined} */
   #tunnel;
@@ -116,12 +124,14 @@ export class Backend {
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
     this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };
     this.#tls = plain ? undefined : tls;
+    this.#nodes = new NodeDialer(this.#tls);
+    this.#fixedNodes = Boolean(options.fixedNodes);
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
     }, options.store);
-    const running = this.#run(targets, options.store);
+    const running = this.#run(targets, options.store).finally(() => this.#nodes.stop());
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     this.ready = new Promise((resolve, reject) => {
       this.#onAttached = resolve;
@@ -147,6 +157,7 @@ export class Backend {
     this.#tunnel?.send({ type: GO_AWAY, code: 1001 });
     this.#tunnel?.close();
     this.#newest?.close();
+    this.#nodes.stop();
     await this.closed;
   }
 
@@ -154,21 +165,30 @@ export class Backend {
   async #run(targets, store) {
     const { signal } = this.#stop, { log } = this.#router;
     if (store) this.#registration.storeID = await checkStore(store);
-    for (let failures = 0; !signal.aborted;) {
+    for (let failures = 0, timeout = MIN_ATTACH_MS, reachedNode = false; !signal.aborted;) {
       const scale = 2 ** Math.floor(failures / targets.length);
-      const { attached, address, error } = await this.#attach(targets, Math.min(scale * MIN_ATTACH_MS, MAX_ATTACH_MS));
+      const { attached, address, dialed, error } = await this.#attach(targets, timeout);
       if (signal.aborted) return;
       if (error instanceof CloseError && error.code === UNKNOWN_SECRET && this.#secret.advance()) continue;
       if (error instanceof CloseError && error.code in REJECTIONS) {
-        throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
+        // Another cluster may have a learned address by now, and must not stop the backend.
+        if (dialed?.learned && !attached) this.#nodes.forget(dialed);
+        else throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
       }
+      reachedNode ||= Boolean(dialed) || "code" in error && error.code === "ECONNRESET";
       failures = attached ? 0 : failures + 1;
       if (attached) {
         this.#quietUntil.clear();
         log.warn(`trunkline: detached from ${address}, reconnecting: ${error.message}`);
       } else this.#warnOfFailure(address, `cannot attach to ${address}, retrying: ${explain(error, Boolean(this.#tls))}`);
-      const backoff = Math.min(attached ? MIN_BACKOFF_MS : scale * MIN_BACKOFF_MS, MAX_BACKOFF_MS);
-      if (failures % targets.length === 0) await sleep(randomInt(backoff / 2, backoff), undefined, { signal }).catch(() => {});
+      if (failures % targets.length) continue;
+      const urgent = this.#router.rooms.size > 0;
+      // After a node was reached, the network is fine, and a dead address must not hold up each round for longer.
+      if (attached) timeout = MIN_ATTACH_MS;
+      else if (!urgent || !reachedNode) timeout = Math.min(2 * timeout, MAX_ATTACH_MS);
+      reachedNode = false;
+      const backoff = Math.min(attached ? MIN_BACKOFF_MS : scale * MIN_BACKOFF_MS, urgent ? MAX_URGENT_BACKOFF_MS : MAX_BACKOFF_MS);
+      await sleep(randomInt(backoff / 2, backoff), undefined, { signal }).catch(() => {});
     }
   }
 
@@ -185,10 +205,15 @@ export class Backend {
    * @param {number} timeout
    */
   async #attach(targets, timeout) {
-    let current = this.#open(targets, timeout);
+    let current = await this.#open(targets, timeout);
     this.#tunnel = current.tunnel;
-    while (await current.tunnel.nextGoAway()) current = await this.#replace(current.tunnel, targets) ?? current;
-    return { attached: await current.tunnel.opened, address: current.address, error: await current.tunnel.closed };
+    while (await current.tunnel.nextGoAway()) {
+      this.#nodes.avoid(current.dialed);
+      current = await this.#replace(current.tunnel, targets) ?? current;
+    }
+    const attached = await current.tunnel.opened, error = await current.tunnel.closed;
+    if (!attached || current.tunnel.silent) this.#nodes.avoid(current.dialed);
+    return { ...current, attached, error };
   }
 
   /**
@@ -198,15 +223,16 @@ export class Backend {
    */
   async #replace(old, targets) {
     for (let i = 0; i < targets.length && !this.#stop.signal.aborted; i++) {
-      let next = this.#open(targets, MIN_ATTACH_MS, old, old.mustProbe);
+      let next = await this.#open(targets, MIN_ATTACH_MS, old, old.mustProbe);
       if (await next.tunnel.opened) return next;
       let error = await next.tunnel.closed;
       if (next.tunnel.probing && error instanceof CloseError && error.code === PROTOCOL_ERROR) { // the node knows no probes
         this.#attempts--;
-        next = this.#open(targets, MIN_ATTACH_MS, old);
+        next = await this.#open(targets, MIN_ATTACH_MS, old);
         if (await next.tunnel.opened) return next;
         error = await next.tunnel.closed;
       }
+      this.#nodes.avoid(next.dialed);
       this.#warnOfFailure(next.address, `cannot move the tunnel to ${next.address}: ${error.message}`);
       if (old.ignoresGrants && !(error instanceof CloseError && error.code === NODE_IS_DRAINING)) return void old.abandon();
       old.ignoresGrants = false;
@@ -220,12 +246,15 @@ export class Backend {
    * @param {Tunnel} [old] the tunnel to replace
    * @param {boolean} [probe] ask the node before registering
    */
-  #open(targets, timeout, old, probe) {
-    const router = this.#router, { capacity } = this.#registration, { address, host, port } = targets[this.#attempts++ % targets.length];
+  async #open(targets, timeout, old, probe) {
+    const router = this.#router, { capacity } = this.#registration, target = targets[this.#attempts++ % targets.length];
+    const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout), dialed = result instanceof Error ? undefined : result;
+    const socket = result instanceof Error ? new Socket().destroy(result) : result.socket;
+    const address = dialed?.learned ? dialed.remote : target.address;
     /** @type {NodeJS.Timeout | undefined} */
     let rejoinTimer;
     /** @type {Tunnel} */
-    const tunnel = new Tunnel({ host, port, tls: this.#tls, timeout, probe }, {
+    const tunnel = new Tunnel({ socket, timeout, probe }, {
       lease: router.lease,
       connected: () => {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.
@@ -237,6 +266,9 @@ export class Backend {
         old?.abandon();
         this.#tunnel = tunnel;
         this.#secret.settle(router.log);
+        this.#nodes.accepted();
+        if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
+        else this.#nodes.learn(target, []);
         router.resume(tunnel);
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
@@ -246,6 +278,7 @@ export class Backend {
         clearTimeout(rejoinTimer);
         router.rooms.forEach((room) => room.suspend());
       },
+      nodes: (addresses) => this.#nodes.learn(dialed?.origin ?? target, addresses),
       frame: (frame) => router.handle(tunnel, frame),
       heartbeat: () => {
         router.rooms.forEach((room) => room.warnIfStuck());
@@ -254,22 +287,8 @@ export class Backend {
       },
     });
     this.#newest = tunnel;
-    return { tunnel, address };
+    return { tunnel, address, dialed };
   }
-}
-
-/** @param {number} ms @param {Promise<unknown>} work */
-async function waitAtMost(ms, work) {
-  let timer;
-  await Promise.race([work, new Promise((resolve) => timer = setTimeout(resolve, ms))]);
-  clearTimeout(timer);
-}
-
-/** @param {string} address */
-function parseAddress(address) {
-  const [, ipv6, name, port] = /^(?:\[(.+)\]|([^:/]+)):(\d+)$/.exec(address) ?? [];
-  if (!port) throw new TypeError(`invalid node address ${JSON.stringify(address)}: use HOST:PORT, such as "localhost:7147", or an array`);
-  return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
 }
 
 /** @param {Options} options */

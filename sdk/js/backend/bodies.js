@@ -8,11 +8,14 @@ export const ROOM_STORE = 29, HANDLED = 30;
 /** The frame that states the number of a session's next message, and the feature that allows the frame. */
 export const SEQUENCE = 31, FEATURE_RESUME = 16;
 
+/** The frame with the addresses of the nodes, and the feature that allows the frame. */
+export const NODES = 32, FEATURE_NODES = 128;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
-/** The protocol features that the backend offers: leases (4), moves on command (8) and resuming. */
-const FEATURES = 4 | 8 | FEATURE_RESUME;
+/** The protocol features that the backend offers: leases (4), moves on command (8), resuming and the list of nodes. */
+const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */

@@ -1,9 +1,8 @@
-import net from "node:net";
-import tls from "node:tls";
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
-import { FEATURE_RESUME, decodeRegistered, encodeProbe } from "./bodies.js";
+import { FEATURE_NODES, FEATURE_RESUME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
+/** @import { Socket } from "node:net" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
 /** @import { Channel } from "./session.js" */
@@ -19,7 +18,8 @@ const MAX_RENEW_MS = 500, SILENT_NODE_MS = 2500;
 const MAX_UNANSWERED_HEARTBEATS = 256;
 const LINGER_MS = 2000;
 // A GoAway with this code means that other nodes may have no leader. The old node's lease is running out, so a probe is short.
-const TRY_LATER = 1013, PROBE_MS = 1000;
+const TRY_LATER = 1013;
+export const PROBE_MS = 1000;
 
 /**
  * @typedef {object} TunnelEvents
@@ -28,6 +28,7 @@ const TRY_LATER = 1013, PROBE_MS = 1000;
  * @property {() => void} attached
  * @property {() => void} detached runs as soon as an attached tunnel has ended
  * @property {(frame: Required<Frame>) => void} frame
+ * @property {(addresses: string[]) => void} nodes receives each list of the cluster's addresses
  * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
  */
 
@@ -45,6 +46,10 @@ export class Tunnel {
   unfinishedBytes = 0;
   /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
   resumes = false;
+  /** Whether the node can list the addresses of the cluster. */
+  listsNodes = false;
+  /** Whether the tunnel has ended because the node was silent. */
+  silent = false;
   /** Whether the node's grants no longer extend the lease. */
   ignoresGrants = false;
   /** Whether the node's last GoAway has asked the backend to probe the next node. */
@@ -80,18 +85,16 @@ export class Tunnel {
   #error = new Error("the node closed the connection");
 
   /**
-   * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number, probe?: boolean }} target
+   * @param {{ socket: Socket, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
    * @param {TunnelEvents} events
    */
-  constructor({ host, port, tls: options, timeout, probe = false }, events) {
-    const servername = net.isIP(host) ? undefined : host;
-    const socket = options ? tls.connect({ servername, ...options, host, port }) : net.connect({ host, port });
+  constructor({ socket, timeout, probe = false }, events) {
     this.#socket = socket.setNoDelay();
     this.#events = events;
     this.#timeout = timeout;
     this.probing = probe;
     this.#timer = this.#expireAfter(probe ? PROBE_MS : timeout);
-    socket.once(options ? "secureConnect" : "connect", () => socket.write(probe ? encodeProbe() : events.connected()));
+    if (!socket.destroyed) socket.write(probe ? encodeProbe() : events.connected());
     socket.on("error", (error) => this.#error = error);
     socket.on("data", (/** @type {Buffer} */ chunk) => {
       try {
@@ -193,6 +196,7 @@ export class Tunnel {
       if (input.compare(HELLO, 0, 4, 0, 4) !== 0) throw new Error("the server uses another protocol");
       this.#helloRead = true;
       this.resumes = Boolean(input[HELLO.length - 1] & FEATURE_RESUME);
+      this.listsNodes = Boolean(input[HELLO.length - 1] & FEATURE_NODES);
       at = HELLO.length;
     }
     while (this.#helloRead && at + 4 <= input.length) {
@@ -216,6 +220,8 @@ export class Tunnel {
         return this.send({ type: HEARTBEAT_ACK, seq: frame.seq });
       case HEARTBEAT_ACK:
         return this.#extendLease(frame);
+      case NODES:
+        return this.#events.nodes(String(frame.payload).split(" ").filter(Boolean));
       case GO_AWAY:
         this.mustProbe = frame.code === TRY_LATER;
         return this.#resolveGoAway(true);
@@ -259,7 +265,8 @@ export class Tunnel {
 
   #sendHeartbeat() {
     // Count ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
-    if (++this.#silentHeartbeats > this.#maxSilentHeartbeats) return void this.#socket.destroy(new Error("the node stopped responding"));
+    this.silent = ++this.#silentHeartbeats > this.#maxSilentHeartbeats;
+    if (this.silent) return void this.#socket.destroy(new Error("the node stopped responding"));
     const seq = ++this.#sentHeartbeat;
     if (seq % this.#heartbeatsPerInterval === 0) this.#load = this.#events.heartbeat();
     this.#renewals?.set(seq, now()).delete(seq - MAX_UNANSWERED_HEARTBEATS);

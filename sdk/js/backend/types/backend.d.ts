@@ -13,6 +13,10 @@ export type Options = {
      */
     nodes: string | string[];
     /**
+     * whether to dial only `nodes`. By default, the backend also tries the nodes that its node announces
+     */
+    fixedNodes?: boolean;
+    /**
      * the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
      */
     secret: string;

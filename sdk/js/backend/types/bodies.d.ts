@@ -2,6 +2,8 @@
 export declare const ROOM_STORE = 29, HANDLED = 30;
 /** The frame that states the number of a session's next message, and the feature that allows the frame. */
 export declare const SEQUENCE = 31, FEATURE_RESUME = 16;
+/** The frame with the addresses of the nodes, and the feature that allows the frame. */
+export declare const NODES = 32, FEATURE_NODES = 128;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

@@ -1,14 +1,16 @@
-import tls from "node:tls";
+import type { Socket } from "node:net";
 import type { Lease } from "./lease.js";
 import type { Frame } from "./codec.js";
 import type { Channel } from "./session.js";
 import type { Uplink } from "./uplink.js";
+/** @import { Socket } from "node:net" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Uplink } from "./uplink.js" */
 /** The number of unsent bytes at which rooms start to queue their frames. */
 export declare const HIGH_WATER: number;
+export declare const PROBE_MS = 1000;
 export type TunnelEvents = {
     /**
      * the backend's lease, which the tunnel renews and ends
@@ -25,6 +27,10 @@ export type TunnelEvents = {
     detached: () => void;
     frame: (frame: Required<Frame>) => void;
     /**
+     * receives each list of the cluster's addresses
+     */
+    nodes: (addresses: string[]) => void;
+    /**
      * returns the load to report
      */
     heartbeat: () => {
@@ -39,6 +45,7 @@ export type TunnelEvents = {
  * @property {() => void} attached
  * @property {() => void} detached runs as soon as an attached tunnel has ended
  * @property {(frame: Required<Frame>) => void} frame
+ * @property {(addresses: string[]) => void} nodes receives each list of the cluster's addresses
  * @property {() => { sessions: number, permille: number }} heartbeat returns the load to report
  */
 /** One connection to a node. It handles the handshake, framing, batched writes and heartbeats. */
@@ -60,6 +67,10 @@ export declare class Tunnel {
     unfinishedBytes: number;
     /** Whether the node acknowledges messages to clients, and asks for the missing ones. */
     resumes: boolean;
+    /** Whether the node can list the addresses of the cluster. */
+    listsNodes: boolean;
+    /** Whether the tunnel has ended because the node was silent. */
+    silent: boolean;
     /** Whether the node's grants no longer extend the lease. */
     ignoresGrants: boolean;
     /** Whether the node's last GoAway has asked the backend to probe the next node. */
@@ -67,13 +78,11 @@ export declare class Tunnel {
     /** Whether the node has yet to answer a probe. The registration follows the answer. */
     probing: boolean;
     /**
-     * @param {{ host: string, port: number, tls?: tls.ConnectionOptions, timeout: number, probe?: boolean }} target
+     * @param {{ socket: Socket, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
      * @param {TunnelEvents} events
      */
-    constructor({ host, port, tls: options, timeout, probe }: {
-        host: string;
-        port: number;
-        tls?: tls.ConnectionOptions;
+    constructor({ socket, timeout, probe }: {
+        socket: Socket;
         timeout: number;
         probe?: boolean;
     }, events: TunnelEvents);

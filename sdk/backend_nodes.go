@@ -1,0 +1,51 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
+func (b *Backend) dial(ctx context.Context, addr string, at netip.AddrPort) (net.Conn, error) {
+	tlsConfig := b.tlsConfig
+	if at.IsValid() {
+		if tlsConfig != nil && tlsConfig.ServerName == "" {
+			tlsConfig = tlsConfig.Clone()
+			tlsConfig.ServerName, _, _ = net.SplitHostPort(addr) // validated by NewBackend
+		}
+		addr = at.String()
+	}
+	return tunnel.Dial(ctx, addr, tlsConfig, writeTimeout, b.tunnelConfig)
+}
+
+// acceptedBy records the node that has accepted the backend, and asks it for the addresses of the cluster.
+func (b *Backend) acceptedBy(d dialed[net.Conn], a *tunnel.Attachment) *registered {
+	b.nodes.accepted()
+	if !b.cfg.FixedAddrs {
+		a.WatchNodes(d.remote, func(addrs []netip.AddrPort) { b.nodes.learn(d.origin, addrs) })
+	}
+	if d.learned {
+		return &registered{a, d.remote.String(), d.remote}
+	}
+	return &registered{a, d.origin, d.remote}
+}
+
+// refusedBy records a failed registration, and returns its error.
+func (b *Backend) refusedBy(d dialed[net.Conn], err error) error {
+	if !errors.Is(err, tunnel.ErrNoProbes) {
+		b.nodes.avoid(d.remote)
+	}
+	switch {
+	case !d.learned:
+		return err
+	case isPermanentRejection(err): // another cluster may have the address by now, and must not stop the backend
+		b.nodes.forget(d.remote)
+		err = errors.New(err.Error())
+	}
+	return fmt.Errorf("attach to the learned node %s: %w", d.remote, err)
+}

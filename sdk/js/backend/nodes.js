@@ -1,0 +1,236 @@
+// Connects to a configured address, or else to a node whose address the cluster has announced. sdk/nodes.go has the same rules.
+
+import net from "node:net";
+import tls from "node:tls";
+import { checkInteger } from "./checks.js";
+
+/** How long a configured address is dialed alone. */
+const HEAD_START_MS = 250;
+/** How long a connection to an avoided node waits for a better one. */
+const AVOID_WAIT_MS = 500;
+/** The time after which a search also dials its next address, and that time before the first avoided address. */
+const STAGGER_MS = 150, AVOIDED_STAGGER_MS = 1000;
+const SEARCH_MS = 3000;
+/** How long a search keeps its connection. A node closes a silent connection after 5 seconds. */
+const UNCLAIMED_MS = 2000;
+
+/** @typedef {{ address: string, host: string, port: number }} Target */
+
+/**
+ * A connection that has carried no secret yet.
+ * @typedef {object} Dialed
+ * @property {net.Socket} socket
+ * @property {Target} origin the configured address whose name TLS has verified
+ * @property {string} remote the node's IP address and port
+ * @property {boolean} learned
+ */
+
+/** @param {string} address @returns {Target} */
+export function parseAddress(address) {
+  const [, ipv6, name, port] = /^(?:\[(.+)\]|([^:/]+)):(\d+)$/.exec(address) ?? [];
+  if (!port) throw new TypeError(`invalid node address ${JSON.stringify(address)}: use HOST:PORT, such as "localhost:7147", or an array`);
+  return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
+}
+
+/** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
+export async function waitAtMost(ms, work) {
+  let timer;
+  /** @type {Promise<undefined>} */
+  const timeout = new Promise((resolve) => timer = setTimeout(resolve, ms));
+  try {
+    return await Promise.race([work, timeout]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** One connection attempt. */
+class Attempt {
+  /** Resolves with the connection, or with the cause of the failure. @type {Promise<Dialed | Error>} */
+  result;
+  #socket;
+
+  /**
+   * @param {tls.ConnectionOptions | undefined} options
+   * @param {Target} origin
+   * @param {number} timeout
+   * @param {string} [at] a learned address, which replaces the origin except as the name that TLS verifies
+   */
+  constructor(options, origin, timeout, at) {
+    const { host, port } = at ? parseAddress(at) : origin, servername = net.isIP(origin.host) ? undefined : origin.host;
+    const check = options?.checkServerIdentity ?? tls.checkServerIdentity, name = options?.servername || origin.host;
+    const socket = this.#socket = options
+      ? tls.connect({ servername, ...options, host, port, checkServerIdentity: (_, certificate) => check(name, certificate) })
+      : net.connect({ host, port });
+    const timer = setTimeout(() => socket.destroy(new Error(`no response within ${timeout} ms`)), timeout);
+    this.result = new Promise((resolve) => {
+      socket.on("error", resolve).on("close", () => resolve(new Error("the node closed the connection")));
+      socket.once(options ? "secureConnect" : "connect", () => {
+        const ip = String(socket.remoteAddress).replace(/^::ffff:(?=\d+\.)|%.*$/, "");
+        resolve({ socket, origin, remote: `${net.isIPv6(ip) ? `[${ip}]` : ip}:${socket.remotePort}`, learned: Boolean(at) });
+      });
+    });
+    this.result.then(() => clearTimeout(timer));
+  }
+
+  cancel() {
+    this.#socket.destroy();
+  }
+}
+
+/** One attempt to connect to any learned address. */
+class Search {
+  /** Whether a dial has already waited for the search. */
+  awaited = false;
+  /** Whether the search has failed, or no longer has its connection. */
+  ended = false;
+  /** Whether the search has succeeded, but no dial took its connection. */
+  missed = false;
+  /** Resolves when the search has succeeded or failed. @type {Promise<void>} */
+  settled;
+
+  /** @type {Set<Attempt>} */
+  #pending = new Set();
+  /** @type {Dialed | undefined} */
+  #found;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+
+  /** @param {(at: string) => Attempt} connect @param {string[]} preferred @param {string[]} avoided the last resort */
+  constructor(connect, preferred, avoided) {
+    this.settled = this.#run(connect, preferred, avoided);
+  }
+
+  /** @param {(at: string) => Attempt} connect @param {string[]} preferred @param {string[]} avoided */
+  async #run(connect, preferred, avoided) {
+    const addresses = [...preferred, ...avoided];
+    for (let next = 0, late = false; !this.ended && (next < addresses.length || this.#pending.size);) {
+      if (next < addresses.length && (next !== preferred.length || late || !this.#pending.size)) this.#pending.add(connect(addresses[next++]));
+      const results = [...this.#pending].map(async (attempt) => ({ attempt, result: await attempt.result }));
+      const first = await waitAtMost(next === preferred.length ? AVOIDED_STAGGER_MS : STAGGER_MS, Promise.race(results));
+      late = !first && next === preferred.length;
+      if (!first || this.ended) continue;
+      this.#pending.delete(first.attempt);
+      if (first.result instanceof Error) continue;
+      this.#pending.forEach((attempt) => attempt.cancel());
+      this.#found = first.result;
+      this.#timer = setTimeout(() => {
+        this.missed = true;
+        this.cancel();
+      }, UNCLAIMED_MS);
+      return;
+    }
+    this.cancel();
+  }
+
+  /** Returns the connection, if there is one yet, and then ends the search. */
+  take() {
+    const found = this.#found;
+    if (!found) return;
+    this.#found = undefined;
+    this.cancel();
+    return found.socket.destroyed ? undefined : found;
+  }
+
+  cancel() {
+    this.ended = true;
+    clearTimeout(this.#timer);
+    this.#pending.forEach((attempt) => attempt.cancel());
+    this.#found?.socket.destroy();
+    this.#found = undefined;
+  }
+}
+
+/** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
+export class NodeDialer {
+  #tls;
+  /** The configured address that has led to the learned ones. @type {Target | undefined} */
+  #origin;
+  /** @type {string[]} */
+  #learned = [];
+  /** The nodes that have failed or sent the backend away, the most recent last. @type {string[]} */
+  #avoided = [];
+  /** @type {Search | undefined} */
+  #search;
+  /** @type {Attempt | undefined} */
+  #attempt;
+  #stopped = false;
+
+  /** @param {tls.ConnectionOptions} [options] */
+  constructor(options) {
+    this.#tls = options;
+  }
+
+  /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
+  learn(origin, addresses) {
+    const invalid = addresses.find((address) => !net.isIP(parseAddress(address).host));
+    if (invalid) throw new Error(`the node announced ${invalid}, which is not an IP address`);
+    this.#origin = origin;
+    this.#learned = addresses;
+    this.#avoided = this.#avoided.filter((address) => addresses.includes(address));
+  }
+
+  /** Drops a learned address. @param {Dialed} dialed */
+  forget({ origin, remote }) {
+    this.learn(origin, this.#learned.filter((address) => address !== remote));
+  }
+
+  /** Makes later dials prefer other nodes. @param {Dialed} [dialed] */
+  avoid(dialed) {
+    const remote = dialed?.remote;
+    if (remote && this.#learned.includes(remote)) this.#avoided = [...this.#avoided.filter((address) => address !== remote), remote];
+  }
+
+  /** Records that a node has accepted the backend. */
+  accepted() {
+    this.#search?.cancel();
+    this.#search = undefined;
+    this.#avoided = [];
+  }
+
+  /** Ends the current dial and the search. */
+  stop() {
+    this.#stopped = true;
+    this.#attempt?.cancel();
+    this.accepted();
+  }
+
+  /**
+   * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node.
+   * @param {Target} target
+   * @param {number} timeout
+   * @returns {Promise<Dialed | Error>}
+   */
+  async dial(target, timeout) {
+    const attempt = this.#attempt = new Attempt(this.#tls, target, timeout);
+    let own = await waitAtMost(HEAD_START_MS, attempt.result), found;
+    if (!own) {
+      const search = this.#startSearch();
+      own = await Promise.race([attempt.result, search.settled]) ?? undefined;
+      if (!own && !(found = search.take())) own = await attempt.result;
+    }
+    if (own instanceof Error || own && this.#avoided.includes(own.remote)) found = await this.#awaitSearch(!(own instanceof Error));
+    this.#attempt = undefined;
+    if (found) attempt.cancel();
+    return found ?? attempt.result;
+  }
+
+  /** Returns the connection of the search. A search that takes longer continues, and the next dial gets its result. */
+  async #awaitSearch(/** @type {boolean} */ reachedAvoided) {
+    const missed = this.#search?.missed, search = this.#startSearch();
+    // After a connection has merely broken, the dial does not wait at all.
+    const patience = missed ? SEARCH_MS : reachedAvoided ? AVOID_WAIT_MS : this.#avoided.length && HEAD_START_MS;
+    if (patience && !search.awaited) {
+      search.awaited = true;
+      await waitAtMost(patience, search.settled);
+    }
+    return search.take();
+  }
+
+  #startSearch() {
+    if (this.#search && !this.#search.ended) return this.#search;
+    const origin = /** @type {Target} */ (this.#origin), preferred = this.#learned.filter((address) => !this.#avoided.includes(address));
+    const connect = (/** @type {string} */ at) => new Attempt(this.#tls, origin, SEARCH_MS, at);
+    return this.#search = this.#stopped ? new Search(connect, [], []) : new Search(connect, preferred, this.#avoided);
+  }
+}

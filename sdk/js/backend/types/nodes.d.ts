@@ -1,0 +1,55 @@
+import net from "node:net";
+import tls from "node:tls";
+export type Target = {
+    address: string;
+    host: string;
+    port: number;
+};
+export type Dialed = {
+    socket: net.Socket;
+    /**
+     * the configured address whose name TLS has verified
+     */
+    origin: Target;
+    /**
+     * the node's IP address and port
+     */
+    remote: string;
+    learned: boolean;
+};
+/** @typedef {{ address: string, host: string, port: number }} Target */
+/**
+ * A connection that has carried no secret yet.
+ * @typedef {object} Dialed
+ * @property {net.Socket} socket
+ * @property {Target} origin the configured address whose name TLS has verified
+ * @property {string} remote the node's IP address and port
+ * @property {boolean} learned
+ */
+/** @param {string} address @returns {Target} */
+export declare function parseAddress(address: string): Target;
+/** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
+export declare function waitAtMost<T>(ms: number, work: Promise<T>): Promise<T | undefined>;
+/** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
+export declare class NodeDialer {
+    #private;
+    /** @param {tls.ConnectionOptions} [options] */
+    constructor(options?: tls.ConnectionOptions);
+    /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
+    learn(origin: Target, addresses: string[]): void;
+    /** Drops a learned address. @param {Dialed} dialed */
+    forget({ origin, remote }: Dialed): void;
+    /** Makes later dials prefer other nodes. @param {Dialed} [dialed] */
+    avoid(dialed?: Dialed): void;
+    /** Records that a node has accepted the backend. */
+    accepted(): void;
+    /** Ends the current dial and the search. */
+    stop(): void;
+    /**
+     * Connects to a target. It returns a connection to a learned node instead if the target fails, is slow, or leads to an avoided node.
+     * @param {Target} target
+     * @param {number} timeout
+     * @returns {Promise<Dialed | Error>}
+     */
+    dial(target: Target, timeout: number): Promise<Dialed | Error>;
+}
