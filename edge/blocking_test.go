@@ -22,6 +22,7 @@ func (w *testNode) attachBlockingBackend(name string, stops *atomic.Int32) {
 	}
 	tun, inbox := newFakeTunnel(tunnel.Native), make(chan message, 10_000)
 	tun.onData = func(s *tunnel.Session, seq uint64, p []byte) { inbox <- message{s.Channel, seq, string(p) == "block"} }
+	tun.respondsToProbes = true
 	w.attach(tun, secret, name)
 	w.r.env.Go(func(ctx context.Context) {
 		for {
@@ -131,7 +132,7 @@ func TestMessageThatBlocksItsBackendStopsThreeAtMost(t *testing.T) {
 				for i := range 6 {
 					w[i%3].attachBlockingBackend(fmt.Sprint("b", i), &stops)
 				}
-				ctx, cancel := context.WithCancel(t.Context())
+				ctx, cancel := context.WithCancel(context.Background())
 				defer synctest.Wait()
 				defer cancel()
 				sender := &roamingClient{user: "ann", messages: []string{"1", "2", "block", "4"}}
@@ -176,5 +177,32 @@ func TestRetriesDoNotPostponeHeartbeats(t *testing.T) {
 		if n := ann.heartbeats.Load(); n != 5 {
 			t.Errorf("%d heartbeats in 5.5 s", n)
 		}
+	})
+}
+
+// Two backends die with a message. A third one pauses on it, but returns with its rooms.
+func TestPauseOfAReturningBackendIsNoCrash(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		owner.placer.apply(&placement.RaiseLevel{Level: placement.MaxLevel})
+		b := owner.attachBackend(tunnel.Native, secret, "first")
+		ann := edge.joinSDK(secret, 7, "ann")
+		for _, name := range []string{"second", "third"} {
+			ann.send("slow")
+			next := owner.attachBackend(tunnel.Native, secret, name)
+			owner.breakTunnel(b)
+			time.Sleep(2 * time.Second)
+			b = next
+		}
+		ann.send("slow")
+		fallSilent(b)
+		time.Sleep(10 * time.Second)
+		owner.attachBackend(tunnel.Native, secret, "third")
+		ann.leave()
+		again := &fakeOut{}
+		q := sdkJoin(secret, 7, "ann", again)
+		q.Resumed, q.Resumes = true, true
+		session, _ := edge.r.Join(edge.ctx, q)
+		defer session.Leave(false)
+		checkReceived(t, "client", again.takeFrames(), "registered")
 	})
 }

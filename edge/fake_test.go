@@ -52,7 +52,7 @@ type fakeTunnel struct {
 	calls            chan func(tunnel.Sink)
 	done             chan string
 	respondsToProbes bool
-	paused           atomic.Bool // a native backend ignores probes
+	paused           atomic.Bool // overrides respondsToProbes
 	keepIfSilent     func() bool
 	onFrame          func(frame string)
 	onFlush          func()
@@ -128,7 +128,7 @@ func (f *fakeTunnel) GoAway()            { f.record("goaway") }
 func (f *fakeTunnel) KeepIfSilent(keep func() bool) { f.keepIfSilent = keep }
 
 func (f *fakeTunnel) Probe(ctx context.Context) error {
-	if f.respondsToProbes || f.kind == tunnel.Native && !f.paused.Load() {
+	if f.respondsToProbes && !f.paused.Load() {
 		return nil
 	}
 	<-ctx.Done()

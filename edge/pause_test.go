@@ -19,6 +19,7 @@ func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
 	const loadTime = 30 * time.Millisecond
 	endTunnel := func(reason string) func(*moveFixture) {
 		return func(m *moveFixture) {
+			m.backends[1].respondsToProbes = true
 			m.backends[0].Close(reason)
 			time.Sleep(Default().Grace + time.Millisecond)
 		}

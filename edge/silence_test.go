@@ -16,6 +16,13 @@ func fallSilent(tun *fakeTunnel) {
 	synctest.Wait()
 }
 
+func (w *testNode) attachResponsive(name, version string) *fakeTunnel {
+	tun := newFakeTunnel(tunnel.Native)
+	tun.respondsToProbes, tun.version = true, version
+	w.attach(tun, secret, name)
+	return tun
+}
+
 func checkKeepsRoom7(t *testing.T, w *testNode, want bool) {
 	t.Helper()
 	if row := w.r.rooms.Row(room7); row.Placed() != want {
@@ -55,7 +62,7 @@ func TestRoomsOfASilentBackendMoveWhenAnotherAttaches(t *testing.T) {
 		defer edge.joinSDK(secret, 7, "ann").leave()
 		fallSilent(b)
 		time.Sleep(10 * time.Second)
-		next := edge.attachBackend(tunnel.Native, secret, "second")
+		next := edge.attachResponsive("second", "")
 		time.Sleep(200 * time.Millisecond)
 		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
 	})
@@ -66,7 +73,7 @@ func TestReplacementDoesNotShortenTheGracePeriod(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b := w.attachBackend(tunnel.Native, secret, "first")
 		defer w.joinSDK(secret, 7, "ann").leave()
-		next := w.attachBackend(tunnel.Native, secret, "second")
+		next := w.attachResponsive("second", "")
 		fallSilent(b)
 		time.Sleep(Default().Grace - time.Millisecond)
 		checkReceived(t, "the next backend", next.takeFrames(), "confirm")
@@ -88,7 +95,7 @@ func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
 				b := owner.attachBackend(tunnel.Native, secret, "first")
 				defer edge.joinSDK(secret, 7, "ann").leave()
 				before := owner.r.rooms.Row(room7)
-				disable(edge, edge.attachBackend(tunnel.Native, secret, "second"))
+				disable(edge, edge.attachResponsive("second", ""))
 				fallSilent(b)
 				time.Sleep(20 * time.Second)
 				if after := owner.r.rooms.Row(room7); after != before {
@@ -102,10 +109,11 @@ func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
 func TestSilentBackendKeepsRoomsThatRequireItsVersion(t *testing.T) {
 	withRollout(t, func(w []*testNode, version1 *fakeTunnel) {
 		defer w[1].joinVersion("ann", "1").leave()
+		w[0].attachResponsive("newer", "2")
 		fallSilent(version1)
 		time.Sleep(10 * time.Second)
 		checkKeepsRoom7(t, w[0], true)
-		next := w[0].attachVersion("next", "1")
+		next := w[0].attachResponsive("next", "1")
 		awaitTimers()
 		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
 	})

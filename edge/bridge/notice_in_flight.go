@@ -11,9 +11,9 @@ import (
 
 // An "in flight" notice lists the messages that a native backend had not acknowledged when its tunnel ended.
 //
-//	in flight  u8 4 | 32 bytes app | u64 backend | repeated: 16 bytes sender, u64 epoch, u64 first, u64 last
+//	in flight  u8 3 | 32 bytes app | u64 backend | repeated: 16 bytes sender, u64 epoch, u64 first, u64 last
 const (
-	noticeInFlight byte = 4
+	noticeInFlight byte = 3
 	// inFlightLevel is the feature level from which all nodes know the notice.
 	inFlightLevel = 3
 

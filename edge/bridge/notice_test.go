@@ -44,7 +44,7 @@ func TestNoticesHaveFixedBytes(t *testing.T) {
 
 func TestInFlightNoticeHasFixedBytes(t *testing.T) {
 	got := fmt.Sprintf("%x", appendInFlight(nil, wire.AppID{0xaa}, 5, []room.InFlight{{Sender: room.Sender{0xbb}, Epoch: 6, First: 7, Last: 8}}))
-	want := "04" + "aa" + strings.Repeat("00", 31) + "0000000000000005" +
+	want := "03" + "aa" + strings.Repeat("00", 31) + "0000000000000005" +
 		"bb" + strings.Repeat("00", 15) + "0000000000000006" + "0000000000000007" + "0000000000000008"
 	if got != want {
 		t.Errorf("the notice is %s, want %s", got, want)

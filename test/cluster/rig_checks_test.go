@@ -38,6 +38,8 @@ type checker struct {
 	timings  map[string][]time.Duration // one entry for each run
 	counts   map[string]int             // by Op
 	problems []string
+
+	lastBlocked string // the backend that blockingMessage has stopped last
 }
 
 type clientSummary struct {
@@ -93,6 +95,8 @@ func (k *checker) record(e event) {
 		k.owners[e.Backend] = e.Node
 	case "detached", "killed":
 		delete(k.owners, e.Backend)
+	case "blocked":
+		k.lastBlocked = e.Backend
 	case "loaded", "commit":
 		k.recordEpoch(e)
 	case "ready", "expired":

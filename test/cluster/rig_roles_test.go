@@ -51,6 +51,15 @@ func (b *storedBackend) emit(e event) {
 	harness.Emit(e)
 }
 
+// stopUntilResumed emits an event, and stops the whole process until SIGCONT.
+func (b *storedBackend) stopUntilResumed(op string) {
+	resumed := make(chan os.Signal, 1)
+	signal.Notify(resumed, syscall.SIGCONT)
+	b.emit(event{Op: op})
+	syscall.Kill(os.Getpid(), syscall.SIGSTOP)
+	<-resumed
+}
+
 func (b *storedBackend) Run() error {
 	dir := recordingDir{store.Dir(b.Dir), b, make(chan os.Signal, 1)}
 	signal.Notify(dir.pause, syscall.SIGUSR1)
@@ -69,6 +78,10 @@ func (b *storedBackend) Run() error {
 			return json.Unmarshal(r.Saved(), &content)
 		},
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {
+			if string(data) == blockingMessage {
+				b.stopUntilResumed("blocked")
+				return
+			}
 			number, padding, _ := strings.Cut(string(data), " ")
 			n, _ := strconv.Atoi(number)
 			r.Data.(roomContent).apply(from.User(), n)
@@ -100,11 +113,7 @@ func (d recordingDir) Create(ctx context.Context, folder, name string, data []by
 	}
 	select {
 	case <-d.pause:
-		resumed := make(chan os.Signal, 1)
-		signal.Notify(resumed, syscall.SIGCONT)
-		d.backend.emit(event{Op: "paused"})
-		syscall.Kill(os.Getpid(), syscall.SIGSTOP)
-		<-resumed
+		d.backend.stopUntilResumed("paused")
 	default:
 	}
 	e := event{Op: "commit", Room: strings.TrimPrefix(folder, "room-"), Epoch: binary.BigEndian.Uint64(data[5:]), Began: time.Now().UnixNano()}

@@ -83,6 +83,8 @@ var scenarios = []faultScenario{
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
 	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, timed: true},
+	{name: "F43_OnlyBackendKeepsItsRoomsThroughALongPause", run: pauseOnlyBackend, short: true},
+	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, short: true},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, short: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, short: true},
 }

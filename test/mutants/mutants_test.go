@@ -43,7 +43,7 @@ var mutants = []mutant{
 	{"a leaving node gives up its lease", "cluster/operate.go", "n.holder.resign()", "n.holder.Left()", "cluster", "RemovalFrees"},
 }
 
-var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, quorumMutants, jsMutants)
+var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, quorumMutants, pauseMutants, jsMutants)
 
 // `make test` runs only this test, so that a change of a rule's code also updates its mutant.
 func TestEveryMutantMatchesItsFile(t *testing.T) {

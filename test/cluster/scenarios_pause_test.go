@@ -1,0 +1,103 @@
+//go:build e2e
+
+package cluster
+
+import (
+	"context"
+	"syscall"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/harness"
+)
+
+const (
+	// blockingMessage stops a storedBackend inside its handler, as a long computation stops a JavaScript backend.
+	blockingMessage = "block"
+	// blockTime exceeds the silence of a backend plus its grace period.
+	blockTime = 6 * time.Second
+)
+
+func pauseOnlyBackend(r *rig) {
+	only := r.busiestBackend()
+	for _, name := range backendNames {
+		if name != only {
+			defer r.killBackend(name)()
+		}
+	}
+	r.nodes.WaitAll("one backend", func(n *harness.Node) bool { return len(n.Backends(r.app)) == 1 })
+	r.endPreparation()
+	waitDetached, resume := r.expectEvent("detached"), r.pauseBackend(only)
+	time.Sleep(blockTime)
+	r.hold(30 * time.Second)
+	resume()
+	r.timed("answers after the pause", reconnectLimit, r.waitAnswers)
+	if waitDetached(); r.mostMoves() > 0 {
+		r.t.Errorf("a room has a new epoch after run %d", r.run)
+	}
+}
+
+// sendBlockingMessage lets one message stop each backend that gets it. Its sender must reconnect during each stop.
+func sendBlockingMessage(r *rig) {
+	r.affectAll()
+	host, stops, waitLost := r.net.Host("spare"), r.count("blocked"), r.expectEvent("sender lost its message")
+	sender := &blockingSender{App: r.app.ID, Secret: r.app.Secret, Room: r.rooms[0]}
+	for _, n := range r.nodes {
+		sender.Addrs = append(sender.Addrs, "tcp://"+n.IP+":7148")
+	}
+	defer harness.StartRole(r.t, host, "sender", sender, r.record).Kill()
+	var resumed []<-chan struct{}
+	for i := range 3 {
+		harness.WaitFor(r.t, "the message to block a backend", func() bool { return r.count("blocked") > stops+i })
+		backend, done := r.backends[query(r, func(k *checker) string { return k.lastBlocked })], make(chan struct{})
+		time.AfterFunc(blockTime, func() {
+			defer close(done)
+			backend.Signal(syscall.SIGCONT)
+		})
+		resumed = append(resumed, done)
+		waitDisconnected := r.expectEvent("sender disconnected")
+		for _, n := range r.nodes {
+			r.net.Reset(host, n.Host)
+		}
+		waitDisconnected()
+		r.net.Heal()
+		r.t.Logf("run %d: %s is stop %d", r.run, backend.role.Name, i+1)
+	}
+	waitLost()
+	for _, done := range resumed {
+		<-done
+	}
+	r.waitAnswers()
+	if stops = r.count("blocked") - stops; stops != 3 {
+		r.t.Errorf("the message has stopped %d backends, want 3", stops)
+	}
+}
+
+// blockingSender is a process with one SDK client, which sends blockingMessage once.
+type blockingSender struct {
+	App, Secret, Room string
+	Addrs             []string
+}
+
+func (s *blockingSender) Run() error {
+	token, err := sdk.IssueToken(sdk.Secret(s.Secret), sdk.UserToken{User: "sender", Lifetime: time.Hour})
+	if err != nil {
+		return err
+	}
+	client, err := sdk.NewClient(sdk.ClientConfig{
+		Addrs: s.Addrs, App: s.App, Room: s.Room, Token: token, OnMessage: func([]byte) {},
+		OnDisconnected: func(error) { harness.Emit(event{Op: "sender disconnected"}) },
+		OnGap: func(gap sdk.Gap) {
+			if gap.Lost > 0 {
+				harness.Emit(event{Op: "sender lost its message"})
+			}
+		},
+	})
+	if err != nil {
+		return err
+	}
+	if err := client.Send([]byte(blockingMessage)); err != nil {
+		return err
+	}
+	return client.Run(context.Background())
+}
