@@ -91,7 +91,9 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, 
 		return &gatedFlow{flowReceiver: in, permit: in.permit, later: &b.postponed}
 	}
 	onNotice := func(from wire.LeaseID, notice []byte) {
-		b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
+		if !b.handleWait(from, notice) {
+			b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
+		}
 	}
 	var err error
 	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})

@@ -40,6 +40,8 @@ type Outbound struct {
 	gone              atomic.Bool // the table has marked the backend as gone
 	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
 
+	wait atomic.Pointer[announcedWait]
+
 	lastUsed time.Time // guarded by Bridge.mu
 
 	mu              sync.Mutex

@@ -178,6 +178,7 @@ func (out *Outbound) updateRooms() {
 
 // sweep records whether the peer is reachable, releases unused rooms, and closes the flow if it is idle.
 func (out *Outbound) sweep(stalled bool) {
+	out.expireWait()
 	if out.peerUnreachable.Swap(stalled) != stalled {
 		out.updateRooms()
 	}

@@ -25,7 +25,8 @@ type backend struct {
 	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
 	lastGen       atomic.Uint32          // of the last tunnel to this node
 	runningGraces atomic.Int32
-	shuttingDown  atomic.Bool // the backend has announced its shutdown
+	reportedWait  atomic.Uint32 // the wire.WaitReason at the last call of ReportWaits
+	shuttingDown  atomic.Bool   // the backend has announced its shutdown
 	// silentSince is when the node closed the last tunnel, because the backend stopped sending or reading. It is nil if that
 	// tunnel ended otherwise.
 	silentSince atomic.Pointer[time.Time]

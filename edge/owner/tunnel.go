@@ -186,6 +186,7 @@ func (t *Tunnel) RoomRefused(id wire.RoomID, epoch wire.Epoch, code wire.Code, r
 	if t.creates.Finish(id, epoch, wire.CodeTryLater) {
 		return
 	}
+	t.decideArrival(id, epoch, loadFailure(code, reason))
 	notFound := false
 	t.owner.rooms.Update(t.key(id), func(r *room.Room) {
 		if h := hostOf(r); h != nil && h.tunnel == t && h.epoch == epoch {

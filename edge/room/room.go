@@ -61,6 +61,8 @@ type Route interface {
 	Isolation() chan struct{}
 	// ShuttingDown reports whether the backend has announced a graceful shutdown.
 	ShuttingDown() bool
+	// WaitReason returns why the backend handles no messages, if the route knows.
+	WaitReason() wire.WaitReason
 	// Close ends the route. Its channels stop carrying messages, but each still needs its own Close or Discard.
 	Close()
 }
@@ -119,7 +121,8 @@ type Room struct {
 	backoff    time.Duration
 	backingOff bool // the room waits for retryAt before it opens a route
 
-	pause pause
+	pause  pause
+	notice waitNotice
 
 	flushes  []Flusher // flushed after Update unlocks the room
 	deferred []func()  // called after Update unlocks the room
@@ -141,6 +144,7 @@ func (r *Room) updateAndUnlock(change func()) {
 	for r.reconcile() {
 	}
 	r.measurePause()
+	r.reportWait()
 }
 
 func (r *Room) unlockAndFlush() {

@@ -1,0 +1,49 @@
+package owner
+
+import (
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// ReportWaits passes each backend's reason to wait to its rooms on this node, and to announce for the other nodes. It repeats
+// the call of announce for as long as the backend waits.
+func (o *Owner) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
+	for _, id := range o.Backends() {
+		b := o.find(id)
+		if b == nil {
+			continue
+		}
+		reason := b.waitReason()
+		changed := b.reportedWait.Swap(uint32(reason)) != uint32(reason)
+		if changed {
+			b.updateRooms()
+		}
+		if changed || reason != wire.NotWaiting {
+			announce(id, reason)
+		}
+	}
+}
+
+// waitReason returns why all rooms of the backend wait.
+func (b *backend) waitReason() wire.WaitReason {
+	switch t := b.tunnel.Load(); {
+	case !b.owner.env.Permit(b.App).Held():
+		return wire.WaitNoQuorum
+	case t != nil && tunnel.IsQuiet(t.Conn), t == nil && b.silentSince.Load() != nil:
+		return wire.WaitSilentBackend
+	case t == nil:
+		return wire.WaitNoBackend
+	}
+	return wire.NotWaiting
+}
+
+// WaitReason implements room.Route.
+func (l localRoute) WaitReason() wire.WaitReason {
+	if reason := wire.WaitReason(l.host.backend.reportedWait.Load()); reason != wire.NotWaiting {
+		return reason
+	}
+	if l.host.move != nil {
+		return wire.WaitMoving
+	}
+	return wire.NotWaiting
+}
