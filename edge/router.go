@@ -138,6 +138,7 @@ func (r *Router) Run(ctx context.Context) error {
 	r.owner.StartGracesAfterRestart(r.startBackends)
 	r.startBackends = nil
 	r.env.Go(r.watch)
+	r.env.Go(r.watchWaits)
 	r.env.Go(func(ctx context.Context) { _ = r.bridge.Links.Run(ctx) }) // always returns nil
 	for env.Sleep(ctx, time.Second) {
 		r.env.CallWithRecover(r.rooms.Sweep)

@@ -71,14 +71,8 @@ type channel struct {
 // peer that may be dead.
 func (c *channel) Downlink() *room.Downlink {
 	out := c.route.out
-	if !c.ready.Load() || c.route.held {
+	if !c.ready.Load() || c.route.held || !out.flow.Connected() && out.awaitLink() {
 		return nil
-	}
-	if !out.flow.Connected() {
-		out.hasBlockedClients.Store(true)
-		if !out.flow.Connected() { // check again, because Resumed may have run before the flag was set
-			return nil
-		}
 	}
 	return &c.route.downlink
 }

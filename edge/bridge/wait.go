@@ -33,7 +33,7 @@ func (b *Bridge) AnnounceWait(id wire.BackendID, reason wire.WaitReason) {
 	}
 	for _, in := range b.Inbound() {
 		if in.target.Backend == id && b.IsPeer(in.node) {
-			_ = b.Links.Notify(in.node, id, appendWait(nil, id, reason)) // the next notice or waitTTL makes up for a lost one
+			b.notify(in.node, id, appendWait(nil, id, reason))
 		}
 	}
 }
@@ -58,7 +58,7 @@ func (out *Outbound) expireWait() {
 // WaitReason implements room.Route.
 func (rt *route) WaitReason() wire.WaitReason {
 	switch w := rt.out.wait.Load(); {
-	case rt.out.awaitsLink():
+	case !rt.out.flow.Connected() && rt.out.awaitLink():
 		return wire.WaitNoLink
 	case w != nil && w.reason != wire.NotWaiting:
 		return w.reason
@@ -68,11 +68,8 @@ func (rt *route) WaitReason() wire.WaitReason {
 	return wire.NotWaiting
 }
 
-// awaitsLink reports whether the link is disconnected. If so, Resumed updates the flow's rooms.
-func (out *Outbound) awaitsLink() bool {
-	if out.flow.Connected() {
-		return false
-	}
+// awaitLink makes Resumed update the flow's rooms. It reports whether the link is still disconnected.
+func (out *Outbound) awaitLink() bool {
 	out.hasBlockedClients.Store(true)
 	return !out.flow.Connected() // check again, because Resumed may have run before the flag was set
 }

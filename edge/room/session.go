@@ -174,6 +174,9 @@ func (r *Room) admitNext(row Row) {
 	r.sessions = append(r.sessions, s)
 	r.users[s.Info.User] = s
 	s.out.Registered() // the client must receive this confirmation before the backend's first message
+	if r.notice.told != wire.NotWaiting {
+		s.tellWait()
+	}
 	if s.Info.Resumed && s.usesSDK {
 		s.applyCrashes()
 	}
