@@ -163,7 +163,10 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	t, addr, reply, resumed := conn.t, conn.addr, conn.reply, c.everConnected
 	c.everConnected, c.tokenRejected = true, false
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
-	out.watch.onSilent, out.watch.ping = t.close, func() time.Duration { return conn.dialTime + out.sendHeartbeat() }
+	out.watch.ping = func() time.Duration { return conn.dialTime + out.sendHeartbeat() }
+	if _, isQUIC := t.(*quicTransport); !isQUIC { // its monitor sees single packets, and so tells loss from silence
+		out.watch.onSilent = t.close
+	}
 	conn.in.watch = &out.watch
 	c.watchNodes(conn, out)
 	c.mu.Lock()

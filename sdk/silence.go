@@ -24,7 +24,7 @@ const (
 type silenceWatch struct {
 	// ping sends a heartbeat. It returns the extra time that the answer may need.
 	ping func() time.Duration
-	// onSilent is called at most once.
+	// onSilent is called at most once. If it is nil, the watch only sends the regular heartbeats.
 	onSilent func()
 
 	used    atomic.Bool // a message has passed since the last tick
@@ -71,7 +71,7 @@ func (w *silenceWatch) probe() {
 }
 
 func (w *silenceWatch) startLocked() {
-	if w.timer == nil && !w.stopped {
+	if w.timer == nil && !w.stopped && w.onSilent != nil {
 		w.heard.Store(false)
 		w.timer = time.AfterFunc(silenceTick, func() {
 			if w.tick() {

@@ -39,6 +39,7 @@ func runWatchedClient(t *testing.T, onMessage func([]byte)) *watchedClient {
 			}
 		}
 	}()
+	synctest.Wait()
 	return w
 }
 

@@ -136,6 +136,7 @@ type steadyClients struct {
 	Rooms       []string
 	Hosts       []string // IP addresses of the nodes
 	Pace        time.Duration
+	OneAddress  bool // each client knows only its first node
 }
 
 func (g *steadyClients) Run() error {
@@ -150,7 +151,9 @@ func (g *steadyClients) Run() error {
 			host := g.Hosts[(i%len(g.Rooms)+i/len(g.Rooms)+k)%len(g.Hosts)]
 			p.Addrs = append(p.Addrs, []string{"ws://" + host + ":8080", "tcp://" + host + ":7148"}[i%2])
 		}
-		p.Addrs = slices.Compact(p.Addrs)
+		if p.Addrs = slices.Compact(p.Addrs); g.OneAddress {
+			p.Addrs = p.Addrs[:1]
+		}
 		all.Go(func() {
 			time.Sleep(g.Pace * time.Duration(i) / time.Duration(g.Clients))
 			if err := g.runClient(sending, p); err != nil {
