@@ -195,7 +195,8 @@ func (n *node) initEdge() (err error) {
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
 	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
-	deps.Follow = n.followPlayers
+	n.departure = departure{cluster.NewStanding(n.cluster), n.log}
+	deps.Follow, deps.Gate = n.followPlayers, n.departure
 	var recorder client.Recorder
 	if n.usage != nil {
 		deps.OnHold, recorder = n.recordHold, sessionRecorder{n}

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -82,6 +83,7 @@ type node struct {
 	tokens      *auth.Tokens
 	providers   *auth.Providers
 	router      *edge.Router
+	departure   departure
 	tunnels     *tunnel.Counters
 	directory   nodelist.Directory
 	endpoints   *api.API
@@ -109,7 +111,7 @@ func (n *node) checkReady() error {
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return errNoLease
 	}
-	return n.router.Ready()
+	return cmp.Or(n.departure.checkReady(), n.router.Ready())
 }
 
 // start joins the cluster and starts the components in dependency order.
@@ -166,6 +168,7 @@ func (n *node) start(ctx context.Context) error {
 	}
 	run.start(ctx, "round trips", n.pollPeers)
 	run.start(ctx, "clients", n.client.Run)
+	run.start(ctx, "departure", func(ctx context.Context) error { return n.departure.run(ctx, n.router, n.client) })
 	for _, ln := range n.sockets.tcp["tcp"] {
 		run.start(ctx, "tcp clients", func(ctx context.Context) error { return n.client.ServeTCP(ctx, ln) })
 	}
