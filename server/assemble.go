@@ -112,6 +112,9 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		return err
 	}
 	cfg.DNS = s.DNSZone != ""
+	if s.AnnounceNodes {
+		cfg.Listeners = n.sockets.announced()
+	}
 	cfg.Network = n.sockets.network()
 	if n.dev != nil && n.dev.rtt != nil {
 		own := net.ParseIP(s.BindAddr[0])
@@ -192,6 +195,7 @@ func (n *node) initEdge() (err error) {
 	}
 	n.tunnels = &tunnel.Counters{}
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
+	tunnels.Nodes = &n.directory
 	n.memory = pipe.NewBudget(s.bufferMemory())
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
 	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
@@ -234,7 +238,7 @@ func (n *node) initEdge() (err error) {
 	n.client, err = client.New(clients, client.Deps{
 		Router: n.router.ForClients(), Auth: tokenVerifier{n.clientTokens(), n.checkClusterReady}, Policy: n.apps.Limits,
 		Handler: n.clientHandler(), TLS: n.tls, Log: n.log, Memory: n.memory, OnRTT: n.rtts.Record, OnWrongPort: n.warnOfWrongPort,
-		Recorder: recorder, IsListed: n.cluster.Table().IsListed,
+		Recorder: recorder, Nodes: &n.directory, IsListed: n.cluster.Table().IsListed,
 	})
 	return err
 }
