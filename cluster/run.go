@@ -176,7 +176,7 @@ func (n *Node) gossipMeta() gossip.Meta {
 	m := gossip.Meta{
 		Incarnation: n.state().Cluster.Incarnation, Lease: n.Lease().ID,
 		NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.isStopping(),
-		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6, Listeners: n.cfg.Listeners, Listeners: n.cfg.Listeners,
+		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6, Listeners: n.cfg.Listeners,
 	}
 	m.Version = m.Version[:min(len(m.Version), 32)]
 	if m.Validate() != nil { // omit a version string that gossip would reject
