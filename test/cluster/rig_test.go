@@ -275,7 +275,7 @@ func (r *rig) waitHealthy() {
 	}
 	harness.WaitFor(r.t, "all nodes to be live", r.nodes.AllLive)
 	r.nodes.WaitAll("three voters", func(n *harness.Node) bool {
-		return len(slices.DeleteFunc(n.Peers().Peers, func(p admin.Peer) bool { return !p.Voter })) == 3
+		return len(slices.DeleteFunc(n.Peers().Peers, func(p admin.Peer) bool { return !p.Voter })) == min(3, len(r.nodes))
 	})
 }
 
