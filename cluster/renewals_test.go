@@ -88,17 +88,19 @@ func TestRenewalsNeedNoDisk(t *testing.T) {
 // The longer stall costs the leadership, and the node renews at its successor.
 func TestLeaderOutlastsAStallOfItsDisk(t *testing.T) {
 	for _, stall := range []time.Duration{3 * time.Second, 8 * time.Second} {
-		clustertest.Bubble(t, func(t *testing.T) {
-			c := clustertest.Form(t, 3)
-			c.WaitVoters(3)
-			old := c.Leader()
-			old.Disk.Hang()
-			time.AfterFunc(stall, old.Disk.Heal)
-			checkRenewedFor(t, stall+5*time.Second, c.All()...)
-			if replaced := c.Leader() != old; replaced != (stall > 4*time.Second) {
-				t.Errorf("a stall of %v: replaced = %v", stall, replaced)
-			}
-			register(t, old, "a")
+		t.Run(stall.String(), func(t *testing.T) {
+			clustertest.Bubble(t, func(t *testing.T) {
+				c := clustertest.Form(t, 3)
+				c.WaitVoters(3)
+				old := c.Leader()
+				old.Disk.Hang()
+				time.AfterFunc(stall, old.Disk.Heal)
+				checkRenewedFor(t, stall+5*time.Second, c.All()...)
+				if replaced := c.Leader() != old; replaced != (stall > 4*time.Second) {
+					t.Errorf("a stall of %v: replaced = %v", stall, replaced)
+				}
+				register(t, old, "a")
+			})
 		})
 	}
 }
