@@ -131,7 +131,7 @@ func (r *rig) start() {
 			return err
 		})
 	}
-	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms}
+	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms, OneAddress: r.spec.oneAddress}
 	g.Pace = max(100*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
 	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
 		g.Hosts = append(g.Hosts, n.IP)
@@ -215,6 +215,9 @@ func (r *rig) startBackend(name string) {
 	addrs := r.nodesFor(r.spec.tunnelsAtFollowers).TunnelAddrs()
 	first := slices.Index(backendNames, name) % len(addrs)
 	b := &storedBackend{Name: name, Secret: r.app.Secret, Dir: r.dir, Addrs: slices.Concat(addrs[first:], addrs[:first])}
+	if r.spec.oneAddress {
+		b.Addrs = b.Addrs[:1]
+	}
 	rand.Read(b.Identity[:])
 	r.backends[name] = backendProcess{harness.StartRole(r.t, r.net.Host(name), name, b, r.record), b}
 }

@@ -27,6 +27,7 @@ type faultScenario struct {
 	cloned      bool // see checker.cloned
 
 	nonVoter                               bool // the cluster has a fourth node
+	oneAddress                             bool // each backend and client is configured with one node
 	tunnelsAtFollowers, clientsAtFollowers bool // they avoid the first leader, so that the victim is a follower
 }
 
@@ -83,6 +84,9 @@ var scenarios = []faultScenario{
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
 	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, timed: true},
+	{name: "F40_BackendsWithOneAddressOutliveALeavingNode", run: leaveNamedNode, limit: drainLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, short: true},
+	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, short: true},
+	{name: "F42_ClientsLeaveASilentNode", run: pauseClientNode, limit: silentNodeLimit, keepsEpochs: true, oneAddress: true, clientsAtFollowers: true, short: true},
 	{name: "F43_OnlyBackendKeepsItsRoomsThroughALongPause", run: pauseOnlyBackend, short: true},
 	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, short: true},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, short: true},
