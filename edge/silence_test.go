@@ -82,6 +82,20 @@ func TestReplacementDoesNotShortenTheGracePeriod(t *testing.T) {
 	})
 }
 
+func TestEarlierGracePeriodDoesNotCountForALaterTunnel(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "first")
+		defer w.joinSDK(secret, 7, "ann").leave()
+		w.r.owner.StartGracesAfterRestart(w.r.env.Table.AllBackends())
+		time.Sleep(Default().Grace / 2)
+		w.breakTunnel(b)
+		time.Sleep(Default().Grace - time.Millisecond)
+		checkKeepsRoom7(t, w, true)
+		time.Sleep(2 * time.Millisecond)
+		checkKeepsRoom7(t, w, false)
+	})
+}
+
 func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
 	for name, disable := range map[string]func(w *testNode, other *fakeTunnel){
 		"paused":   func(_ *testNode, other *fakeTunnel) { other.paused.Store(true) },

@@ -26,6 +26,7 @@ type backend struct {
 	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
 	lastGen       atomic.Uint32          // of the last tunnel to this node
 	runningGraces atomic.Int32
+	endedTunnels  atomic.Uint32
 	reportedWait  atomic.Uint32 // the wire.WaitReason at the last call of ReportWaits
 	shuttingDown  atomic.Bool   // the backend has announced its shutdown
 	// silentSince is when the node closed the last tunnel, because the backend stopped sending or reading. It is nil if that
@@ -103,6 +104,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	if b.silentSince.Store(nil); reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
 		b.silentSince.Store(new(time.Now()))
 	}
+	b.endedTunnels.Add(1)
 	b.tunnel.CompareAndSwap(t, nil)
 	b.updateRooms()
 	close(t.ended)
@@ -128,6 +130,9 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	if b.Native {
 		grace = e.Config.Grace
 	}
+	// A grace period can start just before a registered tunnel attaches. It must not count for the end of that tunnel, because
+	// the lease from the tunnel would outlast it.
+	ended := b.endedTunnels.Load()
 	b.runningGraces.Add(1)
 	e.Go(func(ctx context.Context) {
 		defer b.runningGraces.Add(-1)
@@ -138,7 +143,7 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 		}
 		end := time.Now().Add(grace + extra + b.owner.graceAfterOutage())
 		b.awaitReplacement(ctx, gen)
-		if env.Sleep(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() {
+		if env.Sleep(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() && b.endedTunnels.Load() == ended {
 			b.markGone(ctx, gen)
 		}
 	})

@@ -34,7 +34,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 	ctx, cancel := context.WithDeadline(ctx, since.Add(e.Config.Hold))
 	defer cancel()
 	for logged := false; ctx.Err() == nil; env.Sleep(ctx, replacementPoll) {
-		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 {
+		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 || b.tunnel.Load() != nil {
 			return
 		}
 		others := b.replacements()
