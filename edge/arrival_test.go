@@ -69,7 +69,7 @@ func TestTargetLoadsARoomWithoutSessions(t *testing.T) {
 func TestSilentTargetFailsItsProbe(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		for _, responds := range []bool{false, true} {
-			m.backends[1].paused.Store(!responds)
+			m.backends[1].respondsToProbes = responds
 			if err := m.nodes[1].r.ProbeTarget(t.Context(), m.ids[1]); IsUnfitTarget(err) == responds {
 				t.Errorf("the probe of a target that responds (%v) returned %v", responds, err)
 			}
