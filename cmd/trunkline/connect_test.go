@@ -139,3 +139,20 @@ func TestRoomsArePaginated(t *testing.T) {
 		t.Errorf("last page: %+v, %v", last, err)
 	}
 }
+
+func TestConnectSaysWhyTheRoomWaits(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev")
+	term, status := newTestCLI("hello\n", "TRUNKLINE_ADMIN", a.adminURL()), make(chan int, 1)
+	go func() { status <- runCLI(t, term, "connect", "lobby", "--wait", "1m", "--timeout", "1m") }()
+	t.Run("until the first backend stops", func(t *testing.T) {
+		startEcho(t, a)
+		term.out.await(t, "echo hello")
+	})
+	term.err.await(t, "the room is waiting: the room has no backend\n")
+	startEcho(t, a)
+	term.err.await(t, "the room runs again\n")
+	if term.signal <- syscall.SIGINT; <-status != exitOK || term.out.String() != "echo hello\n" {
+		t.Errorf("connect failed, or printed %q", term.out.String())
+	}
+}

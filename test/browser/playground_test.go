@@ -43,9 +43,11 @@ func TestWordsTypedDuringACrashArriveOnceAndInOrder(t *testing.T) {
 		typeInBoth(number)
 	}
 	windows["a"].WaitText(".log", "Waiting for the backend")
+	windows["a"].WaitText(".status", "waiting: no backend")
 	w.startExample("second", dir, "node", "chat/backend.mjs")
 	typeInBoth("4")
 	waitInBoth("4")
+	windows["a"].WaitText(".log", "The room runs again.")
 
 	for name, window := range windows {
 		received := window.WaitUntil(`window.neverReloaded && $$(".received").map((entry) => entry.textContent).join("")`)
