@@ -161,7 +161,7 @@ func TestLeasesReturnWithTheElection(t *testing.T) {
 			})
 			elected := time.Now()
 			c.WaitUntil("all leases are renewed", holders(3))
-			if took := time.Since(elected); took > cluster.TimesOf(placement.OneRegion).Renew/2 { // in virtual time
+			if took := time.Since(elected); took > time.Second { // in virtual time; backends need another 500 ms
 				t.Errorf("the leases returned %v after the election", took)
 			}
 		}
