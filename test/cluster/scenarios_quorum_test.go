@@ -38,6 +38,10 @@ func loseQuorum(r *rig) {
 	for i, name := range backendNames {
 		r.attachAt(name, survivors[i%2])
 	}
+	for _, n := range survivors { // a node that misses renewals may ask its clients to move, but none of them may wait
+		r.affectNode(n, bystander)
+	}
+	r.limits[groupNames[inRoom]] = bystanderLimit
 	var restarts []func()
 	for _, n := range r.nodes.Running(survivors...) {
 		restarts = append(restarts, r.killNode(n))
