@@ -56,9 +56,10 @@ func (s *Standing) Dropout() *Dropout {
 // HearsLeader reports whether a proposal of this node is likely to commit at once.
 func (s *Standing) HearsLeader() bool { return s.silence() < s.times().heard && !s.missesRenewals() }
 
+// missesRenewals also counts a stuck table, because the node is about to give up its lease.
 func (s *Standing) missesRenewals() bool {
 	t := s.n.times()
-	return s.n.SinceRenewal() > t.Renew+t.RoundTrip+t.Tick
+	return s.n.SinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.n.TableStuck()
 }
 
 // silence returns the time since the node last heard from a leader.
@@ -89,7 +90,7 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 		}
 		// A node that hears the leader may have lost a few packets, or lag just after an election. It waits for more surveys.
 		silent := wasSilent && s.silence() >= t.silent
-		if behind > 2 || silent && (d.PeerIsRenewed || !hasMajority) {
+		if behind > 2 || behind > 0 && s.n.TableStuck() || silent && (d.PeerIsRenewed || !hasMajority) {
 			s.dropout.Store(d)
 			onDropout()
 		} else {
@@ -110,7 +111,7 @@ func (s *Standing) survey(ctx context.Context) (_ *Dropout, hasMajority bool) {
 			continue
 		}
 		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
-		hears := st.Leader != "" && st.LastContact >= 0 && st.LastContact < t.heard.Milliseconds()
+		hears := st.Leader != "" && st.Leader != s.n.cfg.NodeID && st.LastContact >= 0 && st.LastContact < t.heard.Milliseconds()
 		if st.Node != s.n.cfg.NodeID && !st.Draining && hears && st.LeaseLeft > (leases.Lease-2*leases.Renew).Milliseconds() {
 			d.PeerIsRenewed = true
 		}

@@ -40,8 +40,11 @@ type rig struct {
 	rooms   []string
 	size    int // number of clients
 
+	javaScript bool // see addJavaScript
+
 	backends map[string]backendProcess
 	clients  *harness.Process
+	scripts  *harness.Process // more clients, if javaScript is set
 	idle     resources
 	limits   map[string]time.Duration
 
@@ -137,6 +140,9 @@ func (r *rig) start() {
 		g.Hosts = append(g.Hosts, n.IP)
 	}
 	r.clients = harness.StartRole(t, r.net.Host("clients"), "clients", g, r.record)
+	if r.javaScript {
+		r.scripts, r.size = r.startScript("clients", "clients", g), r.size+len(r.rooms)
+	}
 	r.control = r.startWorkload(workloadConfig{
 		backends: 1, players: 3, hosts: harness.Cluster{{Host: r.net.Host("clients")}},
 		sendInterval: 250 * time.Millisecond, fewRequests: true, roomsMayMove: true,
@@ -215,6 +221,10 @@ func (r *rig) startBackend(name string) {
 	addrs := r.nodesFor(r.spec.tunnelsAtFollowers).TunnelAddrs()
 	first := slices.Index(backendNames, name) % len(addrs)
 	b := &storedBackend{Name: name, Secret: r.app.Secret, Dir: r.dir, Addrs: slices.Concat(addrs[first:], addrs[:first])}
+	if r.javaScript && name == scriptBackend {
+		r.backends[name] = backendProcess{r.startScript(name, "backend", b), b}
+		return
+	}
 	rand.Read(b.Identity[:])
 	r.backends[name] = backendProcess{harness.StartRole(r.t, r.net.Host(name), name, b, r.record), b}
 }
@@ -337,6 +347,10 @@ func (r *rig) finish() {
 	r.control.verify()
 	r.clients.Signal(syscall.SIGUSR1)
 	harness.Check(t, r.clients.Wait())
+	if r.scripts != nil {
+		r.scripts.Signal(syscall.SIGUSR2) // Node reserves SIGUSR1
+		harness.Check(t, r.scripts.Wait())
+	}
 	for _, b := range r.backends {
 		b.Kill() // a last commit could hide a message that was acknowledged too early
 	}

@@ -1,0 +1,82 @@
+//go:build e2e
+
+package cluster
+
+import (
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+const departureLimit = 2 * time.Second
+
+// scriptBackend is the backend that runs in JavaScript, in a scenario with both languages.
+const scriptBackend = "b2"
+
+// addJavaScript prepares a rig in which scriptBackend, and one more client of each room, use the JavaScript SDKs.
+func addJavaScript(r *rig) { r.javaScript = true }
+
+// startScript runs the JavaScript twin of a role on a host.
+func (r *rig) startScript(host, kind string, role harness.Role) *harness.Process {
+	testenv.NeedTools(r.t, "node")
+	fields, err := json.Marshal(role)
+	harness.Check(r.t, err)
+	cmd := r.net.Host(host).Command("node", "--experimental-websocket", "testdata/roles.mjs", kind, string(fields))
+	return harness.Start(r.t, "js-"+host, cmd, func(line string) {
+		var e event
+		if json.Unmarshal([]byte(line), &e) == nil {
+			r.record(e)
+		}
+	})
+}
+
+// followerWithClients returns the follower with most clients, and gives it a backend in each language. The leader gets the third.
+func (r *rig) followerWithClients() (follower, leader *harness.Node) {
+	leader = r.nodes.WaitLeader()
+	if r.run > 0 { // earlier runs gather the clients at the leader
+		heal := r.resetClients(leader)
+		r.waitAnswers()
+		heal()
+	}
+	follower = r.nodes.NodeByName(r.busiest(func(_ *checker, c *clientSummary) string {
+		if c.node == leader.Name {
+			return ""
+		}
+		return c.node
+	}))
+	r.attachAt("b1", follower)
+	r.attachAt(scriptBackend, follower)
+	r.attachAt("b3", leader)
+	r.endPreparation()
+	r.affectNode(follower, atVictim)
+	return follower, leader
+}
+
+// waitDeserted waits until all backends and clients have left n. A full run then outlasts the node's lease.
+func (r *rig) waitDeserted(n *harness.Node) {
+	r.waitEffect("all backends and clients leave "+n.Name, func() bool {
+		return !slices.ContainsFunc(backendNames, func(name string) bool { return r.ownerOf(name) == n }) &&
+			!r.anyClient(func(c clientSummary) bool { return c.node == n.Name })
+	})
+	r.waitAnswers()
+	if testenv.Scale(false, true) {
+		r.waitGone(n)
+		r.waitAnswers()
+	}
+	r.net.Heal()
+}
+
+func cutFollowerFromLeader(r *rig) {
+	follower, leader := r.followerWithClients()
+	r.net.Cut(follower.Host, leader.Host)
+	r.waitDeserted(follower)
+}
+
+func cutOffClientsNode(r *rig) {
+	follower, _ := r.followerWithClients()
+	r.net.Cut(follower.Host, hostsOf(r.nodes, follower)...)
+	r.waitDeserted(follower)
+}
