@@ -89,6 +89,8 @@ var scenarios = []faultScenario{
 	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, short: true},
 	{name: "F36_StarvedLeaderDelaysNoOtherRoom", run: starveLeader, runs: 2, short: true},
 	{name: "F37_RoomsResumeWithTheQuorum", run: restoreQuorum, mayGap: true, short: true},
+	{name: "F38_BackendsLeaveAFollowerWithoutTheLeader", run: cutFollowerFromLeader, prepare: addJavaScript, limit: departureLimit, keepsEpochs: true, short: true},
+	{name: "F39_ClientsLeaveANodeThatIsCutOff", run: cutOffClientsNode, prepare: addJavaScript, limit: departureLimit, keepsEpochs: true, short: true},
 	{name: "F40_BackendsWithOneAddressOutliveALeavingNode", run: leaveNamedNode, limit: drainLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, short: true},
 	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, short: true},
 	{name: "F42_ClientsLeaveASilentNode", run: pauseClientNode, limit: silentNodeLimit, keepsEpochs: true, oneAddress: true, clientsAtFollowers: true, short: true},
