@@ -267,8 +267,9 @@ export class Room {
     return new Promise((resolve) => {
       const connection = new Connection(pipe, {
         frame: (frame) => {
-          if (frame.type === GO_AWAY) resolve("elsewhere"); // keep using this connection until the next one is ready
-          else this.#handleFrame(connection, frame, node);
+          if (frame.type !== GO_AWAY) return this.#handleFrame(connection, frame, node);
+          this.#tries = 0; // the room may already be waiting
+          resolve("elsewhere"); // keep using this connection until the next one is ready
         },
         end: (why) => {
           if (this.#next === connection) this.#next = undefined;
