@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"net/url"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -46,14 +47,14 @@ func (c *Client) watchNodes(conn *connection, out *outbox) {
 		c.nodes.learn("", nil)
 		return
 	}
-	out.sendControl(&wire.Frame{Type: wire.Nodes, Payload: wire.AppendNodes(nil, conn.remote)})
+	out.sendControl(&wire.Frame{Type: wire.Nodes, Payload: nodelist.Append(nil, conn.remote)})
 }
 
 func (c *Client) handleNodes(conn *connection, f *wire.Frame) error {
 	if conn.features&wire.FeatureNodes == 0 {
 		return fmt.Errorf("read from node: unexpected %v frame", f.Type)
 	}
-	addrs, err := wire.ParseNodes(f.Payload)
+	addrs, err := nodelist.Parse(f.Payload)
 	if err != nil {
 		return fmt.Errorf("read from node: %w", err)
 	}

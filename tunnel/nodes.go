@@ -3,6 +3,7 @@ package tunnel
 import (
 	"net/netip"
 
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -16,7 +17,7 @@ func (a *Attachment) WatchNodes(reached netip.AddrPort, learn func([]netip.AddrP
 		return
 	}
 	a.learnNodes = learn
-	a.sendControl(&wire.Frame{Type: wire.Nodes, Payload: wire.AppendNodes(nil, reached)})
+	a.sendControl(&wire.Frame{Type: wire.Nodes, Payload: nodelist.Append(nil, reached)})
 	a.Flush()
 }
 
@@ -24,7 +25,7 @@ func (a *Attachment) handleNodes(f *wire.Frame) error {
 	if a.learnNodes == nil {
 		return newError(ReasonType, wire.ErrType)
 	}
-	addrs, err := wire.ParseNodes(f.Payload)
+	addrs, err := nodelist.Parse(f.Payload)
 	if err != nil {
 		return newError(ReasonFrame, err)
 	}

@@ -115,7 +115,7 @@ type request struct {
 
 // Start handles the payload of the SDK's Nodes frame.
 func (s *Subscription) Start(payload []byte) error {
-	addrs, err := wire.ParseNodes(payload)
+	addrs, err := Parse(payload)
 	if err != nil {
 		return err
 	}
@@ -137,5 +137,5 @@ func (s *Subscription) Update(d *Directory) *wire.Frame {
 	if r == nil || r.sent.Swap(now.version) == now.version {
 		return nil
 	}
-	return &wire.Frame{Type: wire.Nodes, Payload: wire.AppendNodes(nil, now.list(r.reached)...)}
+	return &wire.Frame{Type: wire.Nodes, Payload: Append(nil, now.list(r.reached)...)}
 }

@@ -90,7 +90,7 @@ func TestSDKsSpreadOverALargeCluster(t *testing.T) {
 	d.Set(nodes)
 	first := map[netip.AddrPort]bool{}
 	for range 50 {
-		addrs, err := wire.ParseNodes(subscribe(t, "10.0.0.1:70").Update(&d).Payload)
+		addrs, err := Parse(subscribe(t, "10.0.0.1:70").Update(&d).Payload)
 		if err != nil || len(addrs) != wire.MaxNodes {
 			t.Fatalf("got %v, %v", addrs, err)
 		}
