@@ -37,7 +37,7 @@ func nodeURL(d dialed[clientEndpoint]) string {
 // blamesNode reports whether another node might accept a client whose handshake has failed with err.
 func blamesNode(err error) bool {
 	closed, ok := errors.AsType[*CloseError](err)
-	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere
+	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere || closed.Code == wire.CodeTryLater
 }
 
 // watchNodes asks the node for the addresses of the cluster.

@@ -197,6 +197,8 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	err := c.readLoop(ctx, conn, out, &wg, onGoAway)
 	if out.watch.stop() || errors.Is(err, errUnresponsive) {
 		err = errUnresponsive
+	}
+	if closed, ok := errors.AsType[*CloseError](err); err == errUnresponsive || ok && closed.Code == wire.CodeRestart {
 		c.nodes.avoid(conn.remote)
 	}
 	close(ended)

@@ -138,9 +138,12 @@ func (n *node) leave(r *http.Request) (any, error) {
 	// Finish leaving the cluster even if the operator disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), membershipTimeout)
 	defer cancel()
+	cancelDrain := n.drainForLeave(ctx)
 	err := n.cluster.Leave(ctx)
 	if n.cluster.Left() {
 		n.leaveOnce.Do(func() { close(n.left) })
+	} else {
+		cancelDrain()
 	}
 	return admin.RemovedNode{NodeID: n.cfg.NodeID}, apiError(err)
 }
