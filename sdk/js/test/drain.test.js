@@ -31,7 +31,7 @@ async function start(t, ...otherAddresses) {
   await app.serve({
     load: (room) => void (state.room = room, state.loads++),
     message: (_, session, message) => session.send(message),
-  }, { nodes: [first.tunnel, ...otherAddresses] }).ready;
+  }, { nodes: [first.tunnel, ...otherAddresses], fixedNodes: true }).ready;
   const backend = await awaitBackend(app);
   const client = app.connect("lobby");
   const echo = async (text) => {
