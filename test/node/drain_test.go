@@ -184,7 +184,7 @@ func (f *movesFixture) checkHandledOnce(t *testing.T, user string, sent int) {
 
 func TestNodeDrainKeepsWhatCannotBeRedirected(t *testing.T) {
 	t.Parallel()
-	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev, "--grace", "5s"), app: harness.NewApp("stay")}
+	f := &movesFixture{nodes: harness.NewCluster(t, 2, harness.NewDev, "--grace", "5s", "--no-announce-nodes"), app: harness.NewApp("stay")}
 	n, old := f.nodes[0].Start(), harness.NewApp("old")
 	f.expect(t, "no other node is ready", "drain", "n1")
 	f.expect(t, "no backend or node is named", "drain", "n3")
