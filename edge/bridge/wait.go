@@ -9,10 +9,10 @@ import (
 
 // This file passes a backend's reason to wait from its owner node to the nodes of its clients. The notice is
 //
-//	wait  u8 5 | u64 backend | u32 reason
+//	wait  u8 4 | u64 backend | u32 reason
 
 const (
-	noticeWait byte = 5
+	noticeWait byte = 4
 	waitSize        = 13
 	// waitLevel is the feature level from which all nodes know the notice.
 	waitLevel = 3
