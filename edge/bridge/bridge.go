@@ -123,13 +123,23 @@ func (b *Bridge) IsOnlyNode() bool { return len(b.peers()) == 0 }
 
 // Probe implements owner.Remote. It returns false if the peer does not reply within probeTimeout.
 func (b *Bridge) Probe(ctx context.Context, entry *placement.Backend) bool {
+	alive, err := b.probe(ctx, entry)
+	return err == nil && alive
+}
+
+// MayRespond implements owner.Remote. A probe needs a direct connection, so it fails where a third node relays the link.
+func (b *Bridge) MayRespond(ctx context.Context, entry *placement.Backend) bool {
+	alive, err := b.probe(ctx, entry)
+	return err == nil && alive || err != nil && b.Reachable(entry)
+}
+
+func (b *Bridge) probe(ctx context.Context, entry *placement.Backend) (alive bool, err error) {
 	if b.deps.Probe == nil {
-		return false
+		return false, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	alive, err := b.deps.Probe(ctx, entry.Node, entry.ID, entry.Gen)
-	return err == nil && alive
+	return b.deps.Probe(ctx, entry.Node, entry.ID, entry.Gen)
 }
 
 // Reachable implements owner.Remote.

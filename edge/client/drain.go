@@ -29,10 +29,17 @@ func (c *client) sendGoAway() {
 	c.Flush()
 }
 
-// AskToLeave sends GoAway to the native clients of the matching rooms, unless they already have one. It closes no connection.
+// leavesSafely reports whether a client keeps its connection after GoAway until another node has accepted it. The SDKs that offer
+// FeatureWaiting do. Others hang up at once, and would have no node if the quorum is lost.
+func (c *client) leavesSafely() bool {
+	n, ok := c.transport.(*native)
+	return ok && n.hello.Features&wire.FeatureWaiting != 0
+}
+
+// AskToLeave sends GoAway to the matching rooms' clients that leave safely, unless they already have one. It closes no connection.
 func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	for _, c := range s.wheel.all() {
-		if c.isNative() && !c.sentGoAway.Load() && matches(c.app, c.expiry.room) {
+		if c.leavesSafely() && !c.sentGoAway.Load() && matches(c.app, c.expiry.room) {
 			c.sendGoAway()
 		}
 	}

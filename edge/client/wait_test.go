@@ -36,3 +36,23 @@ func TestOnlyAClientWithTheFeatureLearnsWhyItsRoomWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyAClientThatKeepsItsConnectionIsAskedToLeave(t *testing.T) {
+	w := newFixture(t)
+	body := wire.ConnectBody{App: testApp, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}
+	for feature, want := range map[wire.Features]wire.Type{0: wire.Data, wire.FeatureWaiting: wire.GoAway} {
+		c, hello := w.dialRaw(w.tcp), wire.OurHello()
+		hello.Features |= feature
+		_, _ = c.Write(wire.AppendFrame(wire.AppendHello(nil, hello), &wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}))
+		n := &nativeClient{t: t, r: c}
+		n.readHello()
+		n.readFrame()
+		out := w.awaitSession().r.Out
+		w.srv.AskToLeave(func(wire.AppID, wire.RoomID) bool { return true })
+		out.Deliver([]byte("last"), false)
+		out.Flush()
+		if f := n.readFrame(); f.Type != want {
+			t.Errorf("feature %d: got %v, want %v", feature, f.Type, want)
+		}
+	}
+}

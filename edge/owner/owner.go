@@ -41,6 +41,8 @@ type Remote interface {
 	IsOnlyNode() bool
 	// Probe reports whether the tunnel of a backend on another node is alive.
 	Probe(ctx context.Context, entry *placement.Backend) bool
+	// MayRespond is like Probe, but also returns true if the probe gets no answer while messages reach the backend's node.
+	MayRespond(ctx context.Context, entry *placement.Backend) bool
 	// Reachable reports whether SendLeaves can currently reach a backend.
 	Reachable(entry *placement.Backend) bool
 	// SendLeaves reports ended sessions to a backend on another node.

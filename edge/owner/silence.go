@@ -81,7 +81,7 @@ func (o *Owner) responds(ctx context.Context, id wire.BackendID) bool {
 		return live
 	}
 	if o.Remote.IsPeer(entry.Node) {
-		return o.Remote.Probe(ctx, &entry)
+		return o.Remote.MayRespond(ctx, &entry)
 	}
 	ctx, cancel := context.WithTimeout(ctx, replacementTimeout)
 	defer cancel()

@@ -83,7 +83,7 @@ func (m *Member) AwaitTurn(seq uint64) <-chan struct{} {
 			select {
 			case t.isolation <- struct{}{}:
 				m.isolation.Begin(t.isolation)
-			case <-time.After(room.SuspectTimeout):
+			case <-time.After(t.env.Config.Hold):
 			case <-t.ended:
 			case <-ctx.Done():
 			}

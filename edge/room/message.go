@@ -126,7 +126,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
 	r := s.room
 	if downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation() {
-		a.isolation, a.timeout = r.route.Isolation(), SuspectTimeout
+		a.isolation, a.timeout = r.route.Isolation(), r.env.Config.Hold
 		return false
 	}
 	if !r.Admit(downlink, payload, a) {
