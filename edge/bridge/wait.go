@@ -11,9 +11,10 @@ import (
 //
 //	wait  u8 4 | u64 backend | u32 reason
 
+const noticeWait byte = 4
+
 const (
-	noticeWait byte = 4
-	waitSize        = 13
+	waitSize = 13
 	// waitLevel is the feature level from which all nodes know the notice.
 	waitLevel = 3
 	// waitTTL ends a wait whose last notice was lost. The owner node repeats the notice several times per second.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -53,6 +54,7 @@ type clientSummary struct {
 	gap                 bool // whether a gap was reported since the last new answer
 	lost, acknowledged  int
 	gaps                int
+	mayMove             bool // its node had a fault, and may have asked it to leave. The move can follow the repair
 }
 
 type epochSummary struct {
@@ -110,10 +112,10 @@ func (k *checker) record(e event) {
 		fallthrough
 	case "prepared":
 		clear(k.longest)
-		clear(k.victims)
 		for _, c := range k.clients {
-			c.group = bystander
+			c.group, c.mayMove = bystander, c.mayMove || k.victims[c.node]
 		}
+		clear(k.victims)
 	case "timed":
 		k.timings[e.Text] = append(k.timings[e.Text], time.Duration(e.At-e.Began))
 	}
@@ -140,10 +142,10 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "connected":
 		c.node = e.Node
 	case "disconnected":
-		if !k.victims[c.node] {
+		if asked := c.mayMove && strings.Contains(e.Text, "code 1001"); !k.victims[c.node] && !asked {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
 		}
-		c.node = ""
+		c.node, c.mayMove = "", false
 	case "sent":
 		c.waiting = append(c.waiting, e.At)
 	case "answer":

@@ -84,5 +84,4 @@ func restoreQuorum(r *rig) {
 		return slices.ContainsFunc(r.nodes, func(n *harness.Node) bool { return n.Metric("trunkline_raft_leading") == 1 })
 	})
 	r.timed("after the election", reconnectLimit, func() { r.waitAnswersUpTo(atSilentNode) })
-	r.waitRenewals(9, r.nodes...) // clients that were asked to leave still move, after a backoff of up to 5 s
 }
