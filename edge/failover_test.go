@@ -268,7 +268,7 @@ func TestEachJoinAsksForABackendAgain(t *testing.T) {
 		w.placer.holdsRooms.Store(true)
 		result := make(chan *client.Refusal)
 		join := func(user string) {
-			_, refusal := w.tryJoin(secret, 7, user)
+			_, refusal := w.r.Join(w.ctx, plainJoin(secret, 7, user, &fakeOut{}))
 			result <- refusal
 		}
 		go join("ann")

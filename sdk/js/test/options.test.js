@@ -21,7 +21,7 @@ function serve(t, respond) {
 test("an unknown event names the valid ones", (t) => {
   const { room } = join(t);
   for (const event of ["open", "close", "error", "toString", "__proto__", undefined]) {
-    assert.throws(() => room.on(event, () => {}), { name: "TypeError", message: `unknown event "${event}": use message, status, gap, lost, moved` });
+    assert.throws(() => room.on(event, () => {}), { name: "TypeError", message: `unknown event "${event}": use message, status, waiting, gap, lost, moved` });
   }
 });
 
