@@ -50,8 +50,8 @@ func TestNewNodeKnowsWhichMinutesWereTrimmed(t *testing.T) {
 			nodes[0].RecordTraffic(game, Traffic{Backend: fmt.Sprint(i, strings.Repeat("b", 1000)), BytesIn: 1})
 		}
 		c.advance(time.Minute, day)
+		c.replicate() // one flush of all minutes would write them in any order, and could keep the first
 	}
-	c.replicate()
 	late := c.start("us", "")
 	c.replicate()
 	got, _ := late.usage(game, admin.UsageQuery{Metrics: []string{"bytes_in"}, From: monday, To: monday.Add(time.Minute)})
