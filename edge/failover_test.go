@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -257,6 +258,27 @@ func TestCreateWaitsWhileSeveralBackendsReconnect(t *testing.T) {
 		w.attachBackend(tunnel.Legacy, secret, "s1")
 		if err := <-result; err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestEachJoinAsksForABackendAgain(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.attachBackend(tunnel.Legacy, secret, "s1")
+		w.placer.holdsRooms.Store(true)
+		result := make(chan *client.Refusal)
+		join := func(user string) {
+			_, refusal := w.r.Join(w.ctx, plainJoin(secret, 7, user, &fakeOut{}))
+			result <- refusal
+		}
+		go join("ann")
+		synctest.Wait()
+		w.placer.holdsRooms.Store(false)
+		go join("bob")
+		for range 2 {
+			if refusal := <-result; refusal != nil {
+				t.Errorf("a join was refused: %+v", refusal)
+			}
 		}
 	})
 }

@@ -35,6 +35,7 @@ type fakePlacer struct {
 	node             wire.LeaseID
 	lastRoomID       wire.RoomID
 	preferredBackend wire.BackendID
+	holdsRooms       atomic.Bool // as a leader does after a recovery
 	beforeConfirm    func()
 
 	beforePlace, afterPlace func()
@@ -160,6 +161,9 @@ func (p *fakePlacer) Place(ctx context.Context, q placement.PlaceRequest) (place
 	}
 	if p.failedPlacements.Add(-1) >= 0 {
 		return placement.Row{}, placement.ErrUnknown
+	}
+	if p.holdsRooms.Load() {
+		return placement.Row{}, placement.ErrNoBackend
 	}
 	row, known := p.table.Lookup(q.App, q.Room)
 	if known && !row.Free {

@@ -138,7 +138,7 @@ func (r *Room) BackendsChanged() {
 
 // startPlacement asks the cluster for a backend in the background.
 func (r *Room) startPlacement(version string) {
-	r.placing, r.placeTried, r.placeVersion = true, true, version
+	r.placing, r.placeTried = true, true
 	slots := r.registry.placementSlots(r.App)
 	r.env.Go(func(ctx context.Context) {
 		again, refusal := false, Refusal(wire.CodeInternal) // these values apply if r.place panics

@@ -103,9 +103,8 @@ type Room struct {
 	frozen     bool  // the row is being removed
 	subscribed bool  // the registry notifies the room of backend changes
 	placing    bool
-	placeTried bool // a placement has started since the app's backends last changed
+	placeTried bool // a placement has started since the last join, and since the backends last changed
 
-	placeVersion       string     // backend version that the latest placement required
 	versionRecordedFor wire.Epoch // latest epoch for which recordRequiredVersion has started a proposal
 
 	gracefulShutdown bool // the previous route's backend announced its shutdown

@@ -67,7 +67,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 			return
 		}
 		r.joining = append(r.joining, s)
-		r.placeTried = r.placeTried && r.placeVersion == s.backendVersion
+		r.placeTried = false // this client may need another version, or the leader no longer holds free rooms after a recovery
 	})
 	if refusal := s.awaitAdmission(ctx); refusal != nil {
 		stats.JoinsRefused.Add(1)
