@@ -90,13 +90,20 @@ const (
 	adviceBackend = "Check the backend's log."
 )
 
+// leftAsAsked reports whether the connection ended because the client followed a GoAway. An SDK may drop its old connection
+// without a close frame, or the owner node ends that connection first, when the new one replaces it.
+func (c *client) leftAsAsked() bool {
+	label := c.closeReasonLabel()
+	replaced := label == wire.CodeGoingAway.String() && c.closed.Load().kicked
+	return c.sentGoAway.Load() && (label == labelGone || label == labelClient || replaced)
+}
+
 // cause explains why the connection ended.
 func (c *client) cause() Cause {
-	label := c.closeReasonLabel()
-	if c.sentGoAway.Load() && (label == labelGone || label == labelClient) { // an SDK may drop the old connection without a close frame
+	if c.leftAsAsked() {
 		return Cause{wire.CodeGoingAway, "The client left a draining node", FaultNone, ""}
 	}
-	switch label {
+	switch c.closeReasonLabel() {
 	case labelSlow:
 		return Cause{wire.CodeSlow, wire.CodeSlow.Reason(), FaultClient, wire.CodeSlow.Advice()}
 	case labelMemory:
@@ -125,7 +132,7 @@ func (c *client) recordDisconnect() {
 		return
 	}
 	d, closed := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Rejected: rejected}, c.closed.Load()
-	d.ByBackend = closed != nil && closed.kicked
+	d.ByBackend = closed != nil && closed.kicked && !c.leftAsAsked()
 	if !rejected {
 		total := c.measure()
 		d.MayResume, d.Loss = c.clientTag != 0 && c.mayResume(), float64(total.PacketsLost)/float64(max(total.PacketsOut, 1))

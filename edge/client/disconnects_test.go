@@ -32,6 +32,7 @@ func TestDisconnectNamesThePartyAtFault(t *testing.T) {
 		"tab closed":      {func(c *wsConn, _ Out) { c.send(0x88, "\x03\xe9") }, 1001, FaultNone},
 		"connection lost": {func(*wsConn, Out) {}, 1006, FaultNetwork},
 		"drained":         {func(_ *wsConn, o Out) { o.(*client).sentGoAway.Store(true) }, 1001, FaultNone},
+		"moved as asked":  {func(_ *wsConn, o Out) { o.(*client).sentGoAway.Store(true); o.Kick(1001, "") }, 1001, FaultNone},
 		"invalid text":    {func(c *wsConn, _ Out) { c.send(0x81, "\xff") }, 1007, FaultClient},
 		"node error":      {func(_ *wsConn, o Out) { o.Close(1011, "") }, 1011, FaultNode},
 		"backend error":   {func(_ *wsConn, o Out) { o.Kick(1011, strings.Repeat("x", 1000)) }, 1011, FaultBackend},
