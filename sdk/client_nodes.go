@@ -40,6 +40,14 @@ func blamesNode(err error) bool {
 	return !ok || closed.Code.Reconnect() == wire.ReconnectElsewhere || closed.Code == wire.CodeTryLater
 }
 
+// mayBeAnotherCluster reports whether err is a final refusal that a cluster without this app would give. Such a cluster may have
+// a learned address by now.
+func (c *Client) mayBeAnotherCluster(err error) bool {
+	closed, ok := errors.AsType[*CloseError](err)
+	mayRenew := c.cfg.TokenSource != nil && !c.tokenRejected
+	return ok && (closed.Code == wire.CodeUnknownApp || closed.Code == wire.CodeBadToken && !mayRenew)
+}
+
 // watchNodes asks the node for the addresses of the cluster.
 func (c *Client) watchNodes(conn *connection, out *outbox) {
 	c.nodes.accepted()

@@ -106,6 +106,10 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 		c.nodes.avoid(d.remote)
 	}
 	if d.learned {
+		if c.mayBeAnotherCluster(err) {
+			c.nodes.forget(d.remote)
+			err = errors.New(err.Error()) // hide the close code, which would stop the client
+		}
 		return nil, fmt.Errorf("connect to the learned node %s: %w", d.remote, err)
 	}
 	if strings.HasPrefix(addr, "ws") { // the upgrade has succeeded, so the port is correct

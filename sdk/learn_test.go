@@ -81,18 +81,35 @@ func TestBackendWithFixedAddrsLearnsNothing(t *testing.T) {
 	own.nextTunnel(t)
 }
 
+// acceptWithNodes accepts a client of own, and announces the other node.
+func acceptWithNodes(t *testing.T, own, other *fakeNode) *nodeClient {
+	t.Helper()
+	peer, body := own.nextClient(t), wire.ConnectedBody{Room: 5, Next: 1, Down: 1}
+	hello := wire.AppendHello(nil, wire.Hello{Min: 1, Max: 1, Features: wire.FeatureNodes})
+	peer.write(wire.AppendFrame(hello, &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
+	if f := peer.readFrame(); f.Type != wire.Nodes || string(f.Payload) != own.ln.Addr().String() {
+		t.Fatalf("got %v %q, want the address that the client has reached", f.Type, f.Payload)
+	}
+	peer.send(wire.Frame{Type: wire.Nodes, Payload: []byte(other.ln.Addr().String() + " " + own.ln.Addr().String())})
+	return peer
+}
+
+func TestRejectionByALearnedNodeDoesNotStopTheClient(t *testing.T) {
+	for _, code := range []wire.Code{wire.CodeBadToken, wire.CodeUnknownApp} {
+		own, foreign, j := newFakeNode(t, false), newFakeNode(t, false), newEventLog()
+		runClient(t, j, ClientConfig{Addrs: []string{own.addr()}})
+		acceptWithNodes(t, own, foreign).send(wire.Frame{Type: wire.Close, Code: wire.CodeRestart})
+		foreign.nextClient(t).write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &wire.Frame{Type: wire.Close, Code: code}))
+		own.nextClient(t).accept(1, 1)
+		j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true")
+	}
+}
+
 func TestClientWithOneAddressReachesALearnedNode(t *testing.T) {
 	for _, web := range []bool{false, true} {
 		first, second, j := newFakeNode(t, web), newFakeNode(t, web), newEventLog()
 		runClient(t, j, ClientConfig{Addrs: []string{first.addr()}})
-		peer, body := first.nextClient(t), wire.ConnectedBody{Room: 5, Next: 1, Down: 1}
-		hello := wire.AppendHello(nil, wire.Hello{Min: 1, Max: 1, Features: wire.FeatureNodes})
-		peer.write(wire.AppendFrame(hello, &wire.Frame{Type: wire.Connected, Payload: body.Append(nil)}))
-		if f := peer.readFrame(); f.Type != wire.Nodes || string(f.Payload) != first.ln.Addr().String() {
-			t.Fatalf("got %v %q, want the address that the client has reached", f.Type, f.Payload)
-		}
-		list := second.ln.Addr().String() + " " + first.ln.Addr().String()
-		peer.send(wire.Frame{Type: wire.Nodes, Payload: []byte(list)}, wire.Frame{Type: wire.GoAway})
+		acceptWithNodes(t, first, second).send(wire.Frame{Type: wire.GoAway})
 		second.nextClient(t).accept(1, 1)
 		j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true")
 	}
