@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	cryptorand "crypto/rand"
+	"crypto/x509"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -136,12 +137,17 @@ type steadyClients struct {
 	Rooms       []string
 	Hosts       []string // IP addresses of the nodes
 	Pace        time.Duration
-	OneAddress  bool // each client knows only its first node
+	OneAddress  bool   // each client knows only its first node
+	CertFile    string // if set, the clients also use TLS and QUIC, and trust this certificate
 }
 
 func (g *steadyClients) Run() error {
 	sending, stop := signal.NotifyContext(context.Background(), syscall.SIGUSR1)
 	defer stop()
+	urls, roots := []string{"ws://%s:8080", "tcp://%s:7148"}, x509.NewCertPool()
+	if cert, _ := os.ReadFile(g.CertFile); roots.AppendCertsFromPEM(cert) {
+		urls = append(urls, "wss://%s:8080", "tls://%s:7148", "quic://%s:8080")
+	}
 	var all sync.WaitGroup
 	for i := range g.Clients {
 		p := player{User: fmt.Sprint("client-", i+1), Room: g.Rooms[i%len(g.Rooms)]}
@@ -149,14 +155,14 @@ func (g *steadyClients) Run() error {
 		random := rand.New(rand.NewPCG(uint64(i), 0))
 		for _, k := range slices.Concat([]int{0}, random.Perm(len(g.Hosts)), random.Perm(len(g.Hosts))) {
 			host := g.Hosts[(i%len(g.Rooms)+i/len(g.Rooms)+k)%len(g.Hosts)]
-			p.Addrs = append(p.Addrs, []string{"ws://" + host + ":8080", "tcp://" + host + ":7148"}[i%2])
+			p.Addrs = append(p.Addrs, fmt.Sprintf(urls[i%len(urls)], host))
 		}
 		if p.Addrs = slices.Compact(p.Addrs); g.OneAddress {
 			p.Addrs = p.Addrs[:1]
 		}
 		all.Go(func() {
 			time.Sleep(g.Pace * time.Duration(i) / time.Duration(g.Clients))
-			if err := g.runClient(sending, p); err != nil {
+			if err := g.runClient(sending, p, roots); err != nil {
 				p.emit(event{Op: "failed", Text: err.Error()})
 			}
 		})
@@ -165,13 +171,13 @@ func (g *steadyClients) Run() error {
 	return nil
 }
 
-func (g *steadyClients) runClient(sending context.Context, p player) error {
+func (g *steadyClients) runClient(sending context.Context, p player, roots *x509.CertPool) error {
 	token, err := sdk.IssueToken(sdk.Secret(g.Secret), sdk.UserToken{User: p.User, Lifetime: 23 * time.Hour})
 	if err != nil {
 		return err
 	}
 	client, err := sdk.NewClient(sdk.ClientConfig{
-		Addrs: p.Addrs, InOrder: true, App: g.App, Room: p.Room, Token: token,
+		Addrs: p.Addrs, InOrder: true, App: g.App, Room: p.Room, Token: token, RootCAs: roots,
 		OnConnected:    func(c sdk.Connected) { p.emit(event{Op: "connected", Addr: c.Addr}) },
 		OnDisconnected: func(err error) { p.emit(event{Op: "disconnected", Text: fmt.Sprint(err)}) },
 		OnGap:          func(gap sdk.Gap) { p.emit(event{Op: "gap", Lost: gap.Lost}) },

@@ -40,7 +40,8 @@ type rig struct {
 	rooms   []string
 	size    int // number of clients
 
-	javaScript bool // see addJavaScript
+	certFile string  // see enableTLS
+	released release // see addLastRelease
 
 	backends map[string]backendProcess
 	clients  *harness.Process
@@ -134,13 +135,13 @@ func (r *rig) start() {
 			return err
 		})
 	}
-	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms, OneAddress: r.spec.oneAddress}
+	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms, OneAddress: r.spec.oneAddress, CertFile: r.certFile}
 	g.Pace = max(100*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
 	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
 		g.Hosts = append(g.Hosts, n.IP)
 	}
-	r.clients = harness.StartRole(t, r.net.Host("clients"), "clients", g, r.record)
-	if r.javaScript {
+	r.clients = r.startRole("clients", g)
+	if r.spec.javaScript {
 		r.scripts, r.size = r.startScript("clients", "clients", g), r.size+len(r.rooms)
 	}
 	r.control = r.startWorkload(workloadConfig{
@@ -224,12 +225,20 @@ func (r *rig) startBackend(name string) {
 	if r.spec.oneAddress {
 		b.Addrs = b.Addrs[:1]
 	}
-	if r.javaScript && name == scriptBackend {
+	if r.spec.javaScript && name == scriptBackend {
 		r.backends[name] = backendProcess{r.startScript(name, "backend", b), b}
 		return
 	}
 	rand.Read(b.Identity[:])
-	r.backends[name] = backendProcess{harness.StartRole(r.t, r.net.Host(name), name, b, r.record), b}
+	r.backends[name] = backendProcess{r.startRole(name, b), b}
+}
+
+// startRole runs a role on a host. In a cluster of mixed releases, b1 and the Go clients are those of the last release.
+func (r *rig) startRole(host string, role harness.Role) *harness.Process {
+	if r.released.roles != "" && host != "b3" {
+		return harness.StartRoleOf(r.t, r.released.roles, r.net.Host(host), host, role, r.record)
+	}
+	return harness.StartRole(r.t, r.net.Host(host), host, role, r.record)
 }
 
 // watchLeases records under which lease a node is ready, and which leases it has seen end.

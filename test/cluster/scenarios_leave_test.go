@@ -16,9 +16,6 @@ const departureLimit = 2 * time.Second
 // scriptBackend is the backend that runs in JavaScript, in a scenario with both languages.
 const scriptBackend = "b2"
 
-// addJavaScript prepares a rig in which scriptBackend, and one more client of each room, use the JavaScript SDKs.
-func addJavaScript(r *rig) { r.javaScript = true }
-
 // startScript runs the JavaScript twin of a role on a host.
 func (r *rig) startScript(host, kind string, role harness.Role) *harness.Process {
 	testenv.NeedTools(r.t, "node")

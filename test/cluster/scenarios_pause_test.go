@@ -19,7 +19,7 @@ const (
 )
 
 func pauseOnlyBackend(r *rig) {
-	only := r.busiestBackend()
+	only := []string{scriptBackend, "b1"}[r.run%2]
 	for _, name := range backendNames {
 		if name != only {
 			defer r.killBackend(name)()

@@ -12,7 +12,7 @@ const silentNodeLimit = 4 * time.Second
 
 // namedFollower returns a follower that is the only address of a backend, and has that backend's tunnel.
 func (r *rig) namedFollower() *harness.Node {
-	i := r.run % 2
+	i := r.run % 2 // the Go and the JavaScript backend take turns
 	if r.nodes[i+1] == r.nodes.WaitLeader() {
 		i = 1 - i
 	}
@@ -40,6 +40,16 @@ func killNamedNode(r *rig) {
 	r.waitAnswers()
 	restart()
 	r.hold(6 * time.Second)
+}
+
+// enableTLS spreads the Go clients over all their transports.
+func enableTLS(r *rig) {
+	var flags, ips []string
+	for _, n := range r.nodes {
+		ips = append(ips, n.IP)
+	}
+	flags, r.certFile = harness.TLSFlags(r.t, ips...)
+	r.nodes.AddFlags(flags...)
 }
 
 func pauseClientNode(r *rig) {

@@ -28,6 +28,7 @@ type faultScenario struct {
 
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node
+	javaScript                             bool // scriptBackend, and one more client of each room, use the JavaScript SDKs
 	tunnelsAtFollowers, clientsAtFollowers bool // they avoid the first leader, so that the victim is a follower
 }
 
@@ -83,21 +84,22 @@ var scenarios = []faultScenario{
 	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
-	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, timed: true},
-	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, short: true},
-	{name: "F35_OnlyNodeOutlastsAStalledDisk", run: stallOnlyDisk, prepare: keepOneNode, keepsEpochs: true, short: true},
-	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, short: true},
-	{name: "F36_StarvedLeaderDelaysNoOtherRoom", run: starveLeader, runs: 2, short: true},
-	{name: "F37_RoomsResumeWithTheQuorum", run: restoreQuorum, mayGap: true, short: true},
-	{name: "F38_BackendsLeaveAFollowerWithoutTheLeader", run: cutFollowerFromLeader, prepare: addJavaScript, limit: departureLimit, keepsEpochs: true, short: true},
-	{name: "F39_ClientsLeaveANodeThatIsCutOff", run: cutOffClientsNode, prepare: addJavaScript, limit: departureLimit, keepsEpochs: true, short: true},
-	{name: "F40_BackendsWithOneAddressOutliveALeavingNode", run: leaveNamedNode, limit: drainLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, short: true},
-	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, short: true},
-	{name: "F42_ClientsLeaveASilentNode", run: pauseClientNode, limit: silentNodeLimit, keepsEpochs: true, oneAddress: true, clientsAtFollowers: true, short: true},
-	{name: "F43_OnlyBackendKeepsItsRoomsThroughALongPause", run: pauseOnlyBackend, short: true},
-	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, short: true},
-	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, short: true},
-	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, short: true},
+	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, timed: true, javaScript: true},
+	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F35_OnlyNodeOutlastsAStalledDisk", run: stallOnlyDisk, prepare: keepOneNode, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F36_StarvedLeaderDelaysNoOtherRoom", run: starveLeader, runs: 2, javaScript: true, short: true},
+	{name: "F37_RoomsResumeWithTheQuorum", run: restoreQuorum, mayGap: true, javaScript: true, short: true},
+	{name: "F38_BackendsLeaveAFollowerWithoutTheLeader", run: cutFollowerFromLeader, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F39_ClientsLeaveANodeThatIsCutOff", run: cutOffClientsNode, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true},
+	{name: "F40_BackendsWithOneAddressOutliveALeavingNode", run: leaveNamedNode, limit: drainLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, javaScript: true, short: true},
+	{name: "F41_BackendsWithOneAddressOutliveTheirNode", run: killNamedNode, limit: reconnectLimit, keepsEpochs: true, oneAddress: true, tunnelsAtFollowers: true, javaScript: true, short: true},
+	{name: "F42_ClientsLeaveASilentNode", run: pauseClientNode, prepare: enableTLS, limit: silentNodeLimit, keepsEpochs: true, oneAddress: true, clientsAtFollowers: true, javaScript: true, short: true},
+	{name: "F43_OnlyBackendKeepsItsRoomsThroughALongPause", run: pauseOnlyBackend, javaScript: true, short: true},
+	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true},
+	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true, short: true},
+	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true, short: true},
+	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, timed: true, javaScript: true},
 }
 
 func TestScenarios(t *testing.T) {

@@ -46,11 +46,17 @@ func Emit(e Event) {
 // is not nil, it receives the events that the role emits.
 func StartRole(t *testing.T, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
 	t.Helper()
-	fields, err := json.Marshal(role)
-	Check(t, err)
 	self, err := os.Executable()
 	Check(t, err)
-	cmd := host.Command(self)
+	return StartRoleOf(t, self, host, name, role, onEvent)
+}
+
+// StartRoleOf is like StartRole, but runs another test binary, such as that of an earlier release.
+func StartRoleOf(t *testing.T, binary string, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
+	t.Helper()
+	fields, err := json.Marshal(role)
+	Check(t, err)
+	cmd := host.Command(binary)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%T %s", roleVariable, role, fields))
 	return Start(t, name, cmd, func(line string) {
 		var e Event

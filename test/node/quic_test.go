@@ -3,16 +3,8 @@
 package node
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
-	"math/big"
-	"os"
-	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
@@ -23,23 +15,9 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-// tlsFlags generates a self-signed certificate and returns the flags that make a node use it. Enabling TLS also enables
-// QUIC.
 func tlsFlags(t *testing.T) []string {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	harness.Check(t, err)
-	c := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"localhost"}}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	harness.Check(t, err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	harness.Check(t, err)
-	dir := t.TempDir()
-	certFile, keyFile := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
-	for file, block := range map[string]*pem.Block{certFile: {Type: "CERTIFICATE", Bytes: der}, keyFile: {Type: "PRIVATE KEY", Bytes: keyDER}} {
-		harness.Check(t, os.WriteFile(file, pem.EncodeToMemory(block), 0o600))
-	}
-	return []string{"--tls", "both", "--tls-cert", certFile, "--tls-key", keyFile}
+	flags, _ := harness.TLSFlags(t)
+	return flags
 }
 
 // recorder is an app with a backend that records sessions and numbered messages.

@@ -37,6 +37,10 @@ function runBackend({ Name, Secret, Dir, Addrs }) {
       room.data = JSON.parse(String(room.saved ?? "{}"));
     },
     message(room, session, message) {
+      if (String(message) === "block") {
+        report({ Op: "blocked" });
+        return void process.kill(process.pid, "SIGSTOP");
+      }
       const n = parseInt(String(message)), runs = room.data[session.user] ??= [];
       if (runs.at(-1)?.[1] === n - 1) runs.at(-1)[1] = n;
       else runs.push([n, n]);
