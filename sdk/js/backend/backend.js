@@ -249,7 +249,9 @@ export class Backend {
   async #open(targets, timeout, old, probe) {
     const router = this.#router, { capacity } = this.#registration, target = targets[this.#attempts++ % targets.length];
     const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout), dialed = result instanceof Error ? undefined : result;
-    const socket = result instanceof Error ? new Socket().destroy(result) : result.socket;
+    // A connection can end while the dial waits for a better one. Its socket then has no event left for the tunnel.
+    const failure = result instanceof Error ? result : new Error("the node closed the connection");
+    const socket = dialed && !dialed.socket.destroyed ? dialed.socket : new Socket().destroy(failure);
     const address = dialed?.learned ? dialed.remote : target.address;
     /** @type {NodeJS.Timeout | undefined} */
     let rejoinTimer;

@@ -22,6 +22,7 @@ async function fakeNode(t) {
     });
   }));
   await once(server.listen(0, "127.0.0.1"), "listening");
+  node.server = server;
   node.tunnel = `127.0.0.1:${server.address().port}`;
   node.stop = () => {
     server.close();
@@ -66,4 +67,18 @@ test("TLS verifies the configured name at a learned address", async (t) => {
     result.socket?.destroy();
     dialer.stop();
   }
+});
+
+test("a backend reconnects after a node has closed a connection that waited for the search", async (t) => {
+  const node = await fakeNode(t), { connect } = net;
+  node.list = ["127.0.0.1:1"];
+  t.mock.method(net, "connect", (options) => options.port === 1 ? new net.Socket() : connect(options)); // that node never answers
+  new App(t, node).serve({});
+  await until(() => node.requests.length);
+  node.server.once("connection", (socket) => { // a node without a lease closes new connections at once
+    socket.destroy();
+    node.tunnels[0].end();
+  });
+  node.tunnels[0].write(encode({ type: GO_AWAY, code: 1001 }));
+  await until(() => node.tunnels.length === 2);
 });
