@@ -125,7 +125,8 @@ func (c *testCluster) prober() func(context.Context, wire.LeaseID, wire.BackendI
 			<-ctx.Done()
 			return false, ctx.Err()
 		}
-		return c.nodes[i].r.ProbeBackend(ctx, id, gen), nil
+		alive := c.nodes[i].r.ProbeBackend(ctx, id, gen)
+		return alive, ctx.Err() // a call that has timed out gets no answer
 	}
 }
 
