@@ -63,7 +63,7 @@ func TestRoomsOfASilentBackendMoveWhenAnotherAttaches(t *testing.T) {
 		fallSilent(b)
 		time.Sleep(10 * time.Second)
 		next := edge.attachResponsive("second", "")
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(Default().Grace + 200*time.Millisecond)
 		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
 	})
 }
@@ -120,6 +120,28 @@ func TestSilentBackendKeepsItsRoomsFromBackendsThatCannotRunThem(t *testing.T) {
 	}
 }
 
+// Backends on one machine pause together, and reconnect one after the other.
+func TestBackendsThatPauseTogetherKeepTheirRooms(t *testing.T) {
+	for name, delay := range map[string]time.Duration{"within the grace period": Default().Grace / 2, "after it": 2 * Default().Grace} {
+		t.Run(name, func(t *testing.T) {
+			onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+				b := owner.attachBackend(tunnel.Native, secret, "first")
+				defer edge.joinSDK(secret, 7, "ann").leave()
+				before := owner.r.rooms.Row(room7)
+				other := edge.attachResponsive("second", "")
+				fallSilent(other)
+				fallSilent(b)
+				time.Sleep(10 * time.Second)
+				edge.attachResponsive("second", "")
+				time.Sleep(delay)
+				if kept := owner.r.rooms.Row(room7).Assigns(before.Backend, before.Epoch); kept != (delay < Default().Grace) {
+					t.Errorf("%v after the other backend has returned, the first has its room: %v", delay, kept)
+				}
+			})
+		})
+	}
+}
+
 func TestSilentBackendKeepsRoomsThatRequireItsVersion(t *testing.T) {
 	withRollout(t, func(w []*testNode, version1 *fakeTunnel) {
 		defer w[1].joinVersion("ann", "1").leave()
@@ -128,6 +150,7 @@ func TestSilentBackendKeepsRoomsThatRequireItsVersion(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		checkKeepsRoom7(t, w[0], true)
 		next := w[0].attachResponsive("next", "1")
+		time.Sleep(Default().Grace)
 		awaitTimers()
 		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
 	})

@@ -26,6 +26,9 @@ const (
 
 // awaitReplacement blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
 // once the backend has reattached.
+//
+// Backends on one machine pause and continue together. So if the replacement has only just appeared, the silent backend gets
+// another grace period to follow it.
 func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 	e, since := b.owner.env, b.silentSince.Load()
 	if since == nil {
@@ -33,7 +36,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 	}
 	ctx, cancel := context.WithDeadline(ctx, since.Add(e.Config.Hold))
 	defer cancel()
-	for logged := false; ctx.Err() == nil; env.Sleep(ctx, replacementPoll) {
+	for waited := false; ctx.Err() == nil; env.Sleep(ctx, replacementPoll) {
 		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 || b.tunnel.Load() != nil {
 			return
 		}
@@ -41,11 +44,14 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		for _, other := range others[:min(len(others), maxProbes)] {
 			if b.owner.responds(ctx, other.ID) {
+				if waited {
+					env.Sleep(ctx, e.Config.Grace)
+				}
 				return
 			}
 		}
-		if !logged {
-			logged = true
+		if !waited {
+			waited = true
 			b.logger().Warn("a silent backend keeps its rooms, because no other backend can run them", "hold", e.Config.Hold)
 		}
 	}
