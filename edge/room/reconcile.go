@@ -185,10 +185,10 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 }
 
 // holdStart returns the start of a new hold. A route to a peer stays ready while its backend is detached, so the sessions may
-// have waited long before that backend is gone.
+// have waited long before that backend is gone. They still get one grace period, in which the room can be placed again.
 func (r *Room) holdStart() time.Time {
 	if r.route == nil && r.pause.held && r.backendEnded() {
-		return r.pause.since
+		return time.Now().Add(-min(time.Since(r.pause.since), max(r.env.Config.Hold-r.env.Config.Grace, 0)))
 	}
 	return time.Now()
 }
