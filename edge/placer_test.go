@@ -25,6 +25,8 @@ type fakeLog struct {
 // fakePlacer commits commands immediately to real tables. It places rooms on the backend with the lowest ID, unless the test
 // sets preferredBackend.
 type fakePlacer struct {
+	loads sync.Map // the last reported load of each backend
+
 	t                 *testing.T
 	table             *placement.Table
 	lease             lease.Deadline
@@ -273,4 +275,4 @@ func (p *fakePlacer) Barrier(context.Context) error {
 	return nil
 }
 
-func (p *fakePlacer) Report(wire.BackendID, uint32, uint64) {}
+func (p *fakePlacer) Report(id wire.BackendID, load uint32, _ uint64) { p.loads.Store(id, load) }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // fallSilent ends a tunnel as the node does when the backend has paused.
@@ -167,6 +168,41 @@ func TestSilentBackendAndItsClientsWaitOnlyForTheHold(t *testing.T) {
 		checkKeepsRoom7(t, owner, false)
 		if got := ann.takeFrames(); !strings.Contains(got, "closed 4001") {
 			t.Errorf("the client received %q", got)
+		}
+	})
+}
+
+func TestClientsThatHaveWaitedForTheHoldStillReachAReadyBackend(t *testing.T) {
+	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+		b := owner.attachBackend(tunnel.Native, secret, "first")
+		ann := edge.joinSDK(secret, 7, "ann")
+		defer ann.leave()
+		owner.acceptAll(b)
+		owner.breakTunnel(b)
+		time.Sleep(2 * time.Second)
+		b = owner.attachBackend(tunnel.Native, secret, "slow to load")
+		time.Sleep(Default().Hold + 10*time.Second)
+		next := owner.attachResponsive("ready", "")
+		fallSilent(b)
+		time.Sleep(2 * time.Second)
+		checkReceived(t, "the next backend", next.takeFrames(), "confirm; open 7 ann")
+		if got := ann.takeFrames(); strings.Contains(got, "closed") {
+			t.Errorf("the client received %q", got)
+		}
+	})
+}
+
+func TestSilentBackendKeepsRoomsThatWouldEndWithIt(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "first")
+		w.endRoomsWithBackend()
+		defer w.joinSDK(secret, 7, "ann").leave()
+		w.attachResponsive("second", "")
+		fallSilent(b)
+		time.Sleep(10 * time.Second)
+		checkKeepsRoom7(t, w, true)
+		if load, _ := w.placer.loads.Load(w.r.rooms.Row(room7).Backend); load != uint32(wire.LoadDegraded) {
+			t.Errorf("the silent backend has the load %v, so it may get new rooms", load)
 		}
 	})
 }

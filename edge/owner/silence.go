@@ -40,6 +40,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 		if entry, live := e.LiveBackend(b.id); !live || entry.Gen != gen || entry.Rows == 0 || b.tunnel.Load() != nil {
 			return
 		}
+		e.Placer.Report(b.id, wire.LoadDegraded, 0) // new rooms go to other backends meanwhile
 		others := b.replacements()
 		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		for _, other := range others[:min(len(others), maxProbes)] {
@@ -60,7 +61,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 // replacements returns the other backends that the table allows to take b's rooms.
 func (b *backend) replacements() []placement.Candidate {
 	all := slices.DeleteFunc(b.owner.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
-	if len(all) == 0 {
+	if len(all) == 0 || b.owner.roomsEnd(b.App) {
 		return nil
 	}
 	version := b.requiredVersion()
