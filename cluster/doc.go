@@ -25,8 +25,9 @@
 // counted from when the node sent it. The leader waits for the longer Times.ExpireAfter, counted from when it received the renewal,
 // before it ends the lease (leader.go). The node then loses its backends and locks, and Run returns ErrLeaseOver.
 //
-// After receiving a renewal, the leader must commit a new entry before it grants the renewal. A deposed leader therefore
-// cannot extend a lease. A new leader treats all leases as renewed at its election.
+// The leader grants a renewal once a majority of the voters has answered requests that it sent after the renewal arrived. A
+// deposed leader therefore cannot extend a lease, and no renewal waits for a disk. A new leader treats all leases as renewed at
+// its election.
 //
 // # Maintenance
 //

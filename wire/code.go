@@ -61,14 +61,14 @@ type CodeInfo struct {
 
 var codeTable = [...]CodeInfo{
 	{CodeNormal, "normal", "Closed", ReconnectNever, "One side closed the connection normally."},
-	{CodeGoingAway, "going_away", "Going away", ReconnectElsewhere, "The node is draining, or the client timed out."},
+	{CodeGoingAway, "going_away", "Going away", ReconnectElsewhere, "The node is draining or misses its lease renewals, or the client timed out."},
 	{CodeProtocol, "protocol", "Protocol error", ReconnectNever, "Fix the client: it sent bytes that the protocol does not allow."},
 	{CodeUnsupported, "unsupported", "Unsupported data", ReconnectNever, "Fix the client: this endpoint does not accept that message type."},
 	{CodeBadData, "bad_data", "Malformed data", ReconnectNever, "Fix the client: a text message or a close reason was not UTF-8."},
 	{CodePolicy, "policy", "Not allowed", ReconnectNever, "Fix the client: it broke the rule that the reason names."},
 	{CodeTooBig, "too_big", "Message too big; send smaller messages", ReconnectNever, "Send smaller messages, or raise the app's limit."},
 	{CodeInternal, "internal", "Internal error", ReconnectLater, "Report a bug if it happens again."},
-	{CodeRestart, "restart", "Service restart", ReconnectElsewhere, "The node is stopping."},
+	{CodeRestart, "restart", "Service restart", ReconnectElsewhere, "The node is stopping, or misses its lease renewals."},
 	{CodeTryLater, "try_later", "Try again later", ReconnectLater, "A limit is reached, or the node is overloaded or has no lease."},
 	{CodeRoomNotFound, "room_not_found", "Room not found", ReconnectNever, "The backend does not know the room, or closed this user's connection."},
 	{CodeNoBackend, "no_backend", "No backend of this app is connected", ReconnectLater, "Start a backend. Clients reconnect automatically."},

@@ -81,9 +81,9 @@
 //	                  Echoes the seq of a Heartbeat, to measure the round trip. With FeatureLease, size extends B's lease to
 //	                  that many milliseconds after B sent the Heartbeat.
 //	19 GoAway         │ code u16 │ reason
-//	                  With FeatureLeave, CodeTryLater asks B to probe the next node: B sends a hello and a Heartbeat, and starts its
-//	                  handshake only after a hello and a HeartbeatAck.
-//	                  Any direction. The sender is about to stop, so the peer should connect elsewhere. Frames may follow.
+//	                  Any direction. The sender is about to stop or to lose its lease, so the peer should connect elsewhere.
+//	                  Frames may follow. With FeatureLeave, CodeTryLater asks B to probe the next node: B sends a hello and a
+//	                  Heartbeat, and starts its handshake only after a hello and a HeartbeatAck.
 //	20 Register       │ RegisterBody │       B to O, first
 //	21 Registered     │ RegisteredBody │     O to B, the response
 //	22 Hold           │ (room u64, epoch u64) ... │

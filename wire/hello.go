@@ -47,6 +47,16 @@ const FeatureSave Features = 32
 // apps. Only the two ends of a tunnel add it to OurHello.
 const FeatureExistingApp Features = 64
 
+// FeatureNodes allows the frame Nodes. The two ends add it to OurHello.
+const FeatureNodes Features = 128
+
+// MaxNodes is the largest number of addresses in a Nodes frame.
+const MaxNodes = 16
+
+// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason as its size. A client that offers it must
+// keep its connection after GoAway, until another node has accepted it. The two ends add it to OurHello.
+const FeatureWaiting Features = 256
+
 // FeatureLeave allows a probe before a registration, and states that a backend probes the next node after a GoAway with
 // CodeTryLater. Only the two ends of a tunnel add it to OurHello.
 const FeatureLeave Features = 1024

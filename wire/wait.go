@@ -1,8 +1,5 @@
 package wire
 
-// FeatureWaiting makes each Heartbeat from a node to its client carry a WaitReason as its size. The two ends add it to OurHello.
-const FeatureWaiting Features = 256
-
 // WaitReason says why a room handles no messages. Later versions may add reasons.
 type WaitReason uint32
 

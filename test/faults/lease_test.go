@@ -82,7 +82,7 @@ func TestCutOffNodeStopsBeforeItsLeaseEnds(t *testing.T) {
 
 // A leader must not renew leases while it is isolated, because the next leader would not know about those renewals. A hung
 // disk keeps the leader from stepping down.
-func TestLeaderThatCommitsNothingGrantsNothing(t *testing.T) {
+func TestIsolatedLeaderGrantsNothing(t *testing.T) {
 	for name, fault := range map[string]func(w *scenario, leader *clustertest.Node){
 		"cut off": func(w *scenario, leader *clustertest.Node) { w.cutOff(leader) },
 		"disk": func(w *scenario, leader *clustertest.Node) {
