@@ -22,6 +22,7 @@ type backend struct {
 	incarnation [16]byte
 	attempts    wire.Gen
 	tunnel      *tunnel
+	next        *tunnel // the tunnel that is about to replace it
 	rooms       [roomCount]*hostedRoom
 	queued      []func() // the handlers that wait for the lease
 }
@@ -51,11 +52,20 @@ func (w *world) startBackend(i int) {
 func (b *backend) redial() { b.after(b.w.between(10*ms, 400*ms), b.connect) }
 
 func (b *backend) connect() {
+	b.tunnel = b.dialNode()
+	b.tunnel.atBackend.onClose = b.detached
+	b.register(b.tunnel)
+}
+
+func (b *backend) dialNode() *tunnel {
 	n := b.w.nodes[b.w.intn(nodeCount)]
 	t := &tunnel{backend: b, node: n}
-	b.tunnel = t
 	t.atBackend, t.atNode = b.dial(n.process)
-	t.atBackend.onClose, t.atNode.onClose = b.detached, func() { n.detach(t) }
+	t.atNode.onClose = func() { n.detach(t) }
+	return t
+}
+
+func (b *backend) register(t *tunnel) {
 	var holds []wire.Held
 	for _, r := range b.rooms {
 		if r != nil {
@@ -65,7 +75,7 @@ func (b *backend) connect() {
 	b.attempts++
 	request := placement.RegisterAttempt{Attempt: b.attempts}
 	request.Register = placement.Register{App: app, BackendName: backendNames[b.machine-nodeCount], Native: true, Incarnation: b.incarnation}
-	t.atBackend.send(func() { n.register(t, request, holds) })
+	t.atBackend.send(func() { t.node.register(t, request, holds) })
 	b.after(registerTimeout, func() {
 		if !t.confirmed && !t.atBackend.closed {
 			b.reach("a backend abandons a registration")
@@ -75,7 +85,9 @@ func (b *backend) connect() {
 }
 
 func (b *backend) attached(t *tunnel) {
-	t.confirmed = true
+	if t.confirmed = true; b.next == t {
+		b.switchTo(t)
+	}
 	interval := realtunnel.RenewInterval(b.w.config.BackendLease())
 	beat := func() bool {
 		if t.atBackend.silence += interval; t.atBackend.silence > realtunnel.SilentNodeTimeout && !t.atBackend.closed {
@@ -100,7 +112,9 @@ func (b *backend) detached() {
 			r.leaving = false
 		}
 	}
-	b.redial()
+	if b.next == nil {
+		b.redial()
+	}
 }
 
 // saveWithoutLease commits a room that another backend is loading. The SDK does that only for unsaved changes, but the store
@@ -118,6 +132,10 @@ func (b *backend) saveWithoutLease(r *hostedRoom) {
 }
 
 func (b *backend) renewed(t *tunnel, sent time.Time, granted time.Duration) {
+	if t.ignoresGrants {
+		b.reach("a backend ignores a grant of its old node")
+		return
+	}
 	held := b.deadline.Held()
 	b.deadline.Extend(sent, granted)
 	if !held {
@@ -178,8 +196,12 @@ func (b *backend) open(c *channel) {
 		if *o == nil {
 			*o = new(outbox)
 		} else if c.serial < (*o).channel.serial {
-			b.reach("a backend ignores a late Open")
+			if b.reach("a backend ignores a late Open"); c.session != (*o).channel.session {
+				c.kick()
+			}
 			return
+		} else if old := (*o).channel; old.session != c.session {
+			old.kick()
 		}
 		(*o).reopen(c)
 	})

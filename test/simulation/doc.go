@@ -23,8 +23,9 @@
 //
 //   - Raft is one log with terms, elections, lagging replicas and lost entries. All three nodes always vote.
 //     A stalled disk delays the commits, but not the heartbeats that confirm a leader.
-//   - The goroutines of nodes and SDKs are event handlers. They include the grace period, the steps of a move, the lease checks
-//     before frames and handlers, and the backend's check for duplicates.
+//   - The goroutines of nodes and SDKs are event handlers. They include the grace period, the wait for a silent backend, the
+//     steps of a move, the lease checks before frames and handlers, and the backend's check for duplicates.
+//   - departure_test.go models how backends and clients leave a node that has dropped out. They know all nodes from the start.
 //   - Connections carry function calls instead of bytes, without flow control.
 //   - Clocks are computed, so the measurement of a suspension does not run.
 //   - replies_test.go models the delivery from backends to clients.

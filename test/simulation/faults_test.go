@@ -102,7 +102,7 @@ func (w *world) stallDisks(d time.Duration) {
 
 func (w *world) randomFault() {
 	n, i, c := w.nodes[w.intn(nodeCount)], w.intn(len(w.backends)), w.clients[w.intn(clientCount)]
-	switch b := w.backends[i]; w.intn(14) {
+	switch b := w.backends[i]; w.intn(15) {
 	case 0:
 		w.crashNode(n, w.faultLength())
 	case 1:
@@ -131,6 +131,9 @@ func (w *world) randomFault() {
 		if r := b.rooms[c.room]; r != nil {
 			b.after(0, func() { b.saveAndRelease(r) })
 		}
+	case 12:
+		n.reach("fault: a healthy node asks to leave")
+		n.after(0, n.askToLeave)
 	default:
 		w.move(c.room)
 	}

@@ -71,7 +71,10 @@ func (n *node) join() {
 		n.reach("a node opens a lease", uint64(n.lease))
 		n.renew()
 		n.every(n.w.times.Renew, func() bool {
-			n.renew()
+			if n.renew(); n.hasDroppedOut() {
+				n.reach("a node has dropped out")
+				n.askToLeave()
+			}
 			n.sweepTunnels(n.w.times.Renew)
 			n.reconcileSessions()
 			return true

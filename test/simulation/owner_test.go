@@ -21,8 +21,11 @@ type tunnel struct {
 	confirmed bool // the backend has received the response to its registration
 	leased    bool // the backend has received a grant
 
+	ignoresGrants bool // the backend has sent a registration to another node
+
 	node     *node
 	atNode   *socket
+	silent   bool           // the node has closed the tunnel, because the backend sent nothing
 	id       wire.BackendID // 0 while the node registers the backend
 	gen      wire.Gen
 	channels []*channel
@@ -32,6 +35,10 @@ type tunnel struct {
 func (n *node) register(t *tunnel, request placement.RegisterAttempt, holds []wire.Held) {
 	if !n.member {
 		t.atNode.close()
+		return
+	}
+	if n.hasDroppedOut() {
+		t.atNode.send(func() { t.backend.refused(t) })
 		return
 	}
 	for _, old := range slices.Clone(n.tunnels) {
@@ -112,27 +119,40 @@ func (n *node) detach(t *tunnel) {
 		c.atOwner.close()
 	}
 	if n.isCurrent(t.id, t.gen) {
-		n.startGrace(t.id, t.gen)
+		n.startGrace(t.id, t.gen, t.silent)
 	}
 }
 
-// startGrace omits the extensions of the real grace period, which only make it safer.
-func (n *node) startGrace(id wire.BackendID, gen wire.Gen) {
+// startGrace omits the extension after an outage, which only makes the grace period safer.
+func (n *node) startGrace(id wire.BackendID, gen wire.Gen, silent bool) {
 	n.reach("a grace period starts", uint64(id), uint64(gen))
 	n.graces = append(n.graces, id)
 	end := func(placement.Result) {
 		i := slices.Index(n.graces, id)
 		n.graces, n.sweepIsDue = slices.Delete(n.graces, i, i+1), true
 	}
-	n.after(n.w.config.Grace, func() {
-		if !n.isCurrent(id, gen) || n.isConnected(id) {
+	holdEnds := n.w.now + n.w.config.Hold
+	n.every(n.w.config.Grace, func() (waits bool) {
+		switch {
+		case !n.isCurrent(id, gen) || n.isConnected(id):
 			n.reach("a backend returns within the grace period")
 			end(placement.Result{})
-			return
+		case silent && n.w.now < holdEnds && !n.hasReplacement(id):
+			n.reach("a silent backend keeps its rooms")
+			return true
+		default:
+			n.reach("a grace period ends", uint64(id), uint64(gen))
+			n.propose(&placement.MarkGone{Backend: id, Gen: gen}, end)
+			n.w.riskyMoment(n.process, nil)
 		}
-		n.reach("a grace period ends", uint64(id), uint64(gen))
-		n.propose(&placement.MarkGone{Backend: id, Gen: gen}, end)
-		n.w.riskyMoment(n.process, nil)
+		return false
+	})
+}
+
+// hasReplacement reports whether another backend would answer a heartbeat.
+func (n *node) hasReplacement(id wire.BackendID) bool {
+	return slices.ContainsFunc(n.w.backends, func(b *backend) bool {
+		return b.running() && b.tunnel != nil && b.tunnel.confirmed && !b.tunnel.atBackend.closed && b.tunnel.id != id
 	})
 }
 
@@ -146,6 +166,7 @@ func (n *node) sweepTunnels(elapsed time.Duration) {
 	for _, t := range slices.Backward(n.tunnels) {
 		if t.atNode.silence += elapsed; t.id != 0 && t.atNode.silence > realtunnel.SilentBackendTimeout && n.permit.Held() {
 			n.reach("a node closes a silent tunnel")
+			t.silent = true
 			t.atNode.fail()
 		}
 	}
@@ -155,7 +176,7 @@ func (n *node) sweepTunnels(elapsed time.Duration) {
 	n.sweepIsDue = false
 	for _, b := range n.table.Backends(app) {
 		if b.Node == n.lease && !slices.Contains(n.graces, b.ID) && !n.isConnected(b.ID) {
-			n.startGrace(b.ID, b.Gen)
+			n.startGrace(b.ID, b.Gen, false)
 		}
 	}
 }

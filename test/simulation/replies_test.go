@@ -57,11 +57,11 @@ func (o *outbox) reopen(c *channel) {
 	b, from, oldest := c.tunnel.backend, c.position.number, o.last-uint64(len(o.kept))
 	switch {
 	case c.position.stream != o:
-		from = o.last
+		from = oldest
 		o.transmit(from, nil)
 	case from < oldest:
 		b.reach("the buffer has lost replies")
-		from = oldest
+		from = o.last
 		o.transmit(from, nil)
 	}
 	for ; from < o.last; from++ {
@@ -77,6 +77,10 @@ func (o *outbox) transmit(number uint64, r *reply) {
 }
 
 func (c *client) receiveReply(p position, r *reply) {
+	if p.stream == c.position.stream && p.number <= c.position.number {
+		c.reach("a client has this position from its previous node")
+		return
+	}
 	c.position = p
 	switch {
 	case r == nil:

@@ -15,6 +15,7 @@ type client struct {
 	number      int
 	room        wire.RoomID
 	session     *session
+	next        *session // the session that is about to replace it
 	connections int
 	sent, acked uint64
 	inbox
@@ -31,6 +32,9 @@ type session struct {
 	position position // the last reply that was forwarded to the client
 	serial   int      // orders the channels of all sessions of the client
 	channel  *channel
+
+	first        uint64 // the first message that the client sends in this session
+	askedToLeave bool
 }
 
 // channel is the path of a session through the owner node to a backend, for one epoch and one tunnel.
@@ -48,16 +52,26 @@ type channel struct {
 }
 
 func (c *client) connect() {
+	s := c.dialNode()
+	c.session, s.atClient.onClose = s, c.reconnect
+	s.atClient.send(s.start)
+	c.sendFrom(s.first)
+}
+
+func (c *client) reconnect() {
+	if c.next == nil {
+		c.after(c.w.between(50*ms, 500*ms), c.connect)
+	}
+}
+
+func (c *client) dialNode() *session {
 	n := c.w.nodes[c.w.intn(nodeCount)]
 	c.connections++
-	s := &session{client: c, node: n, arrived: c.acked, position: c.position, serial: c.connections << 16}
-	s.progress.Start(c.acked + 1)
-	c.session = s
+	s := &session{client: c, node: n, first: c.acked + 1, arrived: c.acked, position: c.position, serial: c.connections << 16}
+	s.progress.Start(s.first)
 	s.atClient, s.atNode = c.dial(n.process)
-	s.atClient.onClose = func() { c.after(c.w.between(50*ms, 500*ms), c.connect) }
 	s.atNode.onClose = s.end
-	s.atClient.send(s.start)
-	c.sendFrom(c.acked + 1)
+	return s
 }
 
 func (c *client) sendNext() {
@@ -73,7 +87,7 @@ func (c *client) sendFrom(first uint64) {
 }
 
 func (s *session) start() {
-	if !s.node.member {
+	if !s.node.member || s.node.hasDroppedOut() && !s.node.w.serves {
 		s.atNode.close()
 		return
 	}
@@ -91,6 +105,9 @@ func (s *session) end() {
 
 // receive handles a client's message, which also acknowledges the replies up to a position.
 func (s *session) receive(seq uint64, received position) {
+	if s.askedToLeave { // the client's next node may still ask for these replies
+		received = position{}
+	}
 	if seq == s.arrived+1 { // any other message was sent before the client saw a request to resend
 		s.arrived = seq
 		s.forward(received)
