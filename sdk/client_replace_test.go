@@ -36,6 +36,23 @@ func TestClientKeepsItsConnectionUntilAnotherNodeAcceptsIt(t *testing.T) {
 	}
 }
 
+// The room moves while the client changes nodes. Both nodes then start with the new backend's first message.
+func TestClientGetsNoMessageTwiceIfItsRoomMovesMeanwhile(t *testing.T) {
+	a, b, j := newFakeNode(t, false), newFakeNode(t, false), newEventLog()
+	runClient(t, j, ClientConfig{Addrs: []string{a.addr(), b.addr()}, InOrder: true})
+	old := a.nextClient(t)
+	old.accept(1, 1)
+	old.send(goAwayFrame)
+	next := b.nextClient(t)
+	const first = 5 * wire.SequenceStride
+	gap := wire.Frame{Type: wire.Gap, Index: first, Seq: first}
+	old.send(gap, dataFrame(first, "one"))
+	j.expect(t, "connected 5 resumed false", "gap 0-0 lost 0 certain false", "message one")
+	next.accept(1, 1)
+	next.send(gap, dataFrame(first, "one"), dataFrame(first+1, "two"))
+	j.expect(t, "disconnected", "connected 5 resumed true", "message two")
+}
+
 func TestClientStaysIfTheNextNodeRejectsItForGood(t *testing.T) {
 	a, b, j := newFakeNode(t, false), newFakeNode(t, false), newEventLog()
 	runClient(t, j, ClientConfig{Addrs: []string{a.addr(), b.addr()}, InOrder: true})

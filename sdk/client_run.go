@@ -69,6 +69,8 @@ type connection struct {
 	addr  string
 	seen  uint64 // the last received message when the client sent Connect
 	reply *wire.ConnectedBody
+	// renumbered is set until the first Gap, if the previous connection has begun another backend's numbering since Connect.
+	renumbered bool
 
 	origin   string // the configured address that has led to the node
 	remote   netip.AddrPort
@@ -179,6 +181,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	c.lost = 0
 	c.mu.Unlock()
 	c.startAt(reply.Next)
+	conn.renumbered = !sameNumbering(conn.seen, c.lastReceived.Load())
 	// The reply is outdated if the previous connection has delivered more messages since Connect.
 	if c.lastReceived.CompareAndSwap(conn.seen, max(reply.Down, 1)-1) && resumed && reply.Down > conn.seen+1 {
 		gap.From, gap.To, gap.Certain = conn.seen+1, reply.Down-1, true
@@ -247,6 +250,10 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 				return errCannotResend
 			}
 		case wire.Gap:
+			known := conn.renumbered && sameNumbering(f.Seq, c.lastReceived.Load()) && f.Seq <= c.lastReceived.Load()
+			if conn.renumbered = false; known { // going back would deliver the next messages twice
+				continue
+			}
 			g := Gap{}
 			if f.Index < f.Seq {
 				g = Gap{From: f.Index, To: f.Seq - 1, Certain: true}
@@ -280,6 +287,9 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 		}
 	}
 }
+
+// sameNumbering reports whether two message numbers belong to one session at a backend.
+func sameNumbering(a, b uint64) bool { return max(a, b)-min(a, b) < wire.SequenceStride }
 
 type reassembler struct {
 	seq  uint64

@@ -36,6 +36,7 @@ const COST = 64; // bytes of overhead counted per queued message
 const DATAGRAM = 1000; // the largest payload that fits into a datagram on any network
 const CLOSE_TIME = 5000; // how long `close` waits for the backend
 const STABLE = 5000; // a connection that lasts this long resets the backoff
+const STRIDE = 1 << 24; // separates the numberings of two backends
 const EVENTS = ["online", "pageshow", "visibilitychange"]; // the network may be back
 /** @type {Why} */
 const CLOSED = { code: 1000, reason: "Closed", final: true };
@@ -73,6 +74,8 @@ export class Room {
   #seq = 0; // sequence number of the last message sent
   #written = 0; // sequence number of the last message that a connection has carried
   #seen = 0; // sequence number of the last message received
+  #seenAtConnect = 0;
+  #renumbered = false; // until the first gap: the previous connection has begun another backend's numbering during the move
   /** @type {Connection | undefined} */
   #current;
   /** The pending connection that will replace the current one. @type {Connection | undefined} */
@@ -283,7 +286,7 @@ export class Room {
       const required = encoder.encode(backendVersion);
       connection.send({
         type: CONNECT, flags: this.#joined ? RESUMED : 0, app: Uint8Array.from(app.match(/../g) ?? [], (x) => parseInt(x, 16)),
-        client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seen, name: encoder.encode(room),
+        client: this.#id, next: this.#kept[0]?.seq ?? this.#seq + 1, seen: this.#seenAtConnect = this.#seen, name: encoder.encode(room),
         token, version: encoder.encode(version),
         payload: backendVersion ? Uint8Array.of(required.length >> 8, required.length, ...required) : undefined,
       });
@@ -355,7 +358,8 @@ export class Room {
     this.#renew = false;
     before?.leave();
     this.#forget(next - 1);
-    if (this.#joined && down > this.#seen + 1) this.#miss(this.#seen + 1, down);
+    this.#renumbered = Math.abs(this.#seen - this.#seenAtConnect) >= STRIDE;
+    if (this.#joined && !this.#renumbered && down > this.#seen + 1) this.#miss(this.#seen + 1, down);
     if (this.#end) return; // all messages had arrived before `close`, or a listener has closed the room
     this.#joined = true;
     for (const message of this.#kept) this.#write(connection, message);
@@ -387,6 +391,9 @@ export class Room {
 
   /** Reports messages `from` to `next - 1` as missing, or a possible gap if that range is empty. @param {number} from @param {number} next */
   #miss(from, next) {
+    const known = this.#renumbered && next <= this.#seen && this.#seen - next < STRIDE;
+    this.#renumbered = false;
+    if (known) return; // going back would deliver the next messages twice
     this.#seen = next - 1;
     this.#emit("gap", from < next ? { from, to: next - 1, certain: true } : { from: 0, to: 0, certain: false });
   }

@@ -135,6 +135,25 @@ test("after GoAway the old connection stays open until the new one is ready", as
   assert.deepEqual(events.map(([event, value]) => [event, value.node ?? value]), [["status", "connected"], ["moved", "http://two"]]);
 });
 
+test("no message arrives twice if the room moves while the client changes nodes", async (t) => {
+  const { node, room, first } = join(t);
+  const a = await first, heard = [], start = 5 * 2 ** 24;
+  room.on("message", (m) => heard.push(String(m))), room.on("gap", () => heard.push("gap"));
+  await a.join();
+  const second = node.socket();
+  a.say({ type: GO_AWAY, code: 1001 });
+  const b = await second;
+  b.onopen();
+  await b.frame();
+  for (const socket of [a, b]) {
+    if (socket === b) b.say({ type: 24, room: 36n, next: 1, down: 1 });
+    socket.say({ type: GAP, index: start, seq: start });
+    socket.message(start, "one");
+  }
+  b.message(start + 1, "two");
+  assert.deepEqual(heard, ["gap", "one", "two"]);
+});
+
 test("a rejected token is replaced once", async (t) => {
   const asked = [];
   const { node, room, first } = join(t, { token: (renew) => asked.push(renew) && `token ${asked.length}` });

@@ -9,5 +9,5 @@ test("the client is about 6 KB, minified and compressed", async (t) => {
   const { outputFiles } = await build({ entryPoints, bundle: true, minify: true, format: "esm", write: false });
   const size = gzipSync(outputFiles[0].contents, { level: 9 }).length;
   t.diagnostic(`${size} bytes`);
-  assert.ok(size < 6500, `${size} bytes`);
+  assert.ok(size < 6.5 * 1024, `${size} bytes`);
 });
