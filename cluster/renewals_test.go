@@ -168,6 +168,54 @@ func TestLeasesReturnWithTheElection(t *testing.T) {
 	})
 }
 
+// The leader reaches only one other voter, so it cannot know that an election would succeed. That voter can.
+func TestVotersReplaceAHungLeaderThatReachesOnlyOneOfThem(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		old, cut := c.Leader(), c.Follower()
+		old.Disk.Hang()
+		defer old.Disk.Heal()
+		c.Net.Cut(old.Name, cut.Name)
+		c.Net.Cut(cut.Name, old.Name)
+		c.WaitUntil("the other voters elect a leader", func() bool {
+			leader, known := cut.Get().Leader()
+			return known && leader != old.Name
+		})
+		register(t, cut, "a")
+	})
+}
+
+// An election could not succeed in the first case, and is not needed in the second.
+func TestVoterKeepsALeaderThatItCannotOrNeedNotReplace(t *testing.T) {
+	for name, fault := range map[string]func(c *clustertest.Cluster, leader, other *clustertest.Node){
+		"hung leader and dead voter": func(_ *clustertest.Cluster, leader, other *clustertest.Node) {
+			leader.Disk.Hang()
+			other.Kill()
+		},
+		"cut link": func(c *clustertest.Cluster, leader, other *clustertest.Node) {
+			c.Net.Cut(leader.Name, other.Name)
+			c.Net.Cut(other.Name, leader.Name)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clustertest.Bubble(t, func(t *testing.T) {
+				c := clustertest.Form(t, 3)
+				c.WaitVoters(3)
+				leader, other := c.Leader(), c.Follower()
+				defer leader.Disk.Heal()
+				rest := slices.DeleteFunc(slices.Clone(c.All()), func(n *clustertest.Node) bool { return n == other })
+				term := leader.Get().OwnStatus().Term
+				fault(c, leader, other)
+				checkRenewedFor(t, 20*time.Second, rest...)
+				if now := leader.Get().OwnStatus().Term; now != term {
+					t.Errorf("the term has changed from %d to %d", term, now)
+				}
+			})
+		})
+	}
+}
+
 // The hung disk keeps Raft from stepping down, so only the missing confirmation ends the leader's own renewals.
 func TestCutOffLeaderWithAHungDiskLosesItsLeaseInTime(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {

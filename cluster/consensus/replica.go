@@ -83,6 +83,7 @@ type Replica struct {
 	progress       stallTimer
 	contacts       contactTracker
 	appends        contactTracker // without heartbeats, which a follower answers even while its disk hangs
+	preVotes       contactTracker // when each voter last asked for a pre-vote
 	answers        answerTracker
 	counts         counters
 	activeRestores atomic.Int32

@@ -54,6 +54,7 @@ func (r *Replica) start() (err error) {
 		return fmt.Errorf("start raft: %w", err)
 	}
 	r.running.Store(true)
+	r.preVotes.reset(r.cfg.Now())
 	rf.RegisterObserver(raft.NewObserver(nil, false, r.observe))
 	r.raft.Store(rf)
 	if r.IsOnlyVoter() { // a sole voter need not wait for the election timeout
@@ -64,14 +65,16 @@ func (r *Replica) start() (err error) {
 	return nil
 }
 
-// observe handles changes of raft's state and leader. It is registered as the observer's filter function, because raft can
-// drop events that it sends to an observer's channel.
+// observe handles pre-votes, and changes of raft's state and leader. It is registered as the observer's filter function, because
+// raft can drop events that it sends to an observer's channel.
 func (r *Replica) observe(o *raft.Observation) bool {
 	switch o := o.Data.(type) {
 	case raft.RaftState:
 		r.contacts.reset(r.cfg.Now())
 		r.appends.reset(r.cfg.Now())
 		r.notifyChanged()
+	case raft.RequestPreVoteRequest:
+		r.preVotes.record(raft.ServerID(o.ID), r.cfg.Now())
 	case raft.LeaderObservation:
 		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.IsOnlyVoter() {
 			r.Fail(ErrStaleLog)

@@ -19,6 +19,8 @@ const (
 	// stallLimit is the time without a commit after which a leader hands over. It is long, because a stall delays only changes
 	// of the table, while an election on slow disks can outlast the leases.
 	stallLimit = 4 * time.Second
+	// takeOverLimit is the time without a new entry after which a follower may replace its leader. The leader hands over first.
+	takeOverLimit = 2 * stallLimit
 
 	handOverBackoff = 2 * time.Second
 	pauseThreshold  = time.Second // a longer gap between checks means that the process was paused
@@ -49,7 +51,7 @@ func (r *Replica) proposeWhenIdle(ctx context.Context) {
 func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) error {
 	tick := time.NewTicker(checkInterval)
 	defer tick.Stop()
-	w := watchdog{replica: r, helpers: helpers, lastCheck: time.Now()}
+	w := watchdog{replica: r, helpers: helpers, lastCheck: time.Now(), waitingSince: time.Now()}
 	for {
 		select {
 		case <-r.fsm.failed:
@@ -64,6 +66,7 @@ func (r *Replica) runWatchdog(ctx context.Context, helpers *sync.WaitGroup) erro
 			w.warnOfSlowWrite()
 			w.fitElectionTimeout()
 			w.handOverIfStalled()
+			w.takeOverIfStalled()
 		}
 	}
 }
@@ -74,6 +77,8 @@ type watchdog struct {
 	warned       bool // the current slow write has been logged
 	lastCheck    time.Time
 	lastHandOver time.Time
+	lastIndex    uint64
+	waitingSince time.Time // since then, this follower has had a leader, an idle disk and no new entry
 }
 
 // detectPause restarts the stall timers after a pause of the process, so the pause does not count as a stall.
@@ -81,6 +86,7 @@ func (w *watchdog) detectPause() {
 	if time.Since(w.lastCheck) > pauseThreshold {
 		w.replica.disk.restart()
 		w.replica.progress.restart()
+		w.waitingSince = time.Now()
 	}
 	w.lastCheck = time.Now()
 }
@@ -129,6 +135,31 @@ func (w *watchdog) handOverIfStalled() {
 	w.helpers.Go(func() { // closing the transport ends this goroutine
 		if err := r.trans.timeoutNow(successor); err != nil {
 			r.cfg.Log.Warn("leadership transfer failed", "err", err)
+		}
+	})
+}
+
+// takeOverIfStalled starts an election on a follower whose leader sends heartbeats but no entries. Such a leader cannot hand over
+// if it reaches too few voters. Those that it does not reach ask for pre-votes, which shows that they would vote.
+func (w *watchdog) takeOverIfStalled() {
+	r := w.replica
+	leader, known := r.Leader()
+	if index := r.LastIndex(); index != w.lastIndex || !known || leader == r.cfg.ID || r.disk.stallDuration() > 0 {
+		w.lastIndex, w.waitingSince = index, time.Now()
+	}
+	if time.Since(w.waitingSince) < takeOverLimit {
+		return
+	}
+	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.Election)
+	canVote := func(id string) bool { return id == r.cfg.ID || id != leader && r.preVotes.lastAck(id).After(since) }
+	if !slices.Contains(servers, Server{ID: r.cfg.ID, Voter: true}) || !isMajority(servers, canVote) {
+		return
+	}
+	r.cfg.Log.Warn("the leader sends no entries, and other voters have lost it; starting an election", "leader", leader)
+	w.waitingSince = time.Now()
+	w.helpers.Go(func() { // closing the transport ends this goroutine
+		if err := r.trans.timeoutNow(r.cfg.ID); err != nil {
+			r.cfg.Log.Warn("cannot start an election", "err", err)
 		}
 	})
 }
