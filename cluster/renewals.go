@@ -20,7 +20,11 @@ func (n *Node) logLapses(ctx context.Context) error {
 			continue
 		}
 		expired := time.Now()
-		n.log.Error("this node's lease has expired, so it passes no messages until a leader renews it", "cause", n.describeLapse())
+		except := ""
+		if n.table.AnyAppServesWithoutQuorum() {
+			except = ", except those of apps with --without-quorum serve"
+		}
+		n.log.Error("this node's lease has expired, so it passes no messages until a leader renews it"+except, "cause", n.describeLapse())
 		if n.holder.Wait(ctx.Done()) {
 			leader, _ := n.Leader()
 			n.log.Info("this node's lease is renewed, and it passes messages again", "after", time.Since(expired).Round(time.Millisecond), "leader", leader)
