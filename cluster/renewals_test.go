@@ -105,6 +105,23 @@ func TestLeaderOutlastsAStallOfItsDisk(t *testing.T) {
 	}
 }
 
+// An election on these disks would outlast the leases.
+func TestLeaderOutlastsAStallAmongSlowDisks(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		for _, n := range c.All() {
+			n.Disk.SetSyncDelay(500 * time.Millisecond)
+			defer n.Disk.Heal()
+		}
+		checkRenewedFor(t, 3*time.Second, c.All()...)
+		disk := c.Leader().Disk
+		disk.Hang()
+		time.AfterFunc(9*time.Second, disk.Heal)
+		checkRenewedFor(t, 15*time.Second, c.All()...)
+	})
+}
+
 func TestNodeWhoseDiskNeverReturnsWarnsAndThenStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -99,10 +99,16 @@ func (w *watchdog) warnOfSlowWrite() {
 	w.warned = disk > slowWriteThreshold
 }
 
+// electionDelay estimates how long an election would wait for disks like the local one. A stall must last that much longer before
+// it is worth an election.
+func (w *watchdog) electionDelay() time.Duration {
+	return min(electionSyncs*time.Duration(w.replica.disk.usualSync.Load()), maxElectionTimeout)
+}
+
 // fitElectionTimeout gives an election the time to store its votes. On slow disks, every election would otherwise time out.
 func (w *watchdog) fitElectionTimeout() {
 	r, rf := w.replica, w.replica.raft.Load()
-	want := max(r.cfg.Timing.Election, min(electionSyncs*time.Duration(r.disk.usualSync.Load()), maxElectionTimeout))
+	want := max(r.cfg.Timing.Election, w.electionDelay())
 	if conf := rf.ReloadableConfig(); conf.ElectionTimeout != want {
 		conf.ElectionTimeout = want
 		if err := rf.ReloadConfig(conf); err != nil {
@@ -116,7 +122,7 @@ func (w *watchdog) fitElectionTimeout() {
 func (w *watchdog) handOverIfStalled() {
 	r := w.replica
 	stall := r.progress.stallDuration()
-	if stall < stallLimit || !r.IsLeader() || time.Since(w.lastHandOver) < handOverBackoff {
+	if stall < stallLimit+w.electionDelay() || !r.IsLeader() || time.Since(w.lastHandOver) < handOverBackoff {
 		return
 	}
 	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.LeaderLease)
@@ -147,7 +153,7 @@ func (w *watchdog) takeOverIfStalled() {
 	if index := r.LastIndex(); index != w.lastIndex || !known || leader == r.cfg.ID || r.disk.stallDuration() > 0 {
 		w.lastIndex, w.waitingSince = index, time.Now()
 	}
-	if time.Since(w.waitingSince) < takeOverLimit {
+	if time.Since(w.waitingSince) < takeOverLimit+w.electionDelay() {
 		return
 	}
 	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.Election)
