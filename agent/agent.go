@@ -49,6 +49,7 @@ type Agent struct {
 	engineIO       string              // the URL's parameter EIO, which is empty unless the server uses Socket.IO
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
 	outages        outages
+	slowHandshake  time.Duration // how long the server may take to answer, before it counts as down
 	warnings       rate.Sometimes
 	silenceWarning rate.Sometimes
 	goroutines     sync.WaitGroup
@@ -67,7 +68,7 @@ func New(cfg Config) (*Agent, error) {
 	cfg.Backend.Log = cmp.Or(cfg.Backend.Log, slog.Default())
 	a := &Agent{
 		cfg: cfg, engineIO: u.Query().Get("EIO"), queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
-		warnings: rate.Sometimes{Interval: 5 * time.Second}, silenceWarning: rate.Sometimes{Interval: time.Minute},
+		slowHandshake: serverTimeout, warnings: rate.Sometimes{Interval: 5 * time.Second}, silenceWarning: rate.Sometimes{Interval: time.Minute},
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -154,5 +155,33 @@ func TestOtherSocketIOParsersAreNotRejoined(t *testing.T) {
 		if got := n.canRejoin("4"); got != test.want || n.canRejoin("3") {
 			t.Errorf("after %q: canRejoin is %t for version 4, and %t for version 3", test.sent, got, n.canRejoin("3"))
 		}
+	}
+}
+
+// The server's kernel accepts the connection while its process is stopped, as at a breakpoint.
+func TestSessionWaitsForAPausedServerWithOneConnection(t *testing.T) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	r, degraded := newTestRelay(t, Config{}, nil), make(chan sdk.Health, 2)
+	r.url, _ = roomURL("ws://"+ln.Addr().String(), "")
+	r.agent.slowHandshake, r.agent.server.report = time.Millisecond, func(h sdk.Health) { degraded <- h }
+	dialed := make(chan error)
+	go func() {
+		_, err := r.dial()
+		dialed <- err
+	}()
+	if health := <-degraded; health == sdk.Healthy {
+		t.Fatal("a paused server counts as healthy")
+	}
+	conn, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err = ws.Upgrade(conn); errors.Join(err, <-dialed) != nil || <-degraded != sdk.Healthy {
+		t.Errorf("the first connection failed (%v), or the server does not count as healthy again", err)
 	}
 }

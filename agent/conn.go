@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// serverTimeout limits each handshake with the server, and each write.
+	// serverTimeout limits each connect to the server, and each write.
 	serverTimeout = 10 * time.Second
 	// maxServerMessage is the SDK's message limit, minus one byte for wire.BinaryMarker.
 	maxServerMessage = 15<<20 - 1
@@ -45,9 +45,7 @@ type serverConn struct {
 }
 
 func dialServer(ctx context.Context, u *url.URL, header http.Header) (*serverConn, error) {
-	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
-	defer cancel()
-	conn, err := wsdial.Dial(ctx, u, wsdial.Options{Header: header})
+	conn, err := wsdial.Dial(ctx, u, wsdial.Options{Header: header, ConnectTimeout: serverTimeout})
 	if status, ok := errors.AsType[wsdial.StatusError](err); ok && !isTemporary(status) {
 		reason := fmt.Sprintf("The server rejected the connection with HTTP %d; check the agent's URL and the server's log", int(status))
 		return nil, &sdk.CloseError{Code: wire.CodePolicy, Reason: reason}

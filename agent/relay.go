@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -162,7 +163,18 @@ func (r *relay) connectLoop() error {
 
 // dial connects to the server, and records what the result shows about its health.
 func (r *relay) dial() (*serverConn, error) {
-	conn, err := dialServer(r.ctx, r.url, r.header)
+	ctx, cancel := context.WithCancel(r.ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		// A paused server answers once it continues. So the handshake stays open for as long as the client waits.
+		for sleep(ctx, r.agent.slowHandshake) && !r.hasLeft() {
+			r.agent.server.dialed(context.DeadlineExceeded)
+		}
+		cancel()
+	})
+	conn, err := dialServer(ctx, r.url, r.header)
+	cancel()
+	watching.Wait()
 	if err != nil && r.ctx.Err() != nil {
 		return nil, err
 	}

@@ -46,6 +46,8 @@ type Options struct {
 	Protocol string // the subprotocol to offer
 	TLS      *tls.Config
 	Addr     string // replaces the host and the port that are dialed. It requires TLS.ServerName for wss
+	// ConnectTimeout, if set, limits the connect and the TLS handshake, but not the wait for the response.
+	ConnectTimeout time.Duration
 }
 
 // Conn is an upgraded connection. Read its frames from Reader, which may hold the first ones already.
@@ -66,9 +68,10 @@ func Addr(u *url.URL) string {
 
 // Dial connects to a ws or wss URL. ctx limits the dial and the handshake.
 func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
-	dial := new(net.Dialer).DialContext
+	dialer := &net.Dialer{Timeout: o.ConnectTimeout}
+	dial := dialer.DialContext
 	if u.Scheme == "wss" {
-		dial = (&tls.Dialer{Config: o.TLS}).DialContext
+		dial = (&tls.Dialer{NetDialer: dialer, Config: o.TLS}).DialContext
 	} else if u.Scheme != "ws" {
 		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
 	}
