@@ -231,6 +231,21 @@ func (loopbackConn) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.MustParseAddrPort("127.0.0.1:9"))
 }
 
+// The backend could not register again without a quorum.
+func TestSilentBackendOfAServingAppKeepsItsTunnelWithoutAQuorum(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.serveWithoutQuorum(secret, true)
+		serving, paused := w.attachBackend(tunnel.Native, secret, "s1"), w.attachBackend(tunnel.Native, secret+"2", "s1")
+		keeps := func(tun *fakeTunnel) bool { return tun.keepIfSilent != nil && tun.keepIfSilent() }
+		if keeps(serving) {
+			t.Error("a node with a lease keeps a silent tunnel")
+		}
+		if w.loseQuorum(); !keeps(serving) || keeps(paused) {
+			t.Errorf("without a lease, the node keeps the serving app's tunnel: %v, and the other: %v", keeps(serving), keeps(paused))
+		}
+	})
+}
+
 func TestOnlyTheBackendOfAServingAppKeepsItsLeaseWithoutAQuorum(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.serveWithoutQuorum(secret, true)

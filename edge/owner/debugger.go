@@ -14,21 +14,16 @@ type debugWait struct {
 	stopped atomic.Bool   // the backend is silent
 }
 
-// waitForDebugger keeps t open while its backend is silent, if the configuration asks for that. It must precede Conn.Run.
-func (t *Tunnel) waitForDebugger() {
-	conn, native := t.Conn.(interface{ KeepIfSilent(func() bool) })
-	if !native || !t.env.Config.WaitForDebugger {
-		return
+// awaitsDebugger reports whether the tunnel of a silent backend stays open, because the configuration asks for that.
+func (t *Tunnel) awaitsDebugger() bool {
+	if t.debug == nil {
+		return false
 	}
-	t.debug = new(debugWait)
-	t.debug.heard(t.env.Table)
-	conn.KeepIfSilent(func() bool {
-		if !t.debug.stopped.Swap(true) {
-			t.backend.logger().Warn("a backend is silent, as at a breakpoint; its clients wait until it continues or another backend attaches")
-		}
-		// A backend's ID is the index of its first registration.
-		return !slices.ContainsFunc(t.backend.replacements(), func(c placement.Candidate) bool { return uint64(c.ID) > t.debug.heardAt.Load() })
-	})
+	if !t.debug.stopped.Swap(true) {
+		t.backend.logger().Warn("a backend is silent, as at a breakpoint; its clients wait until it continues or another backend attaches")
+	}
+	// A backend's ID is the index of its first registration.
+	return !slices.ContainsFunc(t.backend.replacements(), func(c placement.Candidate) bool { return uint64(c.ID) > t.debug.heardAt.Load() })
 }
 
 // heard records a heartbeat. It does nothing if d is nil.

@@ -24,6 +24,22 @@ const (
 	replacementTimeout = time.Second
 )
 
+// watchSilence decides when the tunnel of a silent backend stays open. It must precede Conn.Run.
+func (t *Tunnel) watchSilence() {
+	conn, native := t.Conn.(interface{ KeepIfSilent(func() bool) })
+	if !native {
+		return
+	}
+	if t.env.Config.WaitForDebugger {
+		t.debug = new(debugWait)
+		t.debug.heard(t.env.Table)
+	}
+	conn.KeepIfSilent(func() bool {
+		servesWithoutQuorum := !t.env.Lease.Held() && t.env.Permit(t.backend.App).Exempt() // the backend could not register again
+		return servesWithoutQuorum || t.awaitsDebugger()
+	})
+}
+
 // awaitReplacement blocks while a silent backend has rooms that no other backend can run. It returns at the end of the hold, or
 // once the backend has reattached.
 //
@@ -41,7 +57,10 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 			return
 		}
 		e.Placer.Report(b.id, wire.LoadDegraded, 0) // new rooms go to other backends meanwhile
-		others := b.replacements()
+		var others []placement.Candidate
+		if !b.owner.roomsEnd(b.App) {
+			others = b.replacements()
+		}
 		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		for _, other := range others[:min(len(others), maxProbes)] {
 			if b.owner.responds(ctx, other.ID) {
@@ -61,7 +80,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 // replacements returns the other backends that the table allows to take b's rooms.
 func (b *backend) replacements() []placement.Candidate {
 	all := slices.DeleteFunc(b.owner.env.Table.Candidates(b.App, nil), func(c placement.Candidate) bool { return c.ID == b.id || c.Draining })
-	if len(all) == 0 || b.owner.roomsEnd(b.App) {
+	if len(all) == 0 {
 		return nil
 	}
 	version := b.requiredVersion()

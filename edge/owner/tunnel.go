@@ -53,7 +53,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 	if t.owner.OnAttached != nil {
 		t.owner.OnAttached(b.id)
 	}
-	t.waitForDebugger()
+	t.watchSilence()
 	t.Conn.Confirm(b.id, t.Gen)
 	for _, h := range holds {
 		if !KeepsRoom(placement.Row(t.row(h.Room)), b.id, h.Epoch) {
