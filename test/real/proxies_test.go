@@ -21,6 +21,7 @@ import (
 
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -129,6 +130,28 @@ func (clients plainClients) expectReplies(t *testing.T, server *harness.Process,
 		})
 	}
 	return replies
+}
+
+func TestClientsOfAServingAppPassHAProxyWithoutAQuorum(t *testing.T) {
+	t.Parallel()
+	nodes, app := harness.NewCluster(t, 3, harness.NewServe, behindProxy...).Start(), harness.NewApp("serving")
+	nodes.WaitHealthy()
+	_, err := nodes[0].AdminAPI().CreateApp(t.Context(), admin.CreateAppRequest{
+		Secret: app.Secret, AllowWeakSecret: true, Settings: admin.Settings{WithoutQuorum: admin.WithoutQuorumServe},
+	})
+	harness.Check(t, err)
+	app.StartBackend(t, sdk.Handlers{Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { _ = s.Send(data) }}, nodes[0].Tunnel)
+	p, token := startProxy(t, "haproxy", nodes[0].Client), app.IssueToken(t, nodes[0], "ann")
+	play := func() {
+		client := app.Connect(t, sdk.ClientConfig{Addrs: []string{p.WebSocketURL()}, RootCAs: p.Roots, Room: "hall", Token: token})
+		client.SendText(t, "hello")
+		client.Expect(t, "hello")
+	}
+	play()
+	nodes[1].Kill()
+	nodes[2].Kill()
+	harness.WaitFor(t, "HAProxy to find the node unready", func() bool { return strings.Contains(p.Log(), "edge-1 is DOWN") })
+	play()
 }
 
 // The recipes must pool their connections, and each request must still have its own client's address and URL.

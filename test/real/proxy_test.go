@@ -33,6 +33,7 @@ type proxy struct {
 	URL    string // https://IP:8443/edge
 	CAFile string // for NODE_EXTRA_CA_CERTS and SSL_CERT_FILE
 	Roots  *x509.CertPool
+	Log    func() string
 }
 
 // WebSocketURL returns URL with the scheme wss.
@@ -74,6 +75,7 @@ func startProxy(t *testing.T, name, nodeAddr string) proxy {
 		harness.Check(t, os.WriteFile(path, []byte(content), 0o600))
 	}
 	process, client := harness.Start(t, name, cmd, nil), p.HTTPClient(t, "127.0.0.1")
+	p.Log = process.Log
 	harness.WaitFor(t, name+" to reach the node", func() bool {
 		if !process.Running() {
 			t.Fatalf("%s exited", name)
