@@ -88,9 +88,10 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 		if behind++; !d.PeerIsRenewed {
 			behind = 0
 		}
-		// A node that hears the leader may have lost a few packets, or lag just after an election. It waits for more surveys.
-		silent := wasSilent && s.silence() >= t.silent
-		if behind > 2 || behind > 0 && s.n.TableStuck() || silent && (d.PeerIsRenewed || !hasMajority) {
+		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed || !hasMajority)
+		isStuck := d.PeerIsRenewed && s.n.TableStuck()
+		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
+		if lostLeader || isStuck || keepsLagging {
 			s.dropout.Store(d)
 			onDropout()
 		} else {

@@ -71,6 +71,21 @@ func TestLeaderNoticesThatItIsCutOff(t *testing.T) {
 	})
 }
 
+func TestNodeWithAStuckTableDropsOutWhileItIsRenewed(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		victim := c.Follower()
+		s, _ := watchStanding(t, victim)
+		victim.Disk.Hang()
+		defer victim.Disk.Heal()
+		c.WaitUntil("the node drops out", func() bool { return s.Dropout() != nil })
+		if since := victim.Get().SinceRenewal(); since > time.Second {
+			t.Errorf("the node noticed it only %v after its last renewal", since)
+		}
+	})
+}
+
 func TestElectionIsNoDropout(t *testing.T) {
 	for name, fault := range map[string]func(*clustertest.Node){"kill": (*clustertest.Node).Kill, "crash": (*clustertest.Node).Crash} {
 		t.Run(name, func(t *testing.T) {

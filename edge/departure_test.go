@@ -1,9 +1,14 @@
 package edge
 
 import (
+	"context"
+	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -32,6 +37,64 @@ func TestCutOffNodeTakesOnlyClientsThatItCanServe(t *testing.T) {
 		w.breakTunnel(tun)
 		if _, refusal := w.tryJoin(secret, 1, "cy"); refusal != refusalDroppedOut {
 			t.Errorf("a room whose backend has left: refusal %v", refusal)
+		}
+	})
+}
+
+// droppedOutGate is the gate of a node whose peers are renewed.
+type droppedOutGate struct{ cutOffGate }
+
+func (droppedOutGate) AdmitsClient(wire.LeaseID) bool { return false }
+
+func TestClientsOfAServingAppStayWithTheirBackend(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		w.serveWithoutQuorum(secret, true)
+		startGame(w, w, secret)
+		startGame(w, w, secret+"2")
+		w.r.env.Gate = droppedOutGate{}
+		if serving, other := w.r.Admits(wire.AppIDOf(secret), 7), w.r.Admits(wire.AppIDOf(secret+"2"), 7); !serving || other {
+			t.Errorf("the node keeps the clients of the serving app: %v, and of the other: %v", serving, other)
+		}
+	})
+}
+
+func TestBackendThatCannotProbeIsAskedOnlyIfAPeerIsRenewed(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		tun := newFakeTunnel(tunnel.Native)
+		tun.features |= wire.FeatureMoves
+		w.attach(tun, secret, "b")
+		tun.takeFrames()
+		w.r.AskBackendsToLeave(true)
+		checkReceived(t, "backend", tun.takeFrames(), "")
+		w.r.AskBackendsToLeave(false)
+		checkReceived(t, "backend", tun.takeFrames(), "goaway")
+	})
+}
+
+// electingGate is the gate of a node that has its lease, but no leader.
+type electingGate struct{ cutOffGate }
+
+func (electingGate) AdmitsTunnel() bool { return true }
+
+func TestNodeWithoutALeaderRefusesAProbe(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		ctx, cancel := context.WithCancel(w.ctx)
+		defer time.Sleep(time.Minute) // lets the connection linger
+		defer cancel()
+		ln := make(pipeListener)
+		go w.r.ServeTunnels(ctx, ln, nil)
+		probe := func() error {
+			near, far := net.Pipe()
+			defer near.Close()
+			ln <- loopbackConn{far}
+			return tunnel.ProbeNode(ctx, pipe.NewConn(near, pipe.Options{}))
+		}
+		if err := probe(); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if w.r.env.Gate = (electingGate{}); probe() == nil {
+			t.Error("the node accepts a probe")
 		}
 	})
 }

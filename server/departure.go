@@ -30,8 +30,15 @@ var errDroppedOut = errors.New("the node misses its lease renewals, and other no
 // better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
 // node first.
 type departure struct {
-	standing *cluster.Standing
+	standing standing
 	log      *slog.Logger
+}
+
+// standing has the methods of cluster.Standing.
+type standing interface {
+	Dropout() *cluster.Dropout
+	HearsLeader() bool
+	Run(ctx context.Context, onDropout func())
 }
 
 // AdmitsClient implements edge.Gate.

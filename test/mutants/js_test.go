@@ -22,6 +22,7 @@ var jsMutants = []mutant{
 	{"JS: a number gets only one content", "sdk/js/backend/store.js", "if (this.#pending)", "if (false)", "store", "lost response"},
 	{"JS: a bucket that overwrites is rejected", "sdk/js/backend/store.js", "if (overwrites) throw new Error(`open", "if (false) throw new Error(`open", "store", "overwrites"},
 	{"JS: a backend skips committed messages", "sdk/js/backend/stored.js", "seq <= (this.#handled.get(key) ?? 0)", "false", "store", "every message once"},
+	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel.js", "frame.code === TRY_LATER", "false", "leave", "no registration"},
 }
 
 // checkJS runs the mutant's tests in a copy of the JavaScript SDK. They must pass without the mutation, and fail with it.

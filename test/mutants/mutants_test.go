@@ -43,7 +43,10 @@ var mutants = []mutant{
 	{"a leaving node gives up its lease", "cluster/operate.go", "n.holder.resign()", "n.holder.Left()", "cluster", "RemovalFrees"},
 }
 
-var allMutants = slices.Concat(mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, quorumMutants, pauseMutants, jsMutants)
+var allMutants = slices.Concat(
+	mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, quorumMutants, pauseMutants,
+	diskMutants, departureMutants, learningMutants, jsMutants,
+)
 
 // `make test` runs only this test, so that a change of a rule's code also updates its mutant.
 func TestEveryMutantMatchesItsFile(t *testing.T) {

@@ -9,4 +9,12 @@ var pauseMutants = []mutant{
 	{"all nodes count a message's crashes", "edge/owner/suspects.go", "t.owner.Remote.AnnounceInFlight(b.App, b.id, report)", "", "edge", "StopsThreeAtMost"},
 	{"a closed session's messages stay in flight", "edge/owner/member.go", "m.noteDeparture()", "", "edge", "StopsThreeAtMost"},
 	{"the owner node isolates the messages of all nodes", "edge/owner/suspects.go", "seq > m.lastSuspect", "seq > 0", "edge", "StopsThreeAtMost"},
+	{"a draining backend is no replacement", "edge/owner/silence.go", " || c.Draining", "", "edge", "CannotRunThem"},
+	{"a replacement has the required version", "edge/owner/silence.go", "c.Version != version", "false", "edge", "RequireItsVersion"},
+	{"rooms that end with their backend have no replacement", "edge/owner/silence.go", "!b.owner.roomsEnd(b.App)", "true", "edge", "WouldEndWithIt"},
+	{"a late replacement restarts the grace", "edge/owner/silence.go", "if waited {", "if false {", "edge", "PauseTogether"},
+	{"a silent backend waits only for the hold", "edge/owner/silence.go", "since.Add(e.Config.Hold)", "since.Add(time.Hour)", "edge", "OnlyForTheHold"},
+	{"only a later backend ends a breakpoint", "edge/owner/debugger.go", "uint64(c.ID) > t.debug.heardAt.Load()", "c.ID > 0", "edge", "WaitsForADebugger"},
+	{"an arrival needs the room's epoch", "edge/owner/arrival.go", " && t.row(id).Assigns(t.Backend, epoch)", "", "edge", "OnlyIfTheTargetLoads"},
+	{"a move's target must respond", "edge/owner/arrival.go", "t.Conn.Probe(ctx) != nil", "false", "edge", "SilentTarget"},
 }

@@ -10,4 +10,7 @@ var quorumMutants = []mutant{
 	{"a postponed batch waits for the lease", "edge/bridge/lease.go", "!f.permit.Wait(f.later.env.Done())", "false", "edge", "Quorum"},
 	{"a paused app blocks no link", "edge/bridge/lease.go", "if keepsLinks {", "if false && keepsLinks {", "edge", "Quorum"},
 	{"a paused broadcast blocks no link", "edge/room/batch.go", "if !b.permit.Held() {\n\t\t\treturn false", "if !b.permit.Wait(b.Env.Done()) {\n\t\t\treturn false", "edge", "Quorum"},
+	{"postponed frames are limited", "edge/bridge/lease.go", "case f.later.full():", "case false:", "edge", "FloodOfAPausedApp"},
+	{"a serving app's silent backend keeps its tunnel", "edge/owner/silence.go", "servesWithoutQuorum ||", "false && servesWithoutQuorum ||", "edge", "Quorum"},
+	{"a client learns of a lost quorum", "edge/room/wait.go", "!r.hasPermit()", "false", "edge", "LearnsOfANodeWithout"},
 }

@@ -1,0 +1,33 @@
+package server
+
+import (
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type fixedStanding struct {
+	standing
+	dropout *cluster.Dropout
+}
+
+func (s fixedStanding) Dropout() *cluster.Dropout { return s.dropout }
+
+func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
+	type decision struct{ ready, tunnel, reachedOwner, otherOwner bool }
+	reached := []wire.LeaseID{1}
+	for name, test := range map[string]struct {
+		dropout *cluster.Dropout
+		want    decision
+	}{
+		"renewed or electing": {nil, decision{true, true, true, true}},
+		"no majority":         {&cluster.Dropout{Reached: reached}, decision{ready: true, reachedOwner: true}},
+		"a peer is renewed":   {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, decision{}},
+	} {
+		d := departure{standing: fixedStanding{dropout: test.dropout}}
+		if got := (decision{d.checkReady() == nil, d.AdmitsTunnel(), d.AdmitsClient(1), d.AdmitsClient(2)}); got != test.want {
+			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
+		}
+	}
+}

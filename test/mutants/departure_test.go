@@ -1,0 +1,43 @@
+package mutants
+
+var diskMutants = []mutant{
+	{"a table is stuck only while the leader's advances", "cluster/leases.go", "h.index > s.leaders", "true", "cluster", "TableIsStuck"},
+	{"a stuck node gives up its lease", "cluster/leases.go", "n.stalledFor() >= n.times().Lease {", "false {", "cluster", "DiskNeverReturns"},
+	{"a stalled leader hands over", "cluster/consensus/watchdog.go", "w.handOverIfStalled()", "", "cluster/consensus", "HangingDiskGivesUp"},
+	{"a hand-over needs a majority of others", "cluster/consensus/watchdog.go", "!isMajority(servers, canVote)", "false", "cluster/consensus", "LeaderStays"},
+	{"a heartbeat proves no disk", "cluster/consensus/watchdog.go", "r.appends.lastAck(id)", "r.contacts.lastAck(id)", "cluster/consensus", "LeaderStays"},
+	{"a follower replaces a hung leader", "cluster/consensus/watchdog.go", "w.takeOverIfStalled()", "", "cluster", "VotersReplaceAHung"},
+	{"a take-over needs a majority", "cluster/consensus/watchdog.go", "true}) || !isMajority(servers, canVote)", "true}) || canVote == nil", "cluster", "VoterKeepsALeader"},
+	{"an election waits for slow disks", "cluster/consensus/watchdog.go", "w.fitElectionTimeout()", "", "cluster", "SlowDisksCanElect"},
+	{"a hand-over waits longer on slow disks", "cluster/consensus/watchdog.go", "stallLimit+w.electionDelay()", "stallLimit", "cluster", "AmongSlowDisks"},
+}
+
+var departureMutants = []mutant{
+	{"an election is no dropout", "cluster/standing.go", "d.PeerIsRenewed || !hasMajority", "true || !hasMajority", "cluster", "ElectionIsNoDropout"},
+	{"a renewed peer proves a dropout", "cluster/standing.go", "d.PeerIsRenewed = true", "d.PeerIsRenewed = false", "cluster", "HasDroppedOut"},
+	{"a stuck table is a dropout", "cluster/standing.go", " || s.n.TableStuck()", "", "cluster", "StuckTableDropsOut"},
+	{"a node without a quorum stays ready", "server/departure.go", "out != nil && out.PeerIsRenewed", "out != nil", "server", "Departure"},
+	{"a cut-off node keeps the clients that it can serve", "server/departure.go", "slices.Contains(out.Reached, ownerNode)", "slices.Contains(out.Reached, 0)", "server", "Departure"},
+	{"a dropped-out node refuses clients", "edge/router.go", "!r.Admits(q.App, q.Room)", "false", "edge", "CutOffNodeTakes"},
+	{"a dropped-out node refuses tunnels", "edge/internal/env/gate.go", " && e.Gate.AdmitsTunnel()", "", "edge", "CutOffNodeTakes"},
+	{"a serving app's clients stay with their backend", "edge/departure.go", "local && r.env.Table.ServesWithoutQuorum(app)", "false", "edge", "StayWithTheirBackend"},
+	{"a cut-off node asks only backends that probe", "edge/departure.go", "(!onlyProbing || tunnel.Probes(t.Conn))", "true", "edge", "CannotProbe"},
+	{"only a client that keeps its connection is asked", "edge/client/drain.go", "c.leavesSafely() && ", "", "edge/client", "IsAskedToLeave"},
+	{"a backend probes before it registers", "sdk/backend_replace.go", "old.tun.MustProbe()", "false", "sdk", "NoRegistrationToASilent"},
+	{"a node can refuse a probe", "tunnel/leave.go", "!c.cfg.CanRegister()", "false", "sdk", "HearsALeader"},
+	{"a node without a leader refuses a probe", "edge/owner/listen.go", " && o.env.Gate.HearsLeader()", "", "edge", "RefusesAProbe"},
+	{"a client keeps its connection after GoAway", "sdk/client_run.go", "\t\t\tonGoAway()", "\t\t\treturn errGoAway", "sdk", "ClientKeepsItsConnection"},
+	{"a client keeps the messages that it has announced", "sdk/client.go", "c.announced == 0", "true", "sdk", "ClientKeepsItsConnection"},
+	{"a known gap sets no count back", "sdk/client_run.go", "known := conn.renumbered", "known := false && conn.renumbered", "sdk", "RoomMovesMeanwhile"},
+	{"a client leaves a silent node", "sdk/client_run.go", "out.watch.onSilent = t.close", "", "sdk", "LeavesASilentNode"},
+	{"a backend with rooms retries often", "sdk/backoff.go", "if b.urgent {", "if false {", "sdk", "RetriesOften"},
+}
+
+var learningMutants = []mutant{
+	{"a list stays in its scope", "internal/nodelist/nodelist.go", " && scopeOf(addr.Addr()) == scopeOf(reached.Addr())", "", "internal/nodelist", "TheScope"},
+	{"an SDK behind a proxy learns nothing", "internal/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/nodelist", "TheScope"},
+	{"TLS verifies the configured name", "sdk/backend_nodes.go", `tlsConfig.ServerName == ""`, "false", "sdk", "TLSVerifiesTheConfigured"},
+	{"a learned node cannot stop a backend", "sdk/backend_nodes.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
+	{"a learned node cannot stop a client", "sdk/client_run.go", "c.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},
+	{"FixedAddrs learns nothing", "sdk/backend_nodes.go", "!b.cfg.FixedAddrs", "true", "sdk", "FixedAddrs"},
+}
