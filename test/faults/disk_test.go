@@ -44,8 +44,9 @@ func TestHangingDiskAtTheLeader(t *testing.T) {
 			w.t.Errorf("the election took %v, want at most 6s", took)
 		}
 		w.waitAcks(20)
+		index := w.nodesExcept(leader)[0].Get().Table().Index()
 		leader.Disk.Heal()
-		w.WaitConverged()
+		w.WaitUntil("the old leader catches up", func() bool { return leader.Get().Table().Index() > index })
 		w.checkLeasesKept(before, w.All()...)
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	t.Parallel()
-	nodes, app := harness.NewCluster(t, 3, harness.NewDev).Start(), harness.NewApp("why")
+	nodes, app := harness.NewCluster(t, 3, harness.NewDev, "--no-announce-nodes").Start(), harness.NewApp("why")
 	asked, owner, edge := nodes[0], nodes[1], nodes[2]
 	attach := func(name string, n *harness.Node) *harness.Process {
 		return harness.Backend{App: app, Name: name}.Attach(t, n)
