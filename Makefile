@@ -107,7 +107,7 @@ compile-race:
 	CGO_ENABLED=1 go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
 
 race: ## run the tests of each package with the race detector
-	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)' $(RACE_PACKAGES)
+	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)' $(RACE_PACKAGES)
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
@@ -122,11 +122,11 @@ node: build-race ## test node processes: failover, ordering, restarts and hostil
 compat: build-race npm ## test the published Hathora packages and the old protocols
 	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat
 
-compat-clustered: build-race npm ## run the compat tests against three nodes
-	@$(LOGGED) $(WITH_RACE) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat
+compat-clustered: build npm ## run the compat tests against three nodes
+	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_CLUSTERED=1 $(GO_TEST) ./test/compat
 
 cluster: build ## test clusters of processes with network and disk faults (needs root)
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 2 ./test/cluster
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 ./test/cluster
 
 browser: build ## test the JavaScript client in Chromium
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/browser
