@@ -136,7 +136,7 @@ func (r *rig) start() {
 		})
 	}
 	g := &steadyClients{App: r.app.ID, Secret: r.app.Secret, Clients: r.size, Rooms: r.rooms, OneAddress: r.spec.oneAddress, CertFile: r.certFile}
-	g.Pace = max(100*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
+	g.Pace = max(testenv.Scale[time.Duration](200, 100)*time.Millisecond, time.Duration(r.size)*time.Second/400) // at most 400 messages per second in all
 	for _, n := range r.nodesFor(r.spec.clientsAtFollowers) {
 		g.Hosts = append(g.Hosts, n.IP)
 	}
