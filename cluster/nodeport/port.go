@@ -60,7 +60,7 @@ func (p *Port) Dial(ctx context.Context, addr, nodeID string, kind Kind) (net.Co
 func (p *Port) dial(ctx context.Context, addr, nodeID string, kind Kind) (*Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	raw, err := p.cfg.Network.Dial(ctx, addr)
+	raw, err := connect(ctx, func(ctx context.Context) (net.Conn, error) { return p.cfg.Network.Dial(ctx, addr) })
 	if err != nil {
 		return nil, err
 	}
