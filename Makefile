@@ -208,8 +208,8 @@ TEST_SCENARIOS := go test -tags e2e -count=1 -timeout 0 -v -parallel $(PARALLEL)
 scenarios: build ## run the faults of docs/failover.md: make scenarios ONLY='F01|F05' RUNS=100 CLIENTS=200 (needs root)
 	$(SCENARIOS) $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
 
-soak-faults: build ## run scenario F33, up to three random faults at once, for SOAK_TIME (60m; needs root)
-	$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) TestScenarios/F33
+soak-faults: build ## run scenarios F33 and F47, up to three random faults at once, for SOAK_TIME each (60m; needs root)
+	$(SCENARIOS) TRUNKLINE_SOAK_TIME=$(SOAK_TIME) $(TEST_SCENARIOS) 'TestScenarios/(F33|F47)'
 
 # ---------------------------------------------------------------- releases
 
