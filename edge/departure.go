@@ -17,8 +17,9 @@ type Gate = env.Gate
 // a backend on this node, which may be unable to reach another.
 func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
 	row := r.rooms.Row(room.Key{App: app, ID: id})
+	t := r.owner.Tunnel(row.Backend)
 	switch local := row.Node == r.env.Node; {
-	case !row.Placed(), !r.env.Permit(app).Held(), local && r.owner.Tunnel(row.Backend) == nil: // the table may be outdated
+	case !row.Placed(), !r.env.Permit(app).Held(), local && (t == nil || tunnel.IsQuiet(t.Conn)): // the room may run elsewhere by now
 		return r.env.Gate.AdmitsClient(0)
 	case local && r.env.Table.ServesWithoutQuorum(app):
 		return true

@@ -49,11 +49,14 @@ func (droppedOutGate) AdmitsClient(wire.LeaseID) bool { return false }
 func TestClientsOfAServingAppStayWithTheirBackend(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		w.serveWithoutQuorum(secret, true)
-		startGame(w, w, secret)
+		game := startGame(w, w, secret)
 		startGame(w, w, secret+"2")
 		w.r.env.Gate = droppedOutGate{}
 		if serving, other := w.r.Admits(wire.AppIDOf(secret), 7), w.r.Admits(wire.AppIDOf(secret+"2"), 7); !serving || other {
 			t.Errorf("the node keeps the clients of the serving app: %v, and of the other: %v", serving, other)
+		}
+		if game.backend.paused.Store(true); w.r.Admits(wire.AppIDOf(secret), 7) {
+			t.Error("the node keeps the clients of a backend that it no longer hears")
 		}
 	})
 }

@@ -240,6 +240,11 @@ func TestSilentBackendOfAServingAppKeepsItsTunnelWithoutAQuorum(t *testing.T) {
 		if keeps(serving) {
 			t.Error("a node with a lease keeps a silent tunnel")
 		}
+		open := w.r.env.Gate
+		if w.r.env.Gate = (electingGate{}); !keeps(serving) {
+			t.Error("a node that has its lease, but no leader, closes the tunnel")
+		}
+		w.r.env.Gate = open
 		if w.loseQuorum(); !keeps(serving) || keeps(paused) {
 			t.Errorf("without a lease, the node keeps the serving app's tunnel: %v, and the other: %v", keeps(serving), keeps(paused))
 		}

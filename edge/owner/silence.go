@@ -35,7 +35,8 @@ func (t *Tunnel) watchSilence() {
 		t.debug.heard(t.env.Table)
 	}
 	conn.KeepIfSilent(func() bool {
-		servesWithoutQuorum := !t.env.Lease.Held() && t.env.Permit(t.backend.App).Exempt() // the backend could not register again
+		canRegister := t.env.Lease.Held() && t.env.Gate.HearsLeader()
+		servesWithoutQuorum := !canRegister && t.env.Permit(t.backend.App).Exempt()
 		return servesWithoutQuorum || t.awaitsDebugger()
 	})
 }
