@@ -122,6 +122,19 @@ func TestLeaderOutlastsAStallAmongSlowDisks(t *testing.T) {
 	})
 }
 
+func TestLeaderWhoseDiskDegradesIsReplaced(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		c.WaitVoters(3)
+		old := c.Leader()
+		defer old.Disk.Heal()
+		old.Disk.SetSyncDelay(time.Second)
+		checkRenewedFor(t, 4*time.Second, c.All()...)
+		old.Disk.SetSyncDelay(6 * time.Second)
+		c.WaitUntil("another node leads", func() bool { return c.Leader() != old })
+	})
+}
+
 func TestNodeWhoseDiskNeverReturnsWarnsAndThenStops(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		c := clustertest.Form(t, 3)

@@ -99,10 +99,18 @@ func (w *watchdog) warnOfSlowWrite() {
 	w.warned = disk > slowWriteThreshold
 }
 
-// electionDelay estimates how long an election would wait for disks like the local one. A stall must last that much longer before
-// it is worth an election.
+// electionDelay estimates how long an election would wait for disks like the local one.
 func (w *watchdog) electionDelay() time.Duration {
 	return min(electionSyncs*time.Duration(w.replica.disk.usualSync.Load()), maxElectionTimeout)
+}
+
+// patience is how much longer a stall must last on slow disks before it is worth an election. A disk that is always too slow
+// to lead gets none, because the others may be fast.
+func (w *watchdog) patience() time.Duration {
+	if time.Duration(w.replica.disk.usualSync.Load()) > stallLimit/2 {
+		return 0
+	}
+	return w.electionDelay()
 }
 
 // fitElectionTimeout gives an election the time to store its votes. On slow disks, every election would otherwise time out.
@@ -122,7 +130,7 @@ func (w *watchdog) fitElectionTimeout() {
 func (w *watchdog) handOverIfStalled() {
 	r := w.replica
 	stall := r.progress.stallDuration()
-	if stall < stallLimit+w.electionDelay() || !r.IsLeader() || time.Since(w.lastHandOver) < handOverBackoff {
+	if stall < stallLimit+w.patience() || !r.IsLeader() || time.Since(w.lastHandOver) < handOverBackoff {
 		return
 	}
 	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.LeaderLease)
@@ -153,7 +161,7 @@ func (w *watchdog) takeOverIfStalled() {
 	if index := r.LastIndex(); index != w.lastIndex || !known || leader == r.cfg.ID || r.disk.stallDuration() > 0 {
 		w.lastIndex, w.waitingSince = index, time.Now()
 	}
-	if time.Since(w.waitingSince) < takeOverLimit+w.electionDelay() {
+	if time.Since(w.waitingSince) < takeOverLimit+w.patience() {
 		return
 	}
 	servers, since := r.Servers(), r.cfg.Now().Add(-r.cfg.Timing.Election)

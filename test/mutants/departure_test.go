@@ -9,7 +9,7 @@ var diskMutants = []mutant{
 	{"a follower replaces a hung leader", "cluster/consensus/watchdog.go", "w.takeOverIfStalled()", "", "cluster", "VotersReplaceAHung"},
 	{"a take-over needs a majority", "cluster/consensus/watchdog.go", "true}) || !isMajority(servers, canVote)", "true}) || canVote == nil", "cluster", "VoterKeepsALeader"},
 	{"an election waits for slow disks", "cluster/consensus/watchdog.go", "w.fitElectionTimeout()", "", "cluster", "SlowDisksCanElect"},
-	{"a hand-over waits longer on slow disks", "cluster/consensus/watchdog.go", "stallLimit+w.electionDelay()", "stallLimit", "cluster", "AmongSlowDisks"},
+	{"a hand-over waits longer on slow disks", "cluster/consensus/watchdog.go", "stallLimit+w.patience()", "stallLimit", "cluster", "AmongSlowDisks"},
 }
 
 var departureMutants = []mutant{
