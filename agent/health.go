@@ -34,6 +34,7 @@ type serverHealth struct {
 	open       int       // established connections
 	closedAt   time.Time // when a connection last ended
 	failedAt   time.Time // when a dial last failed
+	answeredAt time.Time // when the server last answered a handshake
 	portClosed bool      // that dial did not reach the server's port
 	recovered  chan struct{}
 }
@@ -66,6 +67,7 @@ func (h *serverHealth) dialed(err error) {
 		h.open++
 	}
 	if !meansDown(err) {
+		h.answeredAt = time.Now()
 		h.set(sdk.Healthy)
 		return
 	}
@@ -92,6 +94,13 @@ func (h *serverHealth) recovery() <-chan struct{} {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.recovered
+}
+
+// hasAnswered reports whether the server has answered a handshake within the last d.
+func (h *serverHealth) hasAnswered(d time.Duration) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return time.Since(h.answeredAt) < d
 }
 
 func (h *serverHealth) isFailed() bool {

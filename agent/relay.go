@@ -166,8 +166,8 @@ func (r *relay) dial() (*serverConn, error) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		// A paused server answers once it continues. So the handshake stays open for as long as the client waits.
-		for sleep(ctx, r.agent.slowHandshake) && !r.hasLeft() {
+		// A paused server answers once it continues. So the handshake stays open while the client waits, unless later ones succeed.
+		for slow := r.agent.slowHandshake; sleep(ctx, slow) && !r.hasLeft() && !r.agent.server.hasAnswered(slow/2); {
 			r.agent.server.dialed(context.DeadlineExceeded)
 		}
 		cancel()

@@ -45,8 +45,8 @@ type Options struct {
 	Header   http.Header
 	Protocol string // the subprotocol to offer
 	TLS      *tls.Config
-	Addr     string // replaces the host and the port that are dialed. It requires TLS.ServerName for wss
-	// ConnectTimeout, if set, limits the connect and the TLS handshake, but not the wait for the response.
+	Addr     string // replaces the host and the port that are dialed, but not the name that TLS verifies
+	// ConnectTimeout, if set, limits the TCP connect, but not the wait for the server.
 	ConnectTimeout time.Duration
 }
 
@@ -68,16 +68,17 @@ func Addr(u *url.URL) string {
 
 // Dial connects to a ws or wss URL. ctx limits the dial and the handshake.
 func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
-	dialer := &net.Dialer{Timeout: o.ConnectTimeout}
-	dial := dialer.DialContext
-	if u.Scheme == "wss" {
-		dial = (&tls.Dialer{NetDialer: dialer, Config: o.TLS}).DialContext
-	} else if u.Scheme != "ws" {
+	if u.Scheme != "ws" && u.Scheme != "wss" {
 		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
 	}
-	nc, err := dial(ctx, "tcp", cmp.Or(o.Addr, Addr(u)))
+	nc, err := (&net.Dialer{Timeout: o.ConnectTimeout}).DialContext(ctx, "tcp", cmp.Or(o.Addr, Addr(u)))
 	if err != nil {
 		return nil, err
+	}
+	if u.Scheme == "wss" { // the first write performs the handshake
+		config := cmp.Or(o.TLS, new(tls.Config)).Clone()
+		config.ServerName = cmp.Or(config.ServerName, u.Hostname())
+		nc = tls.Client(nc, config)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
 	conn, err := upgrade(nc, u, o)
