@@ -250,7 +250,7 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 				return errCannotResend
 			}
 		case wire.Gap:
-			known := conn.renumbered && sameNumbering(f.Seq, c.lastReceived.Load()) && f.Seq <= c.lastReceived.Load()
+			known := conn.renumbered && sameNumbering(f.Seq, c.lastReceived.Load()) && f.Seq <= c.lastReceived.Load()+1
 			if conn.renumbered = false; known { // going back would deliver the next messages twice
 				continue
 			}

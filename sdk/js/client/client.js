@@ -391,7 +391,7 @@ export class Room {
 
   /** Reports messages `from` to `next - 1` as missing, or a possible gap if that range is empty. @param {number} from @param {number} next */
   #miss(from, next) {
-    const known = this.#renumbered && next <= this.#seen && this.#seen - next < STRIDE;
+    const known = this.#renumbered && next <= this.#seen + 1 && this.#seen - next < STRIDE;
     this.#renumbered = false;
     if (known) return; // going back would deliver the next messages twice
     this.#seen = next - 1;
