@@ -91,8 +91,8 @@ func (s *Server) authenticate(r *http.Request) (Caller, error) {
 	if strings.Contains(string(bearer), "."+sharePrefix) {
 		return Caller{}, errShareEnded
 	}
-	if token == "" {
-		return Caller{}, nil // the server listens only on loopback
+	if token == "" && r.Header.Get(headerNeedsLogin) == "" {
+		return Caller{}, nil // the server listens only on loopback or on a socket
 	}
 	return Caller{}, unauthorized.Errorf(
 		"missing or invalid admin token; use --admin-token-file, send a bearer token, or log a browser in with 'trunkline console'")

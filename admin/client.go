@@ -26,11 +26,21 @@ type Client struct {
 	token wire.Secret
 	node  string // node to which read requests are forwarded, if any
 	http  *http.Client
+
+	addr     string // base, or the socket, for errors
+	onSocket bool
 }
 
-// NewClient returns a client for the admin API at base, which is a URL or HOST:PORT. The token may be empty. If transport is
-// nil, the client uses [http.DefaultTransport].
+// NewClient returns a client for the admin API at base, which is a URL, HOST:PORT or unix:PATH. The token may be empty. If
+// transport is nil, the client uses [http.DefaultTransport]. A client for a Unix socket ignores transport.
 func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Client, error) {
+	if path, ok := strings.CutPrefix(base, SocketPrefix); ok && strings.Trim(path, "0123456789") != "" { // unix:7180 is HOST:PORT
+		u := &url.URL{Scheme: "http", Host: "localhost:7180"} // where `trunkline console` serves the links
+		return &Client{base: u, token: token, http: &http.Client{Transport: socketTransport(path)}, addr: base, onSocket: true}, nil
+	}
+	if base == SocketPrefix {
+		return nil, fmt.Errorf("invalid admin address %q: add the path of the socket", base)
+	}
 	if !strings.Contains(base, "://") {
 		base = "http://" + base
 	}
@@ -38,7 +48,7 @@ func NewClient(base string, token wire.Secret, transport http.RoundTripper) (*Cl
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, fmt.Errorf("invalid admin URL %q: use http://HOST:PORT", base)
 	}
-	return &Client{base: u, token: token, http: &http.Client{Transport: transport}}, nil
+	return &Client{base: u, token: token, http: &http.Client{Transport: transport}, addr: u.String()}, nil
 }
 
 // ForNode returns a copy of c whose read requests are forwarded to the named node. An empty name disables forwarding.
@@ -105,7 +115,7 @@ func (c *Client) send(ctx context.Context, method, path string, query url.Values
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach a node at %s: %w; check --admin, or start a node with 'trunkline dev'", c.base, errors.Unwrap(err))
+		return nil, c.unreachable(errors.Unwrap(err))
 	}
 	if resp.StatusCode/100 != 2 && resp.StatusCode != extraStatus {
 		return nil, c.readFailure(resp)
@@ -126,13 +136,13 @@ func (c *Client) decodeResponse(resp *http.Response, result any) error {
 	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if len(body) > maxResponseBytes {
-		return fmt.Errorf("response from %s exceeds %d MiB; select one app with --app", c.base, maxResponseBytes>>20)
+		return fmt.Errorf("response from %s exceeds %d MiB; select one app with --app", c.addr, maxResponseBytes>>20)
 	}
 	if err == nil && result != nil {
 		err = json.Unmarshal(body, result)
 	}
 	if err != nil {
-		return fmt.Errorf("read response from %s: %w", c.base, err)
+		return fmt.Errorf("read response from %s: %w", c.addr, err)
 	}
 	return nil
 }

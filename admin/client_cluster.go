@@ -49,7 +49,7 @@ func (c *Client) DownloadSnapshot(ctx context.Context, w io.Writer) error {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if _, err := io.Copy(w, resp.Body); err != nil {
-		return fmt.Errorf("download snapshot from %s: %w", c.base, err)
+		return fmt.Errorf("download snapshot from %s: %w", c.addr, err)
 	}
 	return nil
 }

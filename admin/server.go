@@ -39,7 +39,9 @@ const (
 type Config struct {
 	// Listeners are the bound listeners, already wrapped in TLS if needed. Run closes them.
 	Listeners []net.Listener
-	// Token is the required bearer token. If it is empty, all listeners must be on loopback.
+	// MetricsListeners serve only /metrics, /livez and /readyz, without a token. Run closes them.
+	MetricsListeners []net.Listener
+	// Token is the required bearer token. If it is empty, all Listeners must be on loopback or Unix sockets.
 	Token wire.Secret
 	// NodeID is the name of this node. The server forwards a read request if the ?node= parameter names a different node.
 	NodeID string
@@ -83,7 +85,7 @@ func (c *Config) validate() error {
 		return checkToken(c.Token)
 	}
 	for _, ln := range c.Listeners {
-		if !isLoopbackHost(ln.Addr().String()) {
+		if ln.Addr().Network() != "unix" && !isLoopbackHost(ln.Addr().String()) {
 			return fmt.Errorf("admin address %s is not on loopback; set --admin-token-file or listen on localhost", ln.Addr())
 		}
 	}
@@ -135,8 +137,16 @@ func (s *Server) SetToken(token wire.Secret) error {
 
 // Run serves the admin API until ctx is canceled. In-flight requests then have two seconds to finish.
 func (s *Server) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	s.serve(ctx, g, "admin API", s, s.cfg.Listeners)
+	s.serve(ctx, g, "metrics", s.monitoringHandler(), s.cfg.MetricsListeners)
+	return cmp.Or(g.Wait(), ctx.Err())
+}
+
+// serve adds the goroutines to g that serve the listeners until ctx is canceled.
+func (s *Server) serve(ctx context.Context, g *errgroup.Group, name string, handler http.Handler, listeners []net.Listener) {
 	server := &http.Server{
-		Handler:           s,
+		Handler:           handler,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
 		ConnContext:       connlimit.ConnContext,
@@ -144,11 +154,10 @@ func (s *Server) Run(ctx context.Context) error {
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelDebug),
 	}
-	g, ctx := errgroup.WithContext(ctx)
-	for _, ln := range s.cfg.Listeners {
+	for _, ln := range listeners {
 		g.Go(func() error {
 			if err := server.Serve(connlimit.Listener(ln, maxConnsPerPort)); !errors.Is(err, http.ErrServerClosed) {
-				return fmt.Errorf("serve admin API on %s: %w", ln.Addr(), err)
+				return fmt.Errorf("serve %s on %s: %w", name, ln.Addr(), err)
 			}
 			return nil
 		})
@@ -162,7 +171,6 @@ func (s *Server) Run(ctx context.Context) error {
 		}
 		return nil
 	})
-	return cmp.Or(g.Wait(), ctx.Err())
 }
 
 // Routes returns the [http.ServeMux] patterns of everything that the server serves.

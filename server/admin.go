@@ -121,7 +121,7 @@ func (n *node) initAdmin() (err error) {
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
 		Endpoints: addDeprecated(n.adminEndpoints()), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
 		AppRoutes: appRoutes, AppBySecret: n.appBySecret, IsListed: n.isListed, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
-		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
+		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive, MetricsListeners: n.sockets.tcp["metrics"],
 	})
 	return err
 }

@@ -38,7 +38,8 @@ type Config struct {
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
 	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, UDP is disabled unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
 	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
-	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
+	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks, or unix:PATH for a socket. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
+	MetricsAddr   string   `help:"Listen address, such as :7181, for only metrics and health checks, over plain HTTP and without a token. Default: disabled." placeholder:"[HOST]:PORT" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for traffic between nodes: Raft, RPC and forwarded messages." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
 	AdvertiseAddr string   `help:"Address that other nodes use to reach this node. PORT must reach --gossip-addr, and PORT+1 must reach --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`

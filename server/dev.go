@@ -38,6 +38,9 @@ func (c *DevConfig) Check() error {
 	if c.AdminAddr == "localhost:7180" && !c.AllowRemote {
 		c.AdminAddr = ":7180"
 	}
+	if _, ok := c.adminSocket(); ok {
+		return errors.New("invalid --admin-addr: 'trunkline dev' serves its console to browsers; use [HOST]:PORT")
+	}
 	if c.Bots < 0 || c.Bots > maxBots {
 		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
 	}

@@ -84,7 +84,7 @@ func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) 
 // is reachable from other machines. Plain HTTP is still accepted from loopback, so that `trunkline health` works without
 // flags.
 func (n *node) adminListeners() []net.Listener {
-	isLoopback := func(addr net.Addr) bool { return addr.(*net.TCPAddr).IP.IsLoopback() }
+	isLoopback := func(addr net.Addr) bool { return addr.Network() == "unix" || addr.(*net.TCPAddr).IP.IsLoopback() }
 	list := slices.Clone(n.sockets.tcp["admin"])
 	if n.tls != nil && slices.ContainsFunc(list, func(ln net.Listener) bool { return !isLoopback(ln.Addr()) }) {
 		for i := range list {

@@ -37,7 +37,12 @@ func (s *Config) listenFlags() []listenFlag {
 		{flag: "--tcp-addr", addr: s.TCPAddr, tcp: "tcp"},
 		{flag: "--gossip-addr", addr: s.GossipAddr, tcp: "gossip", udp: "gossip", firstHostOnly: true},
 		{flag: "--node-addr", addr: s.NodeAddr, tcp: "node", firstHostOnly: true},
-		{flag: "--admin-addr", addr: s.AdminAddr, tcp: "admin"},
+	}
+	if _, onSocket := s.adminSocket(); !onSocket {
+		list = append(list, listenFlag{flag: "--admin-addr", addr: s.AdminAddr, tcp: "admin"})
+	}
+	if s.MetricsAddr != "" {
+		list = append(list, listenFlag{flag: "--metrics-addr", addr: s.MetricsAddr, tcp: "metrics"})
 	}
 	if s.UDPAddr != "off" && (s.TLS != "off" || s.InsecureUDP) {
 		list = append(list, listenFlag{flag: "--udp-addr", addr: s.UDPAddr, udp: "udp"})
@@ -138,6 +143,13 @@ func (s *Config) listenAll() (sockets, error) {
 	if len(inUse) > 1 {
 		failure = portsInUseError(inUse, s.BindAddr)
 	}
+	if path, ok := s.adminSocket(); ok && failure == nil {
+		if ln, err := listenOnSocket(path); err != nil {
+			failure = fmt.Errorf("listen on --admin-addr: %w; choose a free path that this user may create", err)
+		} else {
+			b.tcp["admin"] = []net.Listener{ln}
+		}
+	}
 	if failure != nil {
 		b.close()
 	}
@@ -233,7 +245,7 @@ func (b sockets) addresses() map[string][]string {
 	out := map[string][]string{}
 	for name, list := range b.tcp {
 		for _, ln := range list {
-			out[name] = append(out[name], ln.Addr().String())
+			out[name] = append(out[name], formatAddr(ln.Addr()))
 		}
 	}
 	for name, list := range b.udp {

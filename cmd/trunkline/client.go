@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -20,7 +22,7 @@ import (
 )
 
 type adminFlags struct {
-	Admin          []string `help:"Admin API URLs of one or more nodes. The command uses the first reachable node." placeholder:"URL" default:"http://127.0.0.1:7180"`
+	Admin          []string `help:"Admin API URLs of one or more nodes, or unix:PATH. The command uses the first reachable node. If /run/trunkline/admin.sock exists, it replaces the default." placeholder:"URL" default:"http://127.0.0.1:7180"`
 	AdminTokenFile string   `help:"File (mode 0600) with the bearer token for the admin API." placeholder:"FILE"`
 	AdminCA        string   `name:"admin-ca" help:"PEM file with additional CA certificates to trust for the admin API." placeholder:"FILE"`
 }
@@ -40,6 +42,7 @@ type appID = string
 // bindAdmin supplies the admin clients and the app ID as arguments for the Run method of the selected command.
 func bindAdmin(ctx context.Context, w *cli, k *kong.Context) error {
 	command := k.Selected().Target.Addr().Interface()
+	setDefaultAdmin(k, w.adminSocket)
 	remote, ok := command.(interface {
 		clients(context.Context, *cli) ([]*admin.Client, error)
 	})
@@ -115,6 +118,21 @@ func (n *adminFlags) clients(ctx context.Context, w *cli) ([]*admin.Client, erro
 	}
 	authenticate(out, token.adminBearer(ctx, w, out))
 	return out, nil
+}
+
+// packageSocket is the admin socket of a node that the package for Debian or RPM has installed.
+const packageSocket = "/run/trunkline/admin.sock"
+
+// setDefaultAdmin replaces the default of --admin with the socket, if that exists.
+func setDefaultAdmin(k *kong.Context, socket string) {
+	for _, flag := range k.Flags() {
+		if flag.Name != "admin" || slices.ContainsFunc(k.Path, func(p *kong.Path) bool { return p.Flag == flag }) {
+			continue
+		}
+		if _, err := os.Stat(socket); err == nil {
+			flag.Target.Set(reflect.ValueOf([]string{admin.SocketPrefix + socket}))
+		}
+	}
 }
 
 // authenticate replaces the clients with copies that send the token.

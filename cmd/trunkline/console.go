@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +21,7 @@ type consoleCommand struct {
 	outputFlags
 	AppSecretFile string `help:"File (mode 0600) with an app's secret, for a login that shows only that app." placeholder:"FILE"`
 	NoBrowser     bool   `help:"Whether to print the link without opening a browser."`
+	Port          uint16 `help:"Port on 127.0.0.1 at which the command serves the console of a node with an admin socket. Port 0 picks a free port." placeholder:"PORT" default:"7180"`
 }
 
 type consoleLink struct {
@@ -32,7 +34,33 @@ func (c *consoleCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	if err != nil {
 		return err
 	}
-	link := consoleLink{client.LoginURL(code), code.Expires}
+	if client.OnSocket() {
+		return c.serveSocket(ctx, w, client, code)
+	}
+	return c.showLink(w, consoleLink{client.LoginURL(code), code.Expires})
+}
+
+// serveSocket gives browsers a port that leads to the node's socket, until the command is interrupted.
+func (c *consoleCommand) serveSocket(ctx context.Context, w *cli, client *admin.Client, code admin.LoginCode) error {
+	ln, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", c.Port))
+	if err != nil {
+		return fmt.Errorf("serve the console: %w; choose another --port", err)
+	}
+	defer func() { _ = ln.Close() }()
+	proxy, links := client.BrowserProxy(ln.Addr().String())
+	if err := c.showLink(w, consoleLink{links.LoginURL(code), code.Expires}); err != nil {
+		return err
+	}
+	_, _ = fmt.Fprintln(w.stderr, "The console is available until you press Ctrl-C.")
+	server := &http.Server{Handler: proxy, ReadHeaderTimeout: 5 * time.Second}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	if err := server.Serve(ln); ctx.Err() == nil {
+		return fmt.Errorf("serve the console: %w", err)
+	}
+	return nil
+}
+
+func (c *consoleCommand) showLink(w *cli, link consoleLink) error {
 	if !c.JSON {
 		_, _ = fmt.Fprintln(w.stderr, "Open this link within a minute. It works once.")
 		if !c.NoBrowser && isCharDevice(w.stdout) {

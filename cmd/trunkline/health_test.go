@@ -52,3 +52,23 @@ func TestAdminFlagAcceptsSeveralAddresses(t *testing.T) {
 		t.Errorf("status %d: %s", status, term.err.String())
 	}
 }
+
+func TestMetricsPortServesOnlyMetricsAndHealth(t *testing.T) {
+	t.Parallel()
+	token := writeFile(t, "token", "canary-admin-token-of-a-scraped-node", 0o600)
+	a := startNode(t, "dev", "--metrics-addr", ":0", "--admin-token-file", token, "--pprof")
+	base := "http://" + a.ports.Metrics[0]
+	for path, want := range map[string]string{"/metrics": "trunkline_raft_leading 1", "/livez": "ok", "/readyz": "ready\n", "/readyz?verbose&node=other": "ready\n"} {
+		if code, body := fetch(t, httpClient, base+path); code != http.StatusOK || !strings.Contains(body, want) {
+			t.Errorf("%s: %d %.200s", path, code, body)
+		}
+	}
+	for _, path := range []string{"/", "/v1/status", "/v1/snapshot", "/v1/invites", "/v1/live", "/debug/pprof/"} {
+		if code, _ := fetch(t, httpClient, base+path); code != http.StatusNotFound {
+			t.Errorf("%s: %d", path, code)
+		}
+	}
+	if code, _ := fetch(t, httpClient, a.adminURL()+"/metrics"); code != http.StatusUnauthorized {
+		t.Errorf("the admin port without a token: %d", code)
+	}
+}

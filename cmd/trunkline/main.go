@@ -36,6 +36,8 @@ type cli struct {
 	args     []string
 	level    slog.LevelVar
 	cacheDir func() (string, error)
+	// adminSocket is the default of --admin, if the file exists.
+	adminSocket string
 }
 
 // usageError is an error in the flags or arguments of a command. It results in exit status 2.
@@ -46,7 +48,7 @@ func usageErrorf(format string, args ...any) error { return usageError{fmt.Error
 func main() {
 	signals, hangups := make(chan os.Signal, 2), make(chan os.Signal, 1)
 	os.Exit(run(context.Background(), os.Args[1:], &cli{
-		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: parseEnviron(os.Environ()), cacheDir: os.UserCacheDir,
+		stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, env: parseEnviron(os.Environ()), cacheDir: os.UserCacheDir, adminSocket: packageSocket,
 		signals: signals, hangups: hangups, installSignalHandlers: func(command string) { installSignalHandlers(command, signals, hangups) },
 	}))
 }

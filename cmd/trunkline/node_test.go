@@ -29,8 +29,8 @@ type testNode struct {
 	*testCLI
 	portsFile string
 	ports     struct {
-		Client, QUIC, Tunnel, TCP, Node, Admin []string
-		CAFile                                 string
+		Client, QUIC, Tunnel, TCP, Node, Admin, Metrics []string
+		CAFile                                          string
 	}
 	status chan int
 }

@@ -32,11 +32,13 @@ func (c *appShareCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	if !c.JSON {
 		writeRow(w.stderr, fmt.Sprintf("Anyone with this link can read the app until %s. To end it earlier, run 'trunkline apps unshare %s'.",
 			share.Expires.Format(time.RFC3339), shortID(app)))
-		if client.Host() == "localhost" || net.ParseIP(client.Host()).IsLoopback() {
+		if client.OnSocket() {
+			writeRow(w.stderr, "The node has only an admin socket. The link works while 'trunkline console' runs, or with the host of a node that has an admin port.")
+		} else if client.Host() == "localhost" || net.ParseIP(client.Host()).IsLoopback() {
 			writeRow(w.stderr, "For other machines, replace the link's host with the admin address of any node.")
 		}
 	}
-	if viewer, err := client.WithToken("").Viewer(ctx); err == nil && viewer.Role == admin.RoleOperator {
+	if viewer, err := client.WithToken("").Viewer(ctx); err == nil && viewer.Role == admin.RoleOperator && !client.OnSocket() {
 		writeRow(w.stderr, "warning: the node has no admin token, so its admin port shows everything without a link; start it with --admin-token-file")
 	}
 	return c.print(w, link, func(t io.Writer) { writeRow(t, link.URL) })

@@ -18,12 +18,21 @@ dpkg-deb --field package.deb Depends | grep -w ca-certificates
 dpkg --install --ignore-depends=ca-certificates package.deb
 unit() { sed -n "s/^$1=//p" /usr/lib/systemd/system/trunkline.service; }
 
+# An upgrade leaves the admin address alone, even if the configuration is unedited.
+grep -x 'admin-addr: unix:/run/trunkline/admin.sock' /etc/trunkline/trunkline.yaml
+mv /etc/trunkline/trunkline.yaml new.yaml
+dpkg-deb --fsys-tarfile package.deb | tar -x ./etc/trunkline/trunkline.yaml
+dpkg --install --ignore-depends=ca-certificates package.deb
+if grep admin-addr /etc/trunkline/trunkline.yaml; then exit 1; fi
+mv new.yaml /etc/trunkline/trunkline.yaml
+
 # The template configuration fails with a helpful error, and is valid once a TLS mode is chosen.
 if trunkline config check --config /etc/trunkline/trunkline.yaml; then exit 1; fi
 sed -i 's/^#tls: off/tls: off/' /etc/trunkline/trunkline.yaml
 
 service="setpriv --reuid=$(unit User) --regid=$(unit Group) --clear-groups --no-new-privs
   --inh-caps=-all,+net_bind_service --ambient-caps=-all,+net_bind_service --bounding-set=-all,+net_bind_service"
+install -d -o "$(unit User)" "/run/$(unit RuntimeDirectory)"
 $service $(unit ExecStartPre)
 $service $(unit ExecStart) &
 node=$!
@@ -32,6 +41,10 @@ until trunkline health; do
 	sleep 0.2
 done
 trunkline status
+trunkline invite >/dev/null
+for command in invite 'snapshot save /tmp/snapshot'; do
+	setpriv --reuid=nobody --regid=nogroup --clear-groups trunkline $command 2>&1 | grep 'permission denied; run the command with sudo'
+done
 kill $node
 wait $node
 

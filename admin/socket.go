@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"net/url"
+)
+
+// SocketPrefix marks an admin address as the path of a Unix socket, as in unix:/run/trunkline/admin.sock.
+const SocketPrefix = "unix:"
+
+// headerNeedsLogin marks a request whose sender may lack access to the socket. Without credentials, such a request is
+// rejected even by a node that has no token.
+const headerNeedsLogin = "Trunkline-Needs-Login"
+
+func socketTransport(path string) http.RoundTripper {
+	return &http.Transport{IdleConnTimeout: idleTimeout / 2, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", path)
+	}}
+}
+
+// OnSocket reports whether the client connects to a Unix socket, which browsers cannot reach.
+func (c *Client) OnSocket() bool { return c.onSocket }
+
+// BrowserProxy returns a handler that passes the requests of browsers to the socket, and a copy of c whose links lead to
+// hostPort, where the caller serves that handler. The handler grants no access by itself: a browser needs a login.
+func (c *Client) BrowserProxy(hostPort string) (http.Handler, *Client) {
+	links := *c
+	links.base = &url.URL{Scheme: "http", Host: hostPort}
+	return &httputil.ReverseProxy{
+		Transport: c.http.Transport,
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.SetURL(c.base)
+			r.Out.Host = r.In.Host // the node checks it against DNS rebinding and cross-origin requests
+			r.Out.Header.Set(headerNeedsLogin, "1")
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			http.Error(w, c.unreachable(err).Error(), http.StatusBadGateway)
+		},
+	}, &links
+}
+
+// unreachable adds the next step to a connection error.
+func (c *Client) unreachable(err error) error {
+	advice := "check --admin, or start a node with 'trunkline dev'"
+	if c.onSocket && errors.Is(err, fs.ErrPermission) {
+		advice = "run the command with sudo, or as the node's user"
+	} else if c.onSocket {
+		advice = "check --admin, and that the node is running"
+	}
+	return fmt.Errorf("cannot reach a node at %s: %w; %s", c.addr, err, advice)
+}

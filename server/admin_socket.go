@@ -1,0 +1,74 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+
+	"github.com/trunkline-edge/trunkline/admin"
+)
+
+// maxSocketPath is the longest path of a Unix socket that macOS accepts. Linux accepts four more bytes.
+const maxSocketPath = 103
+
+// adminSocket returns the path in --admin-addr unix:PATH.
+func (s *Config) adminSocket() (path string, ok bool) {
+	return strings.CutPrefix(s.AdminAddr, admin.SocketPrefix)
+}
+
+func (s *Config) checkAdminSocket() error {
+	switch path, ok := s.adminSocket(); {
+	case !ok:
+	case runtime.GOOS == "windows": // a file's mode restricts no user there
+		return errors.New("invalid --admin-addr: Unix sockets are unsupported on Windows; use localhost:7180 with --admin-token-file")
+	case !filepath.IsAbs(path) || strings.HasSuffix(path, "/") || len(path) > maxSocketPath:
+		return fmt.Errorf("invalid --admin-addr %.128q: use an absolute path of at most %d bytes, such as unix:/run/trunkline/admin.sock", s.AdminAddr, maxSocketPath)
+	}
+	return nil
+}
+
+// listenOnSocket binds a Unix socket to which only this user and root can connect. It replaces the socket of a killed node.
+func listenOnSocket(path string) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
+	if info, err := os.Lstat(path); err == nil {
+		if info.Mode().Type() != fs.ModeSocket {
+			return nil, fmt.Errorf("%s exists and is not a socket", path)
+		}
+		conn, err := net.Dial("unix", path)
+		if err == nil {
+			_ = conn.Close()
+			return nil, fmt.Errorf("%s is in use, probably by another node", path)
+		}
+		if !errors.Is(err, syscall.ECONNREFUSED) {
+			return nil, err
+		}
+		if err := os.Remove(path); err != nil {
+			return nil, err
+		}
+	}
+	ln, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Chmod(path, 0o600); err != nil {
+		_ = ln.Close()
+		return nil, err
+	}
+	return ln, nil
+}
+
+// formatAddr returns an address as the flags accept it.
+func formatAddr(addr net.Addr) string {
+	if addr.Network() == "unix" {
+		return admin.SocketPrefix + addr.String()
+	}
+	return addr.String()
+}
