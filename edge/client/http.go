@@ -77,6 +77,9 @@ func (hs *handshake) serveHead(ctx context.Context) {
 	case hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
 		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
 	default:
+		if len(h.xForwardedFor)+len(h.forwarded) > 0 && !hs.srv.isProxy(hs.sourceAddr) {
+			hs.srv.warnOfUntrustedProxy(hs.sourceAddr)
+		}
 		hs.upgrade(ctx, &h, raw)
 	}
 }
@@ -278,6 +281,8 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if s.isProxy(from) {
 		client := forwarded.ClientAddr(from, s.isProxy, r.Header.Values("X-Forwarded-For"), r.Header.Values("Forwarded"))
 		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
+	} else if len(r.Header["X-Forwarded-For"])+len(r.Header["Forwarded"]) > 0 {
+		s.warnOfUntrustedProxy(from)
 	}
 	if s.isProxy(c.handshake.peerAddr()) { // an HTTP proxy may also report the client's address in a PROXY header
 		r = forwarded.WithOrigin(r)

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"github.com/trunkline-edge/trunkline/panics"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
@@ -32,6 +34,8 @@ type Server struct {
 	unlisted   ratelimit.Quota[struct{}] // sessions of all unlisted apps
 	halfOpen   ratelimit.HalfOpen[*handshake]
 	counters   counters
+
+	proxyWarning rate.Sometimes
 
 	// The two histories are separate, so that clients without a valid token cannot evict the records of sessions.
 	endedSessions, rejectedJoins history
@@ -68,6 +72,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 		d.Clock = systemClock{}
 	}
 	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{}), stopped: make(chan struct{})}
+	s.proxyWarning.Interval = proxyWarningInterval
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()
