@@ -38,7 +38,7 @@ func ReadSecret(path string) (Secret, error) {
 		return Secret{}, err
 	case !info.Mode().IsRegular():
 		return Secret{}, fmt.Errorf("%s is not a regular file; check the path", path)
-	case !osfile.IsPrivate(info.Mode()):
+	case !osfile.IsPrivate(info.Mode()) && !osfile.IsMountedSecret(info):
 		return Secret{}, fmt.Errorf("file is accessible to other users (mode %04o); run 'chmod 600 %s'", info.Mode().Perm(), path)
 	}
 	data, err := io.ReadAll(io.LimitReader(f, maxSecretFileBytes+1))
