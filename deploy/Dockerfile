@@ -4,12 +4,12 @@
 #
 # The default command runs one node that serves plain HTTP on port 8080, for a proxy that terminates TLS:
 #
-#   docker run -d --name trunkline --restart on-failure --stop-timeout 60 --ulimit nofile=1048576 \
+#   docker run -d --name trunkline --restart unless-stopped --stop-timeout 60 --ulimit nofile=1048576 \
 #     -v trunkline:/var/lib/trunkline -p 8080:8080 -p 7147:7147 -p 7148:7148 trunkline
 #
 # A cluster node also needs the key file in its volume and an address that other nodes can reach (docs/operations/join.md):
 #
-#   docker run -d --name trunkline --restart on-failure --stop-timeout 60 --ulimit nofile=1048576 \
+#   docker run -d --name trunkline --restart unless-stopped --stop-timeout 60 --ulimit nofile=1048576 \
 #     -v trunkline:/var/lib/trunkline \
 #     -p 443:443 -p 7147:7147 -p 7148:7148 -p 7149:7149/udp -p 7946:7946/tcp -p 7946:7946/udp -p 7947:7947 \
 #     -e TRUNKLINE_JOIN=10.0.0.1,10.0.0.2,10.0.0.3 -e TRUNKLINE_BOOTSTRAP_EXPECT=3 \

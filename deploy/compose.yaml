@@ -10,18 +10,19 @@ name: trunkline
 
 x-node: &node
   image: trunkline
-  build: {context: .., dockerfile: deploy/Dockerfile}
-  restart: on-failure
+  restart: unless-stopped
   stop_grace_period: 60s
 
-# The first node forms the cluster. The other nodes use its key file.
+# The first node forms the cluster. The other nodes use its image and its key file.
 x-others: &others
   <<: *node
+  pull_policy: never
   depends_on: {node-1: {condition: service_healthy}}
 
 services:
   node-1:
     <<: *node
+    build: {context: .., dockerfile: deploy/Dockerfile}
     command: serve --node-id node-1 --tls off --client-addr :8080
     ports: ["8081:8080", "7141:7147"]
     volumes: ["node-1:/var/lib/trunkline"]
