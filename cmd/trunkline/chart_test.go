@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -29,7 +28,8 @@ func readChart(t *testing.T, name string) (values map[string]any) {
 }
 
 // renderChart returns the chart's objects by kind and name. It implements the few Helm functions that the chart uses.
-func renderChart(t *testing.T) map[string]map[string]any {
+// Each key of changed, such as "service.type", replaces a default value.
+func renderChart(t *testing.T, changed map[string]any) map[string]map[string]any {
 	t.Helper()
 	chart := template.New("").Option("missingkey=error")
 	text := func(marshal func(any) ([]byte, error)) func(any) (string, error) {
@@ -40,9 +40,16 @@ func renderChart(t *testing.T) map[string]map[string]any {
 	}
 	chart.Funcs(template.FuncMap{
 		"toYaml": text(yaml.Marshal), "toJson": text(json.Marshal),
-		"sha256sum": func(string) string { return "0" },
-		"quote":     func(s string) string { return `"` + s + `"` },
-		"default":   func(fallback, s string) string { return cmp.Or(s, fallback) },
+		"sha256sum":     func(string) string { return "0" },
+		"quote":         func(s string) string { return `"` + s + `"` },
+		"fail":          func(message string) (string, error) { return "", errors.New(message) },
+		"fromYamlArray": func(s string) (list []any, err error) { return list, yaml.Unmarshal([]byte(s), &list) },
+		"default": func(fallback, v any) any {
+			if isSet, _ := template.IsTrue(v); isSet {
+				return v
+			}
+			return fallback
+		},
 		"nindent": func(n int, s string) string {
 			pad := "\n" + strings.Repeat(" ", n)
 			return pad + strings.ReplaceAll(s, "\n", pad)
@@ -55,8 +62,13 @@ func renderChart(t *testing.T) map[string]map[string]any {
 	})
 	template.Must(chart.ParseGlob(filepath.Join(repository, "deploy/helm/trunkline/templates/*")))
 	about := readChart(t, "Chart.yaml")
+	values := readChart(t, "values.yaml")
+	for path, v := range changed {
+		section, key, _ := strings.Cut(path, ".")
+		values[section].(map[string]any)[key] = v
+	}
 	data := map[string]any{
-		"Values": readChart(t, "values.yaml"), "Release": map[string]any{"Name": "edge", "Namespace": "games"},
+		"Values": values, "Release": map[string]any{"Name": "edge", "Namespace": "games"},
 		"Chart": map[string]any{"AppVersion": about["appVersion"]},
 	}
 	objects := make(map[string]map[string]any)
@@ -104,7 +116,7 @@ func yamlPath(t *testing.T, v any, path ...any) any {
 // The chart's settings must be valid for `trunkline serve`, and the chart's probes must target the client port.
 func TestChartStartsNodes(t *testing.T) {
 	t.Parallel()
-	objects := renderChart(t)
+	objects := renderChart(t, nil)
 	container := yamlPath(t, objects["StatefulSet edge"], "spec", "template", "spec", "containers", 0)
 	settings := yamlPath(t, objects["ConfigMap edge-settings"], "data", "trunkline.yaml").(string)
 	file := writeFile(t, "trunkline.yaml", settings, 0o600)
@@ -132,6 +144,31 @@ func TestChartStartsNodes(t *testing.T) {
 	for _, probe := range []string{"readinessProbe", "livenessProbe"} {
 		if port := yamlPath(t, container, probe, "httpGet", "port"); port != 8080 || g.Serve.ClientAddr != ":8080" {
 			t.Errorf("%s probes port %v, but the client address is %s", probe, port, g.Serve.ClientAddr)
+		}
+	}
+}
+
+func TestChartTrustsProxiesOnlyBehindAnIngress(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		changed map[string]any
+		want    string
+	}{
+		{nil, "--proxy-from=private --proxy-protocol=none"},
+		{map[string]any{"service.type": "LoadBalancer"}, ""},
+		{map[string]any{"service.type": "NodePort"}, ""},
+		{map[string]any{"settings.tls": "on"}, ""},
+		{map[string]any{"settings.proxy-from": "10.0.0.0/24"}, ""}, // its proxy sends PROXY headers
+		{map[string]any{"settings.proxy-from": "none"}, ""},
+	} {
+		var got []string
+		for _, arg := range yamlPath(t, renderChart(t, c.changed)["StatefulSet edge"], "spec", "template", "spec", "containers", 0, "args").([]any) {
+			if strings.HasPrefix(arg.(string), "--proxy-") {
+				got = append(got, arg.(string))
+			}
+		}
+		if strings.Join(got, " ") != c.want {
+			t.Errorf("%v: got %q, want %q", c.changed, got, c.want)
 		}
 	}
 }

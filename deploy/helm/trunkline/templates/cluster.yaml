@@ -29,8 +29,23 @@ metadata:
   annotations: {{- toYaml .Values.service.annotations | nindent 4 }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.externalTrafficPolicy }}
+  externalTrafficPolicy: {{ . }}
+  {{- end }}
   selector: {{- include "trunkline.selector" . | nindent 4 }}
-  ports: {{- toYaml .Values.service.ports | nindent 4 }}
+  ports: {{- include "trunkline.servicePorts" . | nindent 4 }}
+{{- if .Values.adminTokenSecret }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-admin
+  labels: {{- include "trunkline.labels" . | nindent 4 }}
+spec:
+  selector: {{- include "trunkline.selector" . | nindent 4 }}
+  ports:
+    - {name: admin, port: 7180}
+{{- end }}
 ---
 # Kubernetes drains machines one node at a time.
 apiVersion: policy/v1

@@ -1,3 +1,4 @@
+{{- $metricsPort := include "trunkline.metricsPort" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -16,6 +17,10 @@ spec:
       annotations:
         # Nodes read their settings only at startup, so a change must restart them.
         trunkline/settings: {{ toJson .Values.settings | sha256sum }}
+        {{- with $metricsPort }}
+        prometheus.io/scrape: "true"
+        prometheus.io/port: {{ quote . }}
+        {{- end }}
     spec:
       # The node would mistake service variables such as TRUNKLINE_PORT for settings.
       enableServiceLinks: false
@@ -50,11 +55,29 @@ spec:
             - --key-file=/var/lib/trunkline/cluster.key
             - --join={{ .Release.Name }}-nodes
             - --bootstrap-expect={{ .Values.bootstrapExpect }}
+            {{- if include "trunkline.behindIngress" . }}
+            - --proxy-from=private
+            - --proxy-protocol=none
+            {{- end }}
+            {{- with $metricsPort }}
+            - --metrics-addr=:{{ . }}
+            {{- end }}
+            {{- if .Values.adminTokenSecret }}
+            - --admin-addr=:7180
+            {{- end }}
+          {{- with $metricsPort }}
+          ports:
+            - {name: metrics, containerPort: {{ . }}}
+          {{- end }}
           env:
             - name: TRUNKLINE_NODE_ID
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: TRUNKLINE_ADVERTISE_ADDR
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            {{- if .Values.adminTokenSecret }}
+            # The commands of `kubectl exec` read this variable too.
+            - {name: TRUNKLINE_ADMIN_TOKEN_FILE, value: /etc/trunkline-admin/token}
+            {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: {{ .Values.probes.port }}, scheme: {{ .Values.probes.scheme }}}
             periodSeconds: 5
@@ -68,11 +91,25 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/trunkline}
             - {name: settings, mountPath: /etc/trunkline, readOnly: true}
-      # Spread the nodes over failure domains if possible.
+            {{- if .Values.adminTokenSecret }}
+            - {name: admin, mountPath: /etc/trunkline-admin, readOnly: true}
+            {{- end }}
+            {{- range $i, $name := .Values.secrets }}
+            - {name: secret-{{ $i }}, mountPath: /etc/trunkline-secrets/{{ $name }}, readOnly: true}
+            {{- end }}
+      # Machines are no second spread constraint, because the scheduler would ignore both on machines without a zone.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {{- include "trunkline.selector" . | nindent 20 }}
       topologySpreadConstraints:
         - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: {{ .Values.zoneSpread | default "ScheduleAnyway" }}
           labelSelector:
             matchLabels: {{- include "trunkline.selector" . | nindent 14 }}
       nodeSelector: {{- toYaml .Values.nodeSelector | nindent 8 }}
@@ -82,6 +119,15 @@ spec:
           secret: {secretName: {{ .Values.keySecret }}}
         - name: settings
           configMap: {name: {{ .Release.Name }}-settings}
+        # The node accepts a secret of root with the mode 0440, which is 288.
+        {{- with .Values.adminTokenSecret }}
+        - name: admin
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
+        {{- range $i, $name := .Values.secrets }}
+        - name: secret-{{ $i }}
+          secret: {secretName: {{ quote $name }}, defaultMode: 288}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
