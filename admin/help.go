@@ -16,6 +16,11 @@ var metricHelp = withUsageHelp(map[string]string{
 	"usage_events_dropped_total": "Events not recorded because too many were waiting to be written.",
 	"usage_writes_failed_total":  "Failed writes to the usage file.",
 
+	"scaling_wanted_backends": "Backends that each app needs. Every node reports the whole cluster.",
+	"scaling_rooms":           "Rooms on each app's live backends, in the whole cluster.",
+	"scaling_capacity":        "Capacity of each app's backends that take new rooms, in the whole cluster.",
+	"scaling_waiting":         "Sessions and creates that wait for a backend of each app, in the whole cluster.",
+
 	"otlp_failures_total":       "Failed requests to --otlp-endpoint.",
 	"otlp_events_dropped_total": "Events dropped because the queue for --otlp-endpoint was full or a request failed.",
 	"webhook_events_total":      "Events for each app's webhook, by result: delivered or dropped.",

@@ -63,6 +63,7 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 		case <-changed:
 		case <-backoff:
 		case <-timeout:
+			r.rooms.NoteRejection(q.App)
 			return 0, api.ErrNoBackend
 		case <-ctx.Done():
 			return 0, ctx.Err()

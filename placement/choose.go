@@ -1,6 +1,8 @@
 package placement
 
 import (
+	"cmp"
+
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -23,12 +25,11 @@ type Candidate struct {
 // utilization returns how full the backend is, in thousandths of its capacity. It uses the reported load or the room count,
 // whichever gives the higher value.
 func (c *Candidate) utilization() uint64 {
-	capacity := uint64(c.Capacity)
-	if capacity == 0 {
-		capacity = defaultCapacity
-	}
-	return max(uint64(c.ReportedLoad), uint64(c.Rows+c.Pending)*1000/capacity)
+	return max(uint64(c.ReportedLoad), uint64(c.Rows+c.Pending)*1000/uint64(c.RoomCapacity()))
 }
+
+// RoomCapacity returns the number of rooms at which the backend is full.
+func (c *Candidate) RoomCapacity() int { return int(cmp.Or(c.Capacity, defaultCapacity)) }
 
 // HasCapacity reports whether the backend is below its capacity.
 func (c *Candidate) HasCapacity() bool { return c.utilization() < 1000 }

@@ -65,6 +65,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
 
+		// This handler is in admin_scaling.go.
+		"GET /v1/apps/{app}/scaling": n.withApp(scaler{n}.get),
+
 		// These handlers are in admin_shares.go.
 		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
 		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),

@@ -209,6 +209,7 @@ func (n *node) initEdge() (err error) {
 	if err != nil {
 		return err
 	}
+	n.scaling = scaler{n}.newSignal()
 	public := api.Deps{
 		Tokens: n.clientTokens(), Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
 		Keys: n.publicKeys, Ready: n.checkReady, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,

@@ -31,6 +31,7 @@ var appRoutes = []string{
 	"GET /v1/usage",
 	"GET /v1/events",
 	"POST /v1/apps/{app}/tokens",
+	"GET /v1/apps/{app}/scaling",
 	"GET /v1/apps/{app}/bans",
 	"POST /v1/apps/{app}/bans",
 	"DELETE /v1/apps/{app}/bans",

@@ -35,6 +35,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	}
 	n.collectLinks(emit)
 	// Metrics per app come last, so that the limit on series never omits those of the node.
+	scaler{n}.collect(emit)
 	n.webhooks.Collect(emit)
 	if n.usage != nil {
 		n.usage.Collect(emit)

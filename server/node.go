@@ -31,6 +31,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/otlp"
+	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -84,6 +85,7 @@ type node struct {
 	providers   *auth.Providers
 	router      *edge.Router
 	departure   departure
+	scaling     *scaling.Signal
 	tunnels     *tunnel.Counters
 	directory   nodelist.Directory
 	endpoints   *api.API
@@ -153,6 +155,7 @@ func (n *node) start(ctx context.Context) error {
 	run.start(ctx, "announcements", announcer{n.cluster, &n.directory}.run)
 	run.start(ctx, "router", n.router.Run)
 	run.start(ctx, "evacuation", evacuator{n}.run)
+	run.start(ctx, "scaling", n.scaling.Run)
 	run.start(ctx, "console", n.live.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {

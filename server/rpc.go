@@ -40,6 +40,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			return n.logins.ServePoll(ctx, body)
 		}),
+		methodDemand.Handler(scaler{n}.serveReport),
 		methodAdmin.Handler(n.handleAdmin),
 		methodUsage.Handler(n.handleUsage),
 		methodLive.Handler(jsonHandler(n, n.reportLive)),

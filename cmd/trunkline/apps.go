@@ -27,6 +27,7 @@ type appsCommand struct {
 		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint."`
 	} `cmd:"" help:"Rotate an app's secrets."`
 	Webhook webhookCommand    `cmd:"" help:"Send an app's events to an HTTP receiver."`
+	Scaling appScalingCommand `cmd:"" help:"Show how many backends an app needs, for autoscalers."`
 	Key     appKeyCommand     `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
 	Share   appShareCommand   `cmd:"" help:"Print a link that lets a team read one app in the console, for a limited time."`
 	Unshare appUnshareCommand `cmd:"" help:"End all share links of an app."`

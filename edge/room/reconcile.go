@@ -199,6 +199,7 @@ func (r *Room) expireHold() {
 		r.closeSessions(refusalNoLease)
 		return
 	}
+	r.registry.NoteRejection(r.App)
 	if r.env.MayLog("hold", r.App.String()) {
 		r.AfterUnlock(func() {
 			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold; check 'trunkline backends' for absent or draining backends",

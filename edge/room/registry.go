@@ -48,6 +48,7 @@ type Registry struct {
 	lastConn   atomic.Uint64
 	denied     env.Expiring[Key, struct{}]
 	agentModes env.Expiring[wire.BackendID, wire.AgentMode]
+	rejections rejections
 
 	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
 

@@ -138,6 +138,7 @@ func (s *Session) awaitAdmission(ctx context.Context) (refusal *client.Refusal) 
 	case <-wake:
 	case <-time.After(s.admissionWait()):
 		r.env.Stats.JoinsTimedOut.Add(1)
+		r.registry.NoteRejection(r.App)
 		refusal = s.noBackendRefusal()
 	case <-ctx.Done():
 		refusal = Refusal(wire.CodeGoingAway)

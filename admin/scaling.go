@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+)
+
+// Scaling is the response of GET /v1/apps/{app}/scaling. It covers the whole cluster.
+type Scaling struct {
+	App string `json:"appId"`
+	// WantedBackends is Load rounded up. It is at least 1 while RecentlyRejected is set.
+	WantedBackends int `json:"wantedBackends"`
+	// Load is the work of the app, including what waits, in backends of average capacity.
+	Load float64 `json:"load"`
+	// Backends and Capacity count the live backends that take new rooms. A backend that declares no capacity counts as 1,000.
+	Backends int `json:"backends"`
+	Capacity int `json:"capacity"`
+	Rooms    int `json:"rooms"` // on all live backends, including draining ones
+
+	WaitingSessions int `json:"waitingSessions"` // in rooms without a backend
+	WaitingCreates  int `json:"waitingCreates"`
+	// RecentlyRejected means that a session or create has waited for a backend in vain within the last two minutes.
+	RecentlyRejected bool `json:"recentlyRejected"`
+	// Partial means that only the waiting clients of the responding node are counted, because it could not ask the leader.
+	Partial bool `json:"partial"`
+}
+
+// Scaling returns an app's signal for autoscalers.
+func (c *Client) Scaling(ctx context.Context, app string) (s Scaling, err error) {
+	return s, c.do(ctx, http.MethodGet, "/v1/apps/"+url.PathEscape(app)+"/scaling", nil, nil, &s)
+}

@@ -1,0 +1,117 @@
+package scaling
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge"
+)
+
+const (
+	reportInterval = time.Second
+	callTimeout    = time.Second
+	// reportLifetime covers one lost report. A node without demand sends none, so its last report simply expires.
+	reportLifetime = 3 * time.Second
+)
+
+// demands holds the demand of each app that has any, by app ID.
+type demands = map[string]edge.Demand
+
+// report is a node's request to the leader.
+type report struct {
+	Node      string  `json:"node"`
+	Apps      demands `json:"apps"`
+	WantTotal bool    `json:"wantTotal,omitempty"`
+
+	received time.Time
+}
+
+// ledger holds the latest report of each node. A new leader has all of them after one reportInterval.
+type ledger struct {
+	mu      sync.Mutex
+	reports map[string]report
+}
+
+// add stores a report. It returns the sum of all current reports if the report asks for it.
+func (l *ledger) add(r report) demands {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r.received = time.Now()
+	l.reports[r.Node] = r
+	if !r.WantTotal {
+		return nil
+	}
+	maps.DeleteFunc(l.reports, func(_ string, r report) bool { return time.Since(r.received) > reportLifetime })
+	total := make(demands)
+	for _, r := range l.reports {
+		for app, d := range r.Apps {
+			sum := total[app]
+			total[app] = edge.Demand{
+				Rooms: sum.Rooms + d.Rooms, Sessions: sum.Sessions + d.Sessions, Creates: sum.Creates + d.Creates, Rejected: sum.Rejected || d.Rejected,
+			}
+		}
+	}
+	return total
+}
+
+// ServeReport handles the request of another node's Config.CallLeader.
+func (s *Signal) ServeReport(body []byte) ([]byte, error) {
+	var r report
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, fmt.Errorf("decode demand report: %w", err)
+	}
+	return json.Marshal(s.ledger.add(r))
+}
+
+// Run reports this node's demand to the leader, while there is any, until ctx ends.
+func (s *Signal) Run(ctx context.Context) error {
+	for tick := time.Tick(reportInterval); ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick:
+		}
+		if local := s.localDemand(); len(local) > 0 {
+			_, _ = s.send(ctx, report{Node: s.cfg.Node, Apps: local}) // the next tick retries
+		}
+	}
+}
+
+func (s *Signal) localDemand() demands {
+	local := make(demands)
+	for app, d := range s.cfg.Demand() {
+		local[app.String()] = d
+	}
+	return local
+}
+
+// clusterDemand returns the demand of all nodes. If the leader does not respond, it returns this node's demand and true.
+func (s *Signal) clusterDemand(ctx context.Context) (_ demands, partial bool) {
+	local := s.localDemand()
+	total, err := s.send(ctx, report{Node: s.cfg.Node, Apps: local, WantTotal: true})
+	if err != nil {
+		return local, true
+	}
+	return total, false
+}
+
+func (s *Signal) send(ctx context.Context, r report) (total demands, err error) {
+	if s.cfg.IsLeader() {
+		return s.ledger.add(r), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	body, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	if body, err = s.cfg.CallLeader(ctx, body); err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(body, &total)
+	return total, err
+}

@@ -1,0 +1,74 @@
+// Package scaling tells autoscalers how many backends each app needs.
+//
+// Every node knows the rooms and loads of all backends. Only the clients that wait for a backend are local knowledge. A node that has
+// such clients reports them to the leader, and a reading asks the leader for the sum. A reading therefore costs one call, and
+// an idle cluster makes none. The package starts no goroutines.
+package scaling
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxUnlisted limits the unlisted apps in the metrics, because anyone can make them up.
+const maxUnlisted = 100
+
+// Config connects a Signal to its node. All fields are required.
+type Config struct {
+	Node string
+	// Apps returns all apps.
+	Apps func() []placement.App
+	// Backends returns the live backends of an app, with their reported loads.
+	Backends func(wire.AppID) []placement.Candidate
+	// Demand returns what waits for a backend on this node.
+	Demand   func() map[wire.AppID]edge.Demand
+	IsLeader func() bool
+	// CallLeader calls [Signal.ServeReport] on the leader.
+	CallLeader func(ctx context.Context, body []byte) ([]byte, error)
+}
+
+// Signal computes the signals of all apps. It is safe for concurrent use.
+type Signal struct {
+	cfg    Config
+	ledger ledger
+}
+
+// New returns a Signal. Other nodes learn this node's demand while [Signal.Run] runs.
+func New(cfg Config) *Signal {
+	return &Signal{cfg: cfg, ledger: ledger{reports: make(map[string]report)}}
+}
+
+// Read returns the signal of one app.
+func (s *Signal) Read(ctx context.Context, app wire.AppID) admin.Scaling {
+	demand, partial := s.clusterDemand(ctx)
+	out := compute(s.cfg.Backends(app), demand[app.String()])
+	out.App, out.Partial = app.String(), partial
+	return out
+}
+
+// Collect emits the signals as metrics.
+func (s *Signal) Collect(emit admin.Emit) {
+	apps := s.cfg.Apps()
+	if len(apps) == 0 {
+		return
+	}
+	demand, _ := s.clusterDemand(context.Background())
+	unlisted := 0
+	for _, app := range apps {
+		if !app.Listed {
+			if unlisted++; unlisted > maxUnlisted {
+				continue
+			}
+		}
+		id := app.ID.String()
+		signal := compute(s.cfg.Backends(app.ID), demand[id])
+		emit("scaling_wanted_backends", float64(signal.WantedBackends), "app", id)
+		emit("scaling_rooms", float64(signal.Rooms), "app", id)
+		emit("scaling_capacity", float64(signal.Capacity), "app", id)
+		emit("scaling_waiting", float64(signal.WaitingSessions+signal.WaitingCreates), "app", id)
+	}
+}

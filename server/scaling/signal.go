@@ -1,0 +1,42 @@
+package scaling
+
+import (
+	"math"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// compute returns the signal of an app with the given live backends. It measures a backend as placement does: by its rooms or by
+// its reported load, whichever is higher.
+func compute(backends []placement.Candidate, demand edge.Demand) admin.Scaling {
+	s := admin.Scaling{WaitingSessions: demand.Sessions, WaitingCreates: demand.Creates, RecentlyRejected: demand.Rejected}
+	work := 1000 * float64(demand.Rooms+demand.Creates) // in thousandths of a room
+	total := 0
+	for _, b := range backends {
+		capacity, reported := b.RoomCapacity(), 0.0
+		if b.ReportedLoad < wire.LoadDegraded {
+			reported = float64(b.ReportedLoad) * float64(capacity)
+			if !b.Draining {
+				s.Backends++
+				s.Capacity += capacity
+			}
+		}
+		s.Rooms += b.Rows
+		total += capacity
+		work += max(reported, 1000*float64(b.Rows))
+	}
+	count := len(backends)
+	if count == 0 {
+		count, total = 1, new(placement.Candidate).RoomCapacity()
+	}
+	// Rounding up keeps the load of a single room above zero.
+	permille := math.Ceil(work * float64(count) / float64(total))
+	s.Load, s.WantedBackends = permille/1000, int(math.Ceil(permille/1000))
+	if demand.Rejected {
+		s.WantedBackends = max(s.WantedBackends, 1)
+	}
+	return s
+}
