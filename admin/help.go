@@ -194,7 +194,13 @@ var metricHelp = withUsageHelp(map[string]string{
 	"raft_proposal_waiting_seconds":  "Age of this node's oldest pending proposal, or 0 if there is none.",
 	"raft_sync_waiting_seconds":      "Duration of the log sync in progress, or 0 if there is none.",
 	"raft_watchdog_transfers_total":  "Leadership transfers because this node could not commit in time.",
-	"leases_expired_total":           "Node leases that this node expired as the leader.",
+	"leases_expired_total":           "Node leases that this node expired as the leader, except those of nodes that announced their stop.",
+	"leader_failovers_total":         "Elections that this node won without a handover from the previous leader.",
+	"draining":                       "1 while this node is drained or stops, otherwise 0.",
+	"clock_offset_seconds":           "How far this node's clock is ahead of the median of its peers; negative if behind.",
+	"data_dir_free_bytes":            "Free space in the file system of --data-dir, on Linux and macOS.",
+	"data_dir_size_bytes":            "Size of the file system of --data-dir, on Linux and macOS.",
+	"certificates_missing":           "Names in --acme-domain for which this node has no certificate.",
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
 })
 

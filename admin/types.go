@@ -23,6 +23,8 @@ type Status struct {
 	Addresses map[string][]string `json:"addresses"`        // bound addresses by listener name
 
 	Certificates []Certificate `json:"certificates,omitempty"`
+	// ClockAheadMillis is how far the node's clock is ahead of its peers' median. It is 0 unless that is too far for tokens.
+	ClockAheadMillis int64 `json:"clockAheadMillis,omitempty"`
 
 	TableIndex uint64 `json:"tableIndex"` // index of the last applied change
 	Apps       int    `json:"apps"`

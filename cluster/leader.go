@@ -42,7 +42,7 @@ type Leader struct {
 	serversLock contextMutex         // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
-	batchesStarted, batches, commands, commandsRejected, leasesExpired atomic.Uint64
+	batchesStarted, batches, commands, commandsRejected, leasesExpired, failovers atomic.Uint64
 }
 
 // leaderNode is the part of Node that a Leader uses.
@@ -52,6 +52,7 @@ type leaderNode interface {
 	state() *nodeState
 	preparePromotion() error
 	isPeerDraining(node string) bool
+	stoppedOnRequest(placement.Lease) bool
 	cancelInvites(context.Context) error
 	removeExpiredInvites(ctx context.Context, now time.Time) error
 }
@@ -83,6 +84,9 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	l.granter.StartTerm(term, l.table.Leases(), l.cfg.Now())
 	defer l.granter.EndTerm()
 	l.log.Info("this node leads the cluster", "term", term)
+	if r := l.replica(); !r.WasHandedOver(term) && !r.IsOnlyVoter() {
+		l.failovers.Add(1)
+	}
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -158,7 +162,11 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	}
 	results, err := l.commitInTerm(ctx, term, cmds...)
 	for i, r := range results {
-		if r.Outcome == placement.Done {
+		switch {
+		case r.Outcome != placement.Done:
+		case l.node.stoppedOnRequest(overdue[i]):
+			l.log.Info("the lease of a stopped node has ended", "peer", overdue[i].Node, "lease", uint64(overdue[i].ID))
+		default:
 			l.leasesExpired.Add(1)
 			l.log.Warn("a node has not renewed its lease in time; the lease has ended",
 				"peer", overdue[i].Node, "lease", uint64(overdue[i].ID), "limit", limit)

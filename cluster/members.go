@@ -23,6 +23,7 @@ type Member struct {
 	Status               string // "live", "suspect" (unreachable), "left" or "gone" (lease expired)
 	Draining             bool
 	Revoked              bool
+	WrongClock           bool       // see gossip.Clock
 	DNS                  bool       // the node serves the cluster's DNS zone
 	IPv4, IPv6           netip.Addr // addresses for clients, if known
 	Listeners            gossip.Listeners
@@ -68,7 +69,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		Node: lease.Node, Number: lease.Number, Boot: lease.Boot, Lease: lease.ID, Region: lease.Region,
 		NodeAddr: lease.NodeAddr, GossipAddr: lease.GossipAddr, Role: cmp.Or(role, "joining"),
 		Version: meta.Version, Draining: meta.Draining, DNS: meta.DNS, IPv4: meta.IPv4, IPv6: meta.IPv6, RTT: peer.RTT,
-		Listeners: meta.Listeners, Status: "suspect", LeaseLeft: -1, Lag: -1,
+		Listeners: meta.Listeners, WrongClock: meta.WrongClock, Status: "suspect", LeaseLeft: -1, Lag: -1,
 	}
 	info, _ := n.table.NodeInfo(lease.Node)
 	m.Revoked = info.Revoked
@@ -82,6 +83,8 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		m.Status, m.Role = "left", role
 	case peer.State == gossip.Live && (meta.Lease == lease.ID || meta.Lease == 0) && !overdue:
 		m.Status = "live"
+	case lease.ID <= meta.Stopped && lease.ID < meta.Lease: // the lease from before a graceful restart
+		m.Status = "left"
 	}
 	if lease.ID == n.LeaseID() {
 		m.Status, m.Draining = "live", n.isStopping()

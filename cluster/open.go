@@ -147,7 +147,7 @@ func (n *Node) openGossip(bind string) error {
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
 		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.localLoads, OnLoad: n.storePeerLoads,
-		Log: n.log,
+		Log: n.log, Now: n.cfg.Now,
 	})
 	if err == nil {
 		n.gossip.Store(g)

@@ -7,12 +7,24 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // AnnounceStop notifies the other nodes that this node is about to stop, so that they stop directing new clients here.
 func (n *Node) AnnounceStop(ctx context.Context) error {
 	n.draining.Store(true)
-	return ignoreNotRunning(n.gossip.Load().AnnounceLeave(ctx))
+	err := n.gossip.Load().AnnounceLeave(ctx)
+	if errors.Is(err, gossip.ErrNotRunning) {
+		return nil
+	}
+	// The lease may expire under a leader that has missed the announcement, so the node repeats it after its restart.
+	return errors.Join(err, n.updateState(func(s *nodeState) { s.Stopped = max(s.Stopped, n.LeaseID()) }))
+}
+
+// stoppedOnRequest reports whether a lease belongs to a process that has announced its stop.
+func (n *Node) stoppedOnRequest(lease placement.Lease) bool {
+	peer, _ := n.gossip.Load().Member(lease.Node)
+	return lease.ID <= peer.Meta.Stopped
 }
 
 // AnnounceDraining publishes whether this node is draining. It must not be called with false after AnnounceStop.
@@ -131,4 +143,12 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 // leader could mistake its log for stale after a restart and discard its replica, which might cost the cluster its quorum.
 func (n *Node) preparePromotion() error {
 	return n.updateState(func(s *nodeState) { s.OnlyVoter = false })
+}
+
+// Clock compares this node's wall clock with those of its peers.
+func (n *Node) Clock() gossip.Clock {
+	if g := n.gossip.Load(); g != nil {
+		return g.Clock()
+	}
+	return gossip.Clock{}
 }

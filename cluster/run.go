@@ -82,6 +82,7 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	}
 	err := n.updateState(func(s *nodeState) {
 		s.Joined, s.Recovered = true, false
+		s.Stopped = min(s.Stopped, id-1) // a recovery may have lowered the IDs of leases
 		n.syncStateFromTable(s)
 	})
 	if err == nil && n.cfg.DataDir != "" {
@@ -177,6 +178,7 @@ func (n *Node) gossipMeta() gossip.Meta {
 		Incarnation: n.state().Cluster.Incarnation, Lease: n.Lease().ID,
 		NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.isStopping(),
 		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6, Listeners: n.cfg.Listeners,
+		WrongClock: n.Clock().Wrong, Stopped: n.state().Stopped,
 	}
 	m.Version = m.Version[:min(len(m.Version), 32)]
 	if m.Validate() != nil { // omit a version string that gossip would reject

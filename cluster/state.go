@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // nodeState is the content of the state file. Together with the replica, it lets a node restart without any join address.
@@ -25,6 +27,8 @@ type nodeState struct {
 
 	OnlyVoter     bool   `json:"only_voter,omitempty"`
 	OnlyVoterTerm uint64 `json:"only_voter_term,omitempty"` // the term in which OnlyVoter last changed
+
+	Stopped wire.LeaseID `json:"stopped,omitempty"` // the last lease under which the node has announced a stop
 
 	Peers map[string]peerState `json:"peers,omitempty"` // by node ID
 }

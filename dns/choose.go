@@ -129,6 +129,9 @@ func (s *Server) buildView() *view {
 	}
 	v.all = s.newPool(ready)
 	v.ipv4 = s.newPool(slices.DeleteFunc(slices.Clone(ready), func(n *Node) bool { return !n.IPv4.IsValid() }))
+	if len(v.ipv4.regions) == 0 {
+		v.ipv4 = s.newPool(slices.DeleteFunc(slices.Clone(live), func(n *Node) bool { return !n.IPv4.IsValid() || !n.WrongClock }))
+	}
 	return v
 }
 

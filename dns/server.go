@@ -36,6 +36,8 @@ type Node struct {
 	// Live is set if the node is up. Ready is set if it also responds to polls and is not draining. Answers fall back to
 	// live nodes if none is ready.
 	Ready, Live bool
+	// WrongClock is set if the node is not ready because of its clock. It still gets the A queries that no other node can.
+	WrongClock bool
 	// ServesDNS is set if the node is a name server of the zone.
 	ServesDNS bool
 	RTT       time.Duration // round trip from this node; 0 if unknown
@@ -69,8 +71,9 @@ type Server struct {
 	cookies cookieSigner
 	counts  counts
 
-	cachedView atomic.Pointer[view]
-	rebuildMu  sync.Mutex
+	cachedView  atomic.Pointer[view]
+	rebuildMu   sync.Mutex
+	warnedAddrs sync.Map // see warnOfPrivateAddrs
 }
 
 // New validates the configuration and returns a Server. It starts no goroutines.

@@ -170,7 +170,9 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 		}
 	}
 	if len(nodes) > 0 {
-		q.addAddresses(randomNode(nodes).addrs(), ttl)
+		n := randomNode(nodes)
+		s.warnOfPrivateAddrs(q, n)
+		q.addAddresses(n.addrs(), ttl)
 	}
 }
 

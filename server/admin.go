@@ -169,6 +169,9 @@ func (n *node) getStatus(*http.Request) (any, error) {
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()),
 	}
+	if clock := n.cluster.Clock(); clock.Differs {
+		out.ClockAheadMillis = clock.Offset.Milliseconds()
+	}
 	if n.joined.Load() {
 		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), n.router.Sessions()
 	}

@@ -39,7 +39,7 @@ func (a announcer) run(ctx context.Context) error {
 		for _, m := range a.cluster.Members() {
 			// A node without a lease may return, but its address may also have a new owner by then.
 			if self := m.Lease == a.cluster.LeaseID(); m.Lease != 0 && (self || !m.Revoked && m.Status != "left") {
-				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining, RTT: m.RTT})
+				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining && !m.WrongClock, RTT: m.RTT})
 			}
 		}
 		// A node that leaves gives up its lease first. Its SDKs then need the last list.

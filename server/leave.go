@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"math"
 	"time"
 )
@@ -12,7 +13,7 @@ const leaveClientWait = time.Second
 // drainForLeave asks the SDKs to move while the node still has its lease, so that they keep their sessions. The returned
 // function cancels the drain.
 func (n *node) drainForLeave(ctx context.Context) (cancel func()) {
-	if !n.joined.Load() || n.checkReady() != nil || !n.hasReadyPeer(ctx) {
+	if err := n.checkReady(); err != nil && !errors.Is(err, errWrongClock) || !n.hasReadyPeer(ctx) {
 		return func() {}
 	}
 	n.updateMark(func(m *drainMark) { m.byOperator = true })

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/osfile"
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
@@ -12,6 +13,12 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	n.cluster.Collect(emit)
 	n.logins.Collect(emit)
 	n.collectCertificates(emit)
+	emit("draining", gauge(n.isDraining()))
+	emit("clock_offset_seconds", n.cluster.Clock().Offset.Seconds())
+	if free, size, err := osfile.Space(n.cfg.DataDir); err == nil { // fails without a data directory
+		emit("data_dir_free_bytes", float64(free))
+		emit("data_dir_size_bytes", float64(size))
+	}
 	if n.otlp != nil {
 		n.otlp.Collect(emit)
 	}
@@ -51,12 +58,14 @@ func (n *node) collectCertificates(emit admin.Emit) {
 	}
 	// The expiry metric is labeled with each certificate's first domain name. If several certificates share that name,
 	// report the earliest expiry.
-	first := map[string]time.Time{}
+	first, missing := map[string]time.Time{}, 0.0
 	for _, c := range n.certificates() {
+		missing += gauge(c.Expires.IsZero())
 		if at, known := first[c.Names[0]]; !c.Expires.IsZero() && (!known || c.Expires.Before(at)) {
 			first[c.Names[0]] = c.Expires
 		}
 	}
+	emit("certificates_missing", missing)
 	for name, at := range first {
 		emit("certificate_expiry_timestamp_seconds", float64(at.Unix()), "name", name)
 	}
@@ -69,15 +78,14 @@ func (n *node) collectLinks(emit admin.Emit) {
 			continue // a restarted peer briefly has two leases
 		}
 		seen[l.Peer] = true
-		up := 0.0
-		if l.Connected {
-			up = 1
-		}
-		emit("link_connected", up, "peer", l.Peer)
-		relayed := 0.0
-		if l.Via != "" {
-			relayed = 1
-		}
-		emit("link_relayed", relayed, "peer", l.Peer)
+		emit("link_connected", gauge(l.Connected), "peer", l.Peer)
+		emit("link_relayed", gauge(l.Via != ""), "peer", l.Peer)
 	}
+}
+
+func gauge(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
 }

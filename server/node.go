@@ -46,8 +46,9 @@ const (
 )
 
 var (
-	errStarting = errors.New("the node is starting")
-	errNoLease  = errors.New("the node has no lease; check that it can reach the leader")
+	errStarting   = errors.New("the node is starting")
+	errNoLease    = errors.New("the node has no lease; check that it can reach the leader")
+	errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
 )
 
 // node holds the sockets and components of a running node. Each in-process restart creates a new node value.
@@ -113,7 +114,11 @@ func (n *node) checkReady() error {
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return errNoLease
 	}
-	return cmp.Or(n.departure.checkReady(), n.router.Ready())
+	err := cmp.Or(n.departure.checkReady(), n.router.Ready())
+	if err == nil && n.cluster.Clock().Wrong {
+		return errWrongClock
+	}
+	return err
 }
 
 // start joins the cluster and starts the components in dependency order.

@@ -29,7 +29,8 @@ func (n *node) publicNodes() (out []dns.Node) {
 		}
 		live := m.Status == "live"
 		next := dns.Node{
-			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, ServesDNS: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining,
+			Name: m.Node, Region: m.Region, IPv4: m.IPv4, IPv6: m.IPv6, ServesDNS: m.DNS, RTT: m.RTT, Live: live, Ready: live && !m.Draining && !m.WrongClock,
+			WrongClock: m.WrongClock,
 		}
 		if m.Node == n.cfg.NodeID {
 			next.Ready = n.checkReady() == nil

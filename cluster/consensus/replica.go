@@ -77,6 +77,7 @@ type Replica struct {
 
 	raft           atomic.Pointer[raft.Raft] // nil before Run
 	trans          *transport
+	handedOver     atomic.Uint64 // see WasHandedOver
 	stopped        chan struct{} // closed when the replica has shut down
 	running        atomic.Bool   // raft has started its goroutines
 	disk           diskMonitor

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -16,12 +17,13 @@ import (
 // transport extends raft's network transport with larger batches and faster retries.
 type transport struct {
 	*raft.NetworkTransport
-	stream   *streamLayer
-	logs     raft.LogStore
-	term     func() uint64
-	contacts *contactTracker
-	appends  *contactTracker
-	answers  *answerTracker
+	stream     *streamLayer
+	logs       raft.LogStore
+	term       func() uint64
+	contacts   *contactTracker
+	appends    *contactTracker
+	answers    *answerTracker
+	handedOver *atomic.Uint64
 
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
@@ -33,7 +35,7 @@ func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Sec
 func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
-		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers,
+		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, handedOver: &r.handedOver,
 		heartbeats: map[raft.ServerID]chan struct{}{},
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -126,6 +128,17 @@ func (t *transport) heartbeatSucceeded(id raft.ServerID) {
 		close(ch)
 	}
 }
+
+// RequestVote notes an election that the previous leader has asked for.
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if args.LeadershipTransfer {
+		t.handedOver.Store(args.Term)
+	}
+	return t.NetworkTransport.RequestVote(id, target, args, resp)
+}
+
+// WasHandedOver reports whether the previous leader has asked this replica to stand for the given term.
+func (r *Replica) WasHandedOver(term uint64) bool { return r.handedOver.Load() == term }
 
 // timeoutNow asks a voter to start an election immediately.
 func (t *transport) timeoutNow(to string) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// Config configures a Gossip. All fields except Advertise are required.
+// Config configures a Gossip. All fields except Advertise and Now are required.
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
@@ -35,6 +35,8 @@ type Config struct {
 	// OnLoad receives the loads of a peer's backends. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)
 
+	// Now returns the wall clock that this node compares with those of its peers. The default is time.Now.
+	Now func() time.Time
 	Log *slog.Logger
 }
 

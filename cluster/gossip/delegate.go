@@ -78,9 +78,11 @@ func (d delegate) NotifyUpdate(n *memberlist.Node) {
 
 func (d delegate) NotifyLeave(n *memberlist.Node) { d.members.markGone(n.Name) }
 
-func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, _ []byte) {
-	d.members.update(n.Name, func(m *Member) { m.RTT = rtt })
+func (d delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, ack []byte) {
+	d.members.update(n.Name, func(m *Member) { m.RTT, m.clock = rtt, parseClockReading(ack, rtt) })
 }
+
+func (d delegate) AckPayload() []byte { return appendTime(nil, d.cfg.Now()) }
 
 func (d delegate) NotifyMsg(b []byte) {
 	msg, err := parseMessage(b)
@@ -101,7 +103,6 @@ func (d delegate) NotifyMsg(b []byte) {
 
 func (d delegate) NodeMeta(int) []byte { return d.localMeta().encode() }
 
-func (delegate) AckPayload() []byte              { return nil }
 func (delegate) GetBroadcasts(int, int) [][]byte { return nil }
 func (delegate) LocalState(bool) []byte          { return nil }
 func (delegate) MergeRemoteState([]byte, bool)   {}

@@ -50,6 +50,7 @@ type Gossip struct {
 	transport  *transport
 	ring       memberlist.Keyring
 	members    memberTable
+	clock      clockCheck
 
 	wg          sync.WaitGroup
 	left        atomic.Bool
@@ -62,6 +63,9 @@ type Gossip struct {
 
 // New validates the configuration and binds the sockets.
 func New(cfg Config) (_ *Gossip, err error) {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
 	g := &Gossip{
 		cfg:         cfg,
 		log:         loglimit.New(cfg.Log, loglimit.Interval),
@@ -165,6 +169,7 @@ func (g *Gossip) publishLoop(ctx context.Context, list *memberlist.Memberlist) {
 		case <-g.metaChanged:
 			_ = list.UpdateNode(time.Nanosecond) // do not wait for the broadcast, which stays queued after the timeout
 		case <-tick:
+			g.clock.update(g.cfg.Now(), g.livePeers(), g.cfg.Log)
 			g.sendLoads(list)
 		case <-ctx.Done():
 			return

@@ -29,6 +29,7 @@ type Member struct {
 	State State
 	RTT   time.Duration // round-trip time of the last successful probe, or 0
 
+	clock   clockReading
 	leaving bool
 	goneAt  time.Time
 }
@@ -68,10 +69,11 @@ func (t *memberTable) markLive(m Member) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if old := t.byName[m.Name]; old.State == Live {
-		m.RTT = old.RTT
+		m.RTT, m.clock = old.RTT, old.clock
 		m.leaving = old.leaving && old.Meta.Lease == m.Meta.Lease // a new lease means that the node has restarted
 	}
 	m.State = Live
+	m.Meta.Stopped = max(m.Meta.Stopped, t.byName[m.Name].Meta.Stopped) // a node of release 0.2.0 only announces its stop
 	m.Meta.Draining = m.Meta.Draining || m.leaving
 	t.byName[m.Name] = m
 }
@@ -97,7 +99,7 @@ func (t *memberTable) markGone(name string) {
 // markLeaving records a leave announcement, which may arrive before or after memberlist reports the node gone.
 func (t *memberTable) markLeaving(name string) {
 	t.update(name, func(m *Member) {
-		m.leaving, m.Meta.Draining = true, true
+		m.leaving, m.Meta.Draining, m.Meta.Stopped = true, true, max(m.Meta.Stopped, m.Meta.Lease)
 		if m.State == Dead {
 			m.State = Left
 		}

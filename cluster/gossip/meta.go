@@ -29,7 +29,10 @@ type Meta struct {
 	NodeAddr    string       `json:"addr,omitzero"` // host:port of the node port
 	Version     string       `json:"version,omitzero"`
 	Draining    bool         `json:"draining,omitzero"`
-	DNS         bool         `json:"dns,omitzero"` // the node serves the cluster's DNS zone
+	DNS         bool         `json:"dns,omitzero"`  // the node serves the cluster's DNS zone
+	WrongClock  bool         `json:"skew,omitzero"` // see Clock.Wrong
+	// Stopped is the last lease under which the node has announced a stop.
+	Stopped wire.LeaseID `json:"stop,omitzero"`
 	// IPv4 and IPv6 are the addresses at which clients reach the node. Either may be unset.
 	IPv4 netip.Addr `json:"ipv4,omitzero"`
 	IPv6 netip.Addr `json:"ipv6,omitzero"`

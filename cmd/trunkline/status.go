@@ -86,6 +86,11 @@ func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, session
 			writeRow(t, "", fmt.Sprintf("%s: %s", check.Name, check.Detail))
 		}
 	}
+	if ahead := (time.Duration(st.ClockAheadMillis) * time.Millisecond).Round(time.Second); ahead > 0 {
+		writeRow(t, "clock", ahead.String()+" ahead of the other nodes")
+	} else if ahead < 0 {
+		writeRow(t, "clock", ahead.Abs().String()+" behind the other nodes")
+	}
 	if st.LeaseID != 0 { // these counts are unknown until the node has joined
 		writeRow(t, "apps", fmt.Sprintf("%d (%s)", st.Apps, st.AppsMode))
 		writeRow(t, "backends", st.Backends)

@@ -1,5 +1,5 @@
-# Prometheus alert rules. Scrape the admin ports of a cluster's nodes under one job whose name starts with "trunkline". Each
-# rule has a runbook in docs/operations/alarms.
+# Prometheus alert rules. Scrape --metrics-addr of a cluster's nodes every 15 s, under one job whose name starts with "trunkline".
+# Each rule has a runbook in docs/operations/alarms. No rule may fire for a restart, an upgrade, a drain or a leave.
 groups:
   - name: trunkline-cluster
     rules:
@@ -11,11 +11,13 @@ groups:
           summary: The cluster {{ $labels.job }} has no leader.
           runbook: docs/operations/alarms/no-leader.md
       - alert: TrunklineNodeDown
-        expr: up{job=~"trunkline.*"} == 0
+        expr: >-
+          up{job=~"trunkline.*"} == 0
+          unless on (job) sum by (job) (up) >= max by (job) (sum without (status) (trunkline_members{status=~"live|suspect|gone"}))
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The admin port of {{ $labels.instance }} is unreachable.
+          summary: Prometheus cannot reach {{ $labels.instance }}.
           runbook: docs/operations/alarms/node-down.md
       - alert: TrunklineMemberGone
         expr: max by (job) (trunkline_members{status=~"gone|suspect"}) > 0
@@ -25,23 +27,26 @@ groups:
           summary: "{{ $value }} nodes of {{ $labels.job }} are unreachable."
           runbook: docs/operations/alarms/member-gone.md
       - alert: TrunklineLeaseNotHeld
-        expr: trunkline_lease_seconds_left == 0
+        expr: >-
+          trunkline_lease_seconds_left == 0
+          unless on (job, instance) (trunkline_draining == 1 or time() - process_start_time_seconds < 60)
         for: 15s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no lease and is not ready."
           runbook: docs/operations/alarms/lease-not-held.md
+      # Release 0.2.0 also counts graceful stops. The second metric excludes its nodes, which lack it.
       - alert: TrunklineLeasesExpired
-        expr: increase(trunkline_leases_expired_total[10m]) > 0
+        expr: increase(trunkline_leases_expired_total[10m]) > 0 and on (job, instance) trunkline_leader_failovers_total
         labels: {severity: warning}
         annotations:
           summary: The leader expired {{ $value }} node leases that were not renewed.
           runbook: docs/operations/alarms/leases-expired.md
       - alert: TrunklineLeaderChanges
-        expr: max by (job) (delta(trunkline_raft_term[15m])) > 3
+        expr: sum by (job) (increase(trunkline_leader_failovers_total[15m]) + increase(trunkline_raft_watchdog_transfers_total[15m])) > 3
         labels: {severity: warning}
         annotations:
-          summary: The leader of {{ $labels.job }} changed {{ $value }} times in 15 minutes.
+          summary: The leader of {{ $labels.job }} failed {{ $value | humanize }} times in 15 minutes.
           runbook: docs/operations/alarms/leader-changes.md
       - alert: TrunklineReplicaBehind
         expr: max by (job) (trunkline_raft_commit_index) - on (job) group_right () trunkline_raft_applied_index > 5000
@@ -51,12 +56,19 @@ groups:
           summary: The table of {{ $labels.instance }} is {{ $value }} entries behind.
           runbook: docs/operations/alarms/replica-behind.md
       - alert: TrunklineGossipSplit
-        expr: trunkline_gossip_members < on (job) group_left () max by (job) (trunkline_gossip_members)
+        expr: max_over_time(trunkline_gossip_members[1m]) < on (job) group_left () max by (job) (min_over_time(trunkline_gossip_members[1m]))
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sees only {{ $value }} gossip members, fewer than its peers."
           runbook: docs/operations/alarms/gossip-split.md
+      - alert: TrunklineClockWrong
+        expr: abs(trunkline_clock_offset_seconds) > 5
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of {{ $labels.instance }} differs from its peers by {{ $value | humanizeDuration }}.
+          runbook: docs/operations/alarms/clock-wrong.md
       - alert: TrunklineJoinsRejected
         expr: increase(trunkline_node_joins_rejected_total[15m]) > 5
         labels: {severity: warning}
@@ -74,6 +86,15 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync the log.
           runbook: docs/operations/alarms/disk-slow.md
+      - alert: TrunklineDiskFilling
+        expr: >-
+          trunkline_data_dir_free_bytes / trunkline_data_dir_size_bytes < 0.1
+          or trunkline_data_dir_free_bytes / trunkline_data_dir_size_bytes < 0.4 and predict_linear(trunkline_data_dir_free_bytes[6h], 86400) < 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free.
+          runbook: docs/operations/alarms/disk-filling.md
       - alert: TrunklineSnapshotFailing
         expr: increase(trunkline_raft_snapshot_failures_total[30m]) > 0
         labels: {severity: warning}
@@ -117,7 +138,7 @@ groups:
           summary: "{{ $labels.instance }} reaches {{ $labels.peer }} only through a relay."
           runbook: docs/operations/alarms/link-relayed.md
       - alert: TrunklineLinkBreaking
-        expr: increase(trunkline_link_connections_broken_total[10m]) > 10
+        expr: increase(trunkline_link_streams_resumed_total[10m]) > 10
         labels: {severity: warning}
         annotations:
           summary: Connections of {{ $labels.instance }} to other nodes broke {{ $value }} times in 10 minutes.
@@ -179,6 +200,19 @@ groups:
         annotations:
           summary: A panic in Trunkline ended connections at {{ $labels.instance }}.
           runbook: docs/operations/alarms/panic.md
+      - alert: TrunklineCertificateMissing
+        expr: trunkline_certificates_missing > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no certificate for {{ $value }} of its names."
+          runbook: docs/operations/alarms/certificate-missing.md
+      - alert: TrunklineCertificateOrderFailed
+        expr: increase(trunkline_certificate_orders_total{result="failed"}[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} failed to order a certificate."
+          runbook: docs/operations/alarms/certificate-order-failed.md
       - alert: TrunklineCertificateExpires
         expr: trunkline_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 10m

@@ -1,0 +1,96 @@
+package gossip
+
+import (
+	"encoding/binary"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxClockOffset is half of the leeway of tokens, so that all nodes within it accept each other's tokens. A clock that has
+	// exceeded it counts as wrong until it is within goodClockOffset.
+	maxClockOffset  = 15 * time.Second
+	goodClockOffset = 10 * time.Second
+	// clockReadingLifetime exceeds the time in which a node probes each of a few hundred peers.
+	clockReadingLifetime = 10 * time.Minute
+)
+
+// Clock is the result of comparing this node's wall clock with those of its live peers.
+type Clock struct {
+	// Offset is how far the clock is ahead of the peers' median. It is 0 if no peer has sent its time.
+	Offset time.Duration
+	// Differs is set if Offset is too large for tokens.
+	Differs bool
+	// Wrong is set if a majority of all clocks, including this one, is also that far away. Two nodes can only differ.
+	Wrong bool
+}
+
+// Clock returns the latest comparison. It follows a change of this node's clock within a second.
+func (g *Gossip) Clock() Clock { return g.clock.result() }
+
+// clockReading is a peer's wall clock, from the ack of a probe.
+type clockReading struct {
+	wall     time.Time
+	received time.Time // on the monotonic clock, so that the reading stays valid when this node's wall clock is set
+}
+
+// appendTime appends the payload of an ack: Unix time in milliseconds. Later versions may append more.
+func appendTime(b []byte, wall time.Time) []byte {
+	return binary.BigEndian.AppendUint64(b, uint64(wall.UnixMilli()))
+}
+
+// parseClockReading returns the zero value for the empty acks of release 0.2.0.
+func parseClockReading(ack []byte, rtt time.Duration) clockReading {
+	if len(ack) < 8 {
+		return clockReading{}
+	}
+	return clockReading{time.UnixMilli(int64(binary.BigEndian.Uint64(ack))).Add(rtt / 2), time.Now()}
+}
+
+// clockCheck holds the latest Clock, and logs its changes.
+type clockCheck struct{ latest atomic.Pointer[Clock] }
+
+func (c *clockCheck) result() Clock {
+	if latest := c.latest.Load(); latest != nil {
+		return *latest
+	}
+	return Clock{}
+}
+
+func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
+	var leads []time.Duration // of this clock over each peer's
+	for _, p := range peers {
+		if age := time.Since(p.clock.received); age < clockReadingLifetime {
+			leads = append(leads, now.Sub(p.clock.wall.Add(age)))
+		}
+	}
+	old, limit := c.result(), maxClockOffset
+	if old.Differs {
+		limit = goodClockOffset
+	}
+	next := Clock{Offset: median(leads), Wrong: median(append(leads, 0)).Abs() > limit}
+	next.Differs = next.Offset.Abs() > limit
+	c.latest.Store(&next)
+	const advice = "; synchronize the clocks with NTP, see docs/operations/alarms/clock-wrong.md"
+	switch ahead := next.Offset.Round(time.Second); {
+	case next.Differs == old.Differs && next.Wrong == old.Wrong:
+	case next.Wrong:
+		log.Error("this node's clock is wrong, so the node is not ready and leaves DNS"+advice, "ahead", ahead)
+	case next.Differs:
+		log.Warn("this node's clock differs from those of its peers, so tokens may be rejected"+advice, "ahead", ahead)
+	default:
+		log.Info("this node's clock no longer differs from those of its peers")
+	}
+}
+
+// median sorts its argument. For an even count, it returns the value between the two middle ones that is nearest to 0, so
+// that a result far from 0 needs more than half of the values.
+func median(values []time.Duration) time.Duration {
+	if len(values) == 0 {
+		return 0
+	}
+	slices.Sort(values)
+	return min(max(0, values[(len(values)-1)/2]), values[len(values)/2])
+}

@@ -1,0 +1,107 @@
+# Tests of the alert rules: promtool test rules alerts.yml
+# Each test lists all alerts that fire.
+rule_files: [../../../deploy/alerts/trunkline.rules.yml]
+evaluation_interval: 15s
+tests:
+  - name: a slow clock
+    interval: 15s
+    input_series:
+      - {series: 'trunkline_clock_offset_seconds{job="trunkline",instance="a"}', values: -600x20}
+      - {series: 'trunkline_clock_offset_seconds{job="trunkline",instance="b"}', values: 0.2x20}
+    promql_expr_test:
+      - expr: &firing count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="TrunklineClockWrong",instance="a"}', value: 1}]
+
+  - name: a gets no certificate, and b gets one after a minute
+    interval: 1m
+    input_series:
+      - {series: 'trunkline_certificates_missing{job="trunkline",instance="a"}', values: 1x12}
+      - {series: 'trunkline_certificate_orders_total{job="trunkline",instance="a",result="failed"}', values: 1 2 2 3x9}
+      - {series: 'trunkline_certificates_missing{job="trunkline",instance="b"}', values: 1 0x11}
+      - {series: 'trunkline_certificate_orders_total{job="trunkline",instance="b",result="failed"}', values: 0x12}
+      - {series: 'trunkline_certificate_orders_total{job="trunkline",instance="b",result="done"}', values: 0 1x11}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="TrunklineCertificateMissing",instance="a"}', value: 1}
+          - {labels: '{alertname="TrunklineCertificateOrderFailed",instance="a"}', value: 1}
+
+  - name: disks that are nearly full, filling fast, and steady
+    interval: 1m
+    input_series:
+      - {series: 'trunkline_data_dir_free_bytes{job="trunkline",instance="full"}', values: 50x20}
+      - {series: 'trunkline_data_dir_size_bytes{job="trunkline",instance="full"}', values: 1000x20}
+      - {series: 'trunkline_data_dir_free_bytes{job="trunkline",instance="fast"}', values: 350-1x20}
+      - {series: 'trunkline_data_dir_size_bytes{job="trunkline",instance="fast"}', values: 1000x20}
+      - {series: 'trunkline_data_dir_free_bytes{job="trunkline",instance="steady"}', values: 200x20}
+      - {series: 'trunkline_data_dir_size_bytes{job="trunkline",instance="steady"}', values: 1000x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="TrunklineDiskFilling",instance="full"}', value: 1}
+          - {labels: '{alertname="TrunklineDiskFilling",instance="fast"}', value: 1}
+
+  - name: b reboots for three minutes, and joins slowly; c leaves for good
+    interval: 15s
+    input_series:
+      - {series: 'up{job="trunkline",instance="a"}', values: 1x40}
+      - {series: 'up{job="trunkline",instance="b"}', values: 1x3 0x11 1x24}
+      - {series: 'up{job="trunkline",instance="c"}', values: 1x27 0x12}
+      - {series: 'trunkline_members{job="trunkline",instance="a",status="live"}', values: 3x3 2x14 3x6 2x14}
+      - {series: 'trunkline_members{job="trunkline",instance="a",status="left"}', values: 0x3 1x14 0x6 1x14}
+      - {series: 'trunkline_lease_seconds_left{job="trunkline",instance="b"}', values: 5x3 stale _x11 0x2 5x21}
+      - {series: 'process_start_time_seconds{job="trunkline",instance="b"}', values: -900x3 stale _x11 235x24}
+      - {series: 'trunkline_lease_seconds_left{job="trunkline",instance="c"}', values: 5x25 0 0 stale}
+      - {series: 'trunkline_draining{job="trunkline",instance="c"}', values: 0x25 1 1 stale}
+    promql_expr_test:
+      - {expr: &ever 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 10m, exp_samples: []}
+
+  - name: a rolling upgrade from 0.2.0, whose leader a counts graceful stops
+    interval: 15s
+    input_series:
+      - {series: 'trunkline_leases_expired_total{job="trunkline",instance="a"}', values: 0+1x20}
+      - {series: 'trunkline_raft_term{job="trunkline",instance="b"}', values: 2+1x20}
+      - {series: 'trunkline_leader_failovers_total{job="trunkline",instance="b"}', values: 0x20}
+      - {series: 'trunkline_raft_watchdog_transfers_total{job="trunkline",instance="b"}', values: 0x20}
+      - {series: 'trunkline_link_connections_broken_total{job="trunkline",instance="b"}', values: 0+2x20}
+      - {series: 'trunkline_link_streams_resumed_total{job="trunkline",instance="b"}', values: 0x20}
+      # Nodes are scraped at different moments, so one of them always sees every member.
+      - {series: 'trunkline_gossip_members{job="trunkline",instance="a"}', values: 29x20}
+      - {series: 'trunkline_gossip_members{job="trunkline",instance="b"}', values: 29 30 29 30 29 30 29 30 29 30 29 30 29 30 29}
+      - {series: 'trunkline_gossip_members{job="trunkline",instance="c"}', values: 30 29 30 29 30 29 30 29 30 29 30 29 30 29 30 29}
+    promql_expr_test:
+      - {expr: *ever, eval_time: 5m, exp_samples: []}
+
+  - name: the same rules fire for failures
+    interval: 15s
+    input_series:
+      - {series: 'up{job="trunkline",instance="a"}', values: 1x20}
+      - {series: 'up{job="trunkline",instance="b"}', values: 1x20}
+      - {series: 'up{job="trunkline",instance="c"}', values: 1 0x19}
+      - {series: 'up{job="trunkline-single",instance="d"}', values: 1 0x19}
+      - {series: 'trunkline_members{job="trunkline",instance="a",status="live"}', values: 3 2x19}
+      - {series: 'trunkline_members{job="trunkline",instance="a",status="gone"}', values: 0 1x19}
+      - {series: 'trunkline_leases_expired_total{job="trunkline",instance="a"}', values: 0 1x19}
+      - {series: 'trunkline_leader_failovers_total{job="trunkline",instance="a"}', values: 0+1x20}
+      - {series: 'trunkline_raft_watchdog_transfers_total{job="trunkline",instance="a"}', values: 0x20}
+      - {series: 'trunkline_link_streams_resumed_total{job="trunkline",instance="a"}', values: 0+1x20}
+      - {series: 'trunkline_gossip_members{job="trunkline",instance="a"}', values: 2x20}
+      - {series: 'trunkline_gossip_members{job="trunkline",instance="b"}', values: 1x20}
+      - {series: 'trunkline_lease_seconds_left{job="trunkline",instance="b"}', values: 5 0x19}
+      - {series: 'trunkline_draining{job="trunkline",instance="b"}', values: 0x20}
+      - {series: 'process_start_time_seconds{job="trunkline",instance="b"}', values: -900x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="TrunklineNodeDown",instance="c"}', value: 1}
+          - {labels: '{alertname="TrunklineNodeDown",instance="d"}', value: 1}
+          - {labels: '{alertname="TrunklineMemberGone"}', value: 1}
+          - {labels: '{alertname="TrunklineLeasesExpired",instance="a"}', value: 1}
+          - {labels: '{alertname="TrunklineLeaderChanges"}', value: 1}
+          - {labels: '{alertname="TrunklineLinkBreaking",instance="a"}', value: 1}
+          - {labels: '{alertname="TrunklineGossipSplit",instance="b"}', value: 1}
+          - {labels: '{alertname="TrunklineLeaseNotHeld",instance="b"}', value: 1}
