@@ -111,6 +111,11 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if cfg.IPv4, cfg.IPv6, err = s.publicAddrs(cfg.AdvertiseNode); err != nil {
 		return err
 	}
+	if n.dev == nil {
+		for _, warning := range s.describePrivate("--public-addr", cfg.IPv4, cfg.IPv6) {
+			n.log.Warn(warning)
+		}
+	}
 	cfg.DNS = s.DNSZone != ""
 	if s.AnnounceNodes {
 		cfg.Listeners = n.sockets.announced()

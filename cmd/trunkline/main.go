@@ -36,6 +36,8 @@ type cli struct {
 	args     []string
 	level    slog.LevelVar
 	cacheDir func() (string, error)
+	// running holds the settings with which the serve command has started.
+	running flagValues
 	// adminSocket is the default of --admin, if the file exists.
 	adminSocket string
 }

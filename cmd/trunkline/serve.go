@@ -14,11 +14,14 @@ import (
 
 type serveCommand struct{ server.Config }
 
-func (c *serveCommand) Run(ctx context.Context, w *cli) error {
+func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
+	w.running = valuesOf(k) // before CheckServe changes them
 	if err := c.CheckServe(); err != nil {
 		return usageError{err}
 	}
-	return server.Serve(ctx, &c.Config, w.serverProcess(c.LogFormat))
+	proc := w.serverProcess(c.LogFormat)
+	logWarnings(proc, c.LogLevel, c.Warnings(givenFlags(k)))
+	return server.Serve(ctx, &c.Config, proc)
 }
 
 type devCommand struct{ server.DevConfig }
@@ -34,11 +37,13 @@ func (*devCommand) Help() string {
   trunkline dev --client-addr :9000        with another port for clients`
 }
 
-func (c *devCommand) Run(ctx context.Context, w *cli) error {
+func (c *devCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	if err := c.Check(); err != nil {
 		return usageError{err}
 	}
-	return server.Dev(ctx, &c.DevConfig, w.serverProcess(c.LogFormat))
+	proc := w.serverProcess(c.LogFormat)
+	logWarnings(proc, c.LogLevel, c.Warnings(givenFlags(k)))
+	return server.Dev(ctx, &c.DevConfig, proc)
 }
 
 func (w *cli) serverProcess(logFormat string) server.Process {
@@ -48,17 +53,20 @@ func (w *cli) serverProcess(logFormat string) server.Process {
 	}
 	return server.Process{
 		Version: currentBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
-		Stop: w.signals, Reload: w.hangups, ReadConfig: w.readConfig, CacheDir: w.cacheDir,
+		Stop: w.signals, Reload: w.hangups, CacheDir: w.cacheDir,
+		ReadConfig: func() (*server.Config, error) { return w.readConfig(log) },
 	}
 }
 
 // readConfig parses the command line again to pick up changes to the configuration file.
-func (w *cli) readConfig() (*server.Config, error) {
+func (w *cli) readConfig(log *slog.Logger) (*server.Config, error) {
 	var g commands
 	parser, sources := newParser(&g, w)
-	if _, err := parser.Parse(w.args); err != nil {
+	k, err := parser.Parse(w.args)
+	if err != nil {
 		return nil, sources.formatParseError(err)
 	}
+	w.running.warnOfChanges(k, log)
 	return &g.Serve.Config, nil
 }
 
@@ -89,6 +97,11 @@ func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) err
 	}
 	if err := c.LoadFiles(); err != nil {
 		return err
+	}
+	if c.For == "serve" {
+		for _, warning := range c.Warnings(givenFlags(k)) {
+			w.warn(warning)
+		}
 	}
 	for _, p := range k.Path {
 		if p.Flag != nil && !p.Resolved {
