@@ -11,7 +11,7 @@ Run nodes.sh in your configuration directory:
   nodes.sh apply [--yes]        apply the configuration: removed nodes leave first, and new ones get an invite
   nodes.sh replace NODE...      replace machines one at a time, the leader's last
   nodes.sh replace --all
-  nodes.sh ssh NODE [COMMAND]   run a command or a shell on a machine
+  nodes.sh ssh NODE [COMMAND]   run a command or a shell on a machine; trunkline runs as root
 
 TF is the program (default: tofu, else terraform). WAIT is the limit of each wait in seconds (default: 600).
 END
@@ -187,12 +187,27 @@ apply_plan() {
 }
 
 apply() {
-	local answer=${1:+yes}
+	local name answer=${1:+yes}
 	plan
 	[ -z "$going" ] || say "this plan DELETES the machines of:" $going
 	[ -n "$answer" ] || read -r -p "Type yes to apply this plan: " answer || true
 	[ "$answer" = yes ] || fail "nothing was done (--yes skips the confirmation)"
 	apply_plan
+	# With anycast, the settings list the name servers by address. The cloud may give a released address to another customer.
+	for name in $going; do
+		if ! has "$names" "$name" && on "$member" "grep -q '[\",]$name=' $config"; then
+			say "the nodes still name $name as a name server: run 'nodes.sh replace --all', and update the delegation"
+		fi
+	done
+}
+
+# login NODE [COMMAND] runs the operator's command. Other users than root cannot open the node's admin socket.
+login() {
+	known "$1"
+	case ${2:-} in
+	trunkline | trunkline\ *) connect "$1" sudo "${@:2}" ;;
+	*) connect "$@" ;;
+	esac
 }
 
 replace() {
@@ -231,7 +246,7 @@ case $verb in
 init) init "$1" ;;
 apply) apply "$@" ;;
 replace) replace "$@" ;;
-ssh) known "$1"; connect "$@"; exit ;;
+ssh) login "$@"; exit ;;
 *) usage ;;
 esac
 on "$member" 'trunkline status'

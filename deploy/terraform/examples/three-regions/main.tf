@@ -6,7 +6,7 @@ module "trunkline" {
   zone    = var.zone
   anycast = var.anycast
   ssh_key = var.ssh_key
-  allow   = { operators = var.operators }
+  allow   = { operators = var.operators, metrics = var.scrapers }
   settings = {
     acme-domain = [var.zone, "*.${var.zone}"]
     acme-email  = var.email

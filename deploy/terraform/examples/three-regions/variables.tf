@@ -35,6 +35,12 @@ variable "operators" {
   type        = list(string)
 }
 
+variable "scrapers" {
+  description = "IPv4 networks that may read metrics at port 7181. Default: none."
+  type        = list(string)
+  default     = []
+}
+
 variable "anycast" {
   description = "Anycast for DNS, as in ../../modules/node/variables.tf. Default: none."
   type        = any

@@ -5,24 +5,34 @@ terraform {
 
 locals {
   routers = var.anycast == null ? {} : var.anycast.routers
+  bound   = { for name, node in var.nodes : name => coalesce(node.private_address, node.address) }
 
   settings = { for name, node in var.nodes : name => merge(
     {
       profile        = "multi-region"
       advertise-addr = node.address
       # List the addresses explicitly, because systemd-resolved holds port 53 on loopback.
-      bind-addr = contains(keys(local.routers), name) ? [node.address, var.anycast.address] : [node.address]
+      bind-addr = contains(keys(local.routers), name) ? [local.bound[name], var.anycast.address] : [local.bound[name]]
     },
     var.zone == null ? {} : { dns-zone = var.zone },
-    var.anycast == null ? {} : { dns-ns = "ns1=${var.anycast.address}" },
+    var.anycast == null ? {} : { dns-ns = join(",", [for label, address in local.name_servers : "${label}=${address}"]) },
     var.settings,
     { node-id = name, region = node.region, data-dir = "/var/lib/trunkline" },
   ) }
 
+  # Version 0.2.0 rejects these settings, so the user data adds them only if the package has them.
+  newer_settings = { for name, _ in var.nodes : name => merge(
+    contains(keys(var.settings), "admin-addr") ? {} : { admin-addr = "unix:/run/trunkline/admin.sock" },
+    # The anycast service polls /readyz on loopback.
+    contains(keys(local.routers), name) ? { metrics-addr = "127.0.0.1:${local.metrics_port}" } : {},
+    length(var.allow.metrics) > 0 ? { metrics-addr = "0.0.0.0:${local.metrics_port}" } : {},
+  ) }
+  metrics_port = 7181
+
   anycast_files = { for name, router in local.routers : name => {
     "/etc/bird/bird.conf" = templatefile("${path.module}/anycast/bird.conf.tftpl", {
       prefix      = var.anycast.prefix
-      local_addr  = var.nodes[name].address
+      local_addr  = local.bound[name]
       local_as    = var.anycast.asn
       peer_addr   = router.address
       peer_as     = router.asn
@@ -41,6 +51,7 @@ locals {
     { tcp = [53], udp = [53], from = var.zone == null ? {} : local.world },
     { tcp = [22], udp = [], from = local.allow.operators },
     { tcp = [7147], udp = [], from = local.allow.backends },
+    { tcp = [local.metrics_port], udp = [], from = local.allow.metrics },
     { tcp = [7946, 7947], udp = [7946], from = merge(local.allow.nodes, { for name, node in var.nodes : name => "${node.address}/32" }) },
     { tcp = [179], udp = [3784, 4784], from = { for address in toset(values(local.routers)[*].address) : address => "${address}/32" } },
   ]
@@ -48,7 +59,9 @@ locals {
   # The nodes choose in the same order: the first node of each region, then the second ones.
   regions = { for name, node in var.nodes : node.region => name... }
   in_turn = flatten([for turn in range(4) : sort([for names in local.regions : names[turn] if turn < length(names)])])
-  name_servers = var.anycast != null ? { ns1 = var.anycast.address } : {
-    for i, name in local.in_turn : name => var.nodes[name].address if i < 4
-  }
+  # Without a quorum, every node withdraws the anycast address. Two unicast name servers keep the zone reachable.
+  name_servers = merge(
+    { for i, name in local.in_turn : name => var.nodes[name].address if i < (var.anycast == null ? 4 : 2) },
+    var.anycast == null ? {} : { ns1 = var.anycast.address },
+  )
 }

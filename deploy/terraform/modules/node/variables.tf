@@ -1,12 +1,16 @@
 variable "nodes" {
-  description = "Nodes by name: the region of each, and the public IPv4 address on its network interface."
-  type        = map(object({ region = string, address = string }))
+  description = "Nodes by name: the region and the public IPv4 address of each. Behind one-to-one NAT, private_address is the address on its network interface."
+  type        = map(object({ region = string, address = string, private_address = optional(string) }))
   nullable    = false
   validation {
     condition = alltrue([
       for label in concat(keys(var.nodes), values(var.nodes)[*].region) : can(regex("^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$", label))
     ])
     error_message = "Names of nodes and regions are DNS labels. Use up to 63 lowercase letters, digits and dashes."
+  }
+  validation {
+    condition     = alltrue([for node in var.nodes : node.private_address == null || can(cidrnetmask("${node.private_address}/32"))])
+    error_message = "Set private_address to an IPv4 address such as 10.0.0.4, or omit it."
   }
 }
 
@@ -39,13 +43,18 @@ variable "settings" {
     condition     = length(setintersection(keys(var.settings), ["node-id", "region", "data-dir", "dns-zone", "join", "key-file", "bootstrap-expect"])) == 0
     error_message = "Remove node-id, region, data-dir, dns-zone, join, key-file and bootstrap-expect. The module and nodes.sh set them."
   }
+  validation {
+    condition     = !contains(keys(var.settings), "metrics-addr")
+    error_message = "Remove metrics-addr, and list the networks of your scrapers in allow.metrics."
+  }
 }
 
 variable "allow" {
-  description = "IPv4 networks that may connect: operators by SSH, backends, and nodes that are managed elsewhere."
+  description = "IPv4 networks that may connect: operators by SSH, backends, scrapers of metrics, and nodes that are managed elsewhere."
   type = object({
     operators = list(string)
     backends  = optional(list(string), ["0.0.0.0/0"])
+    metrics   = optional(list(string), [])
     nodes     = optional(list(string), [])
   })
   nullable = false
