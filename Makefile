@@ -26,6 +26,11 @@ PROVIDERS   := $(TOOLS)/providers
 HOST        := linux_$(shell go env GOHOSTARCH)
 OPENSTACK   := $(PROVIDERS)/registry.opentofu.org/terraform-provider-openstack/openstack/3.4.0/$(HOST)/terraform-provider-openstack
 HCLOUD      := $(PROVIDERS)/registry.opentofu.org/hetznercloud/hcloud/1.62.0/$(HOST)/terraform-provider-hcloud
+AWS         := $(PROVIDERS)/registry.opentofu.org/hashicorp/aws/6.46.0
+GOOGLE      := $(PROVIDERS)/registry.opentofu.org/hashicorp/google/7.33.0
+AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
+MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
+OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 
 FUZZTIME ?= 30s
 SOAK     ?= 20
@@ -222,14 +227,24 @@ packages: $(JS_TOOLS) ## build the packages, and install them as docs/operations
 	@$(LOGGED) $(WITH_BINARY) TRUNKLINE_DIST=$(CURDIR)/dist $(GO_TEST) ./test/packages
 
 TERRAFORM := env PATH="$(dir $(TOFU)):$$PATH" TRUNKLINE_PROVIDERS=$(PROVIDERS)
-terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) ## check formatting, validate and run `tofu test` in deploy/terraform
+terraform-modules: $(TOFU) $(OPENSTACK) $(HCLOUD) $(AWS) $(GOOGLE) $(AZURE) ## check formatting, validate and run `tofu test` in deploy/terraform (needs micromamba)
 	@$(LOGGED) $(TERRAFORM) go test -tags nightly -count=1 -v -run TestModules ./test/terraform
 
-terraform-test: terraform-modules ## also deploy three regions to a fake cloud (needs root, Debian, systemd, bird2, curl and jq)
-	@for tool in apt-get systemctl bird curl jq ip; do command -v $$tool >/dev/null || { echo "$$tool is missing: install it"; exit 1; }; done
+terraform-test: terraform-modules terraform-openstack terraform-aws ## also deploy to a fake OpenStack and a fake AWS (needs root, Debian, systemd, bird2, nftables, curl and jq)
+
+# Each deployment has a network namespace of its own, with no route outward.
+DEPLOY = $(LOGGED) $(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline TRUNKLINE_LOGS=$(BUILD)/logs/terraform \
+  TRUNKLINE_MOTO=$(MOTO) TRUNKLINE_OLD_PACKAGE=$(OLD_PACKAGE) go test -tags nightly -count=1 -timeout 40m -v -exec 'unshare --net' ./test/terraform
+
+terraform-package:
+	@for tool in apt-get systemctl bird nft curl jq ip; do command -v $$tool >/dev/null || { echo "$$tool is missing: install it"; exit 1; }; done
 	$(MAKE) release PLATFORMS=$(HOST)
-	@$(LOGGED) $(TERRAFORM) TRUNKLINE_DIST=$(CURDIR)/dist TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline \
-	  TRUNKLINE_LOGS=$(BUILD)/logs/terraform go test -tags nightly -count=1 -timeout 30m -v -exec 'unshare --net' -skip TestModules ./test/terraform
+
+terraform-openstack: $(TOFU) $(OPENSTACK) terraform-package
+	@$(DEPLOY) -skip 'TestModules|TestAWS'
+
+terraform-aws: $(TOFU) $(AWS) $(MOTO) $(OLD_PACKAGE) terraform-package
+	@$(DEPLOY) -run TestAWS
 
 # ---------------------------------------------------------------- tools
 
@@ -250,6 +265,24 @@ $(NFPM):
 $(TOOLS)/opentofu-%/bin/tofu:
 	@command -v micromamba >/dev/null || { echo "tofu is missing: see https://opentofu.org/docs/intro/install/"; exit 1; }
 	micromamba create -qy -p $(TOOLS)/opentofu-$* -c conda-forge opentofu=$*
+
+$(TOOLS)/moto-%/bin/moto_server:
+	micromamba create -qy -p $(TOOLS)/moto-$* -c conda-forge moto=$*
+
+# The stem is NAME/VERSION.
+$(PROVIDERS)/registry.opentofu.org/hashicorp/%:
+	micromamba create -qy -p $(TOOLS)/$(*D)-$(*F) -c conda-forge terraform-provider-$(*D)=$(*F)
+	mkdir -p $(@D)
+	mv $(TOOLS)/$(*D)-$(*F)/plugins/*/hashicorp/$* $@
+	rm -r $(TOOLS)/$(*D)-$(*F)
+
+# The Debian package of an earlier commit.
+$(TOOLS)/trunkline-%.deb: | $(NFPM)
+	mkdir -p $(BUILD)/$*
+	$(GIT) archive $* | tar -x -C $(BUILD)/$*
+	$(MAKE) -C $(BUILD)/$* release PLATFORMS=$(HOST) TOOLS=$(TOOLS) STAMPS='-s -w -X main.revision=$*'
+	mv $(BUILD)/$*/dist/*.deb $@
+	rm -r $(BUILD)/$*
 
 $(OPENSTACK):
 	GOBIN=$(@D) go install github.com/terraform-provider-openstack/terraform-provider-openstack/v3@v3.4.0

@@ -23,7 +23,10 @@ jobs:
         uses: opentofu/setup-opentofu@v1
         with: {tofu_version: 1.11.5, tofu_wrapper: false}
       - if: matrix.target == 'terraform-test'
-        run: apt-get update -q && apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq
+        run: apt-get update -q && apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables bzip2
+      - if: matrix.target == 'terraform-test' # for moto and the providers of AWS, Google and Azure
+        uses: mamba-org/setup-micromamba@v2
+        with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
       - run: .ci/run ${{ matrix.target }} SOAK=5
   node:
     strategy:

@@ -65,6 +65,7 @@ func newCloud(t *testing.T) *cloud {
 	harness.Check(t, os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0))
 	mux := http.NewServeMux()
 	mux.Handle("/dist/", http.StripPrefix("/dist", http.FileServer(http.Dir(os.Getenv("TRUNKLINE_DIST")))))
+	mux.HandleFunc("/old.deb", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, os.Getenv("TRUNKLINE_OLD_PACKAGE")) })
 	mux.HandleFunc("/v3/auth/tokens", login)
 	mux.Handle("/api/{location}/{version}/{path...}", c)
 	listener, err := net.Listen("tcp", gateway+":80")

@@ -35,6 +35,7 @@ func (c *cloud) runIP(format string, args ...any) {
 	}
 }
 
+// boot starts a machine with addr on its network interface.
 func (c *cloud) boot(name, addr, userData string) (*machine, error) {
 	cgroup, err := os.MkdirTemp(c.cgroupRoot, "trunkline-test-")
 	if err != nil {

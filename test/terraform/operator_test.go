@@ -57,6 +57,8 @@ func newOperator(t *testing.T, folder string) *operator {
 		"PATH=" + testdata + ":" + os.Getenv("PATH"), "HOME=" + root, "TF_CLI_ARGS=-no-color", fmt.Sprint("WAIT=", stepTimeout.Seconds()),
 		"TF_CLI_ARGS_apply=-parallelism=100", // the provider mostly sleeps while it creates resources, so overlap the waits
 		"OS_AUTH_URL=http://" + gateway + "/v3", "OS_USERNAME=ann", "OS_PASSWORD=password", "OS_PROJECT_NAME=shop",
+		"AWS_ENDPOINT_URL=http://" + awsEndpoint, "AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_MAX_ATTEMPTS=2",
 	}}
 	o.run(t, "tofu", "init", "-plugin-dir", providers)
 	return o
@@ -98,6 +100,8 @@ func (o *operator) setNodes(names ...string) map[string]object {
 	for _, name := range names {
 		nodes[name] = map[string]object{
 			"bhs": {"region": "na", "location": "BHS5"}, "gra": {"region": "eu", "location": "GRA11"}, "sgp": {"region": "ap", "location": "SGP1"},
+			"iad": {"region": "na", "location": "us-east-1"}, "fra": {"region": "eu", "location": "eu-central-1"},
+			"sin": {"region": "ap", "location": "ap-southeast-1"},
 		}[name[:3]]
 	}
 	o.vars["nodes"] = nodes
@@ -110,7 +114,11 @@ func debianPackage(t *testing.T) object {
 	if len(found) != 1 {
 		t.Fatalf("packages in TRUNKLINE_DIST: %q, want one", found)
 	}
-	data, err := os.ReadFile(found[0])
+	return packageAt(t, found[0], "/dist/"+filepath.Base(found[0]))
+}
+
+func packageAt(t *testing.T, file, urlPath string) object {
+	data, err := os.ReadFile(file)
 	harness.Check(t, err)
-	return object{"url": "http://" + gateway + "/dist/" + filepath.Base(found[0]), "sha256": fmt.Sprintf("%x", sha256.Sum256(data))}
+	return object{"url": "http://" + gateway + urlPath, "sha256": fmt.Sprintf("%x", sha256.Sum256(data))}
 }

@@ -26,7 +26,7 @@ var (
 // startApp creates an app with an echo backend and a client. Both run until the test ends, and are configured with only the
 // initial nodes' addresses.
 func (d *deployment) startApp(t *testing.T) {
-	harness.Check(t, json.Unmarshal([]byte(d.run(t, nodesSh, "ssh", "gra-1", "trunkline", "apps", "create", "chat", "--json")), &d.app))
+	harness.Check(t, json.Unmarshal([]byte(d.run(t, nodesSh, "ssh", d.nodeNames()[0], "trunkline", "apps", "create", "chat", "--json")), &d.app))
 	var tunnels, urls []string
 	for _, m := range d.cloud.runningMachines() {
 		tunnels, urls = append(tunnels, m.addr+":7147"), append(urls, "wss://"+m.addr)

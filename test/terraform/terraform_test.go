@@ -21,12 +21,14 @@ import (
 )
 
 func TestModules(t *testing.T) {
-	for _, module := range []string{"node", "hetzner"} {
+	for _, module := range []string{"node", "hetzner", "aws"} {
 		t.Log(newOperator(t, "modules/"+module).run(t, "tofu", "test"))
 	}
-	example := newOperator(t, "examples/three-regions")
-	example.run(t, "tofu", "validate")
-	example.run(t, "tofu", "fmt", "-check", "-recursive", "../..")
+	for _, name := range []string{"three-regions", "aws", "gcp", "azure"} {
+		example := newOperator(t, "examples/"+name)
+		example.run(t, "tofu", "validate")
+		example.run(t, "tofu", "fmt", "-check", "-recursive", "../..")
+	}
 }
 
 type deployment struct {
@@ -249,7 +251,11 @@ func (d *deployment) removeThreeVoters(t *testing.T) {
 	if out, err := d.tryRun(t, nodesSh, "apply"); err == nil || !strings.Contains(out, want) || strings.Contains(out, "tofu apply") {
 		t.Fatalf("apply without a yes: %v, want a failure with %q and no advice to run tofu\n%s", err, want, out)
 	}
-	d.run(t, nodesSh, "apply", "--yes")
+	// The machine of bhs-1 dates from the anycast settings, which list bhs-1 and gra-1 as name servers.
+	stale := slices.Contains(going, "gra-1") && !slices.Contains(going, "bhs-1")
+	if out := d.run(t, nodesSh, "apply", "--yes"); strings.Contains(out, "still name gra-1 as a name server") != stale {
+		t.Errorf("%s have left; want a warning about the name server gra-1: %t\n%s", going, stale, out)
+	}
 }
 
 func (d *deployment) abandonRegion(t *testing.T) {
