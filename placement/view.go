@@ -125,6 +125,13 @@ func (t *Table) apps(want func(*appEntry) bool) []App {
 	return out
 }
 
+// HasHadApps reports whether the table has or had an app. It may miss apps that were deleted before the table's last snapshot.
+func (t *Table) HasHadApps() bool {
+	c, done := t.readLock()
+	defer done()
+	return c.apps.next > 0
+}
+
 // maxMergedLogin limits the total size of the configurations that Login merges, in bytes.
 const maxMergedLogin = 4 * MaxLogin
 

@@ -117,6 +117,9 @@ func refusalCode(err error) wire.Code {
 	return wire.CodeProtocol
 }
 
+// maxExtras is the number of entries that wire.Extras adds to a room list.
+const maxExtras = 2
+
 func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	var f wire.Frame
 	done, err := readFrame(r, &f)
@@ -147,7 +150,8 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	reg.Login = append(reg.Login, body.Login...)
 	credit, held := int(min(body.Credit, 64<<20)), int(body.Held)
 	done()
-	if cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
+	if held > maxExtras && cfg.IsKnownApp != nil && !cfg.IsKnownApp(reg) {
+		reg.HoldsUnread = true
 		return reg, credit, nil
 	}
 	holds, err := readHolds(r, held)

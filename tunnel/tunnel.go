@@ -48,6 +48,8 @@ type Registration struct {
 	Incarnation [16]byte
 	// Attempt counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
 	Attempt wire.Gen
+	// HoldsUnread is true if the backend lists rooms, but its app is unknown. Holds, Store and Attempt are then unset.
+	HoldsUnread bool
 	// Region is the region that the backend reported, if any.
 	Region string
 	// Version is the optional version of the backend program.

@@ -35,7 +35,9 @@ const (
 // ServeTunnel registers a backend and serves its tunnel until the tunnel ends.
 func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn tunnel.Tunnel, remote net.Addr) {
 	app, refusal := o.authenticate(reg)
-	if refusal != "" {
+	if refusal != "" && o.mayAwaitRestore(reg) {
+		conn.Close(refusedEmptyCluster) // this reason lets a native backend retry
+	} else if refusal != "" {
 		conn.Close(wire.CodeUnknownApp.String()) // this code stops a native backend from retrying
 		if reg.ExistingApp {
 			return // the backend has only asked, and tries its next secret
@@ -49,6 +51,16 @@ func (o *Owner) ServeTunnel(ctx context.Context, reg *tunnel.Registration, conn 
 	if refusal != "" {
 		o.logRefusal(remote, refusal, "app", app.String())
 	}
+}
+
+// refusedEmptyCluster is the reason that a backend gets while mayAwaitRestore is true.
+const refusedEmptyCluster = "cluster_has_no_apps"
+
+// mayAwaitRestore reports whether a rejected backend may belong to a lost cluster whose snapshot is not restored yet: the backend has
+// registered before, and this cluster has never had an app. A backend that starts with a wrong secret fails its first registration.
+func (o *Owner) mayAwaitRestore(reg *tunnel.Registration) bool {
+	isReturning := reg.Attempt > 1 || reg.HoldsUnread || len(reg.Holds) > 0
+	return isReturning && !reg.ExistingApp && !o.env.Table.HasHadApps()
 }
 
 // authenticate returns the app that the registration's secret belongs to. If it rejects the secret, refusal holds the
