@@ -166,7 +166,7 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("BootstrapExpect is %d, but Join is empty; list the addresses of the initial nodes in Join", c.BootstrapExpect)
-	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
+	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil && !HasKeyFile(c.DataDir):
 		return errors.New("join cluster: Config.Keys or Config.Invite is required")
 	}
 	return cmp.Or(checkNodeID(c.NodeID), TimesOf(c.Profile).Validate())

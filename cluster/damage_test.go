@@ -154,7 +154,7 @@ func TestSnapshotReplacesADamagedTable(t *testing.T) {
 			if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "snapshot restore") {
 				t.Fatalf("with a table that is %s: %v", damage, err)
 			}
-			if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes())); err != nil {
+			if _, err := cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir}, bytes.NewReader(saved.Bytes())); err != nil {
 				t.Fatalf("with a table that is %s: %v", damage, err)
 			}
 			n.Start().WaitJoined()

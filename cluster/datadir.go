@@ -46,6 +46,15 @@ func (d *dataDir) path(elem ...string) string {
 	return filepath.Join(d.root, filepath.Join(elem...))
 }
 
+// has reports whether a file may exist in the directory. An unreadable directory counts, so that opening it reports the cause.
+func (d *dataDir) has(elem ...string) bool {
+	_, err := os.Lstat(d.path(elem...))
+	return d.root != "" && !errors.Is(err, fs.ErrNotExist)
+}
+
+// HasKeyFile reports whether a data directory has a key file of its own, as after a join by invite.
+func HasKeyFile(root string) bool { return (&dataDir{root: root}).has(nodeDir, clusterKeyFile) }
+
 // open creates and locks the directory. The caller must call close even if open fails.
 func (d *dataDir) open() (err error) {
 	if d.root == "" {

@@ -312,10 +312,10 @@ func TestSnapshotIsSavedAndRestored(t *testing.T) {
 		for _, n := range c.All() {
 			n.Kill()
 		}
-		if _, err := cluster.RestoreSnapshot(n.Dir, bytes.NewReader(saved.Bytes()[:saved.Len()-1])); err == nil {
+		if _, err := cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir}, bytes.NewReader(saved.Bytes()[:saved.Len()-1])); err == nil {
 			t.Fatal("half a snapshot was restored")
 		}
-		report, err := cluster.RestoreSnapshot(n.Dir, &saved)
+		report, err := cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir}, &saved)
 		if err != nil || len(report.Revoked) > 0 || !slices.Equal(report.Readmitted, []string{"n2"}) {
 			t.Fatalf("unexpected report %+v, error %v", report, err)
 		}
@@ -355,7 +355,7 @@ func TestSnapshotIsRestoredOnANodeThatHasLeft(t *testing.T) {
 		for _, n := range c.All() {
 			n.Crash()
 		}
-		if _, err := cluster.RestoreSnapshot(n.Dir, &saved); err != nil {
+		if _, err := cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir}, &saved); err != nil {
 			t.Fatal(err)
 		}
 		n.Join = nil

@@ -173,7 +173,7 @@ func TestDamagedTableOfFormat1IsRejectedAndCanBeRestored(t *testing.T) {
 
 	snapshot, err := os.ReadFile(f.Path("table.snap"))
 	noError(t, err)
-	_, err = RestoreSnapshot(cfg.DataDir, bytes.NewReader(snapshot))
+	_, err = RestoreSnapshot(RestoreConfig{DataDir: cfg.DataDir}, bytes.NewReader(snapshot))
 	noError(t, err)
 	wantRooms(t, startNode(t, cfg).Table(), f)
 	wantFiles(t, f.Path("data", originalDir), original)

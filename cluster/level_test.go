@@ -126,7 +126,7 @@ func TestSnapshotLeadsBackToTheOldVersion(t *testing.T) {
 		c.WaitUntil("the level is raised", func() bool { return other.Get().Table().Level() == newLevel })
 		other.Crash()
 		n.Crash()
-		if _, err := cluster.RestoreSnapshot(n.Dir, &saved); err != nil {
+		if _, err := cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir}, &saved); err != nil {
 			t.Fatal(err)
 		}
 		if _, ok := start(n, oldLevel).WaitJoined().Table().Lookup(app, room); !ok {

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"os"
 	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/osfile"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -57,6 +57,9 @@ type RecoverReport struct {
 // Recover turns a stopped node into the only voter of a new generation, after the permanent loss of a quorum. Entries that this node
 // lacks are lost. Other nodes detect the new generation and fetch its table.
 func Recover(cfg RecoverConfig) (RecoverReport, error) {
+	if dir := (dataDir{root: cfg.DataDir}); !dir.has(nodeDir, stateFile) {
+		return RecoverReport{}, fmt.Errorf("recover cluster: %s is not the data directory of a node; check --data-dir", cfg.DataDir)
+	}
 	o, err := openOffline(cfg.DataDir, cfg.Log, cfg.Now)
 	if err != nil {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
@@ -85,10 +88,22 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	return report, nil
 }
 
+// RestoreConfig configures RestoreSnapshot.
+type RestoreConfig struct {
+	// DataDir is the data directory of a stopped node. RestoreSnapshot creates it if necessary, and then needs a key file.
+	DataDir string
+	// NodeID names the node of a new data directory.
+	NodeID string
+	// KeyFile is the key file with which the node will run. The default is the one in DataDir.
+	KeyFile string
+	// OldKeyFile is the key file from the time of the snapshot. A new data directory without another key file adopts it.
+	OldKeyFile string
+}
+
 // RestoreSnapshot is like Recover, but replaces the node's table with a saved snapshot. It works even if the old table is
-// damaged. If the snapshot is invalid, the old table is kept.
-func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
-	report, err := restoreSnapshot(dataDir, src)
+// damaged or missing. If the snapshot is invalid, the old table is kept.
+func RestoreSnapshot(cfg RestoreConfig, src io.Reader) (RestoreReport, error) {
+	report, err := restoreSnapshot(cfg, src)
 	if err != nil {
 		return RestoreReport{}, fmt.Errorf("restore snapshot: %w", err)
 	}
@@ -97,53 +112,84 @@ func RestoreSnapshot(dataDir string, src io.Reader) (RestoreReport, error) {
 
 // RestoreReport describes the result of RestoreSnapshot.
 type RestoreReport struct {
+	Node       string `json:"nodeId"`
 	Generation uint32 `json:"newGeneration"`
+	RecordsReport
 	// Revoked lists the nodes that are revoked in the snapshot. Readmitted lists the nodes that were revoked before the
 	// restore, but are not revoked in the snapshot.
 	Revoked    []string `json:"revoked,omitempty"`
 	Readmitted []string `json:"readmitted,omitempty"`
 }
 
-func restoreSnapshot(dataDir string, src io.Reader) (report RestoreReport, err error) {
-	o, err := openOffline(dataDir, nil, nil)
+func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, err error) {
+	keys, err := loadRestoreKeys(cfg)
+	if err != nil {
+		return report, err
+	}
+	o, err := openOffline(cfg.DataDir, nil, nil)
 	if err != nil {
 		return report, err
 	}
 	defer o.dir.close()
-	if o.old != nil {
-		if err := o.old.run(); err != nil {
-			return report, err
-		}
-	}
-	unreadable := func(err error) bool {
-		return errors.Is(err, consensus.ErrCorrupt) || errors.Is(err, errNoTable) || errors.Is(err, placement.ErrLevel)
-	}
-	tableErr := o.restoreAside()
-	if tableErr != nil && !unreadable(tableErr) {
-		return report, tableErr
-	}
-	f, err := os.CreateTemp(o.dir.path(raftDir), ".restore-*")
+	f, err := os.CreateTemp(o.dir.root, ".restore-*")
 	if err != nil {
 		return report, err
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	if _, err = InspectSnapshot(io.TeeReader(src, f)); err != nil {
+	info, err := InspectSnapshot(io.TeeReader(src, f))
+	if err != nil {
 		return report, err
 	}
 	if _, err = f.Seek(0, io.SeekStart); err != nil {
 		return report, err
 	}
-	if tableErr == nil {
-		tableErr = o.recoverLog()
+	if o.state.Node == "" {
+		err = o.createNode(cfg.NodeID, keys)
+	} else {
+		err = o.takeOverTable(keys)
 	}
-	if unreadable(tableErr) {
-		tableErr = o.resetTable()
+	if err != nil {
+		return report, err
 	}
-	if tableErr != nil {
-		return report, tableErr
+	o.state.Cluster.Profile = info.Cluster.Profile
+	edits, records := keys.reencrypt(info.Records)
+	report, err = o.loadSnapshot(f, edits)
+	report.Node, report.RecordsReport = o.state.Node, records
+	return report, err
+}
+
+// createNode makes a new data directory the only voter of an empty table.
+func (o *offlineNode) createNode(id string, keys restoreKeys) error {
+	err := checkNodeID(id)
+	if err == nil && keys.adoptOld {
+		err = osfile.WritePrivate(o.dir.path(nodeDir, clusterKeyFile), keys.old.File())
 	}
-	return o.loadSnapshot(f)
+	if err != nil {
+		return err
+	}
+	o.state.Node, o.state.Cluster.Name = id, keys.current.Name()
+	return o.resetTable()
+}
+
+// takeOverTable makes the node the only voter of its table, or of an empty table if its own is unreadable.
+func (o *offlineNode) takeOverTable(keys restoreKeys) error {
+	if name := o.state.Cluster.Name; keys.current != nil && keys.current.Name() != name {
+		return fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
+	}
+	if o.old != nil {
+		if err := o.old.run(); err != nil {
+			return err
+		}
+	}
+	err := o.restoreAside()
+	if err == nil {
+		err = o.recoverLog()
+	}
+	if errors.Is(err, consensus.ErrCorrupt) || errors.Is(err, errNoTable) || errors.Is(err, placement.ErrLevel) {
+		return o.resetTable()
+	}
+	return err
 }
 
 // offlineNode gives Recover and RestoreSnapshot access to the data directory of a stopped node.
@@ -159,9 +205,6 @@ func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineN
 	o := &offlineNode{dir: dataDir{root: root}, log: cmp.Or(log, slog.New(slog.DiscardHandler)), now: now}
 	if now == nil {
 		o.now = time.Now
-	}
-	if _, err := os.Lstat(o.dir.path(nodeDir, stateFile)); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s is not the data directory of a node; check --data-dir, or start and stop the node once to create it", root)
 	}
 	err := o.dir.open()
 	if err == nil {
@@ -252,7 +295,8 @@ func (o *offlineNode) recoverLog() error {
 // file, so that the node cannot run with the empty table if loadSnapshot fails.
 func (o *offlineNode) resetTable() error {
 	o.state.dropReplica()
-	o.state.OnlyVoterTerm = 0 // the new log begins with term 1
+	o.state.Cluster.ID = cmp.Or(o.state.Cluster.ID, randomID()) // a node without a cluster would form one
+	o.state.OnlyVoterTerm = 0                                   // the new log begins with term 1
 	err := o.dir.writeState(o.state)
 	if err == nil {
 		err = consensus.SetAside(o.dir.path(raftDir))
@@ -268,8 +312,8 @@ func (o *offlineNode) resetTable() error {
 	return errors.Join(r.Bootstrap(o.state.Server), r.Close())
 }
 
-// loadSnapshot runs the replica as a single-node cluster and loads the snapshot into it.
-func (o *offlineNode) loadSnapshot(src io.Reader) (report RestoreReport, err error) {
+// loadSnapshot runs the replica as a single-node cluster and loads the snapshot into it, with the edits applied.
+func (o *offlineNode) loadSnapshot(src io.Reader, edits []placement.Command) (report RestoreReport, err error) {
 	table := placement.New()
 	r, err := consensus.New(o.config(), table)
 	if err != nil {
@@ -284,7 +328,7 @@ func (o *offlineNode) loadSnapshot(src io.Reader) (report RestoreReport, err err
 		report.Readmitted = revokedNodes(table)
 		_, err = r.Restore(limit, src, func(saved, present placement.ClusterInfo) placement.Recover {
 			return o.nextGeneration(max(saved.Generation, present.Generation))
-		})
+		}, edits...)
 	}
 	if err == nil {
 		err = o.dir.writeState(o.state)

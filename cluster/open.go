@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
-	"os"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
@@ -54,17 +52,19 @@ func (n *Node) listen() (err error) {
 // no secrets, it creates a key file.
 func (n *Node) openKeys() (err error) {
 	path := n.dir.path(nodeDir, clusterKeyFile)
-	_, statErr := os.Lstat(path)
 	switch {
 	case n.cfg.Keys != nil:
 		n.keys = n.cfg.Keys
-	case path != "" && !errors.Is(statErr, fs.ErrNotExist):
+	case HasKeyFile(n.cfg.DataDir):
 		n.keys, err = trust.LoadKeys(path)
 	case n.cfg.Invite != nil:
 		n.keys = n.cfg.Invite.Keys(path)
 	case path == "":
 		n.keys = trust.NewKeys(defaultClusterName)
 	default:
+		if s, _ := n.dir.readState(); s.Recovered { // a new secret would open none of the table's records
+			return fmt.Errorf("data directory %s was restored or recovered, and has no key file; set --key-file", n.cfg.DataDir)
+		}
 		if err = osfile.WritePrivate(path, trust.NewKeys(defaultClusterName).File()); err == nil {
 			n.keys, err = trust.LoadKeys(path)
 		}

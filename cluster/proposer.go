@@ -49,6 +49,8 @@ type Proposer struct {
 	forwards batcher
 	requests requestWindow
 
+	unreadable sync.Map // names of the records that were logged as unreadable
+
 	forwarded, rowsSwept atomic.Uint64
 	commitTime           histogram.Histogram
 }

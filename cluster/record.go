@@ -40,17 +40,21 @@ func (p *Proposer) commitRecord(ctx context.Context, cmd placement.Command) erro
 	return outcomeError(p.commitOnce(ctx, cmd))
 }
 
-// Record returns a record from the local table. A record that cannot be decrypted is logged and counts as missing.
+// Record returns a record from the local table. A record that cannot be decrypted is logged once, and counts as missing.
 func (p *Proposer) Record(name string) (data []byte, ok bool) {
 	r, ok := p.table.Record(name)
 	if !ok {
 		return nil, false
 	}
 	data, err := p.node.Secrets().Open(name, r.Data)
-	if err != nil {
-		p.log.Warn("ignoring an unreadable record", "record", name, "err", err)
+	if err == nil {
+		return data, true
 	}
-	return data, err == nil
+	if _, logged := p.unreadable.LoadOrStore(name, true); !logged {
+		p.log.Warn("ignoring an unreadable record; after a restore, repeat it with --old-key-file, and otherwise check 'trunkline key status'",
+			"record", name, "sealed_with", trust.SealingKeyID(r.Data), "err", err)
+	}
+	return nil, false
 }
 
 // Records returns the record names in the local table that equal root or start with root + "/". An empty root matches all

@@ -186,7 +186,7 @@ func restoreDamaged(t *testing.T, n *clustertest.Node) {
 	}
 	n.Crash()
 	n.FlipBit("log-*", 200)
-	if _, err := cluster.RestoreSnapshot(n.Dir, &saved); err != nil {
+	if _, err := cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir}, &saved); err != nil {
 		t.Fatal(err)
 	}
 	n.Start().WaitJoined()

@@ -168,7 +168,7 @@ func (s *Config) checkJoin() error {
 		return fmt.Errorf("invalid --join: %w", err)
 	case invite != nil && s.KeyFile != "":
 		return errors.New("--key-file and an invite in --join are mutually exclusive; remove --key-file")
-	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
+	case invite == nil && len(s.Join) > 0 && s.KeyFile == "" && !cluster.HasKeyFile(s.DataDir):
 		return errors.New("--join requires either --key-file (see 'trunkline keygen') or an invite (see 'trunkline invite')")
 	}
 	return nil

@@ -42,6 +42,7 @@ type BackupInfo struct {
 
 	Cluster placement.ClusterInfo `json:"-"`
 	Stats   placement.Stats       `json:"-"`
+	Records []placement.Record    `json:"-"`
 }
 
 // Save writes a backup of this replica's table to w. To include every committed entry, call Save on the leader after
@@ -122,20 +123,35 @@ func readBackup(src io.Reader) (info BackupInfo, table *placement.Table, err err
 		return invalid("verify file", errors.Join(ErrCorrupt, err))
 	}
 	info.Cluster, info.Stats = table.Cluster(), table.Stats()
+	for _, name := range table.Records("") {
+		record, _ := table.Record(name)
+		info.Records = append(info.Records, record)
+	}
 	return info, table, nil
 }
 
 // Restore replaces the cluster's table with a backup and ends all node leases. It must be called on the leader.
 //
 // The begin callback receives the ClusterInfo of the backup (saved) and of the current table (present). It returns the
-// command that starts the new generation.
-func (r *Replica) Restore(ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover) (BackupInfo, error) {
+// command that starts the new generation. The edits change the backup's table before it replaces the current one.
+func (r *Replica) Restore(
+	ctx context.Context, src io.Reader, begin func(saved, present placement.ClusterInfo) placement.Recover, edits ...placement.Command,
+) (BackupInfo, error) {
 	info, table, err := readBackup(src)
 	if err != nil {
 		return info, err
 	}
 	if err := startGeneration(table, table.Index()+1, begin(info.Cluster, r.fsm.table.Cluster())); err != nil {
 		return info, fmt.Errorf("start new generation: %w", err)
+	}
+	for _, edit := range edits {
+		results, err := table.Apply(table.Index()+1, placement.AppendEntry(nil, edit), nil)
+		if err == nil && results[0].Outcome != placement.Done {
+			err = fmt.Errorf("outcome %d", results[0].Outcome)
+		}
+		if err != nil {
+			return info, fmt.Errorf("apply %T to the backup: %w", edit, err)
+		}
 	}
 	snap := table.Snapshot()
 	length, err := snap.WriteTo(io.Discard)

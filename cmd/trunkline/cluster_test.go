@@ -34,7 +34,7 @@ func TestOfflineCommandsPrintTablesAndJSON(t *testing.T) {
 	for _, tc := range []struct{ args, text, keys string }{
 		{"snapshot inspect " + snapshot, "apps      1\n", snapshotKeys},
 		{"recover --yes --data-dir " + dir, "recovered  n1, generation", "cluster nodeId serverId term lastIndex generation newGeneration"},
-		{"snapshot restore " + snapshot + " --yes --data-dir " + dir, restartHint, snapshotKeys + " newGeneration"},
+		{"snapshot restore " + snapshot + " --yes --data-dir " + dir, restartHint, snapshotKeys + " nodeId newGeneration"},
 	} {
 		term := newTestCLI("")
 		if status := runCLI(t, term, strings.Fields(tc.args)...); status != exitOK || !strings.Contains(term.out.String(), tc.text) {
@@ -237,5 +237,38 @@ func TestForceRemoveWarnsAboutLiveNode(t *testing.T) {
 		if strings.Contains(term.err.String(), "live now") != live || strings.Contains(term.out.String(), "was live") != live {
 			t.Errorf("%s: prompt %q, output %q", node, term.err.String(), term.out.String())
 		}
+	}
+}
+
+func TestRestoreNamesWhatItCannotDecrypt(t *testing.T) {
+	t.Parallel()
+	dir, snapshot := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "table.snap")
+	a := startNode(t, "serve", "--tls", "off", "--node-id", "n1", "--data-dir", dir)
+	a.mustRun(t, "", "apps", "create", "game")
+	a.mustRun(t, "", "apps", "webhook", "set", "game", "http://127.0.0.1:1/")
+	saved := a.mustRun(t, "", "snapshot", "save", snapshot)
+	otherKey := writeFile(t, "other.key", a.mustRun(t, "", "keygen", "trunkline"), 0o600)
+	a.stop(t)
+	if !strings.Contains(saved, "webhooks (1), with the secret") {
+		t.Errorf("save printed %s", saved)
+	}
+	restore := []string{"snapshot", "restore", snapshot, "--data-dir", filepath.Join(t.TempDir(), "new"), "--key-file", otherKey}
+	for _, tc := range []struct {
+		flags  []string
+		status int
+		want   string
+	}{
+		{nil, exitFailed, "cannot decrypt webhooks (1)"}, // the prompt names the loss
+		{[]string{"--yes"}, exitOK, "cannot decrypt webhooks (1)"},
+		{[]string{"--yes", "--old-key-file", filepath.Join(dir, "node", "cluster.key")}, exitOK, "re-encrypted"},
+	} {
+		term := newTestCLI("")
+		if status := runCLI(t, term, append(restore, tc.flags...)...); status != tc.status || !strings.Contains(term.out.String()+term.err.String(), tc.want) {
+			t.Errorf("%q: status %d: %s%s", tc.flags, status, term.out.String(), term.err.String())
+		}
+	}
+	term := newTestCLI("")
+	if status := runCLI(t, term, "config", "check", "--tls", "off", "--data-dir", dir, "--join", "127.0.0.1:1"); status != exitOK {
+		t.Errorf("--join with the key file in the data directory: %s", term.err.String())
 	}
 }

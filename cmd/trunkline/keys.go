@@ -142,7 +142,7 @@ type keyDropCommand struct {
 }
 
 func (c *keyDropCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
-	warning := fmt.Sprintf("This removes the secret %s from the key file of every node. An offline node with only this secret will need a new key file to rejoin.", c.ID)
+	warning := fmt.Sprintf("This removes the secret %s from the key file of every node. An offline node with only this secret will need a new key file to rejoin. Keep a copy of the key file for your earlier snapshots.", c.ID)
 	if err := c.confirm(w, warning, "its fingerprint", c.ID); err != nil {
 		return err
 	}

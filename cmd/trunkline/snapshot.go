@@ -1,12 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +20,7 @@ import (
 
 type snapshotCommand struct {
 	Save    snapshotSaveCommand    `cmd:"" help:"Save a snapshot of a running node's table."`
-	Restore snapshotRestoreCommand `cmd:"" help:"Restore a snapshot into the data directory of a stopped node."`
+	Restore snapshotRestoreCommand `cmd:"" help:"Restore a snapshot into a new data directory, or that of a stopped node."`
 	Inspect snapshotInspectCommand `cmd:"" help:"Verify a snapshot and summarize its contents."`
 }
 
@@ -38,6 +41,10 @@ type snapshotOutput struct {
 	Apps        int       `json:"apps"`
 	Backends    int       `json:"backends"`
 	Rooms       int       `json:"rooms"`
+	// Encrypted lists the certificates, webhooks and share links, which need a key file.
+	Encrypted []cluster.SealedRecord `json:"encrypted,omitempty"`
+
+	info cluster.SnapshotInfo
 }
 
 func writeSnapshotRows(t io.Writer, a snapshotOutput) {
@@ -49,6 +56,35 @@ func writeSnapshotRows(t io.Writer, a snapshotOutput) {
 	writeRow(t, "apps", a.Apps)
 	writeRow(t, "backends", a.Backends)
 	writeRow(t, "rooms", a.Rooms)
+	if len(a.Encrypted) > 0 {
+		writeRow(t, "encrypted", describeRecords(a.Encrypted)+"; keep that key file with the snapshot")
+	}
+}
+
+// describeRecords returns a summary such as "webhooks (2), with the secret bd7daf43a0fea9b2".
+func describeRecords(records []cluster.SealedRecord) string {
+	counts, secrets := map[string]int{}, map[string]bool{}
+	for _, r := range records {
+		kind, _, _ := strings.Cut(r.Name, "/")
+		counts[kind]++
+		secrets[string(r.Secret)] = true
+	}
+	var kinds []string
+	for _, kind := range slices.Sorted(maps.Keys(counts)) {
+		kinds = append(kinds, fmt.Sprintf("%s (%d)", kind, counts[kind]))
+	}
+	return strings.Join(kinds, ", ") + ", with the secret " + strings.Join(slices.Sorted(maps.Keys(secrets)), " and ")
+}
+
+// describeLostRecords returns a sentence about the records that the node may be unable to decrypt, or "".
+func describeLostRecords(r cluster.RecordsReport) string {
+	switch {
+	case len(r.Unreadable) > 0:
+		return "The node cannot decrypt " + describeRecords(r.Unreadable) + ". To keep them, restore with that secret's key file as --old-key-file."
+	case len(r.Unchecked) > 0:
+		return "The node must decrypt " + describeRecords(r.Unchecked) + ". To check that it can, restore with its --key-file."
+	}
+	return ""
 }
 
 type snapshotSaveCommand struct {
@@ -104,6 +140,7 @@ func inspectSnapshot(path string) (snapshotOutput, error) {
 		File:    path,
 		Cluster: i.Cluster.Name, Incarnation: hex.EncodeToString(i.Cluster.Incarnation[:]), Generation: i.Cluster.Generation, Term: i.Term, Index: i.Index,
 		SavedAt: i.SavedAt, SavedBy: i.SavedBy, Bytes: i.Bytes, Apps: i.Stats.Apps, Backends: i.Stats.Backends, Rooms: i.Stats.Rows,
+		Encrypted: cluster.SealedRecords(i), info: i,
 	}, nil
 }
 
@@ -118,6 +155,9 @@ type snapshotRestoreCommand struct {
 	confirmFlag
 	dataDirFlag
 	snapshotArg
+	KeyFile    string `help:"Key file of the node, if it runs with --key-file." placeholder:"FILE"`
+	OldKeyFile string `help:"Key file from the time of the snapshot. A new data directory without --key-file keeps a copy." placeholder:"FILE"`
+	NodeID     string `help:"Name of the node, for a new data directory. Default: the host name." placeholder:"NAME" case:"lower"`
 }
 
 func (c *snapshotRestoreCommand) Run(w *cli) error {
@@ -125,8 +165,14 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 	if err != nil {
 		return err
 	}
+	host, _ := os.Hostname() // RestoreSnapshot rejects an empty name
+	cfg := cluster.RestoreConfig{DataDir: c.DataDir, NodeID: cmp.Or(c.NodeID, strings.ToLower(host)), KeyFile: c.KeyFile, OldKeyFile: c.OldKeyFile}
+	records, err := cluster.CheckRestore(cfg, out.info)
+	if err != nil {
+		return fmt.Errorf("restore %s: %w", c.File, err)
+	}
 	warning := fmt.Sprintf("This replaces the table in %s with %s (index %d, %d rooms) and starts a new cluster generation. Other nodes must copy the new table when they rejoin.", c.DataDir, c.File, out.Index, out.Rooms)
-	if err := c.confirm(w, warning, "restore", "restore"); err != nil {
+	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeLostRecords(records)), "restore", "restore"); err != nil {
 		return err
 	}
 	f, err := os.Open(c.File)
@@ -134,7 +180,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		return err
 	}
 	defer func() { _ = f.Close() }()
-	done, err := cluster.RestoreSnapshot(c.DataDir, f)
+	done, err := cluster.RestoreSnapshot(cfg, f)
 	if err != nil {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
@@ -142,17 +188,30 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		snapshotOutput
 		cluster.RestoreReport
 	}{out, done}
-	return c.print(w, restored, func(t io.Writer) {
-		writeRow(t, "restored", fmt.Sprintf("%s, generation %d", c.DataDir, done.Generation))
-		if len(done.Revoked) > 0 {
-			writeRow(t, "revoked", strings.Join(done.Revoked, " "))
-		}
-		if len(done.Readmitted) > 0 {
-			writeRow(t, "no longer revoked", strings.Join(done.Readmitted, " ")+": revoke them again")
-		}
-		writeRow(t, "Nodes that were revoked after the snapshot are no longer revoked: revoke them again. See docs/operations/backup.md.")
-		writeRow(t, restartHint)
-	})
+	if lost := describeLostRecords(done.RecordsReport); lost != "" {
+		_, _ = fmt.Fprintln(w.stderr, "Warning:", escapeControls(lost))
+	}
+	return c.print(w, restored, func(t io.Writer) { writeRestoreRows(t, c.DataDir, done) })
+}
+
+func writeRestoreRows(t io.Writer, dir string, done cluster.RestoreReport) {
+	writeRow(t, "restored", fmt.Sprintf("%s, generation %d", dir, done.Generation))
+	writeRow(t, "node", done.Node)
+	if done.Reencrypted > 0 {
+		writeRow(t, "re-encrypted", fmt.Sprintf("%d of the records, with the current secret", done.Reencrypted))
+	}
+	for _, r := range done.Unreadable {
+		writeRow(t, "unreadable", r.Name)
+	}
+	if len(done.Revoked) > 0 {
+		writeRow(t, "revoked", strings.Join(done.Revoked, " "))
+	}
+	if len(done.Readmitted) > 0 {
+		writeRow(t, "no longer revoked", strings.Join(done.Readmitted, " ")+": revoke them again")
+	}
+	writeRow(t, "Invites are cancelled. User names and usage are not in a snapshot: they stay in logins.db and usage.db.")
+	writeRow(t, "Nodes that were revoked after the snapshot are no longer revoked: revoke them again. See docs/operations/backup.md.")
+	writeRow(t, restartHint)
 }
 
 type recoverCommand struct {

@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// RecordsReport tells which encrypted records of a snapshot the restored node can read.
+type RecordsReport struct {
+	// Reencrypted counts the records that only RestoreConfig.OldKeyFile opens.
+	Reencrypted int `json:"reencrypted,omitempty"`
+	// Unreadable lists the records that no key file opens. They stay in the table, where they count as missing.
+	Unreadable []SealedRecord `json:"unreadable,omitempty"`
+	// Unchecked lists all records if the node's key file is unknown.
+	Unchecked []SealedRecord `json:"unchecked,omitempty"`
+}
+
+// SealedRecord names a record and the secret that has encrypted it.
+type SealedRecord struct {
+	Name   string      `json:"name"`
+	Secret trust.KeyID `json:"secret"`
+}
+
+// SealedRecords lists the encrypted records that a restore of the snapshot keeps.
+func SealedRecords(info SnapshotInfo) []SealedRecord {
+	_, report := restoreKeys{}.reencrypt(info.Records)
+	return report.Unchecked
+}
+
+// CheckRestore reports what RestoreSnapshot would do with the records of a snapshot. It changes nothing.
+func CheckRestore(cfg RestoreConfig, info SnapshotInfo) (RecordsReport, error) {
+	keys, err := loadRestoreKeys(cfg)
+	_, report := keys.reencrypt(info.Records)
+	return report, err
+}
+
+// restoreKeys holds the key files of a restore. Either may be nil.
+type restoreKeys struct {
+	current, old *trust.Keys
+	adoptOld     bool // the data directory is new, and gets a copy of the old key file
+}
+
+func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
+	dir := dataDir{root: cfg.DataDir}
+	if cfg.OldKeyFile != "" {
+		if k.old, err = trust.LoadKeys(cfg.OldKeyFile); err != nil {
+			return k, fmt.Errorf("load --old-key-file: %w", err)
+		}
+	}
+	switch isNew := !dir.has(nodeDir, stateFile); {
+	case cfg.KeyFile != "":
+		k.current, err = trust.LoadKeys(cfg.KeyFile)
+	case HasKeyFile(cfg.DataDir):
+		k.current, err = trust.LoadKeys(dir.path(nodeDir, clusterKeyFile))
+	case isNew && k.old != nil:
+		k.current, k.adoptOld = k.old, true
+	case isNew:
+		err = fmt.Errorf("%s is not the data directory of a node; check --data-dir, or create it by passing the node's --key-file "+
+			"or the backup's key file as --old-key-file", cfg.DataDir)
+	case k.old != nil:
+		err = errors.New("--old-key-file requires the node's --key-file, because the data directory has no node/cluster.key")
+	}
+	return k, err
+}
+
+// reencrypt returns the commands that make a snapshot's records readable with the current keys. They also cancel its invites,
+// which may have been used or cancelled since.
+func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Command, report RecordsReport) {
+	edits = append(edits, &placement.DeleteRecords{Name: inviteRecordPrefix})
+	for _, r := range records {
+		if strings.HasPrefix(r.Name, inviteRecordPrefix+"/") {
+			continue
+		}
+		sealed := SealedRecord{r.Name, trust.SealingKeyID(r.Data)}
+		if k.current == nil {
+			report.Unchecked = append(report.Unchecked, sealed)
+			continue
+		}
+		data, err := k.current.Open(r.Name, r.Data)
+		if err == nil {
+			continue
+		}
+		if k.old != nil {
+			data, err = k.old.Open(r.Name, r.Data)
+		}
+		if err != nil {
+			report.Unreadable = append(report.Unreadable, sealed)
+			continue
+		}
+		report.Reencrypted++
+		edits = append(edits, &placement.PutRecord{Name: r.Name, Data: k.current.Seal(r.Name, data)})
+	}
+	return edits, report
+}

@@ -1,0 +1,119 @@
+package cluster_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// backUp stores a record and an invite. It returns a snapshot and a copy of the key file.
+func backUp(t *testing.T, n *clustertest.Node) (snapshot []byte, keyFile string) {
+	must(t, n.Get().PutRecord(t.Context(), "webhooks/a", []byte("url")))
+	invite(t, n, time.Hour)
+	var saved bytes.Buffer
+	_, err := n.Get().SnapshotSave(&saved)
+	must(t, err)
+	return saved.Bytes(), copyKeyFile(t, n)
+}
+
+func copyKeyFile(t *testing.T, n *clustertest.Node) string {
+	path := filepath.Join(t.TempDir(), "cluster.key")
+	must(t, os.WriteFile(path, n.Keys().File(), 0o600))
+	return path
+}
+
+func checkRestoredRecords(t *testing.T, n *cluster.Node) {
+	t.Helper()
+	if data, _ := n.Record("webhooks/a"); string(data) != "url" || len(n.Records("")) != 1 {
+		t.Errorf("the webhook is %q, among the records %q", data, n.Records(""))
+	}
+}
+
+func TestRestoreAfterRotationNamesOrReencryptsRecords(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		n, old := c.Leader(), c.Keys.Primary().ID()
+		snapshot, oldKeyFile := backUp(t, n)
+		id, err := n.Get().KeyAdd(t.Context(), nil)
+		must(t, err)
+		must(t, n.Get().KeyUse(t.Context(), id))
+		must(t, n.Get().KeyDrop(t.Context(), old))
+		restore := func(keyFile, oldKeyFile string) (cluster.RestoreReport, error) {
+			return cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir, KeyFile: keyFile, OldKeyFile: oldKeyFile}, bytes.NewReader(snapshot))
+		}
+		keyFile, webhook := copyKeyFile(t, n), []cluster.SealedRecord{{Name: "webhooks/a", Secret: old}}
+		n.Crash()
+		if report, err := restore("", ""); err != nil || !slices.Equal(report.Unchecked, webhook) {
+			t.Errorf("without a key file: %+v, %v", report, err)
+		}
+		if _, err := restore("", oldKeyFile); err == nil || !strings.Contains(err.Error(), "requires the node's --key-file") {
+			t.Errorf("with only the old key file: %v", err)
+		}
+		if report, err := restore(keyFile, ""); err != nil || !slices.Equal(report.Unreadable, webhook) {
+			t.Errorf("with only the current key file: %+v, %v", report, err)
+		}
+		n.Start().WaitJoined().Record("webhooks/a")
+		n.Get().Record("webhooks/a")
+		if count := strings.Count(c.Log(), "unreadable record"); count != 1 {
+			t.Errorf("the unreadable record was logged %d times", count)
+		}
+		n.Crash()
+		if report, err := restore(keyFile, oldKeyFile); err != nil || report.Reencrypted != 1 || report.Unreadable != nil {
+			t.Errorf("with both key files: %+v, %v", report, err)
+		}
+		checkRestoredRecords(t, n.Start().WaitJoined())
+	})
+}
+
+func TestRestoreCreatesTheDataDirectory(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		n := c.Leader()
+		snapshot, keyFile := backUp(t, n)
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = nil }
+		restore := func(cfg cluster.RestoreConfig) error {
+			must(t, os.RemoveAll(n.Dir))
+			cfg.DataDir, cfg.NodeID = n.Dir, n.Name
+			_, err := cluster.RestoreSnapshot(cfg, bytes.NewReader(snapshot))
+			return err
+		}
+		n.Crash()
+		if err := restore(cluster.RestoreConfig{}); err == nil || !strings.Contains(err.Error(), "--old-key-file") {
+			t.Errorf("without a key file: %v", err)
+		}
+		must(t, restore(cluster.RestoreConfig{KeyFile: keyFile}))
+		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "set --key-file") {
+			t.Errorf("a start without the key file of the restore: %v", err)
+		}
+		must(t, restore(cluster.RestoreConfig{OldKeyFile: keyFile}))
+		checkRestoredRecords(t, n.Start().WaitJoined())
+		c.Configure = nil
+		checkRestoredRecords(t, c.Add("n2", "eu").Start().WaitJoined())
+	})
+}
+
+func TestInvitedNodeRejoinsByAddress(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 1)
+		useInvites(c, map[string]*trust.Invite{"n2": invite(t, c.Leader(), time.Hour)})
+		n := c.Add("n2", "eu")
+		n.Start().WaitJoined()
+		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = nil }
+		n.Restart().WaitJoined()
+	})
+}
