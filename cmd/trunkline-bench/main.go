@@ -2,8 +2,8 @@
 // nodes. It compares them with a bare echo server, HAProxy, nginx or another Trunkline binary.
 //
 // Each benchmark prints a table with one row per configuration. Every round measures each configuration with fresh processes
-// on loopback. Nodes are ordinary `trunkline dev` processes. Their CPU time and memory are read from /proc, and are
-// therefore reported only on Linux.
+// on loopback. Nodes are ordinary `trunkline dev` processes, or `trunkline serve` in the benchmark `cluster`. Their CPU time and
+// memory are read from /proc, and are therefore reported only on Linux.
 //
 // A benchmark fails if a connection closes, or if a reliable message is lost, corrupted or
 // reordered. Each measurement waits for the goroutines and processes that it started.
@@ -30,6 +30,7 @@ type commands struct {
 	Create     createCommand    `cmd:"" set:"conns=10000" help:"Measure clients that each log in, create a room and connect to it."`
 	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`
 	Isolation  isolationCommand `cmd:"" set:"conns=3000" set:"nodes=2" set:"duration=3s" help:"Measure the latency of four apps while a fifth app broadcasts."`
+	Cluster    clusterCommand   `cmd:"" help:"Measure how the cost of each node grows with the size of the cluster. Needs Linux, unshare and iproute2."`
 
 	// The benchmarks run these commands as child processes.
 	Backend   backendCommand   `cmd:"" hidden:""`

@@ -144,10 +144,14 @@ func writeMarkdown(out io.Writer, rows []*row) error {
 	for _, s := range samples {
 		otherLoad = max(otherLoad, s.OtherLoad)
 	}
+	warnOfOtherLoad(w, otherLoad)
+	return w.Flush()
+}
+
+func warnOfOtherLoad(w io.Writer, otherLoad float64) {
 	if otherLoad > maxOtherLoad {
 		fmt.Fprintf(w, "\nOther programs used up to %.0f%% of the CPUs. Repeat the run on an idle machine for reliable rates and latencies.\n", 100*otherLoad)
 	}
-	return w.Flush()
 }
 
 func writeTable(w io.Writer, rows []*row, columns []column, cell func(column, *row) string) {

@@ -31,6 +31,7 @@ func TestSmoke(t *testing.T) {
 	if out, err := exec.Command("go", "build", "-o", binary, "../trunkline").CombinedOutput(); err != nil {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
+	t.Run("cluster", func(t *testing.T) { smokeCluster(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,
@@ -61,5 +62,25 @@ func TestSmoke(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func smokeCluster(t *testing.T, binary string) {
+	t.Parallel()
+	if out, err := exec.Command("unshare", "--map-root-user", "--net", "ss").CombinedOutput(); err != nil && os.Getenv("CI") == "" {
+		t.Skipf("needs user namespaces and iproute2: %v: %s", err, out)
+	}
+	var progress bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "cluster", "--binary", binary, "--nodes=2", "--duration=1s", "--steady=200ms", "--json")
+	cmd.Stderr = &progress
+	out, err := cmd.Output()
+	var results []clusterResult
+	if err != nil || json.Unmarshal(out, &results) != nil || len(results) != 1 || len(results[0].Figures) != 10 {
+		t.Fatalf("%v\n%s\n%s", err, out, &progress)
+	}
+	for _, f := range results[0].Figures {
+		if (strings.HasPrefix(f.Name, "idle traffic") || strings.HasPrefix(f.Name, "memory")) && f.Value <= 0 {
+			t.Errorf("%s is %v", f.Name, f.Value)
+		}
 	}
 }

@@ -1,0 +1,256 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+const (
+	loginsPerSecond  = 50
+	createsPerSecond = 20
+)
+
+// clusterCommand measures how the cost of a cluster grows with its size.
+type clusterCommand struct {
+	Binary   string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
+	Nodes    []int         `default:"3,15,30" help:"Cluster sizes, each from 2 to 250."`
+	Duration time.Duration `default:"10s" help:"Duration of each idle measurement, at least 1s. Logins and creates each take half of it."`
+	Steady   time.Duration `default:"10m" help:"Time for which the largest cluster creates 20 rooms per second while its elections are counted, or 0s to skip that."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the idle nodes' CPU profiles. If omitted, profiling is disabled."`
+	JSON     bool          `help:"Whether to print JSON instead of text."`
+}
+
+func (c *clusterCommand) Validate() error {
+	switch {
+	case len(c.Nodes) == 0 || slices.Min(c.Nodes) < 2 || slices.Max(c.Nodes) > maxClusterNodes:
+		return fmt.Errorf("invalid --nodes %v: each size must be from 2 to %d", c.Nodes, maxClusterNodes)
+	case c.Duration < time.Second:
+		return fmt.Errorf("invalid --duration %v: must be at least 1s", c.Duration)
+	case c.Steady < 0:
+		return fmt.Errorf("invalid --steady %v: must not be negative", c.Steady)
+	}
+	return nil
+}
+
+// clusterResult has the figures of one cluster size, in the order of the report.
+type clusterResult struct {
+	Nodes     int      `json:"nodes"`
+	Figures   []figure `json:"figures"`
+	OtherLoad float64  `json:"other_load"`
+}
+
+type figure struct {
+	Name  string  `json:"name"`
+	Value float64 `json:"value"`
+}
+
+func (r *clusterResult) add(name string, value float64) {
+	r.Figures = append(r.Figures, figure{name, value})
+	fmt.Fprintf(os.Stderr, "%d nodes: %s: %s\n", r.Nodes, name, formatFigure(value))
+}
+
+func (c *clusterCommand) Run(ctx context.Context, out io.Writer) error {
+	if err := enterNetworkNamespace(ctx); err != nil {
+		return err
+	}
+	var results []*clusterResult
+	for _, size := range slices.Compact(slices.Sorted(slices.Values(c.Nodes))) {
+		r := &clusterResult{Nodes: size}
+		if err := c.measure(ctx, r); err != nil {
+			return fmt.Errorf("measure %d nodes: %w", size, err)
+		}
+		results = append(results, r)
+	}
+	if c.JSON {
+		return json.NewEncoder(out).Encode(results)
+	}
+	return writeClusterTable(out, results)
+}
+
+func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
+	e, err := newEnvironment(fmt.Sprintf("%d nodes", r.Nodes))
+	if err != nil {
+		return err
+	}
+	defer e.close()
+	defer e.group.Kill() // nodes that stop together would each wait for the others
+	otherLoad := trackOtherLoad()
+	defer func() { r.OtherLoad = otherLoad() }()
+	nodes, err := startRegionalCluster(ctx, e, (&commonFlags{Binary: c.Binary}).binaryPath(), r.Nodes)
+	if err != nil {
+		return err
+	}
+	m := &clusterMeasurement{regionalCluster: nodes, result: r, duration: c.Duration}
+	if m.leader, m.term, err = nodes.leader(ctx); err != nil {
+		return err
+	}
+	if err := m.measureEmpty(ctx); err != nil {
+		return err
+	}
+	stop, err := nodes.attachBackends(ctx)
+	defer stop()
+	if err != nil {
+		return err
+	}
+	if c.Profile != "" {
+		s := &server{name: e.name}
+		for _, n := range nodes.nodes {
+			s.adminURLs = append(s.adminURLs, "http://"+n.Admin)
+		}
+		if err := s.writeProfiles(ctx, c.Profile, c.Duration); err != nil {
+			return err
+		}
+	}
+	if err := m.measureRequests(ctx); err != nil || c.Steady == 0 || r.Nodes < slices.Max(c.Nodes) {
+		return err
+	}
+	return m.measureSteady(ctx, c.Steady)
+}
+
+// clusterMeasurement runs the phases of the benchmark on one cluster.
+type clusterMeasurement struct {
+	*regionalCluster
+	result   *clusterResult
+	duration time.Duration
+	leader   *process.Dev
+	term     float64
+	token    string
+}
+
+// idle lets the cluster settle, and then measures it without requests.
+func (m *clusterMeasurement) idle(ctx context.Context) (counters, error) {
+	if err := sleep(ctx, m.duration/2); err != nil {
+		return counters{}, err
+	}
+	return m.during(ctx, m.leader, func() error { return sleep(ctx, m.duration) })
+}
+
+func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
+	idle, err := m.idle(ctx)
+	if err != nil {
+		return err
+	}
+	m.result.add("idle CPU of a follower, ms/s", 1e3*idle.followerCPU/idle.seconds)
+	m.result.add("idle CPU of the leader, ms/s", 1e3*idle.leaderCPU/idle.seconds)
+	m.result.add("idle traffic of the cluster, kB/s", idle.clusterBytes/1e3/idle.seconds)
+	m.result.add("memory of an idle follower, MiB", idle.followerMemory/(1<<20))
+	return nil
+}
+
+// measureRequests measures the cost of logins and creates above that of a cluster with idle backends.
+func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
+	idle, err := m.idle(ctx)
+	if err != nil {
+		return err
+	}
+	m.result.add("idle CPU of a follower with a backend, ms/s", 1e3*idle.followerCPU/idle.seconds)
+	if m.token, err = m.api(0).Login(ctx, "nickname", sdk.Credentials{Nickname: "creator"}); err != nil {
+		return err
+	}
+	login, err := m.costOfOne(ctx, idle, loginsPerSecond, func(ctx context.Context, i int) error {
+		_, err := m.api(i).Login(ctx, "nickname", sdk.Credentials{Nickname: fmt.Sprintf("player-%d", i)})
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("log in: %w", err)
+	}
+	m.result.add("traffic of the cluster for one login, kB", login.clusterBytes/1e3)
+	room, err := m.costOfOne(ctx, idle, createsPerSecond, m.create)
+	if err != nil {
+		return fmt.Errorf("create a room: %w", err)
+	}
+	m.result.add("traffic of the leader for one new room, kB", room.leaderBytes/1e3)
+	m.result.add("CPU of the leader for one new room, ms", room.leaderCPU*1e3)
+	return m.addElections(ctx, "elections during these measurements")
+}
+
+func (m *clusterMeasurement) create(ctx context.Context, i int) error {
+	_, err := m.api(i).Create(ctx, m.token, nil)
+	return err
+}
+
+// costOfOne returns the mean cost of a request, including its replication in the seconds after the response.
+func (m *clusterMeasurement) costOfOne(ctx context.Context, idle counters, perSecond int, request func(context.Context, int) error) (counters, error) {
+	count := int(m.duration.Seconds() / 2 * float64(perSecond))
+	total, err := m.during(ctx, m.leader, func() error {
+		if err := sendAtRate(ctx, count, perSecond, request); err != nil {
+			return err
+		}
+		return sleep(ctx, m.duration/4)
+	})
+	return total.above(idle).dividedBy(float64(count)), err
+}
+
+func (m *clusterMeasurement) measureSteady(ctx context.Context, d time.Duration) error {
+	if err := sendAtRate(ctx, int(d.Seconds()*createsPerSecond), createsPerSecond, m.create); err != nil {
+		return fmt.Errorf("create a room: %w", err)
+	}
+	return m.addElections(ctx, fmt.Sprintf("elections in %v with %d creates/s", d, createsPerSecond))
+}
+
+// addElections reports the number of Raft terms since the last call, or since the cluster has formed.
+func (m *clusterMeasurement) addElections(ctx context.Context, name string) (err error) {
+	before := m.term
+	if m.leader, m.term, err = m.regionalCluster.leader(ctx); err == nil {
+		m.result.add(name, m.term-before)
+	}
+	return err
+}
+
+// sendAtRate starts each request on schedule, however long the earlier ones take. It stops at the first error.
+func sendAtRate(ctx context.Context, count, perSecond int, request func(context.Context, int) error) error {
+	group, groupCtx := errgroup.WithContext(ctx)
+	start, interval := time.Now(), time.Second/time.Duration(perSecond)
+	for i := 0; i < count && sleep(groupCtx, time.Until(start.Add(time.Duration(i)*interval))) == nil; i++ {
+		group.Go(func() error { return request(groupCtx, i) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return ctx.Err()
+}
+
+func formatFigure(v float64) string {
+	if v == float64(int(v)) {
+		return fmt.Sprint(int(v))
+	}
+	return formatNumber(v)
+}
+
+// writeClusterTable writes one column for each result. The last result has all figures.
+func writeClusterTable(out io.Writer, results []*clusterResult) error {
+	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
+	fmt.Fprintf(w, "\n%s/%s, %d CPUs\n\n| nodes, in five regions\t|", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	otherLoad := 0.0
+	for _, r := range results {
+		fmt.Fprintf(w, " %d\t|", r.Nodes)
+		otherLoad = max(otherLoad, r.OtherLoad)
+	}
+	fmt.Fprintf(w, "\n|%s\n", strings.Repeat(" ---\t|", len(results)+1))
+	for i, f := range results[len(results)-1].Figures {
+		fmt.Fprintf(w, "| %s\t|", f.Name)
+		for _, r := range results {
+			cell := ""
+			if i < len(r.Figures) {
+				cell = formatFigure(r.Figures[i].Value)
+			}
+			fmt.Fprintf(w, " %s\t|", cell)
+		}
+		fmt.Fprintln(w)
+	}
+	warnOfOtherLoad(w, otherLoad)
+	return w.Flush()
+}

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Each node has its own loopback address, and listens on these ports.
+const (
+	clientPort = ":7080"
+	tunnelPort = ":7147"
+	adminPort  = ":7180"
+	nodePort   = ":7947"
+)
+
+const (
+	regions         = 5
+	maxClusterNodes = 250
+)
+
+// regionalCluster is a cluster of `trunkline serve` processes in five regions, with their data on disk. The regions are only
+// labels: loopback adds no delay.
+type regionalCluster struct {
+	nodes  []*process.Dev
+	secret string
+	client *http.Client
+}
+
+func startRegionalCluster(ctx context.Context, e *environment, binary string, size int) (*regionalCluster, error) {
+	group, key := e.group.WithProgram(binary), filepath.Join(e.dir, "cluster.key")
+	keygen, err := group.Start(ctx, process.Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "bench"}})
+	if err != nil {
+		return nil, err
+	}
+	if err := keygen.Wait(); err != nil {
+		return nil, fmt.Errorf("create a key file: %w: %s", err, keygen.Tail())
+	}
+	c := &regionalCluster{secret: rand.Text(), client: &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}}
+	for i := range size {
+		name, ip := fmt.Sprintf("node-%d", i+1), fmt.Sprintf("127.0.1.%d", i+1)
+		args := []string{
+			"serve", "--node-id", name, "--region", fmt.Sprintf("region-%d", i%regions+1), "--profile=multi-region",
+			"--data-dir", filepath.Join(e.dir, name), "--key-file", key, "--bind-addr", ip, "--advertise-addr", ip,
+			"--client-addr", clientPort, "--tunnel-addr", tunnelPort, "--admin-addr", ip + adminPort, "--node-addr", nodePort,
+			"--tls=off", "--apps=open", "--limit-logins-per-ip=10000", "--pprof", "--log-level=warn", "--drain=1ms",
+		}
+		if i > 0 {
+			args = append(args, "--join", c.nodes[0].Node)
+		}
+		p, err := group.Start(ctx, process.Command{Name: name, Args: args})
+		if err != nil {
+			return nil, err
+		}
+		ports := process.Ports{Client: ip + clientPort, Tunnel: ip + tunnelPort, Admin: ip + adminPort, Node: ip + nodePort}
+		c.nodes = append(c.nodes, &process.Dev{Process: p, Ports: ports})
+		if i > 0 && i < size-1 && i%regions != 0 {
+			continue // nodes start five at a time
+		}
+		if err := process.WaitForCluster(ctx, c.nodes); err != nil {
+			return nil, fmt.Errorf("%w; output of %s: %s", err, name, p.Tail())
+		}
+	}
+	return c, nil
+}
+
+// attachBackends runs one native backend for each node, in this process, until stop is called.
+func (c *regionalCluster) attachBackends(ctx context.Context) (stop func(), err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	stop = func() { cancel(); running.Wait() }
+	for _, n := range c.nodes {
+		attached := make(chan struct{})
+		notify := sync.OnceFunc(func() { close(attached) })
+		backend, err := sdk.NewBackend(sdk.BackendConfig{
+			Addrs: []string{n.Tunnel}, Plain: true, Secret: sdk.Secret(c.secret), Login: &sdk.Login{Nickname: &sdk.NicknameLogin{}},
+			OnAttached: func(string) { notify() }, Log: slog.New(slog.DiscardHandler),
+		}, sdk.Handlers{Message: func(*sdk.Room, *sdk.Session, []byte) {}})
+		if err != nil {
+			return stop, err
+		}
+		running.Go(func() { _ = backend.Run(ctx) })
+		select {
+		case <-attached:
+		case <-ctx.Done():
+			return stop, ctx.Err()
+		case <-time.After(setupTimeout):
+			return stop, fmt.Errorf("no backend has attached to %s within %v", n.Tunnel, setupTimeout)
+		}
+	}
+	return stop, nil
+}
+
+// api returns the API for request i. Requests go to all nodes in turn.
+func (c *regionalCluster) api(i int) sdk.API {
+	return sdk.API{URL: "http://" + c.nodes[i%len(c.nodes)].Client, App: wire.AppIDOf(c.secret).String(), HTTPClient: c.client}
+}
+
+// leader returns the leader and its Raft term.
+func (c *regionalCluster) leader(ctx context.Context) (leader *process.Dev, term float64, err error) {
+	err = retry(ctx, setupTimeout, func() error {
+		for _, n := range c.nodes {
+			metrics, err := httpGet(ctx, "http://"+n.Admin+"/metrics")
+			if err != nil {
+				return fmt.Errorf("%w; output of the node: %s", err, n.Tail())
+			}
+			if numberAfter(metrics, "\ntrunkline_raft_leading ") == 1 {
+				leader, term = n, numberAfter(metrics, "\ntrunkline_raft_term ")
+				return nil
+			}
+		}
+		return fmt.Errorf("none of %d nodes leads", len(c.nodes))
+	})
+	return leader, term, err
+}
+
+// counters are totals at one time, or the difference of two such readings.
+type counters struct {
+	seconds                   float64
+	followerCPU, leaderCPU    float64 // in seconds; the mean of the followers
+	clusterBytes, leaderBytes float64 // sent to other nodes; for the leader, only over TCP
+	followerMemory            float64 // resident bytes at the later reading; the mean of the followers
+}
+
+// read returns the counters without a request to any node.
+func (c *regionalCluster) read(ctx context.Context, leader *process.Dev) (out counters, err error) {
+	sockets, err := listTCPSockets(ctx)
+	if err != nil {
+		return out, err
+	}
+	out.seconds = float64(time.Now().UnixMicro()) / 1e6
+	if out.clusterBytes, err = loopbackBytes(); err != nil {
+		return out, err
+	}
+	for _, s := range sockets {
+		uses := func(port string) bool { return strings.HasSuffix(s.local, port) || strings.HasSuffix(s.peer, port) }
+		if uses(clientPort) || uses(tunnelPort) {
+			out.clusterBytes -= s.sentBytes
+		} else if uses(nodePort) && s.pid == leader.PID() {
+			out.leaderBytes += s.sentBytes
+		}
+	}
+	for _, n := range c.nodes {
+		if !n.Running() {
+			return out, fmt.Errorf("the node at %s has exited: %s", n.Node, n.Tail())
+		}
+		var u usage
+		if u.addProcess(fmt.Sprint(n.PID())); n == leader {
+			out.leaderCPU = u.cpuSeconds
+			continue
+		}
+		out.followerCPU += u.cpuSeconds / float64(len(c.nodes)-1)
+		out.followerMemory += u.memoryBytes / float64(len(c.nodes)-1)
+	}
+	return out, nil
+}
+
+// during returns how the counters change while work runs.
+func (c *regionalCluster) during(ctx context.Context, leader *process.Dev, work func() error) (counters, error) {
+	before, err := c.read(ctx, leader)
+	if err != nil {
+		return counters{}, err
+	}
+	if err := work(); err != nil {
+		return counters{}, err
+	}
+	after, err := c.read(ctx, leader)
+	return after.minus(before, 1), err
+}
+
+// minus subtracts a multiple of other.
+func (c counters) minus(other counters, times float64) counters {
+	c.seconds -= times * other.seconds
+	c.followerCPU -= times * other.followerCPU
+	c.leaderCPU -= times * other.leaderCPU
+	c.clusterBytes -= times * other.clusterBytes
+	c.leaderBytes -= times * other.leaderBytes
+	return c
+}
+
+// above returns the part of c that an idle cluster would not have spent in the same time.
+func (c counters) above(idle counters) counters { return c.minus(idle, c.seconds/idle.seconds) }
+
+func (c counters) dividedBy(n float64) counters { return c.minus(c, 1-1/n) }

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"syscall"
+)
+
+// isolatedVariable is set in the process that enterNetworkNamespace starts.
+const isolatedVariable = "TRUNKLINE_BENCH_ISOLATED"
+
+// enterNetworkNamespace replaces this process with a copy in a new network namespace, and returns in that copy. The counters of
+// its loopback interface then have only the benchmark's traffic.
+func enterNetworkNamespace(ctx context.Context) error {
+	if runtime.GOOS != "linux" {
+		return errors.New("this benchmark needs the network namespaces of Linux")
+	}
+	if os.Getenv(isolatedVariable) != "" {
+		if out, err := exec.CommandContext(ctx, "ip", "link", "set", "lo", "up").CombinedOutput(); err != nil {
+			return fmt.Errorf("enable the loopback interface with ip of iproute2: %w: %s", err, out)
+		}
+		return nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	unshare, err := exec.LookPath("unshare")
+	if err != nil {
+		return fmt.Errorf("create a network namespace: %w; install util-linux", err)
+	}
+	args := append([]string{unshare, "--map-root-user", "--net", self}, os.Args[1:]...)
+	return syscall.Exec(unshare, args, append(os.Environ(), isolatedVariable+"=1"))
+}
+
+// loopbackBytes returns the size of all IP packets so far in this network namespace.
+func loopbackBytes() (float64, error) {
+	text, err := os.ReadFile("/proc/net/dev")
+	return numberAfter(text, " lo:"), err
+}
+
+// tcpHeaderBytes is the size of the IPv4 and TCP headers, with timestamps.
+const tcpHeaderBytes = 52
+
+// tcpSocket is one end of an open connection.
+type tcpSocket struct {
+	local, peer string
+	pid         int
+	sentBytes   float64 // with headers
+}
+
+func listTCPSockets(ctx context.Context) ([]tcpSocket, error) {
+	out, err := exec.CommandContext(ctx, "ss", "--tcp", "--numeric", "--info", "--processes", "--no-header", "--oneline").Output()
+	if err != nil {
+		return nil, fmt.Errorf("list sockets with ss of iproute2: %w", err)
+	}
+	var sockets []tcpSocket
+	for line := range strings.Lines(string(out)) {
+		if fields := strings.Fields(line); len(fields) > 4 {
+			text := []byte(strings.ReplaceAll(line, ",", " "))
+			sent := numberAfter(text, " bytes_sent:") + tcpHeaderBytes*numberAfter(text, " segs_out:")
+			sockets = append(sockets, tcpSocket{fields[3], fields[4], int(numberAfter(text, " pid=")), sent})
+		}
+	}
+	return sockets, nil
+}
