@@ -33,11 +33,20 @@ func (r *Replica) Servers() []Server {
 	if rf == nil {
 		return nil
 	}
-	var out []Server
-	for _, s := range rf.GetConfiguration().Configuration().Servers {
+	servers := rf.GetConfiguration().Configuration().Servers
+	out := slices.Grow([]Server(nil), len(servers))
+	for _, s := range servers {
 		out = append(out, Server{string(s.ID), s.Suffrage == raft.Voter})
 	}
 	return out
+}
+
+// isVoter reports whether the server may be a voter in the latest configuration.
+func (r *Replica) isVoter(id raft.ServerID) bool {
+	rf := r.raft.Load()
+	return rf == nil || slices.ContainsFunc(rf.GetConfiguration().Configuration().Servers, func(s raft.Server) bool {
+		return s.ID == id && s.Suffrage == raft.Voter
+	})
 }
 
 // HasServer reports whether the latest configuration contains a server with the given ID.

@@ -22,6 +22,8 @@ type transport struct {
 	contacts *contactTracker
 	appends  *contactTracker
 	answers  *answerTracker
+	repeats  repeatFilter
+	isVoter  func(raft.ServerID) bool
 
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
@@ -33,7 +35,7 @@ func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Sec
 func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
-		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers,
+		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
 		heartbeats: map[raft.ServerID]chan struct{}{},
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -47,6 +49,11 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 // before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
 // would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	// Only a voter's answers confirm the leadership. The trackers record real answers alone.
+	if t.repeats.isRepeat(id, args, t.stream.cfg.Now()) && !t.isVoter(id) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
+		return nil
+	}
 	reached := t.nextHeartbeat(id)
 	t.extendBatch(args)
 	sent, answered := t.stream.cfg.Now(), t.answers.expect(id, args.Term)
@@ -60,7 +67,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.heartbeatSucceeded(id)
 	case err == nil:
 		t.appends.record(id, sent)
+		t.repeats.record(id, args, resp.Success, sent)
 	case !heartbeat:
+		t.repeats.record(id, args, false, sent)
 		select {
 		case <-reached:
 		case <-time.After(maxFailureDelay): // stop waiting, because a removed follower gets no more heartbeats
