@@ -30,9 +30,9 @@ type Config struct {
 	// Seeds returns the ip:port addresses of the nodes that should be members.
 	Seeds func() []string
 
-	// Loads returns the current load of each backend that is connected to this node.
-	Loads func() []Load
-	// OnLoad receives the loads of a peer's backends. It must not block and must be safe for concurrent use.
+	// Loads is called every second. It returns the loads to send, and the name of their recipient or "" for all peers.
+	Loads func() (loads []Load, to string)
+	// OnLoad receives the loads that a peer has sent. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)
 
 	Log *slog.Logger

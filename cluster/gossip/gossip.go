@@ -174,12 +174,21 @@ func (g *Gossip) publishLoop(ctx context.Context, list *memberlist.Memberlist) {
 }
 
 func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
-	loads, peers := g.cfg.Loads(), g.livePeers()
+	loads, to := g.cfg.Loads()
+	if len(loads) == 0 {
+		return
+	}
+	var peers []Member
+	if to == "" {
+		peers = g.livePeers()
+	} else if peer, known := g.Member(to); known {
+		peers = []Member{peer}
+	}
 	for len(loads) > 0 && len(peers) > 0 {
 		var packet []byte
 		packet, loads = appendLoads(nil, g.cfg.Name, loads)
 		for _, peer := range peers {
-			_ = list.SendBestEffort(peer.memberlistNode(), packet) // a lost packet is harmless, because loads are resent every second
+			_ = list.SendBestEffort(peer.memberlistNode(), packet) // a lost packet is harmless, because loads are resent
 		}
 	}
 }

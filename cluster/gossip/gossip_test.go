@@ -251,7 +251,7 @@ func TestLoadHintsArrive(t *testing.T) {
 		full := all
 		w.start(cfg)
 		cfg = w.config("b", w.host("b", "10.0.0.2"), addrs...)
-		cfg.Loads = func() []gossip.Load { return many }
+		cfg.Loads = func() ([]gossip.Load, string) { return many, "" }
 		w.start(cfg)
 		select {
 		case <-full:

@@ -337,7 +337,7 @@ func TestKeysRotateUnderTrafficWithoutLoss(t *testing.T) {
 			rings[i] = newKeys(keyA)
 			cfg := w.config(name, w.host(name, fmt.Sprintf("10.0.0.%d", i+1)), addrs...)
 			cfg.Keys, cfg.KeysChanged = rings[i].get, rings[i].watch
-			cfg.Loads = func() []gossip.Load { return []gossip.Load{{1, 2, 3}} }
+			cfg.Loads = func() ([]gossip.Load, string) { return []gossip.Load{{1, 2, 3}}, "" }
 			cfg.OnLoad = func([]gossip.Load) { received.Add(1) }
 			nodes[i] = w.start(cfg)
 		}

@@ -14,7 +14,7 @@ type Load struct {
 	Sessions uint64
 }
 
-// message is sent directly from one node to another. Loads go to every peer each second, so the format is compact:
+// message is sent directly from one node to another. Loads are sent every second, so the format is compact:
 //
 //	u8 version | u8 kind | u8 length | sender's name | loads, each as three uvarints
 type message struct {

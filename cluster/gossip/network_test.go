@@ -85,7 +85,7 @@ func (w *testNet) config(name string, host *clustertest.Host, seeds ...string) g
 		Name: name, Cluster: "north", Keys: ring.get, KeysChanged: ring.watch,
 		Meta:    gossip.Meta{Incarnation: ourIncarnation, Lease: wire.LeaseID(len(name)), Version: "v1"},
 		Network: host, Bind: bind, Seeds: func() []string { return seeds },
-		Loads: func() []gossip.Load { return nil }, OnLoad: func([]gossip.Load) {},
+		Loads: func() ([]gossip.Load, string) { return nil, "" }, OnLoad: func([]gossip.Load) {},
 	}
 }
 

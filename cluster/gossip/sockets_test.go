@@ -25,7 +25,7 @@ func TestRealSocketsLeakNoGoroutines(t *testing.T) {
 	a := w.start(cfg)
 	cfg = w.config("b", nil, a.Addr().String())
 	cfg.Network, cfg.Bind = nodeport.OS(), "127.0.0.1:0"
-	cfg.Loads = func() []gossip.Load { return []gossip.Load{{1, 2, 3}} }
+	cfg.Loads = func() ([]gossip.Load, string) { return []gossip.Load{{1, 2, 3}}, "" }
 	b := w.start(cfg)
 	for _, n := range []*node{a, b} {
 		n.waitFor(20*time.Second, "both", hasLiveMembers("a", "b"))
