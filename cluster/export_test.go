@@ -62,3 +62,11 @@ func ForgetPeers(n *Node) error {
 var ChooseRelays = chooseRelays
 
 const MaxRelayedPerPeer = maxRelayedPerPeer
+
+var PossibleLeaders = possibleLeaders
+
+// Sample returns the leases that the node's first survey asks.
+func Sample(n *Node) []placement.Lease {
+	asked, _ := NewStanding(n).sample(n.table.Leases(), n.roles())
+	return asked
+}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -192,23 +193,41 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	return nil
 }
 
-// callLeaderOrPeers is like callLeader, but tries every peer if the leader is unknown or unreachable.
-// A removed replica receives no more entries, so it cannot learn the current leader from Raft.
+// callLeaderOrPeers is like callLeader, but tries the voters and a few other peers if the leader is unknown or unreachable.
+// A removed replica receives no more entries, so it cannot learn the current leader or the voters from Raft.
 func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.Method[Req, Resp], req Req) (Resp, error) {
 	resp, err := callLeader(ctx, n, method, req)
 	if !errors.Is(err, ErrNoLeader) {
 		return resp, err
 	}
-	addrs := n.peerAddrs()
-	for _, i := range rand.Perm(len(addrs)) {
+	for _, addr := range possibleLeaders(n) {
 		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
-		resp, err := method.Call(ctx, n.client, addrs[i], "", req)
+		resp, err := method.Call(ctx, n.client, addr, "", req)
 		cancel()
 		if err == nil || errors.Is(err, ErrLeaseOver) {
 			return resp, err
 		}
 	}
 	return resp, err
+}
+
+// possibleLeaders returns the addresses of the voters and of sampledNonVoters random other peers, in random order. With all peers,
+// every node would connect to every other during an election.
+func possibleLeaders(n *Node) []string {
+	roles, isVoter := n.roles(), map[string]bool{}
+	for node, p := range n.state().Peers {
+		if roles[node] == "voter" {
+			isVoter[p.Addr], isVoter[n.addrOf(node)] = true, true
+		}
+	}
+	addrs, others := n.peerAddrs(), 0
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	return slices.DeleteFunc(addrs, func(addr string) bool {
+		if !isVoter[addr] {
+			others++
+		}
+		return !isVoter[addr] && others > sampledNonVoters
+	})
 }
 
 // CatchUp waits until the local table has every change that was acknowledged before the call.

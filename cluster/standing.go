@@ -11,6 +11,9 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+// sampledNonVoters is how many non-voters a node asks, besides the voters, when it looks for the leader.
+const sampledNonVoters = 3
+
 // Standing finds out why a node misses its renewals: the whole cluster is electing, or the node has dropped out of it. Its
 // results are hints for sending clients and backends elsewhere. Only the leases decide who may run a room.
 type Standing struct {
@@ -23,7 +26,7 @@ type Dropout struct {
 	// PeerIsRenewed is true if a peer is known to have a leader and a fresh lease. If it is false, the node reaches no majority of
 	// the voters. It cannot know whether they are down or cut off.
 	PeerIsRenewed bool
-	// Reached lists this node and the peers that still answer.
+	// Reached lists this node and the peers that still answer. If any peer answers, it includes those that were not asked.
 	Reached []wire.LeaseID
 }
 
@@ -76,15 +79,17 @@ func (s *Standing) silence() time.Duration {
 // survey that finds a Dropout, and returns when ctx is canceled.
 func (s *Standing) Run(ctx context.Context, onDropout func()) {
 	t := s.times()
-	for behind := 0; ctx.Err() == nil; {
+	for behind, askAll := 0, false; ctx.Err() == nil; {
 		if left := t.silent - s.silence(); left > 0 && !s.missesRenewals() {
-			behind = 0
+			behind, askAll = 0, false
 			s.dropout.Store(nil)
 			_ = sleep(ctx, min(left, t.heard))
 			continue
 		}
 		wasSilent := s.silence() >= t.silent
-		d, hasMajority := s.survey(ctx)
+		d, hasMajority := s.survey(ctx, askAll)
+		// Without the voters, only the other nodes can tell. A node that has dropped out keeps asking the peers that told it.
+		askAll = !hasMajority && (askAll || !d.PeerIsRenewed)
 		if behind++; !d.PeerIsRenewed {
 			behind = 0
 		}
@@ -100,14 +105,36 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 	}
 }
 
-// survey asks all peers. hasMajority reports whether a majority of the voters has answered. A survey always takes its whole time,
-// in which a leader that the peers have just elected reaches this node too.
-func (s *Standing) survey(ctx context.Context) (_ *Dropout, hasMajority bool) {
+// sample splits the leases into those of this node, the voters and the next few non-voters, and the rest. In an election all nodes
+// survey at once, and a connection between each pair of them would starve the voters.
+func (s *Standing) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
+	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.n.LeaseID() }))
+	others := 0
+	for _, l := range slices.Concat(leases[own:], leases[:own]) {
+		switch {
+		case l.ID == s.n.LeaseID() || roles[l.Node] == "voter":
+			asked = append(asked, l)
+		case others < sampledNonVoters:
+			asked, others = append(asked, l), others+1
+		default:
+			rest = append(rest, l)
+		}
+	}
+	return asked, rest
+}
+
+// survey asks all peers, or a sample. hasMajority reports whether a majority of the voters has answered.
+// A survey always takes its whole time, in which a leader that the peers have just elected reaches this node too.
+func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
 	t, leases := s.times(), s.n.times()
 	ctx, cancel := context.WithTimeout(ctx, t.survey)
 	defer cancel()
 	d, answered := &Dropout{}, []string{}
-	for _, st := range s.n.Status(ctx) {
+	asked, rest := s.n.table.Leases(), []placement.Lease(nil)
+	if !askAll {
+		asked, rest = s.sample(asked, s.n.roles())
+	}
+	for _, st := range s.n.statusOfAll(ctx, asked) {
 		if st.Error != "" {
 			continue
 		}
@@ -115,6 +142,11 @@ func (s *Standing) survey(ctx context.Context) (_ *Dropout, hasMajority bool) {
 		hears := st.Leader != "" && st.Leader != s.n.cfg.NodeID && st.LastContact >= 0 && st.LastContact < t.heard.Milliseconds()
 		if st.Node != s.n.cfg.NodeID && !st.Draining && hears && st.LeaseLeft > (leases.Lease-2*leases.Renew).Milliseconds() {
 			d.PeerIsRenewed = true
+		}
+	}
+	if len(answered) > 1 {
+		for _, l := range rest {
+			d.Reached = append(d.Reached, l.ID)
 		}
 	}
 	<-ctx.Done()

@@ -8,10 +8,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
@@ -85,17 +84,17 @@ func (n *Node) handleStatus(context.Context, nodeport.Peer, struct{}) (NodeStatu
 func (n *Node) Status(ctx context.Context) []NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	leases := n.table.Leases()
+	return n.statusOfAll(ctx, n.table.Leases())
+}
+
+// statusOfAll asks all nodes at once, so that silent nodes use up no other node's time.
+func (n *Node) statusOfAll(ctx context.Context, leases []placement.Lease) []NodeStatus {
 	out := make([]NodeStatus, len(leases))
-	var g errgroup.Group
-	g.SetLimit(32)
+	var calls sync.WaitGroup
 	for i, s := range leases {
-		g.Go(func() error {
-			out[i] = n.statusOf(ctx, s)
-			return nil
-		})
+		calls.Go(func() { out[i] = n.statusOf(ctx, s) })
 	}
-	_ = g.Wait()
+	calls.Wait()
 	return out
 }
 
