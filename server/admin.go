@@ -65,6 +65,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
 
+		// This handler is in admin_scaling.go.
+		"GET /v1/apps/{app}/scaling": n.withApp(scaler{n}.get),
+
 		// These handlers are in admin_shares.go.
 		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
 		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
@@ -121,7 +124,7 @@ func (n *node) initAdmin() (err error) {
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
 		Endpoints: addDeprecated(n.adminEndpoints()), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
 		AppRoutes: appRoutes, AppBySecret: n.appBySecret, IsListed: n.isListed, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
-		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
+		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive, MetricsListeners: n.sockets.tcp["metrics"],
 	})
 	return err
 }
