@@ -17,12 +17,15 @@ import (
 // transport extends raft's network transport with larger batches and faster retries.
 type transport struct {
 	*raft.NetworkTransport
-	stream     *streamLayer
-	logs       raft.LogStore
-	term       func() uint64
-	contacts   *contactTracker
-	appends    *contactTracker
-	answers    *answerTracker
+	stream   *streamLayer
+	logs     raft.LogStore
+	term     func() uint64
+	contacts *contactTracker
+	appends  *contactTracker
+	answers  *answerTracker
+	repeats  repeatFilter
+	isVoter  func(raft.ServerID) bool
+
 	handedOver *atomic.Uint64
 
 	mu         sync.Mutex
@@ -35,8 +38,8 @@ func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Sec
 func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
-		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, handedOver: &r.handedOver,
-		heartbeats: map[raft.ServerID]chan struct{}{},
+		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
+		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver,
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
@@ -49,6 +52,11 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 // before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
 // would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	// Only a voter's answers confirm the leadership. The trackers record real answers alone.
+	if t.repeats.isRepeat(id, args, t.stream.cfg.Now()) && !t.isVoter(id) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
+		return nil
+	}
 	reached := t.nextHeartbeat(id)
 	t.extendBatch(args)
 	sent, answered := t.stream.cfg.Now(), t.answers.expect(id, args.Term)
@@ -62,7 +70,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.heartbeatSucceeded(id)
 	case err == nil:
 		t.appends.record(id, sent)
+		t.repeats.record(id, args, resp.Success, sent)
 	case !heartbeat:
+		t.repeats.record(id, args, false, sent)
 		select {
 		case <-reached:
 		case <-time.After(maxFailureDelay): // stop waiting, because a removed follower gets no more heartbeats
