@@ -74,7 +74,7 @@ test-background:
 	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
 
 test-nightly: ## run the full simulation, fuzzing, mutants, Terraform and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz mutants terraform-test soak-faults soak-messages soak'
+	@test/steps.sh 'simulation fuzz hundred-nodes mutants terraform-test soak-faults soak-messages soak'
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
@@ -153,6 +153,9 @@ simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check t
 
 mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails
 	@$(LOGGED) go test -count=1 -timeout 1h -v -tags nightly ./test/mutants
+
+hundred-nodes: ## form a cluster of 100 nodes in one process, and take a region away
+	@$(LOGGED) go test -count=1 -timeout 30m -v -tags nightly -run TestHundredNodes ./cluster
 
 cover: ## measure the coverage of the packages in COVERED
 	@mkdir -p $(BUILD)
