@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"log"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -236,7 +237,10 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 		}
 		skip[addr] = true
 		joins.Go(func() error {
-			errs[i] = join(list, seed)
+			// One join reveals all members. A join with each of them would make N³ work of a cluster's start.
+			if !slices.ContainsFunc(g.livePeers(), func(peer Member) bool { return peer.Addr == addr }) {
+				errs[i] = join(list, seed)
+			}
 			return nil
 		})
 	}
