@@ -63,8 +63,8 @@ func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok boo
 	return r.permille, r.sessions, true
 }
 
-// localLoads returns the loads that gossip sends in this second, and their recipient or "" for all peers.
-func (n *Node) localLoads() (loads []gossip.Load, to string) {
+// outgoingLoads returns the loads that gossip sends in this second, and their recipient or "" for all peers.
+func (n *Node) outgoingLoads() (loads []gossip.Load, to string) {
 	own := n.loads.own(n.cfg.Now())
 	switch leader, known := n.Leader(); {
 	case len(n.state().Peers) < maxDirectNodes || n.table.Level() < forwardLevel:

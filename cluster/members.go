@@ -36,13 +36,16 @@ type Member struct {
 
 // Members returns the cluster's nodes, sorted by node number. The list includes revoked nodes and nodes that left recently.
 func (n *Node) Members() []Member {
-	roles, leased := n.roles(), map[string]bool{}
-	var members []Member
-	for _, lease := range n.table.Leases() {
+	leases := n.table.Leases()
+	roles, leased, members := n.roles(), make(map[string]bool, len(leases)), slices.Grow([]Member(nil), len(leases))
+	for _, lease := range leases {
 		leased[lease.Node] = true
 		members = append(members, n.leasedMember(lease, roles[lease.Node]))
 	}
 	for _, info := range n.table.NodeInfos() {
+		if leased[info.Node] {
+			continue
+		}
 		m := Member{
 			Node: info.Node, Number: info.Number, Boot: info.Boot, Region: info.Region, Role: roles[info.Node], Status: "gone",
 			Revoked: info.Revoked, LeaseLeft: -1, Lag: -1,
@@ -52,7 +55,7 @@ func (n *Node) Members() []Member {
 		}
 		// Skip removed nodes. They stay in the table only to reserve their node numbers.
 		current := m.Boot > 0 && (m.Role != "" || m.Status == "left")
-		if !leased[m.Node] && (current || m.Revoked) {
+		if current || m.Revoked {
 			members = append(members, m)
 		}
 	}

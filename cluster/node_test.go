@@ -395,7 +395,7 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	if p := l.create(); p.Backend != a.Backend {
 		t.Fatal("an old report counts when choosing")
 	}
-	if l.localLoads(); len(l.loads.local) != 0 { // localLoads deletes expired reports
+	if l.outgoingLoads(); len(l.loads.local) != 0 { // outgoingLoads deletes expired reports
 		t.Fatal("an old report is kept")
 	}
 	l.must(l.SetDraining(t.Context(), a.Backend, true))

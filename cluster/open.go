@@ -146,7 +146,7 @@ func (n *Node) openGossip(bind string) error {
 		Name: n.cfg.NodeID, Cluster: n.keys.Name(), Meta: n.gossipMeta(),
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
-		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.localLoads, OnLoad: n.storePeerLoads,
+		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.outgoingLoads, OnLoad: n.storePeerLoads,
 		Log: n.log, Now: n.cfg.Now,
 	})
 	if err == nil {

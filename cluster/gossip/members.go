@@ -55,7 +55,15 @@ func (g *Gossip) Member(name string) (Member, bool) {
 }
 
 func (g *Gossip) livePeers() []Member {
-	return slices.DeleteFunc(g.Members(), func(m Member) bool { return m.Name == g.cfg.Name || m.State != Live })
+	g.members.mu.Lock()
+	defer g.members.mu.Unlock()
+	peers := make([]Member, 0, len(g.members.byName))
+	for _, m := range g.members.byName {
+		if m.Name != g.cfg.Name && m.State == Live {
+			peers = append(peers, m)
+		}
+	}
+	return peers
 }
 
 // memberTable is a copy of the member list, built from memberlist's events. Reading memberlist's Node values directly would
