@@ -44,6 +44,7 @@ func renderChart(t *testing.T, changed map[string]any) map[string]map[string]any
 		"quote":         func(s string) string { return `"` + s + `"` },
 		"fail":          func(message string) (string, error) { return "", errors.New(message) },
 		"fromYamlArray": func(s string) (list []any, err error) { return list, yaml.Unmarshal([]byte(s), &list) },
+		"lookup":        func(...string) map[string]any { return nil },
 		"default": func(fallback, v any) any {
 			if isSet, _ := template.IsTrue(v); isSet {
 				return v

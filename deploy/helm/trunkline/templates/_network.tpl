@@ -38,3 +38,17 @@ true
 - {name: udp, protocol: UDP, port: {{ $service.udpPort | default 7149 }}}
 {{- end }}
 {{- end -}}
+
+{{/*
+Fails if an upgrade would add, move or remove the QUIC port. A client-side patch, as in Helm 3, identifies a port by its number alone,
+and would silently replace the TCP port for clients.
+*/}}
+{{- define "trunkline.checkQUICPort" -}}
+{{- with lookup "v1" "Service" .Release.Namespace .Release.Name -}}
+{{- $has := "" }}{{ range .spec.ports }}{{ if eq (print .name) "quic" }}{{ $has = print .port }}{{ end }}{{ end -}}
+{{- $wants := "" }}{{ range include "trunkline.servicePorts" $ | fromYamlArray }}{{ if eq (print .name) "quic" }}{{ $wants = print .port }}{{ end }}{{ end -}}
+{{- if ne $has $wants -}}
+{{- fail (printf "an upgrade cannot safely change the QUIC port of a service: run 'kubectl -n %s delete service %s', and upgrade again; a load balancer may get a new address" $.Release.Namespace $.Release.Name) -}}
+{{- end -}}
+{{- end -}}
+{{- end -}}

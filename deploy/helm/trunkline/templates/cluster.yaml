@@ -33,6 +33,7 @@ spec:
   externalTrafficPolicy: {{ . }}
   {{- end }}
   selector: {{- include "trunkline.selector" . | nindent 4 }}
+  {{- include "trunkline.checkQUICPort" . }}
   ports: {{- include "trunkline.servicePorts" . | nindent 4 }}
 {{- if .Values.adminTokenSecret }}
 ---
