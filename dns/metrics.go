@@ -13,6 +13,9 @@ type counts struct {
 	choices            [numReasons]atomic.Uint64
 }
 
+// Queries returns the number of queries since the start.
+func (s *Server) Queries() uint64 { return s.counts.udp.Load() + s.counts.tcp.Load() }
+
 // Collect emits the server's counters.
 func (s *Server) Collect(emit func(name string, value float64, labels ...string)) {
 	c := &s.counts

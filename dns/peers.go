@@ -7,38 +7,96 @@ import (
 )
 
 const (
-	// PollInterval is how often a node polls its peers.
-	PollInterval = 3 * time.Second
-	// peerTimeout is how long an unresponsive peer still counts as ready. DNS needs its own timeout because gossip can take
-	// over 10 s to detect a failed region.
-	peerTimeout = 7 * time.Second
+	// ProbeInterval is the time between two rounds of probes.
+	ProbeInterval = 3 * time.Second
+	// probeTimeout is how long a peer that owes a response still counts as ready. DNS needs its own timeout because gossip can
+	// take over 10 s to detect a failed region.
+	probeTimeout = 4 * time.Second
+	// useTimeout is how long a node probes all peers after it has named nodes to a client.
+	useTimeout = 5 * time.Minute
 )
 
-// Peers tracks which other nodes respond to polls. It is safe for concurrent use, and the zero value is ready to use.
+// Peers tracks which other nodes respond to probes, and their client URLs. It is safe for concurrent use, and the zero value is
+// ready to use.
 type Peers struct {
-	reports sync.Map // maps each node name to its latest peerReport
+	mu      sync.Mutex
+	usedAt  time.Time
+	reports map[string]peerReport
+}
+
+// Peer is one start of another node.
+type Peer struct {
+	Name, Region string
+	Start        uint64
 }
 
 type peerReport struct {
-	url string
-	at  time.Time
+	url       string
+	start     uint64    // of the last response, or 0
+	owedSince time.Time // of the first probe after the last response
 }
 
-// RecordResponse marks a node as responsive and stores the node's client URL.
-func (p *Peers) RecordResponse(node, url string) { p.reports.Store(node, peerReport{url, time.Now()}) }
+// MarkUsed notes that a client gets an answer that depends on the probes.
+func (p *Peers) MarkUsed() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.usedAt = time.Now()
+}
 
-// IsUnresponsive reports whether a node has stopped responding to polls. It returns false for a node that has never responded.
+// StartProbes returns the peers to probe in this round. While clients get answers, that is all of them. Otherwise it is those
+// with an unknown URL or an owed response. A name server adds one peer per region, and all of a region that owes a response.
+// turn selects that peer, and should differ between nodes.
+func (p *Peers) StartProbes(peers []Peer, nameServer bool, turn int) (due []Peer) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	regions, owing := map[string][]string{}, map[string]bool{}
+	for _, peer := range peers {
+		regions[peer.Region] = append(regions[peer.Region], peer.Name)
+		owing[peer.Region] = owing[peer.Region] || !p.reports[peer.Name].owedSince.IsZero()
+	}
+	for _, peer := range peers {
+		r, region := p.reports[peer.Name], regions[peer.Region]
+		watched := nameServer && (owing[peer.Region] || region[turn%len(region)] == peer.Name)
+		if watched || r.start != peer.Start || !r.owedSince.IsZero() || time.Since(p.usedAt) < useTimeout {
+			if due = append(due, peer); r.owedSince.IsZero() {
+				r.owedSince = time.Now()
+				p.store(peer.Name, r)
+			}
+		}
+	}
+	return due
+}
+
+func (p *Peers) store(node string, r peerReport) {
+	if p.reports == nil {
+		p.reports = map[string]peerReport{}
+	}
+	p.reports[node] = r
+}
+
+// RecordResponse marks a peer as responsive and stores its client URL.
+func (p *Peers) RecordResponse(peer Peer, url string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.store(peer.Name, peerReport{url: url, start: peer.Start})
+}
+
+// IsUnresponsive reports whether a node has stopped responding to probes. It returns false for a node that has never responded.
 func (p *Peers) IsUnresponsive(node string) bool {
-	r, known := p.reports.Load(node)
-	return known && time.Since(r.(peerReport).at) > peerTimeout
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	r := p.reports[node]
+	return r.start != 0 && !r.owedSince.IsZero() && time.Since(r.owedSince) > probeTimeout
 }
 
 // RegionURLs returns the client URL of one random ready peer per region.
 func (p *Peers) RegionURLs(nodes []Node) map[string]string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	urls := map[string]string{}
 	for _, i := range rand.Perm(len(nodes)) {
-		if r, known := p.reports.Load(nodes[i].Name); known && nodes[i].Ready {
-			urls[nodes[i].Region] = r.(peerReport).url
+		if r := p.reports[nodes[i].Name]; r.start != 0 && nodes[i].Ready {
+			urls[nodes[i].Region] = r.url
 		}
 	}
 	return urls

@@ -24,6 +24,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/netsim"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -144,8 +145,10 @@ func (n *node) openLogins() (err error) {
 	if s.DataDir != "" {
 		path = filepath.Join(s.DataDir, "logins.db")
 	}
+	n.spread = spread.New(s.NodeID, s.Region, n.log)
 	n.logins, err = logins.Open(path, logins.Config{
-		Retention: s.LoginRetention.Duration(), Clock: time.Now, Log: n.log,
+		Retention: s.LoginRetention.Duration(), NicknameRetention: s.NicknameRetention.Duration(),
+		Clock: time.Now, Log: n.log, Spread: n.spread,
 		IsListed: func(app [32]byte) bool { return n.cluster.Table().IsListed(app) },
 	})
 	if err != nil {
@@ -241,6 +244,7 @@ func (n *node) initEdge() (err error) {
 	}
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
+	n.rttTopic = n.spread.Add("rtts", nearest.Log{Map: n.rtts})
 	n.client, err = client.New(clients, client.Deps{
 		Router: n.router.ForClients(), Auth: tokenVerifier{n.clientTokens(), n.checkClusterReady}, Policy: n.apps.Limits,
 		Handler: n.clientHandler(), TLS: n.tls, Log: n.log, Memory: n.memory, OnRTT: n.rtts.Record, OnWrongPort: n.warnOfWrongPort,

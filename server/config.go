@@ -68,10 +68,11 @@ type Config struct {
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
-	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Hathora client-sdk 1.3.x sends its token this way." default:"true" negatable:"" group:"Apps and tokens"`
-	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues, at least 1s." placeholder:"TIME" default:"24h" zero:"default" group:"Apps and tokens"`
-	LoginRetention Duration `help:"Time to keep a stored user identity after the user's last login, at least 1h." placeholder:"TIME" default:"365d" zero:"default" group:"Apps and tokens"`
+	Apps              string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	URLTokens         bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Hathora client-sdk 1.3.x sends its token this way." default:"true" negatable:"" group:"Apps and tokens"`
+	TokenTTL          Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues, at least 1s." placeholder:"TIME" default:"24h" zero:"default" group:"Apps and tokens"`
+	LoginRetention    Duration `help:"Time to keep a stored user identity after the user's last login, at least 1h." placeholder:"TIME" default:"365d" zero:"default" group:"Apps and tokens"`
+	NicknameRetention Duration `help:"Shorter time to keep the identity of a nickname login, at least 1h. With 0, --login-retention applies." placeholder:"TIME" default:"0" group:"Apps and tokens"`
 
 	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 

@@ -142,6 +142,8 @@ func (s *Config) checkTimes() error {
 		return fmt.Errorf("invalid --token-ttl %s: must be at least 1s", s.TokenTTL)
 	case s.LoginRetention != 0 && s.LoginRetention.Duration() < time.Hour:
 		return fmt.Errorf("invalid --login-retention %s: must be at least 1h", s.LoginRetention)
+	case s.NicknameRetention != 0 && s.NicknameRetention.Duration() < time.Hour:
+		return fmt.Errorf("invalid --nickname-retention %s: must be at least 1h", s.NicknameRetention)
 	}
 	cfg := edge.Default()
 	cfg.BackendWait, cfg.Hold, cfg.FollowAfter = s.BackendWait.Duration(), s.Hold.Duration(), s.FollowAfter.Duration()

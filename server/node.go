@@ -25,6 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/certs"
@@ -69,6 +70,7 @@ type node struct {
 	cluster *cluster.Node
 	history *history.History
 	logins  *logins.Store
+	spread  *spread.Node
 	admin   *admin.Server
 	live    *live.Hub
 
@@ -97,6 +99,7 @@ type node struct {
 	memory      *pipe.Budget
 	usage       *usage.Recorder // nil with --usage off
 	rtts        *nearest.Map
+	rttTopic    *spread.Topic
 	peers       dns.Peers
 	regionCache regionCache
 }
@@ -138,6 +141,7 @@ func (n *node) start(ctx context.Context) error {
 	// Webhooks stop after the router and the clients, and so get their last events.
 	run.start(ctx, "webhooks", n.webhooks.Run)
 	n.webhooks.Refresh(ctx)
+	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
 	if err := n.initAfterJoin(); err != nil {
 		return err
 	}
@@ -152,7 +156,7 @@ func (n *node) start(ctx context.Context) error {
 		}
 	}
 	run.start(ctx, "logins", n.logins.Run)
-	run.start(ctx, "login replication", func(ctx context.Context) error { return n.logins.Follow(ctx, n.loginPeers) })
+	run.start(ctx, "replication peers", replication{n.cluster, n.spread, n.logins}.run)
 	if err := n.startCertificates(ctx); err != nil {
 		return fmt.Errorf("load certificates: %w", err)
 	}
@@ -174,7 +178,7 @@ func (n *node) start(ctx context.Context) error {
 	for _, socket := range n.sockets.udp["udp"] {
 		run.start(ctx, "udp clients", func(ctx context.Context) error { return n.udp.Serve(ctx, socket) })
 	}
-	run.start(ctx, "round trips", n.pollPeers)
+	run.start(ctx, "round trips", prober{n}.run)
 	run.start(ctx, "clients", n.client.Run)
 	run.start(ctx, "departure", func(ctx context.Context) error { return n.departure.run(ctx, n.router, n.client) })
 	for _, ln := range n.sockets.tcp["tcp"] {

@@ -1,10 +1,7 @@
 package server
 
 import (
-	"bytes"
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"net/url"
 	"slices"
@@ -14,7 +11,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/dns"
-	"github.com/trunkline-edge/trunkline/dns/nearest"
 	"github.com/trunkline-edge/trunkline/edge/api"
 )
 
@@ -60,6 +56,7 @@ func (n *node) regions() []api.Region {
 	if time.Since(o.updatedAt) < dns.NodeCacheTTL {
 		return o.list
 	}
+	n.peers.MarkUsed()
 	urls := n.peers.RegionURLs(n.publicNodes())
 	switch {
 	case n.checkReady() != nil:
@@ -102,49 +99,7 @@ func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 	return "http://" + net.JoinHostPort(host, port)
 }
 
-// pollPeers periodically fetches the round-trip measurements and client URLs of the other nodes. The poll doubles as a
-// health check: a peer that stops responding is left out of DNS responses.
-func (n *node) pollPeers(ctx context.Context) error {
-	tick := time.NewTicker(dns.PollInterval)
-	defer tick.Stop()
-	for {
-		var nodes []nearest.Node
-		for _, m := range n.publicNodes() {
-			nodes = append(nodes, nearest.Node{Name: m.Name, Region: m.Region, RTT: m.RTT, Ready: m.Ready})
-		}
-		n.rtts.SetNodes(nodes)
-		n.fetchRTTs(ctx)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-}
-
-func (n *node) fetchRTTs(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, dns.PollInterval)
-	defer cancel()
-	n.callPeers(ctx, methodRTTs, n.rtts.PollRequest, func(node string, response []byte) {
-		if err := n.mergeRTTReport(node, response); err != nil {
-			n.log.Debug("ignoring invalid round-trip report", "peer", node, "err", err)
-		}
-	})
-}
-
-func (n *node) mergeRTTReport(node string, report []byte) error {
-	url, measurements, ok := bytes.Cut(report, []byte("\n"))
-	if !ok {
-		return errors.New("parse round-trip report: missing newline after the client URL")
-	}
-	if len(url) > maxClientURLBytes {
-		return fmt.Errorf("parse round-trip report: client URL has %d bytes, limit is %d", len(url), maxClientURLBytes)
-	}
-	n.peers.RecordResponse(node, string(url))
-	return n.rtts.Merge(node, measurements)
-}
-
-// handleRTTs serves a peer's poll. The response has this node's client URL on the first line, followed by new round-trip
+// handleRTTs serves a peer's probe. The response has this node's client URL on the first line, followed by new round-trip
 // measurements.
 func (n *node) handleRTTs(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 	if !n.joined.Load() {

@@ -3,16 +3,12 @@ package server
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -22,7 +18,7 @@ import (
 
 var (
 	methodProbe    = rpc.Raw{Name: "probe"}
-	methodRTTs     = rpc.Raw{Name: "rtts"}
+	methodRTTs     = rpc.Raw{Name: "rtts", Bulk: true}
 	methodLive     = rpc.Raw{Name: "live", Bulk: true}
 	methodLogins   = rpc.Raw{Name: "logins", Bulk: true}
 	methodLobbies  = rpc.Raw{Name: "lobbies", Bulk: true}
@@ -39,6 +35,12 @@ func (n *node) rpcHandlers() []rpc.Handler {
 	return []rpc.Handler{
 		methodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			return n.logins.ServePoll(ctx, body)
+		}),
+		methodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
+			if !n.joined.Load() {
+				return nil, errStarting
+			}
+			return n.spread.Serve(from.NodeID, body)
 		}),
 		methodDemand.Handler(scaler{n}.serveReport),
 		methodAdmin.Handler(n.handleAdmin),
@@ -138,7 +140,8 @@ func (n *node) handleLobbies(_ context.Context, q api.LobbyQuery) json.RawMessag
 	return api.EncodeLobbies(n.router.Lobbies(q.App, q.Region, api.MaxPeerLobbies))
 }
 
-const queryTimeout = time.Second
+// queryTimeout leaves time for a new connection to a distant region.
+const queryTimeout = 2 * time.Second
 
 // queryPeers sends a JSON request to all other nodes and returns the responses that arrive within queryTimeout.
 func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, request any) (responses []Response) {
@@ -158,47 +161,21 @@ func queryPeers[Response any](ctx context.Context, n *node, method rpc.Raw, requ
 // It passes successful responses to onResponse one at a time, and ignores errors.
 func (n *node) callPeers(ctx context.Context, method rpc.Raw, request func(node string) []byte, onResponse func(node string, response []byte)) {
 	var mu sync.Mutex
-	var g errgroup.Group
-	g.SetLimit(16)
+	var calls sync.WaitGroup
 	for name, s := range latestLeases(n.cluster.Table()) {
 		if name == n.cfg.NodeID {
 			continue
 		}
-		g.Go(func() error {
+		calls.Go(func() {
 			response, err := n.cluster.Call(ctx, s.ID, method, request(name))
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				onResponse(name, response)
 			}
-			return nil
 		})
 	}
-	_ = g.Wait()
-}
-
-// loginPeers returns the login stores of the other nodes, and a channel that is closed when the list may have changed.
-func (n *node) loginPeers() ([]logins.Peer, <-chan struct{}) {
-	table := n.cluster.Table()
-	changed := table.Changed()
-	var out []logins.Peer
-	for name := range latestLeases(table) {
-		if name == n.cfg.NodeID {
-			continue
-		}
-		out = append(out, logins.Peer{Name: name, Poll: func(ctx context.Context, request []byte) ([]byte, error) {
-			to, ok := latestLeases(table)[name]
-			if !ok {
-				return nil, fmt.Errorf("poll logins: node %s has no lease", name)
-			}
-			response, err := n.cluster.Call(ctx, to.ID, methodLogins, request)
-			if errors.Is(err, nodeport.ErrJoining) {
-				return nil, logins.ErrPeerJoining
-			}
-			return response, err
-		}})
-	}
-	return out, changed
+	calls.Wait()
 }
 
 // latestLeases returns the newest lease of each node, keyed by node name.

@@ -29,7 +29,7 @@ func (n *node) startUsage() (err error) {
 	}
 	cfg := usage.Config{
 		MaxBytes: int64(s.UsageSize), Node: s.NodeID, Region: s.Region, Key: n.cluster.MACKey(), Now: time.Now, Log: n.log,
-		Backends: n.usageBackends, Peers: n.usagePeers, IsListed: n.cluster.Table().IsListed,
+		Backends: n.usageBackends, Peers: n.usagePeers, Spread: n.spread, IsListed: n.cluster.Table().IsListed,
 	}
 	if s.DataDir != "" {
 		cfg.Path = filepath.Join(s.DataDir, "usage.db")
@@ -55,7 +55,7 @@ func (n *node) usagePeers() (peers []usage.Peer) {
 		if name == n.cfg.NodeID {
 			continue
 		}
-		peers = append(peers, usage.Peer{Node: name, Region: lease.Region, Call: func(ctx context.Context, request []byte) ([]byte, error) {
+		peers = append(peers, usage.Peer{Node: name, Region: lease.Region, Polled: isPolled(lease), Call: func(ctx context.Context, request []byte) ([]byte, error) {
 			if _, held := n.cluster.LeaseUntil(); !held { // waiting for unreachable peers would delay the rejoin
 				return nil, errNoLease
 			}

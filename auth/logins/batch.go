@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 )
 
@@ -43,12 +44,19 @@ func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
 	if len(records) == 0 {
 		return nil, next, nil
 	}
-	batch = append(make([]byte, 0, 128*len(records)), "TKL1\x00\x00\x00\x00"...)
+	return encodeRecords(records), next, nil
+}
+
+// positionOf returns the origin and the sequence number that a cursor stands for: see [boltIndex.adoptUnindexed].
+func positionOf(cursor []byte) (origin, seq uint64) { return numberAt(cursor, 0), numberAt(cursor, 2) }
+
+func encodeRecords(records []record) []byte {
+	b := append(make([]byte, 0, batchHead+128*len(records)), "TKL1\x00\x00\x00\x00"...)
 	for i := range records {
-		batch = appendRecord(batch, &records[i])
+		b = appendRecord(b, &records[i])
 	}
-	binary.BigEndian.PutUint32(batch[len(batchMagic):], crc32.Checksum(batch[batchHead:], castagnoli))
-	return batch, next, nil
+	binary.BigEndian.PutUint32(b[len(batchMagic):], crc32.Checksum(b[batchHead:], castagnoli))
+	return b
 }
 
 func appendRecord(b []byte, r *record) []byte {
@@ -59,28 +67,33 @@ func appendRecord(b []byte, r *record) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(r.lastSeen))
 }
 
-// Import merges a batch of at most 4 MiB from another store, and returns the number of changed identities. It keeps the newer of
-// two records for a user, so batches may be repeated or reordered. A corrupt batch changes nothing. Import skips expired
-// records and records dated more than a day in the future.
-func (s *Store) Import(batch []byte) (changed int, err error) {
-	records, err := decodeBatch(batch)
+// Import merges the results of another store's Export, and returns the number of changed identities. A corrupt batch changes
+// nothing.
+func (s *Store) Import(data, next []byte) (changed int, err error) {
+	records, err := decodeBatch(data)
 	if err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
-	from, to := s.retentionCutoff(), s.cfg.Clock().Add(maxClockSkew).UnixMilli()
-	kept := records[:0]
-	for i := range records {
-		if records[i].lastSeen >= from && records[i].lastSeen <= to {
-			kept = append(kept, records[i])
-		}
+	if len(records) > maxExportRecords {
+		return 0, fmt.Errorf("import logins: %w: %d records, limit is %d", errBatch, len(records), maxExportRecords)
 	}
-	changed, err = s.storage.write(kept)
-	if err != nil {
+	origin, seq := positionOf(next)
+	return s.merge(batch{origin, seq, records})
+}
+
+// merge keeps the newer of two records for a user. It skips expired records and records dated more than a day in the future.
+func (s *Store) merge(batches ...batch) (changed int, err error) {
+	expired, latest := s.expiry(), s.cfg.Clock().Add(maxClockSkew).UnixMilli()
+	for i := range batches {
+		batches[i].records = slices.DeleteFunc(batches[i].records, func(r record) bool { return expired(&r) || r.lastSeen > latest })
+	}
+	if changed, err = s.storage.write(batches...); err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
 	s.imported.Add(uint64(changed))
 	if changed > 0 {
 		s.notifyChange()
+		s.warnIfFull()
 	}
 	return changed, nil
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"runtime/debug"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -25,17 +26,22 @@ import (
 //	owners   ID length (1) | ID | app (32) -> empty
 //	changes  sequence number (8) -> app (32) | ID
 //	peers    node name -> cursor in that node's store (24)
+//	segments origin (8) | sequence number (8) -> from (8) | to (8). The bucket's sequence number is the highest to
+//	origins  origin (8) -> the highest sequence number of its segments (8)
 //
 // Each identity has exactly one entry in changes. Updating an identity moves its entry to the end of that bucket.
+// Releases up to 0.2.0 ignore segments and origins, so they can still use the file.
 var (
-	bucketMeta    = []byte("meta")
-	bucketLogins  = []byte("logins")
-	bucketOwners  = []byte("owners")
-	bucketChanges = []byte("changes")
-	bucketPeers   = []byte("peers")
-	keyVersion    = []byte("version")
-	keyStoreID    = []byte("lineage")
-	fileVersion   = []byte{1}
+	bucketMeta     = []byte("meta")
+	bucketLogins   = []byte("logins")
+	bucketOwners   = []byte("owners")
+	bucketChanges  = []byte("changes")
+	bucketPeers    = []byte("peers")
+	bucketSegments = []byte("segments")
+	bucketOrigins  = []byte("origins")
+	keyVersion     = []byte("version")
+	keyStoreID     = []byte("lineage")
+	fileVersion    = []byte{1}
 )
 
 const (
@@ -58,6 +64,9 @@ type boltStorage struct {
 	isListed func(app [32]byte) bool // may be nil
 	// listedBefore is the key in bucketChanges before which eviction has left only listed apps. Write transactions guard it.
 	listedBefore []byte
+
+	used    atomic.Int64 // bytes at the latest write transaction
+	evicted atomic.Uint64
 }
 
 func openBolt(path string) (*boltStorage, error) {
@@ -92,7 +101,7 @@ func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range [][]byte{bucketLogins, bucketOwners, bucketChanges, bucketPeers} {
+	for _, name := range [][]byte{bucketLogins, bucketOwners, bucketChanges, bucketPeers, bucketSegments, bucketOrigins} {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return err
 		}
@@ -104,7 +113,7 @@ func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
 		if copy(b.id[:], meta.Get(keyStoreID)) != len(b.id) {
 			return errors.New("store ID is missing or truncated; move the file out of the data directory to create a new store")
 		}
-		return nil
+		return boltIndex{tx}.adoptUnindexed(b.id)
 	}
 	_, _ = rand.Read(b.id[:]) // never returns an error
 	if err := meta.Put(keyStoreID, b.id[:]); err != nil {
@@ -115,7 +124,10 @@ func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
 
 func (b *boltStorage) update(f func(*bbolt.Tx) error) (err error) {
 	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
-	return b.db.Update(f)
+	return b.db.Update(func(tx *bbolt.Tx) error {
+		b.used.Store(tx.Size() - int64(b.db.Stats().FreePageN)*int64(b.db.Info().PageSize))
+		return f(tx)
+	})
 }
 
 func (b *boltStorage) view(f func(*bbolt.Tx) error) (err error) {
@@ -182,17 +194,25 @@ func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	return p, true
 }
 
-func (b *boltStorage) write(records []record) (changed int, err error) {
+func (b *boltStorage) write(batches ...batch) (changed int, err error) {
 	err = b.update(func(tx *bbolt.Tx) error {
-		changed = 0
-		for i := range records {
-			ok, err := b.put(tx, &records[i])
-			if err != nil {
-				return fmt.Errorf("write login: %w", err)
+		x, changes := boltIndex{tx}, tx.Bucket(bucketChanges)
+		for _, next := range batches {
+			seen, from := x.seen(next.origin), changes.Sequence()
+			if next.seq != 0 && next.seq <= seen {
+				continue
 			}
-			if ok {
-				changed++
+			for i := range next.records {
+				if err := b.put(tx, &next.records[i]); err != nil {
+					return fmt.Errorf("write login: %w", err)
+				}
 			}
+			if s, ok := next.segment(seen, from, changes.Sequence()); ok {
+				if err := x.add(s); err != nil {
+					return fmt.Errorf("write login: %w", err)
+				}
+			}
+			changed += int(changes.Sequence() - from)
 		}
 		return b.evictOldest(tx, 2*changed) // evict twice as many as were written, because bbolt frees only whole pages
 	})
@@ -202,8 +222,7 @@ func (b *boltStorage) write(records []record) (changed int, err error) {
 // evictOldest removes up to count of the least recently changed identities if the file has reached its size limit. It removes
 // those of listed apps only if unlisted apps have none.
 func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
-	free := int64(b.db.Stats().FreePageN) * int64(b.db.Info().PageSize)
-	if tx.Size()-free < b.maxSize {
+	if b.used.Load() < b.maxSize {
 		return nil
 	}
 	var old []sequencedRecord
@@ -218,7 +237,12 @@ func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
 			return fmt.Errorf("evict old logins: %w", err)
 		}
 	}
+	tx.OnCommit(func() { b.evicted.Add(uint64(len(old))) })
 	return nil
+}
+
+func (b *boltStorage) fill() fill {
+	return fill{float64(b.used.Load()) / float64(b.maxSize), b.evicted.Load()}
 }
 
 // findOldest returns up to count identities in the order of their changes, and the last key of bucketChanges that it has read.
@@ -237,28 +261,28 @@ func findOldest(tx *bbolt.Tx, from []byte, count int, skip func(app [32]byte) bo
 	return old, bytes.Clone(last)
 }
 
-func (b *boltStorage) put(tx *bbolt.Tx, r *record) (changed bool, err error) {
+func (b *boltStorage) put(tx *bbolt.Tx, r *record) error {
 	logins, changes := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges)
 	k := r.bytes()
 	if old, ok := decodeValue(k, logins.Get(k)); ok {
 		if !shouldOverwrite(&old.record, r) {
-			return false, nil
+			return nil
 		}
 		if err := changes.Delete(binary.BigEndian.AppendUint64(nil, old.seq)); err != nil {
-			return false, err
+			return err
 		}
 	}
 	seq, err := changes.NextSequence()
 	if err != nil {
-		return false, err
+		return err
 	}
 	if err := changes.Put(binary.BigEndian.AppendUint64(nil, seq), k); err != nil {
-		return false, err
+		return err
 	}
 	if err := tx.Bucket(bucketOwners).Put(ownerKey(r.id, r.app[:]), []byte{}); err != nil {
-		return false, err
+		return err
 	}
-	return true, logins.Put(k, encodeValue(r, seq))
+	return logins.Put(k, encodeValue(r, seq))
 }
 
 func (b *boltStorage) get(k key) (r record, ok bool) {
@@ -304,15 +328,15 @@ func (b *boltStorage) changesSince(seq uint64, max int) (out []record, reached u
 	return out, reached, err
 }
 
-// removeExpired deletes the records last seen before the given time. It uses short transactions, to avoid blocking writes.
-func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed int, err error) {
+// removeExpired uses short transactions, to avoid blocking writes.
+func (b *boltStorage) removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error) {
 	var from []byte
 	for done := false; !done; {
 		if ctx.Err() != nil {
 			return removed, nil
 		}
 		err := b.update(func(tx *bbolt.Tx) error {
-			old, next := findExpired(tx, from, before)
+			old, next := findExpired(tx, from, expired)
 			from, done = next, next == nil
 			for i := range old {
 				if err := deleteLogin(tx, &old[i]); err != nil {
@@ -326,19 +350,19 @@ func (b *boltStorage) removeExpired(ctx context.Context, before int64) (removed 
 			return removed, err
 		}
 	}
-	return removed, nil
+	return removed, b.removeEmptySegments(ctx)
 }
 
-// findExpired scans up to sweepBatch identities, starting at the key from, and returns those last seen before the given
-// time. next is the key at which to resume, or nil at the end of the bucket.
-func findExpired(tx *bbolt.Tx, from []byte, before int64) (old []sequencedRecord, next []byte) {
+// findExpired scans up to sweepBatch identities, starting at the key from, and returns the expired ones.
+// next is the key at which to resume, or nil at the end of the bucket.
+func findExpired(tx *bbolt.Tx, from []byte, expired func(*record) bool) (old []sequencedRecord, next []byte) {
 	c := tx.Bucket(bucketLogins).Cursor()
 	k, v := c.Seek(from)
 	for n := 0; k != nil; k, v = c.Next() {
 		if n++; n > sweepBatch {
 			return old, bytes.Clone(k)
 		}
-		if p, ok := decodeValue(k, v); ok && p.lastSeen < before {
+		if p, ok := decodeValue(k, v); ok && expired(&p.record) {
 			old = append(old, p)
 		}
 	}

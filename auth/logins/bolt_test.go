@@ -23,12 +23,12 @@ func TestFileIsBounded(t *testing.T) {
 	defer b.close()
 	b.maxSize = 1 << 20
 	records := make([]record, 100)
-	for batch := range 100 {
+	for round := range 100 {
 		for i := range records {
-			sum := sha256.Sum256(fmt.Append(nil, batch, i))
+			sum := sha256.Sum256(fmt.Append(nil, round, i))
 			records[i] = record{key: key{id: hex.EncodeToString(sum[:8])}, kind: "nickname", name: "Ann", lastSeen: 1}
 		}
-		if _, err := b.write(records); err != nil {
+		if _, err := b.write(batch{records: records}); err != nil {
 			t.Fatal(err)
 		}
 		if _, ok := b.get(records[0].key); !ok {
@@ -57,7 +57,7 @@ func TestUnlistedAppsDoNotEvictTheLoginsOfListedOnes(t *testing.T) {
 		for i := range records {
 			records[i] = record{key: key{[32]byte{app}, fmt.Sprint(i)}, kind: "nickname", name: "Ann", lastSeen: 1}
 		}
-		if _, err := b.write(records); err != nil {
+		if _, err := b.write(batch{records: records}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 
 func copyAll(t *testing.T, from, to *Store) {
 	t.Helper()
-	batch, _, err := from.Export(nil)
+	batch, next, err := from.Export(nil)
 	if err == nil {
-		_, err = to.Import(batch)
+		_, err = to.Import(batch, next)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// Each store long-polls every other store for changes, and merges the responses. It keeps one cursor per peer. Cursors are
-// saved with the identities, so replication resumes after a restart. A store also serves the identities that it has imported, so an
-// identity keeps spreading after its original node is gone.
+// This file serves and follows the stores of releases up to 0.2.0, which do not use package spread. Such a store long-polls every
+// other store for all its changes, including imported ones. It saves one cursor per peer with the identities.
 
 // Peer is the store of another node.
 type Peer struct {
@@ -159,7 +158,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 	}
 	next, batch := slices.Clone(answer[:cursorLength]), answer[cursorLength:]
 	if len(batch) > 0 {
-		if _, err := s.Import(batch); err != nil {
+		if _, err := s.Import(batch, next); err != nil {
 			return nil, err
 		}
 	} else if len(cursor) == cursorLength && string(cursor[:16]) == string(next[:16]) &&

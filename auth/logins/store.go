@@ -1,11 +1,11 @@
 // Package logins stores the type, ID, name and last login time of each app's users. Anonymous users are never stored.
 //
 // Identities are queued and written in batches. Lookups also find queued identities. An identity expires after [Config.Retention]. Each
-// node's store copies the identities of the other nodes, and keeps the newest record for each user. A deletion is such a record.
+// node's store gets the identities of the other nodes through package spread, and keeps the newest record for each user. A deletion is such a record.
 //
 // The store rejects invalid IDs and corrupt batches. Its file must not be a symbolic link or be readable by other users.
 //
-// [Store.Run] starts no goroutines. [Store.Follow] owns one goroutine per peer.
+// [Store.Run] starts no goroutines. [Store.Follow] owns one goroutine per peer of an earlier release.
 package logins
 
 import (
@@ -14,11 +14,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/spread"
 )
 
 const (
@@ -39,6 +42,10 @@ const (
 type Config struct {
 	// Retention is how long an identity is kept after the user's last login. The minimum is one hour, and the default is 365 days.
 	Retention time.Duration
+	// NicknameRetention replaces Retention for nickname logins, if it is shorter. The minimum is one hour, and 0 selects Retention.
+	NicknameRetention time.Duration
+	// Spread copies the identities between nodes. It may be nil.
+	Spread *spread.Node
 	// Clock returns the current time. Required.
 	Clock func() time.Time
 	// IsListed reports whether an operator has created the app. A full file drops the identities of unlisted apps first.
@@ -73,16 +80,18 @@ func (r *record) newerThan(old *record) bool {
 
 // storage holds the records that a Store has written. It is implemented by memoryStorage and boltStorage.
 type storage interface {
-	// write merges the records, keeping the newer record for each key. It returns the number of changed records.
-	write(records []record) (changed int, err error)
+	// write merges the batches that it has not seen, keeping the newer record for each key. It returns the number of changed records.
+	write(batches ...batch) (changed int, err error)
+	read(func(index)) error
+	fill() fill
 	get(k key) (record, bool)
 	// appsWithUser returns the apps that have a user with this ID, and ignores tombstones. It stops at two, which is
 	// enough to detect an ambiguous ID.
 	appsWithUser(id string) [][32]byte
 	// changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
 	changesSince(seq uint64, max int) ([]record, uint64, error)
-	// removeExpired removes the records last seen before the given time, in Unix milliseconds.
-	removeExpired(ctx context.Context, before int64) (removed int, err error)
+	// removeExpired removes the expired records, and the segments that have become empty.
+	removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error)
 	// storeID returns the store's random ID. Sequence numbers are valid only within one store.
 	storeID() [16]byte
 	// cursor returns the position up to which the peer's changes have been imported, or nil if no position is saved.
@@ -96,12 +105,17 @@ type Store struct {
 	cfg     Config
 	storage storage
 	wake    chan struct{} // signals that identities are queued
+	origin  uint64        // random for each start
+	topic   *spread.Topic
 
 	mu      sync.Mutex
 	queued  queue // identities that Run has yet to write
 	writing queue // identities that flush is currently writing
 	closed  bool
 	changed chan struct{} // created on demand, closed at the next change
+
+	warnedAt time.Time
+	warnedOf fill
 
 	written, refused, failed, removed, imported, pollFailures atomic.Uint64
 }
@@ -114,21 +128,24 @@ func Open(path string, cfg Config) (*Store, error) {
 	switch {
 	case cfg.Retention < time.Hour:
 		return nil, fmt.Errorf("open login store: Config.Retention is %v, want at least 1h", cfg.Retention)
+	case cfg.NicknameRetention != 0 && cfg.NicknameRetention < time.Hour:
+		return nil, fmt.Errorf("open login store: Config.NicknameRetention is %v, want at least 1h", cfg.NicknameRetention)
 	case cfg.Clock == nil:
 		return nil, errors.New("open login store: Config.Clock is required")
 	case cfg.Log == nil:
 		return nil, errors.New("open login store: Config.Log is required")
 	}
-	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), queued: newQueue(), writing: newQueue()}
+	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), origin: rand.Uint64(), queued: newQueue(), writing: newQueue()}
 	if path == "" {
 		s.storage = newMemory(maxMemoryLogins)
-		return s, nil
+	} else {
+		back, err := openBolt(path)
+		if err != nil {
+			return nil, err
+		}
+		s.storage, back.isListed = back, cfg.IsListed
 	}
-	back, err := openBolt(path)
-	if err != nil {
-		return nil, err
-	}
-	s.storage, back.isListed = back, cfg.IsListed
+	s.topic = cfg.Spread.Add("logins", replica{s})
 	return s, nil
 }
 
@@ -175,7 +192,7 @@ func (s *Store) Get(app, id string) (auth.Identity, bool) {
 
 func (s *Store) lookup(k key) (record, bool) {
 	r, ok := s.newest(k)
-	if !ok || r.deleted() || r.lastSeen < s.retentionCutoff() {
+	if !ok || r.deleted() || s.expiry()(&r) {
 		return record{}, false
 	}
 	return r, true
@@ -221,8 +238,17 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	return r.identity(), ok
 }
 
-// retentionCutoff returns the oldest last-seen time that is still retained, in Unix milliseconds.
-func (s *Store) retentionCutoff() int64 { return s.cfg.Clock().Add(-s.cfg.Retention).UnixMilli() }
+// expiry returns a function that reports whether a record has exceeded its retention by now.
+func (s *Store) expiry() func(*record) bool {
+	now := s.cfg.Clock()
+	return func(r *record) bool {
+		retention := s.cfg.Retention
+		if r.kind == auth.TypeNickname && s.cfg.NicknameRetention != 0 {
+			retention = min(retention, s.cfg.NicknameRetention)
+		}
+		return r.lastSeen < now.Add(-retention).UnixMilli()
+	}
+}
 
 // Run writes queued identities and removes expired ones until ctx is done. It then flushes the queue and closes the store. It
 // returns early if the file is corrupt.
@@ -286,7 +312,7 @@ func (s *Store) flush() error {
 		if len(batch) == 0 {
 			return nil
 		}
-		if _, err := s.storage.write(batch); err != nil {
+		if _, err := s.writeOwn(batch); err != nil {
 			s.failed.Add(1)
 			return err
 		}
@@ -294,15 +320,29 @@ func (s *Store) flush() error {
 		s.mu.Lock()
 		s.writing.remove(batch)
 		s.mu.Unlock()
-		s.notifyChange()
 	}
 }
 
-// removeExpired deletes the identities that are older than Config.Retention. It returns an error only if the file is
+// writeOwn writes records as this node's own, and sends those that have changed to the peers.
+func (s *Store) writeOwn(records []record) (changed int, err error) {
+	var batches []batch
+	for part := range slices.Chunk(records, maxExportRecords) {
+		batches = append(batches, batch{origin: s.origin, records: part})
+	}
+	if changed, err = s.storage.write(batches...); err == nil && changed > 0 {
+		s.topic.Publish()
+		s.notifyChange()
+		s.warnIfFull()
+	}
+	return changed, err
+}
+
+// removeExpired deletes the identities that have exceeded their retention. It returns an error only if the file is
 // corrupt, and logs other errors.
 func (s *Store) removeExpired(ctx context.Context) error {
-	n, err := s.storage.removeExpired(ctx, s.retentionCutoff())
+	n, err := s.storage.removeExpired(ctx, s.expiry())
 	s.removed.Add(uint64(n))
+	s.warnIfFull()
 	if errors.Is(err, errCorrupt) {
 		return err
 	}
@@ -335,5 +375,8 @@ func (s *Store) Collect(emit func(name string, value float64, labels ...string))
 	emit("login_store_write_failures_total", float64(s.failed.Load()))
 	emit("login_store_removed_total", float64(s.removed.Load()))
 	emit("login_store_imported_total", float64(s.imported.Load()))
-	emit("login_store_asks_failed_total", float64(s.pollFailures.Load()))
+	emit("login_store_asks_failed_total", float64(s.pollFailures.Load()+s.topic.Failures()))
+	f := s.storage.fill()
+	emit("login_store_used_ratio", f.share)
+	emit("login_store_evicted_total", float64(f.evicted))
 }

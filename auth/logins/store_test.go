@@ -278,15 +278,15 @@ type failingStorage struct {
 	left int
 }
 
-func (f *failingStorage) write(r []record) (int, error) {
+func (f *failingStorage) write(r ...batch) (int, error) {
 	if f.left > 0 {
 		f.left--
 		return 0, os.ErrPermission
 	}
-	return f.storage.write(r)
+	return f.storage.write(r...)
 }
 
-func (f *failingStorage) removeExpired(context.Context, int64) (int, error) {
+func (f *failingStorage) removeExpired(context.Context, func(*record) bool) (int, error) {
 	return 0, os.ErrPermission
 }
 
@@ -413,7 +413,7 @@ func TestExportImport(t *testing.T) {
 				if batch == nil {
 					return cursor, changed
 				}
-				c, err := to.Import(batch)
+				c, err := to.Import(batch, n)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -483,7 +483,7 @@ func TestImportMerges(t *testing.T) {
 			{"ancient", now - DefaultRetention.Milliseconds() - 1, 0, "ahead"},
 		} {
 			r := record{key: k, kind: "google", name: step.name, lastSeen: step.seen}
-			n, err := s.Import(encodeBatch(appendRecord(nil, &r)))
+			n, err := s.Import(encodeBatch(appendRecord(nil, &r)), nil)
 			got, _ := s.Get(appA, "1")
 			if err != nil || n != step.changed || got.Name != step.want {
 				t.Errorf("%s: %d changed, %v, name %q, want %q", step.name, n, err, got.Name, step.want)
@@ -516,14 +516,14 @@ func TestImportRefuses(t *testing.T) {
 		bad[fmt.Sprintf("second cut at %d", n)] = encodeBatch(append(bytes.Clone(one), one[:n]...))
 	}
 	for name, batch := range bad {
-		if n, err := s.Import(batch); err == nil {
+		if n, err := s.Import(batch, nil); err == nil {
 			t.Errorf("%s: imported, %d changed", name, n)
 		}
 	}
 	if _, ok := s.Get(appA, "1"); ok {
 		t.Error("a bad batch changed something")
 	}
-	if n, err := s.Import(good); n != 1 || err != nil {
+	if n, err := s.Import(good, nil); n != 1 || err != nil {
 		t.Errorf("the good one: %d, %v", n, err)
 	}
 }
@@ -531,7 +531,7 @@ func TestImportRefuses(t *testing.T) {
 func TestMemoryIsBounded(t *testing.T) {
 	m := newMemory(100)
 	for i := range 250 {
-		if n, err := m.write([]record{{key: key{id: fmt.Sprint(i)}}}); n != 1 || err != nil {
+		if n, err := m.write(batch{records: []record{{key: key{id: fmt.Sprint(i)}}}}); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 	}

@@ -32,7 +32,7 @@ const (
 	transferTimeout = 10 * time.Second // timeout for reading a request or writing a response
 	pingInterval    = 2 * time.Second  // time without incoming data before a ping is sent
 	deadTimeout     = 6 * time.Second  // time without incoming data before the connection is closed
-	idleTimeout     = 5 * time.Minute  // time without calls before the connection is closed
+	idleTimeout     = 15 * time.Second // time without calls before the connection, and with it the pings, end
 )
 
 // requestWindow is the HTTP/2 flow control window for a connection's requests, in bytes. It is smaller than a typical socket

@@ -60,6 +60,7 @@ func TestSettingsAreShownAsUsedOrRejected(t *testing.T) {
 		"login-retention: 0":          "c.yaml (365d)",
 		"token-ttl: 5ms":              "at least 1s",
 		"login-retention: 5m":         "at least 1h",
+		"nickname-retention: 5m":      "at least 1h",
 		"hold: 0":                     "invalid --hold",
 		"grace: 100ms":                "invalid --grace",
 		"data-dir: $HOME/data":        "only a shell expands",

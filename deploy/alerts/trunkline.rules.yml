@@ -121,6 +121,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot store logins."
           runbook: docs/operations/alarms/logins-not-kept.md
+      - alert: TrunklineLoginStoreFilling
+        expr: trunkline_login_store_used_ratio >= 0.8
+        labels: {severity: warning}
+        annotations:
+          summary: "The login store of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
+          runbook: docs/operations/alarms/login-store-filling.md
   - name: trunkline-links
     rules:
       - alert: TrunklineLinkDown

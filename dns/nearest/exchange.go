@@ -1,9 +1,11 @@
 package nearest
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 )
 
@@ -26,6 +28,9 @@ func (m *Map) PollRequest(node string) []byte {
 	}
 	return binary.BigEndian.AppendUint64(nil, next)
 }
+
+// EmptyPollRequest returns a request for no measurements.
+func EmptyPollRequest() []byte { return binary.BigEndian.AppendUint64(nil, math.MaxInt64) }
 
 // ServePoll returns up to maxPerResponse of this node's measurements, starting at the requested sequence number.
 func (m *Map) ServePoll(request []byte) ([]byte, error) {
@@ -90,16 +95,32 @@ func (m *Map) SetNodes(nodes []Node) {
 		}
 		c.region, c.lastSeen = n.Region, now
 		ready[n.Region] = ready[n.Region] || n.Ready
-		if n.Name != m.node {
-			m.record(networkOfNode(n.Name), n.RTT)
-		}
 	}
+	m.recordRegionRTTs(nodes)
 	for name, c := range m.samples {
 		if name != m.node && now.Sub(c.lastSeen) > nodeRetention {
 			delete(m.samples, name)
 		}
 	}
 	m.setRegions(ready)
+}
+
+// recordRegionRTTs records the round trips to other nodes. Only the smallest one to a region is used, so it skips those that are
+// not clearly smaller. Otherwise the jitter of an idle cluster would keep producing measurements for the peers.
+func (m *Map) recordRegionRTTs(nodes []Node) {
+	own, hour, best := m.samples[m.node], m.currentHour(), map[string]time.Duration{}
+	for _, n := range nodes {
+		s, ok := own.networks[networkOfNode(n.Name)]
+		if rtt := time.Duration(s.rtt) * rttUnit; ok && hour-s.hour < replaceAfterHours {
+			best[n.Region] = min(rtt, cmp.Or(best[n.Region], rtt))
+		}
+	}
+	for _, n := range nodes {
+		if old, ok := best[n.Region]; n.Region != own.region && n.RTT > 0 && (!ok || n.RTT < old-old/20-time.Millisecond) {
+			best[n.Region] = n.RTT
+			m.record(networkOfNode(n.Name), n.RTT)
+		}
+	}
 }
 
 // Collect emits the number of stored measurements for each region.

@@ -3,6 +3,7 @@ package nearest
 import (
 	"encoding/binary"
 	"hash/fnv"
+	"math/rand/v2"
 	"net/netip"
 	"sync"
 	"time"
@@ -67,6 +68,7 @@ type nodeSamples struct {
 	region   string
 	networks map[network]sample
 	nextSeq  uint64 // first sequence number not yet fetched from the node
+	origin   uint64 // of the process to which nextSeq refers, or 0 for a polled node
 	lastSeen time.Time
 }
 
@@ -79,8 +81,9 @@ type Node struct {
 
 // Map holds the measurements of all nodes. It is safe for concurrent use.
 type Map struct {
-	node string
-	now  func() time.Time
+	node   string
+	now    func() time.Time
+	origin uint64 // random for each start
 
 	mu       sync.RWMutex
 	samples  map[string]*nodeSamples // keyed by node name
@@ -100,7 +103,7 @@ func New(node string, now func() time.Time) *Map {
 	// Start the sequence numbers at the current time, so that they keep increasing across restarts. Otherwise peers would
 	// skip this node's new measurements.
 	first := uint64(now().UnixNano())
-	return &Map{node: node, now: now, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, nextSeq: first, firstSeq: first}
+	return &Map{node: node, now: now, origin: rand.Uint64() | 1, samples: map[string]*nodeSamples{node: {networks: map[network]sample{}}}, nextSeq: first, firstSeq: first}
 }
 
 // Record stores the round-trip time between this node and a client. It ignores private addresses and an rtt of 0.

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -42,6 +43,8 @@ type Config struct {
 	IsListed func(wire.AppID) bool
 	// Peers returns the other live nodes.
 	Peers func() []Peer
+	// Spread copies the records between nodes. It may be nil.
+	Spread *spread.Node
 }
 
 // Recorder records the usage of one node, and holds the records of all nodes. It is safe for concurrent use.
@@ -96,6 +99,7 @@ func Open(cfg Config) (*Recorder, error) {
 	s.db.NoSync = cfg.Path == ""
 	r := &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}, outages: map[string]*run{}}
 	r.run = run{source: r.source, start: r.started}
+	r.topic = cfg.Spread.Add("usage", replica{r})
 	return r, nil
 }
 
@@ -194,8 +198,15 @@ func (r *Recorder) flush(scope flushScope) error {
 	err := r.store.write(records)
 	if r.failed = nil; err != nil {
 		r.failed = latestOf(records)
+		return err
 	}
-	return err
+	// Even an idle node renews its run and its gauges. They are small, so a query can fetch them when it needs them.
+	if scope == flushLast || slices.ContainsFunc(records, func(r record) bool { return r.Kind == kindEvents }) {
+		r.topic.Publish()
+	} else if len(records) > 0 {
+		r.topic.BackUp()
+	}
+	return nil
 }
 
 // latestOf returns the records that no later one replaces. It drops the oldest records beyond maxUnwritten.
@@ -291,6 +302,7 @@ func (r *Recorder) delete(deletion record) error {
 	if err != nil {
 		return fmt.Errorf("delete usage records: %w", err)
 	}
+	r.topic.Publish()
 	r.handOver(context.Background())
 	return nil
 }

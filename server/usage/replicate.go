@@ -11,11 +11,14 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
-	pullTimeout = time.Second
+	// syncTimeout leaves time for a new connection to a distant region.
+	syncTimeout     = 2 * time.Second
+	handOverTimeout = time.Second
 	// maxPullBytes keeps a response below the size limit of a call between nodes.
 	maxPullBytes = 384 << 10
 	// minSyncInterval limits the writes that queries can cause.
@@ -25,6 +28,8 @@ const (
 // Peer is another node.
 type Peer struct {
 	Node, Region string
+	// Polled marks a node of an earlier release, which pushes no records.
+	Polled bool
 	// Call passes a request to the node's [Recorder.Serve].
 	Call func(ctx context.Context, request []byte) ([]byte, error)
 }
@@ -46,6 +51,7 @@ type pullResponse struct {
 
 // replication holds the state of copying records from peers.
 type replication struct {
+	topic     *spread.Topic
 	origins   sync.Map    // the latest origin of each peer, by name
 	copiedAll atomic.Bool // whether a peer has supplied the records of dead nodes and earlier runs
 	round     int         // owned by the goroutine that calls follow
@@ -82,25 +88,43 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	response, budget := pullResponse{Origin: r.store.origin}, maxPullBytes
-	err := r.store.view(func(t tx) error {
-		response.Records = t.since(r.store.origin, request.Seen[r.store.origin], &budget)
-		if !request.All {
+	response, err := r.store.since(request.Seen, request.All)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(response)
+}
+
+// since returns the records after seen that fit into one response, starting with this node's own.
+func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
+	response, budget := pullResponse{Origin: s.origin}, maxPullBytes
+	err := s.view(func(t tx) error {
+		response.Records = t.since(s.origin, seen[s.origin], &budget)
+		if !all {
 			return nil
 		}
 		response.Trimmed = t.allTrimmed()
 		for origin, seq := range t.allSeen() {
-			if origin != r.store.origin && seq > request.Seen[origin] {
-				response.Records = append(response.Records, t.since(origin, request.Seen[origin], &budget)...)
+			if origin != s.origin && seq > seen[origin] {
+				response.Records = append(response.Records, t.since(origin, seen[origin], &budget)...)
 			}
 		}
 		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
 	response.More = budget <= 0
-	return json.Marshal(response)
+	return response, err
+}
+
+// merge stores the records of a peer's response.
+func (r *Recorder) merge(peer string, body []byte) (more bool, err error) {
+	var response pullResponse
+	if err := json.Unmarshal(body, &response); err != nil {
+		return false, fmt.Errorf("decode usage records: %w", err)
+	}
+	r.origins.Store(peer, response.Origin)
+	err = cmp.Or(r.store.write(response.Records), r.store.adoptTrimmed(response.Trimmed))
+	r.report(err)
+	return response.More, err
 }
 
 func (t tx) allSeen() map[uint64]uint64 {
@@ -131,16 +155,9 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 		if body, err = peer.Call(ctx, body); err != nil {
 			return err
 		}
-		var response pullResponse
-		if err := json.Unmarshal(body, &response); err != nil {
-			return fmt.Errorf("decode usage records: %w", err)
-		}
-		r.origins.Store(peer.Node, response.Origin)
-		if err := cmp.Or(r.store.write(response.Records), r.store.adoptTrimmed(response.Trimmed)); err != nil {
-			r.report(err)
+		if more, err = r.merge(peer.Node, body); err != nil {
 			return err
 		}
-		more = response.More
 	}
 	if request.All {
 		r.copiedAll.Store(true)
@@ -148,12 +165,13 @@ func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) err
 	return nil
 }
 
-// pullAll pulls from the peers at once, and returns those that have failed. It asks peers[all] for the records of all origins.
-func (r *Recorder) pullAll(ctx context.Context, peers []Peer, all int, flush flushScope) (failed []Peer) {
+// pullAll pulls from the peers at once, and returns those that have failed. It asks the first suppliers for the records of
+// all origins.
+func (r *Recorder) pullAll(ctx context.Context, peers []Peer, suppliers int, flush flushScope) (failed []Peer) {
 	errs := make([]error, len(peers))
 	var pulls sync.WaitGroup
 	for i, peer := range peers {
-		pulls.Go(func() { errs[i] = r.pull(ctx, peer, pullRequest{All: i == all, Flush: flush}) })
+		pulls.Go(func() { errs[i] = r.pull(ctx, peer, pullRequest{All: i < suppliers, Flush: flush}) })
 	}
 	pulls.Wait()
 	for i, err := range errs {
@@ -161,18 +179,23 @@ func (r *Recorder) pullAll(ctx context.Context, peers []Peer, all int, flush flu
 			failed = append(failed, peers[i])
 		}
 	}
-	r.noteOutages(failed)
 	return failed
 }
 
-// follow copies each peer's own records. The peers take turns in supplying the records of dead nodes and earlier runs.
+// follow notes the peers that record nothing, and polls those of earlier releases. Those take turns in supplying the records of
+// dead nodes and earlier runs.
 func (r *Recorder) follow(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, flushInterval)
 	defer cancel()
-	peers := r.cfg.Peers()
-	slices.SortFunc(peers, func(a, b Peer) int { return cmp.Compare(a.Node, b.Node) })
+	polled := slices.DeleteFunc(r.cfg.Peers(), func(p Peer) bool { return !p.Polled })
+	slices.SortFunc(polled, func(a, b Peer) int { return cmp.Compare(a.Node, b.Node) })
 	r.round++
-	r.pullAll(ctx, peers, r.round%max(len(peers), 1), flushNothing)
+	turn := r.round % max(len(polled), 1)
+	failed := r.pullAll(ctx, slices.Concat(polled[turn:], polled[:turn]), 1, flushNothing)
+	for _, p := range r.topic.Unreached() {
+		failed = append(failed, Peer{Node: p.Name, Region: p.Region})
+	}
+	r.noteOutages(failed)
 }
 
 // read makes the file current, and calls f with the nodes that failed to sync. The queries of one app run one at a
@@ -204,22 +227,42 @@ func (r *Recorder) sync(ctx context.Context, scope flushScope) (failed []Peer) {
 	err := r.flush(scope)
 	r.report(err)
 	s.nextAt = s.startedAt.Add(min(max(minSyncInterval, 5*time.Since(s.startedAt)), flushInterval))
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pullTimeout)
-	defer cancel()
-	supplier := -1 // the index of the peer that supplies the records of all origins
-	if !r.copiedAll.Load() {
-		supplier = 0
-	}
-	if s.failed = r.pullAll(ctx, r.cfg.Peers(), supplier, scope); err != nil {
+	if s.failed = r.pullCurrent(context.WithoutCancel(ctx), scope, s.failed); err != nil {
 		s.failed = append(s.failed, Peer{Node: r.cfg.Node})
 	}
 	return s.failed
 }
 
+// pullCurrent makes each peer write and supply its latest records. If a peer fails that is not in failedBefore, the others supply
+// their copies of its records.
+func (r *Recorder) pullCurrent(ctx context.Context, scope flushScope, failedBefore []Peer) (failed []Peer) {
+	pull := func(peers []Peer, suppliers int, scope flushScope) []Peer {
+		ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+		defer cancel()
+		return r.pullAll(ctx, peers, suppliers, scope)
+	}
+	peers, suppliers := r.cfg.Peers(), 1
+	if r.copiedAll.Load() {
+		suppliers = 0
+	}
+	failed = pull(peers, suppliers, scope)
+	r.noteOutages(failed)
+	if len(except(failed, failedBefore)) > 0 {
+		pull(except(peers, failed), len(peers), flushNothing)
+	}
+	return failed
+}
+
+func except(peers, others []Peer) []Peer {
+	return slices.DeleteFunc(slices.Clone(peers), func(p Peer) bool {
+		return slices.ContainsFunc(others, func(other Peer) bool { return other.Node == p.Node })
+	})
+}
+
 // handOver asks the peers to copy this node's records now. It returns when one of them has the records.
 func (r *Recorder) handOver(ctx context.Context) {
 	var calls sync.WaitGroup
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
+	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	body, _ := json.Marshal(pullRequest{PullFrom: r.cfg.Node})
 	for _, peer := range r.cfg.Peers() {

@@ -1,0 +1,124 @@
+package logins
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/trunkline-edge/trunkline/internal/spread"
+)
+
+// boltIndex implements index with the buckets segments and origins.
+type boltIndex struct{ *bbolt.Tx }
+
+func numbers(values ...uint64) (b []byte) {
+	for _, v := range values {
+		b = binary.BigEndian.AppendUint64(b, v)
+	}
+	return b
+}
+
+// numberAt returns the i-th number of b, or 0 if b is too short.
+func numberAt(b []byte, i int) uint64 {
+	if len(b) < 8*i+8 {
+		return 0
+	}
+	return binary.BigEndian.Uint64(b[8*i:])
+}
+
+func decodeSegment(k, v []byte) segment {
+	return segment{numberAt(k, 0), numberAt(k, 1), numberAt(v, 0), numberAt(v, 1)}
+}
+
+func (b *boltStorage) read(f func(index)) error {
+	return b.view(func(tx *bbolt.Tx) error {
+		f(boltIndex{tx})
+		return nil
+	})
+}
+
+func (x boltIndex) seen(origin uint64) uint64 {
+	return numberAt(x.Bucket(bucketOrigins).Get(numbers(origin)), 0)
+}
+
+func (x boltIndex) vector() spread.Vector {
+	v, c := spread.Vector{}, x.Bucket(bucketOrigins).Cursor()
+	for origin, seq := c.First(); origin != nil; origin, seq = c.Next() {
+		v[numberAt(origin, 0)] = numberAt(seq, 0)
+	}
+	return v
+}
+
+func (x boltIndex) next(origin, seq uint64) (segment, bool) {
+	s := decodeSegment(x.Bucket(bucketSegments).Cursor().Seek(numbers(origin, seq+1)))
+	return s, s.origin == origin && s.seq > seq
+}
+
+func (x boltIndex) records(s segment) (records []record) {
+	logins, c := x.Bucket(bucketLogins), x.Bucket(bucketChanges).Cursor()
+	for k, name := c.Seek(numbers(s.from + 1)); k != nil && numberAt(k, 0) <= s.to; k, name = c.Next() {
+		if p, ok := decodeValue(name, logins.Get(name)); ok {
+			records = append(records, p.record)
+		}
+	}
+	return records
+}
+
+func (x boltIndex) add(s segment) error {
+	segments := x.Bucket(bucketSegments)
+	segments.FillPercent = 0.9 // each origin appends
+	if err := segments.Put(numbers(s.origin, s.seq), numbers(s.from, s.to)); err != nil {
+		return err
+	}
+	if err := segments.SetSequence(s.to); err != nil {
+		return err
+	}
+	return x.Bucket(bucketOrigins).Put(numbers(s.origin), numbers(s.seq))
+}
+
+// adoptUnindexed adds segments for what a release up to 0.2.0 has written, before an upgrade or during a rollback. The origin of
+// such changes is the store, and they keep their numbers. A saved cursor thus tells which of a peer's changes need no copy.
+func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
+	end := x.Bucket(bucketChanges).Sequence()
+	for from := x.Bucket(bucketSegments).Sequence(); from < end; from += maxExportRecords {
+		to := min(from+maxExportRecords, end)
+		if err := x.add(segment{numberAt(storeID[:], 0), to, from, to}); err != nil {
+			return err
+		}
+	}
+	return x.Bucket(bucketPeers).ForEach(func(_, cursor []byte) error {
+		if origin, seq := positionOf(cursor); seq > x.seen(origin) {
+			return x.add(segment{origin, seq, end, end})
+		}
+		return nil
+	})
+}
+
+// removeEmptySegments keeps the last segment of each origin, which passes the origin's number on to other stores.
+func (b *boltStorage) removeEmptySegments(ctx context.Context) (err error) {
+	for from := []byte{}; from != nil && err == nil && ctx.Err() == nil; {
+		err = b.update(func(tx *bbolt.Tx) error {
+			x, segments, changes := boltIndex{tx}, tx.Bucket(bucketSegments), tx.Bucket(bucketChanges).Cursor()
+			var empty []segment
+			c := segments.Cursor()
+			k, v := c.Seek(from)
+			for n := 0; k != nil && n < sweepBatch; n++ {
+				s := decodeSegment(k, v)
+				if first, _ := changes.Seek(numbers(s.from + 1)); (first == nil || numberAt(first, 0) > s.to) && s.seq < x.seen(s.origin) {
+					empty = append(empty, s)
+				}
+				k, v = c.Next()
+			}
+			from = bytes.Clone(k)
+			for _, s := range empty {
+				if err := segments.Delete(numbers(s.origin, s.seq)); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return err
+}

@@ -1,0 +1,125 @@
+package logins
+
+import (
+	"cmp"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/trunkline-edge/trunkline/internal/spread"
+)
+
+// maxPageSegments keeps a page with maxExportRecords of the longest records below 1 MiB.
+const maxPageSegments = 1000
+
+// A batch has up to maxExportRecords records of one origin. A store that has written it has all earlier ones of that origin.
+type batch struct {
+	origin  uint64
+	seq     uint64 // 0 selects the origin's next number
+	records []record
+}
+
+// A segment tells where a store has written a batch: its records have the changes after from, up to and including to. A record
+// leaves its segment when it is replaced or removed.
+type segment struct{ origin, seq, from, to uint64 }
+
+// segment returns the segment of a batch that was written after the origin's batch seen. An own batch without changes needs none.
+func (b batch) segment(seen, from, to uint64) (s segment, needed bool) {
+	return segment{b.origin, cmp.Or(b.seq, seen+1), from, to}, b.seq != 0 || to > from
+}
+
+// index is an unchanging view of a storage's segments.
+type index interface {
+	seen(origin uint64) uint64
+	vector() spread.Vector
+	// next returns an origin's first segment after seq.
+	next(origin, seq uint64) (segment, bool)
+	records(segment) []record
+}
+
+// replica implements [spread.Log]. The data of a page is a series of these entries:
+//
+//	origin (8) | sequence number (8) | length (4) | records, in the format of [Store.Export]
+type replica struct{ *Store }
+
+const entryHead = 8 + 8 + 4
+
+func (r replica) Origin() uint64 { return r.origin }
+
+func (r replica) Seen(origin uint64) (seq uint64) {
+	_ = r.storage.read(func(x index) { seq = x.seen(origin) }) // fails only if the file is closed or corrupt
+	return seq
+}
+
+func (r replica) Vector() (v spread.Vector, err error) {
+	err = r.storage.read(func(x index) { v = x.vector() })
+	return v, err
+}
+
+// Read returns the segments in the order in which this store has written them. Two origins can have the same record, and only
+// the earlier segment holds it. In this order, a peer that continues at another store has missed no such record.
+func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
+	err = r.storage.read(func(x index) {
+		origins, heads := spread.Vector{r.origin: 0}, map[uint64]segment{}
+		if all {
+			origins = x.vector()
+		}
+		for origin := range origins {
+			if s, ok := x.next(origin, seen[origin]); ok {
+				heads[origin] = s
+			}
+		}
+		for segments, count := 0, 0; len(heads) > 0; segments++ {
+			s := earliest(heads)
+			records := x.records(s)
+			if count += len(records); segments > 0 && count > maxExportRecords || segments == maxPageSegments {
+				page.More = true
+				return
+			}
+			page.Data = appendEntry(page.Data, batch{s.origin, s.seq, records})
+			if s.origin == r.origin {
+				page.Last = s.seq
+			}
+			delete(heads, s.origin)
+			if next, ok := x.next(s.origin, s.seq); ok {
+				heads[s.origin] = next
+			}
+		}
+	})
+	return page, err
+}
+
+func earliest(segments map[uint64]segment) (first segment) {
+	for _, s := range segments {
+		if first.seq == 0 || s.to < first.to || s.to == first.to && s.from < first.from {
+			first = s
+		}
+	}
+	return first
+}
+
+func appendEntry(data []byte, b batch) []byte {
+	records := encodeRecords(b.records)
+	data = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(data, b.origin), b.seq)
+	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
+}
+
+func (r replica) Write(_ string, data []byte) error {
+	var batches []batch
+	for len(data) > 0 {
+		if len(data) < entryHead || uint64(len(data)-entryHead) < uint64(binary.BigEndian.Uint32(data[16:])) {
+			return fmt.Errorf("import logins: %w: entry %d is truncated", errBatch, len(batches))
+		}
+		end := entryHead + int(binary.BigEndian.Uint32(data[16:]))
+		records, err := decodeBatch(data[entryHead:end])
+		if err != nil {
+			return fmt.Errorf("import logins: %w", err)
+		}
+		b := batch{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:]), records}
+		if b.seq == 0 || len(records) > maxExportRecords {
+			return fmt.Errorf("import logins: %w: entry %d has no number or too many records", errBatch, len(batches))
+		}
+		batches, data = append(batches, b), data[end:]
+	}
+	_, err := r.merge(batches...)
+	return err
+}

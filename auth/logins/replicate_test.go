@@ -1,0 +1,185 @@
+package logins
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/spread"
+)
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// pullPage copies one page, and returns its number of records.
+func pullPage(t *testing.T, to, from *Store) (records int, more bool) {
+	t.Helper()
+	seen, err := replica{to}.Vector()
+	check(t, err)
+	page, err := replica{from}.Read(seen, true)
+	check(t, errors.Join(err, replica{to}.Write("", page.Data)))
+	return strings.Count(string(page.Data), strings.Repeat("\xaa", 32)), page.More
+}
+
+func pull(t *testing.T, to, from *Store, want int) {
+	t.Helper()
+	total := 0
+	for n, more := 0, true; more; total += n {
+		n, more = pullPage(t, to, from)
+	}
+	if total != want {
+		t.Errorf("%d records were copied, want %d", total, want)
+	}
+}
+
+func putMany(t *testing.T, s *Store, count int) {
+	for i := range count {
+		put(t, s, appA, fmt.Sprint(i))
+	}
+	mustFlush(t, s)
+}
+
+func TestLoginsAndDeletionsAreCopiedOnceThroughAnyStore(t *testing.T) {
+	forEachStorage(t, func(t *testing.T, path string) {
+		clock := newClock()
+		a, b, c := open(t, "", clock), open(t, path, clock), open(t, "", clock)
+		putMany(t, a, maxExportRecords+5)
+		pull(t, b, a, maxExportRecords+5)
+		pull(t, a, b, 0)
+		mustDelete(t, b, appA, "1")
+		pull(t, c, b, maxExportRecords+5)
+		pull(t, c, a, 0)
+		pull(t, a, c, 1)
+		if hasUser(a, "1") || hasUser(c, "1") || !hasUser(c, "2") {
+			t.Error("a store has the deleted user, or lacks another one")
+		}
+		if page, _ := (replica{b}).Read(nil, false); strings.Count(string(page.Data), batchMagic) != 1 || page.Last != 1 {
+			t.Errorf("a push has more than the store's own deletion: %q", page.Data)
+		}
+	})
+}
+
+// downgrade closes a store, and leaves its file as release 0.2.0 would have written it.
+func downgrade(t *testing.T, s *Store) {
+	check(t, s.storage.(*boltStorage).update(func(tx *bbolt.Tx) error {
+		return errors.Join(tx.DeleteBucket(bucketSegments), tx.DeleteBucket(bucketOrigins))
+	}))
+	check(t, s.Close())
+}
+
+func TestUpgradeCopiesNoLoginAgain(t *testing.T) {
+	const count = maxExportRecords + 5
+	clock, pathA, pathB := newClock(), filepath.Join(t.TempDir(), "a"), filepath.Join(t.TempDir(), "b")
+	a, b := open(t, pathA, clock), open(t, pathB, clock)
+	putMany(t, a, count)
+	for _, pair := range [][2]*Store{{b, a}, {a, b}} {
+		var cursor []byte
+		for range 2 {
+			var err error
+			cursor, err = pair[0].pollOnce(t.Context(), peer("other", pair[1]), cursor)
+			check(t, err)
+		}
+	}
+	downgrade(t, a)
+	downgrade(t, b)
+	a, b = open(t, pathA, clock), open(t, pathB, clock)
+	pull(t, a, b, 0)
+	pull(t, b, a, 0)
+
+	late := open(t, "", clock)
+	pull(t, late, a, count)
+	pull(t, late, b, 0)
+
+	interrupted := open(t, "", clock) // both origins have every login
+	pullPage(t, interrupted, a)
+	pull(t, interrupted, b, count)
+}
+
+func TestSweepRemovesEmptySegments(t *testing.T) {
+	forEachStorage(t, func(t *testing.T, path string) {
+		clock := newClock()
+		s := open(t, path, clock)
+		for _, id := range []string{"kept", "replaced", "replaced", "replaced"} {
+			clock.add(lastSeenInterval)
+			put(t, s, appA, id)
+			mustFlush(t, s)
+		}
+		check(t, s.removeExpired(t.Context()))
+		if page, _ := (replica{s}).Read(nil, true); strings.Count(string(page.Data), batchMagic) != 2 || page.Last != 4 {
+			t.Errorf("want the first and the last segment, got %q", page.Data)
+		}
+	})
+}
+
+func TestNicknamesExpireSooner(t *testing.T) {
+	forEachStorage(t, func(t *testing.T, path string) {
+		clock := newClock()
+		s, other := open(t, path, clock), open(t, "", clock)
+		s.cfg.NicknameRetention = 2 * time.Hour
+		for _, to := range []*Store{s, other} {
+			to.Put(appA, auth.Identity{Type: auth.TypeNickname, ID: "nick", Name: "Nick"})
+			put(t, to, appA, "account")
+			mustFlush(t, to)
+		}
+		if clock.add(time.Hour); !hasUser(s, "nick") {
+			t.Error("the nickname has expired too early")
+		}
+		clock.add(2 * time.Hour)
+		check(t, s.removeExpired(t.Context()))
+		pull(t, s, other, 2)
+		if hasUser(s, "nick") || !hasUser(s, "account") || s.removed.Load() != 1 || s.imported.Load() != 0 {
+			t.Errorf("only the nickname must be gone: %v", collect(s))
+		}
+	})
+}
+
+func TestFullStoreWarnsBeforeItEvicts(t *testing.T) {
+	forEachStorage(t, func(t *testing.T, path string) {
+		var log strings.Builder
+		s := open(t, path, newClock())
+		s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+		if b, ok := s.storage.(*boltStorage); ok {
+			b.maxSize, b.db.NoSync = 512<<10, true
+		} else {
+			s.storage = newMemory(500)
+		}
+		warned := false
+		for i := 0; collect(s)["login_store_evicted_total"] == 0; i++ {
+			warned = strings.Contains(log.String(), "nearly full") && collect(s)["login_store_used_ratio"] >= warnAtShare
+			if put(t, s, appA, fmt.Sprint(i)); i%20 == 0 {
+				mustFlush(t, s)
+			}
+		}
+		if !warned || strings.Count(log.String(), "\n") != 2 || !strings.Contains(log.String(), "is full") {
+			t.Errorf("want a warning, and then an error; got:\n%s", &log)
+		}
+	})
+}
+
+func FuzzWritePage(f *testing.F) {
+	page := appendEntry(nil, batch{1, 2, []record{{key: key{id: "a"}, kind: "k", name: "n", lastSeen: 3}}})
+	if got, want := fmt.Sprintf("%x", page[:entryHead+4]), "0000000000000001"+"0000000000000002"+"00000037"+"544b4c31"; got != want {
+		f.Errorf("the page begins with %s, want %s", got, want)
+	}
+	f.Add(page)
+	f.Add(page[:len(page)-1])
+	f.Add(page[:3])
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var log spread.Log = replica{open(t, "", newClock())}
+		err := log.Write("", data)
+		if seen, _ := log.Vector(); err != nil && len(seen) > 0 {
+			t.Errorf("an invalid page has changed the store: %v", err)
+		}
+	})
+}
