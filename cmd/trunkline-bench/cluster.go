@@ -27,7 +27,7 @@ const (
 type clusterCommand struct {
 	Binary   string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Nodes    []int         `default:"3,15,30" help:"Cluster sizes, each from 2 to 250."`
-	Duration time.Duration `default:"10s" help:"Duration of each idle measurement, at least 1s. Logins and creates each take half of it."`
+	Duration time.Duration `default:"8s" help:"Duration of each idle measurement, at least 1s. The other phases scale with it."`
 	Steady   time.Duration `default:"10m" help:"Time for which the largest cluster creates 20 rooms per second while its elections are counted, or 0s to skip that."`
 	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the idle nodes' CPU profiles. If omitted, profiling is disabled."`
 	JSON     bool          `help:"Whether to print JSON instead of text."`
@@ -131,15 +131,15 @@ type clusterMeasurement struct {
 }
 
 // idle lets the cluster settle, and then measures it without requests.
-func (m *clusterMeasurement) idle(ctx context.Context) (counters, error) {
-	if err := sleep(ctx, m.duration/2); err != nil {
+func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (counters, error) {
+	if err := sleep(ctx, settle); err != nil {
 		return counters{}, err
 	}
 	return m.during(ctx, m.leader, func() error { return sleep(ctx, m.duration) })
 }
 
 func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
-	idle, err := m.idle(ctx)
+	idle, err := m.idle(ctx, m.duration*5/2) // the connections of the start close after 15 s
 	if err != nil {
 		return err
 	}
@@ -152,22 +152,29 @@ func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
 
 // measureRequests measures the cost of logins and creates above that of a cluster with idle backends.
 func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
-	idle, err := m.idle(ctx)
+	idle, err := m.idle(ctx, m.duration/8)
 	if err != nil {
 		return err
 	}
 	m.result.add("idle CPU of a follower with a backend, ms/s", 1e3*idle.followerCPU/idle.seconds)
-	if m.token, err = m.api(0).Login(ctx, "nickname", sdk.Credentials{Nickname: "creator"}); err != nil {
+	// A node's first login opens its connections to all others, which a busy cluster has already.
+	for i := range m.nodes {
+		if m.token, err = m.logIn(ctx, i); err != nil {
+			return fmt.Errorf("log in: %w", err)
+		}
+	}
+	if err := sleep(ctx, m.duration/4); err != nil {
 		return err
 	}
 	login, err := m.costOfOne(ctx, idle, loginsPerSecond, func(ctx context.Context, i int) error {
-		_, err := m.api(i).Login(ctx, "nickname", sdk.Credentials{Nickname: fmt.Sprintf("player-%d", i)})
+		_, err := m.logIn(ctx, i)
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("log in: %w", err)
 	}
 	m.result.add("traffic of the cluster for one login, kB", login.clusterBytes/1e3)
+	m.result.add("CPU of a follower for one login, ms", login.followerCPU*1e3)
 	room, err := m.costOfOne(ctx, idle, createsPerSecond, m.create)
 	if err != nil {
 		return fmt.Errorf("create a room: %w", err)
@@ -175,6 +182,10 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 	m.result.add("traffic of the leader for one new room, kB", room.leaderBytes/1e3)
 	m.result.add("CPU of the leader for one new room, ms", room.leaderCPU*1e3)
 	return m.addElections(ctx, "elections during these measurements")
+}
+
+func (m *clusterMeasurement) logIn(ctx context.Context, i int) (token string, err error) {
+	return m.api(i).Login(ctx, "nickname", sdk.Credentials{Nickname: fmt.Sprintf("player-%d", i)})
 }
 
 func (m *clusterMeasurement) create(ctx context.Context, i int) error {

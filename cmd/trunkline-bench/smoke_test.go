@@ -75,7 +75,7 @@ func smokeCluster(t *testing.T, binary string) {
 	cmd.Stderr = &progress
 	out, err := cmd.Output()
 	var results []clusterResult
-	if err != nil || json.Unmarshal(out, &results) != nil || len(results) != 1 || len(results[0].Figures) != 10 {
+	if err != nil || json.Unmarshal(out, &results) != nil || len(results) != 1 || len(results[0].Figures) != 11 {
 		t.Fatalf("%v\n%s\n%s", err, out, &progress)
 	}
 	for _, f := range results[0].Figures {
