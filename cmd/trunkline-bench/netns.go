@@ -12,7 +12,7 @@ import (
 )
 
 // isolatedVariable is set in the process that enterNetworkNamespace starts.
-const isolatedVariable = "TRUNKLINE_BENCH_ISOLATED"
+const isolatedVariable = "BENCH_ISOLATED"
 
 // enterNetworkNamespace replaces this process with a copy in a new network namespace, and returns in that copy. The counters of
 // its loopback interface then have only the benchmark's traffic.
