@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -68,7 +69,7 @@ func startRegionalCluster(ctx context.Context, e *environment, binary string, si
 			continue // nodes start five at a time
 		}
 		if err := process.WaitForCluster(ctx, c.nodes); err != nil {
-			return nil, fmt.Errorf("%w; output of %s: %s", err, name, p.Tail())
+			return nil, cmp.Or(c.checkRunning(), fmt.Errorf("%w; output of %s: %s", err, name, p.Tail()))
 		}
 	}
 	return c, nil
@@ -151,9 +152,6 @@ func (c *regionalCluster) read(ctx context.Context, leader *process.Dev) (out co
 		}
 	}
 	for _, n := range c.nodes {
-		if !n.Running() {
-			return out, fmt.Errorf("the node at %s has exited: %s", n.Node, n.Tail())
-		}
 		var u usage
 		if u.addProcess(fmt.Sprint(n.PID())); n == leader {
 			out.leaderCPU = u.cpuSeconds
@@ -162,7 +160,16 @@ func (c *regionalCluster) read(ctx context.Context, leader *process.Dev) (out co
 		out.followerCPU += u.cpuSeconds / float64(len(c.nodes)-1)
 		out.followerMemory += u.memoryBytes / float64(len(c.nodes)-1)
 	}
-	return out, nil
+	return out, c.checkRunning()
+}
+
+func (c *regionalCluster) checkRunning() error {
+	for _, n := range c.nodes {
+		if !n.Running() {
+			return fmt.Errorf("the node at %s has exited: %s", n.Node, n.Tail())
+		}
+	}
+	return nil
 }
 
 // during returns how the counters change while work runs.
