@@ -27,11 +27,8 @@ func TestAWSFromApplyToDestroy(t *testing.T) {
 		"zone": zone, "email": "ops@example.com", "operators": []string{gateway + "/32"}, "scrapers": []string{gateway + "/32"},
 		"ssh_key": "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI" + strings.Repeat("A", 43),
 	}
-	// sin-1 gets version 0.2.0, which has neither --metrics-addr nor the admin socket.
+	// The first nodes get version 0.2.0, which has neither --metrics-addr nor the admin socket.
 	d.vars["package"] = packageAt(t, os.Getenv("TRUNKLINE_OLD_PACKAGE"), "/old.deb")
-	d.setNodes("sin-1")
-	d.run(t, "tofu", "apply", "-auto-approve")
-	d.vars["package"] = debianPackage(t)
 	d.setNodes("fra-1", "iad-1", "sin-1")
 	d.create(t)
 	d.startApp(t)
@@ -41,9 +38,9 @@ func TestAWSFromApplyToDestroy(t *testing.T) {
 		nodes int
 	}{
 		{"the nodes serve their public addresses", d.checkDelegation, 3},
-		{"only scrapers and root get in", func(t *testing.T) { d.checkAccess(t, "fra-1") }, 3},
-		{"add a node", d.addNode, 4},
-		{"replace the node of version 0.2.0", d.replaceOldNode, 4},
+		{"add a node with the new package", d.addNode, 4},
+		{"replace a node of version 0.2.0", d.replaceOldNode, 4},
+		{"only scrapers and root get in", d.checkAccess, 4},
 		{"switch to Route 53", d.switchToRoute53, 4},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(t); d.checkHealthy(t, step.nodes) }) {
@@ -54,7 +51,8 @@ func TestAWSFromApplyToDestroy(t *testing.T) {
 	d.checkNothingIsLeft(t)
 }
 
-func (d awsDeployment) checkAccess(t *testing.T, name string) {
+func (d awsDeployment) checkAccess(t *testing.T) {
+	const name = "sin-1"
 	machines := d.cloud.runningMachines()
 	metrics := "http://" + machines[name].addr + ":7181/metrics"
 	resp, err := http.Get(metrics)
@@ -73,6 +71,7 @@ func (d awsDeployment) addNode(t *testing.T) {
 	d.setNodes(d.nodeNames()...)["fra-1"]["location"] = "us-east-1"
 	d.expectFailure(t, "fra-1 cannot move", "tofu", "plan")
 	before := d.cloud.runningMachines()
+	d.vars["package"] = debianPackage(t)
 	d.setNodes(append(d.nodeNames(), "fra-2")...)["sin-1"]["size"] = "m6i.xlarge"
 	d.run(t, nodesSh, "apply", "--yes")
 	before["fra-2"] = d.cloud.runningMachines()["fra-2"]
@@ -83,7 +82,6 @@ func (d awsDeployment) replaceOldNode(t *testing.T) {
 	before := d.cloud.runningMachines()
 	d.run(t, nodesSh, "replace", "sin-1")
 	d.checkReplaced(t, before, "sin-1")
-	d.checkAccess(t, "sin-1")
 	d.cloud.withLock(func() {
 		for _, i := range d.aws.instances {
 			if i.launch.Get("MetadataOptions.HttpTokens") != "required" || i.launch.Get("BlockDeviceMapping.1.Ebs.Encrypted") != "true" {

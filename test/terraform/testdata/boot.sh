@@ -34,6 +34,9 @@ Wants=systemd-journald.service
 Type=oneshot
 ExecStart=/user-data
 END
+# Nodes order their certificates from a closed port of the test.
+mkdir etc/systemd/system/trunkline.service.d
+printf '[Service]\nEnvironment=TRUNKLINE_ACME_SERVER=https://%s/acme\n' "$4" >etc/systemd/system/trunkline.service.d/acme.conf
 mkdir old
 pivot_root . old
 umount -l /old
