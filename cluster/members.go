@@ -23,6 +23,7 @@ type Member struct {
 	Status               string // "live", "suspect" (unreachable), "left" or "gone" (lease expired)
 	Draining             bool
 	Revoked              bool
+	WrongClock           bool       // see gossip.Clock
 	DNS                  bool       // the node serves the cluster's DNS zone
 	IPv4, IPv6           netip.Addr // addresses for clients, if known
 	Listeners            gossip.Listeners
@@ -35,13 +36,16 @@ type Member struct {
 
 // Members returns the cluster's nodes, sorted by node number. The list includes revoked nodes and nodes that left recently.
 func (n *Node) Members() []Member {
-	roles, leased := n.roles(), map[string]bool{}
-	var members []Member
-	for _, lease := range n.table.Leases() {
+	leases := n.table.Leases()
+	roles, leased, members := n.roles(), make(map[string]bool, len(leases)), slices.Grow([]Member(nil), len(leases))
+	for _, lease := range leases {
 		leased[lease.Node] = true
 		members = append(members, n.leasedMember(lease, roles[lease.Node]))
 	}
 	for _, info := range n.table.NodeInfos() {
+		if leased[info.Node] {
+			continue
+		}
 		m := Member{
 			Node: info.Node, Number: info.Number, Boot: info.Boot, Region: info.Region, Role: roles[info.Node], Status: "gone",
 			Revoked: info.Revoked, LeaseLeft: -1, Lag: -1,
@@ -51,7 +55,7 @@ func (n *Node) Members() []Member {
 		}
 		// Skip removed nodes. They stay in the table only to reserve their node numbers.
 		current := m.Boot > 0 && (m.Role != "" || m.Status == "left")
-		if !leased[m.Node] && (current || m.Revoked) {
+		if current || m.Revoked {
 			members = append(members, m)
 		}
 	}
@@ -68,7 +72,7 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		Node: lease.Node, Number: lease.Number, Boot: lease.Boot, Lease: lease.ID, Region: lease.Region,
 		NodeAddr: lease.NodeAddr, GossipAddr: lease.GossipAddr, Role: cmp.Or(role, "joining"),
 		Version: meta.Version, Draining: meta.Draining, DNS: meta.DNS, IPv4: meta.IPv4, IPv6: meta.IPv6, RTT: peer.RTT,
-		Listeners: meta.Listeners, Status: "suspect", LeaseLeft: -1, Lag: -1,
+		Listeners: meta.Listeners, WrongClock: meta.WrongClock, Status: "suspect", LeaseLeft: -1, Lag: -1,
 	}
 	info, _ := n.table.NodeInfo(lease.Node)
 	m.Revoked = info.Revoked
@@ -82,6 +86,8 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 		m.Status, m.Role = "left", role
 	case peer.State == gossip.Live && (meta.Lease == lease.ID || meta.Lease == 0) && !overdue:
 		m.Status = "live"
+	case lease.ID <= meta.Stopped && lease.ID < meta.Lease: // the lease from before a graceful restart
+		m.Status = "left"
 	}
 	if lease.ID == n.LeaseID() {
 		m.Status, m.Draining = "live", n.isStopping()

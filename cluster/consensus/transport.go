@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,6 +26,8 @@ type transport struct {
 	repeats  repeatFilter
 	isVoter  func(raft.ServerID) bool
 
+	handedOver *atomic.Uint64
+
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
 }
@@ -36,7 +39,7 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
 		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
-		heartbeats: map[raft.ServerID]chan struct{}{},
+		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver,
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
@@ -135,6 +138,17 @@ func (t *transport) heartbeatSucceeded(id raft.ServerID) {
 		close(ch)
 	}
 }
+
+// RequestVote notes an election that the previous leader has asked for.
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if args.LeadershipTransfer {
+		t.handedOver.Store(args.Term)
+	}
+	return t.NetworkTransport.RequestVote(id, target, args, resp)
+}
+
+// WasHandedOver reports whether the previous leader has asked this replica to stand for the given term.
+func (r *Replica) WasHandedOver(term uint64) bool { return r.handedOver.Load() == term }
 
 // timeoutNow asks a voter to start an election immediately.
 func (t *transport) timeoutNow(to string) error {
