@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -123,10 +124,11 @@ func (a *fakeAWS) follow(region string, form url.Values, answer []byte) error {
 		return a.launch(region, form, answer)
 	case "TerminateInstances":
 		id := form.Get("InstanceId.1")
-		a.kill(a.instances[id].machine)
-		delete(a.machines, a.instances[id].name)
+		i := a.instances[id]
+		a.kill(i.machine)
+		delete(a.machines, i.name)
 		delete(a.instances, id)
-		return a.loadRules()
+		return errors.Join(a.freeInterface(id, i), a.loadRules())
 	case "AuthorizeSecurityGroupIngress", "RevokeSecurityGroupIngress", "ModifyManagedPrefixList":
 		return a.loadRules()
 	}
@@ -166,6 +168,19 @@ func (a *fakeAWS) launch(region string, form url.Values, answer []byte) error {
 	a.machines[m.name], a.userData = m, append(a.userData, string(script))
 	a.instances[created.ID] = &instance{m, region, nic.Private, nic.Groups, form}
 	return a.loadRules()
+}
+
+// freeInterface detaches the interface of a terminated instance, as AWS does. moto keeps it attached, and detaches only
+// secondary interfaces.
+func (a *fakeAWS) freeInterface(id string, i *instance) error {
+	var attachment struct {
+		ID string `xml:"attachmentId"`
+	}
+	nic := i.launch.Get("NetworkInterface.1.NetworkInterfaceId")
+	if err := a.ec2(i.region, "AttachNetworkInterface&DeviceIndex=1&InstanceId="+id+"&NetworkInterfaceId="+nic, &attachment); err != nil {
+		return err
+	}
+	return a.ec2(i.region, "DetachNetworkInterface&AttachmentId="+attachment.ID, new(struct{}))
 }
 
 // loadRules makes this namespace an internet gateway: it translates each private address to its Elastic IP and back. A
