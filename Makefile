@@ -74,7 +74,7 @@ test-background:
 	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
 
 test-nightly: ## run the full simulation, fuzzing, mutants, Terraform and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz hundred-nodes mutants terraform-test soak-faults soak-messages soak'
+	@test/steps.sh 'simulation fuzz hundred-nodes runbooks mutants terraform-test soak-faults soak-messages soak'
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
@@ -150,6 +150,9 @@ released: build ## check that the programs and names of earlier releases still w
 
 simulation: ## run SCHEDULES (100000) simulated schedules of faults, and check the invariants
 	@$(LOGGED) $(GO_TEST) ./test/simulation -schedules $(SCHEDULES)
+
+runbooks: build ## follow the commands of docs/operations on real nodes
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -tags e2e,nightly -run Runbook ./test/cluster
 
 mutants: build $(JS_TOOLS) ## switch off each fencing rule in turn, and check that a test fails
 	@$(LOGGED) go test -count=1 -timeout 1h -v -tags nightly ./test/mutants

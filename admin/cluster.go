@@ -68,7 +68,8 @@ type NodeStatus struct {
 	Tunnels       int    `json:"tunnels"`
 	Links         []Link `json:"links"`
 
-	SyncMillis float64 `json:"longestSyncMillis"` // longest sync of the log since the node started; 0 for a node before 0.3.0
+	SyncMillis   float64 `json:"longestSyncMillis"`      // longest sync of the log since the node started; 0 for a node before 0.3.0
+	NeedsRestart bool    `json:"needsRestart,omitempty"` // Raft and gossip have the timeouts of an earlier profile
 }
 
 // Link is the state of a node's connection to a peer. A node opens a link only when there is traffic for the peer.

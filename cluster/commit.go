@@ -59,7 +59,8 @@ func (l *Leader) validateForwarded(from nodeport.Peer, p *proposal) (err error) 
 	}
 	for _, cmd := range p.decoded {
 		switch cmd.Kind() {
-		case placement.KindForm, placement.KindRecover, placement.KindRequest, placement.KindRaiseLevel, placement.KindBindNode, placement.KindOpenLease:
+		case placement.KindForm, placement.KindRecover, placement.KindRequest, placement.KindRaiseLevel, placement.KindBindNode, placement.KindOpenLease,
+			placement.KindFinishProfile:
 			return fmt.Errorf("invalid proposal: command kind %d cannot be forwarded", cmd.Kind())
 		}
 	}

@@ -63,7 +63,7 @@ type Config struct {
 	// Listeners, if set, are shared in the same way, so that SDKs can learn them.
 	Listeners gossip.Listeners
 
-	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster.
+	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster. See [Profile.Set].
 	Profile uint8
 	// MaxVoters limits the number of voters while this node leads. It must be odd.
 	MaxVoters int

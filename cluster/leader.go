@@ -94,6 +94,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	sweeper := &sweeper{Leader: l, term: term}
 	tasks.Go(func() { l.announceLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
+	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {
 		l.runPeriodically(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters)
 	})
@@ -151,7 +152,7 @@ func (l *Leader) expireLoop(ctx context.Context, term uint64) {
 
 // expireLeases ends all overdue leases in one entry.
 func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) error {
-	limit := l.node.times().ExpireAfter
+	limit := l.expireAfter() // read after now, so that no longer lease was granted before now
 	overdue := l.granter.MarkOverdue(l.table.Leases(), now, limit)
 	if len(overdue) == 0 {
 		return nil
@@ -181,9 +182,15 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
 	}
+	if l.asksTooMuch(req) { // such a request must not postpone the expiry
+		return 0, ErrNoLeader
+	}
 	term, err := l.granter.Renew(l.table, req.Lease, req.Applied, l.replica().HasServer(req.Server), l.cfg.Now())
 	if err != nil {
 		return 0, err
+	}
+	if l.asksTooMuch(req) { // the first check may have read the table before the term began
+		return 0, ErrNoLeader
 	}
 	return AnswerRenewal(l.table, req.Lease, l.replica().ConfirmLeadership(ctx, term) == nil)
 }

@@ -86,6 +86,7 @@ type renewRequest struct {
 	Lease   wire.LeaseID `json:"lease"`
 	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
+	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
 }
 
 // renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease, or when the
@@ -95,7 +96,8 @@ func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g.SetLimit(maxRenewals)
 	renew := func() { g.TryGo(func() error { return n.renewOnce(ctx, id) }) }
 	g.Go(func() error { return n.renewAfterElections(ctx, renew) })
-	for tick := time.Tick(n.times().Renew); ; {
+	for {
+		tick := time.After(n.times().Renew) // the profile may change
 		n.stall.observe(n.table.Index(), &n.holder)
 		if n.LeaseID() == id && n.stalledFor() >= n.times().Lease {
 			g.TryGo(func() error {
@@ -172,7 +174,7 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	sent := n.holder.Now()
-	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server}
+	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server, Profile: n.state().Cluster.Profile}
 	var index uint64
 	if n.leader.isLeader() {
 		index, err = n.leader.handleRenew(ctx, n.selfPeer(), req)
@@ -182,7 +184,7 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	switch {
 	case err == nil:
 		n.counts.renewals.Add(1)
-		n.holder.extend(sent, n.times().Lease, index)
+		n.holder.extend(sent, TimesOf(req.Profile).Lease, index)
 	case errors.Is(err, ErrLeaseOver):
 		n.holder.resign()
 		return ErrLeaseOver

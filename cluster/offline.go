@@ -152,7 +152,7 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if err != nil {
 		return report, err
 	}
-	o.state.Cluster.Profile = info.Cluster.Profile
+	o.state.Cluster.Profile = info.Cluster.ChosenProfile()
 	edits, records := keys.reencrypt(info.Records)
 	report, err = o.loadSnapshot(f, edits)
 	report.Node, report.RecordsReport = o.state.Node, records

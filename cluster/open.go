@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/osfile"
-	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // defaultClusterName is the name of a cluster that was started without a key file.
@@ -181,13 +180,9 @@ func (n *Node) openReplica() error {
 }
 
 func (n *Node) loadReplica(s *nodeState) error {
-	timing := consensus.OneRegion()
-	if s.Cluster.Profile == placement.MultiRegion {
-		timing = consensus.MultiRegion()
-	}
 	r, err := consensus.New(consensus.Config{
 		ID: s.Server, Dir: n.dir.path(raftDir), Listener: n.raftListener, Dial: n.dialReplica,
-		Timing: timing, SnapshotBytes: n.cfg.SnapshotBytes, Log: n.log, Now: n.cfg.Now, Open: n.cfg.OpenFile,
+		Timing: raftTiming(s.Cluster.Profile), SnapshotBytes: n.cfg.SnapshotBytes, Log: n.log, Now: n.cfg.Now, Open: n.cfg.OpenFile,
 	}, n.table)
 	if err != nil {
 		return err

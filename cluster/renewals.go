@@ -8,7 +8,15 @@ import (
 
 // SinceRenewal returns the time since this node sent its newest granted renewal. It is at most Times.Lease, which means that
 // the node has no lease.
-func (n *Node) SinceRenewal() time.Duration { return n.times().Lease - n.holder.Left() }
+func (n *Node) SinceRenewal() time.Duration {
+	h := &n.holder
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.Held() {
+		return n.times().Lease
+	}
+	return min(h.Now().Sub(h.sentAt), n.times().Lease)
+}
 
 // logLapses logs each expiry of the node's lease with its cause, and the renewal that ends it.
 func (n *Node) logLapses(ctx context.Context) error {

@@ -171,6 +171,9 @@ func (n *Node) syncStateFromTable(s *nodeState) {
 		}
 	}
 	s.Cluster.Incarnation, s.Cluster.Generation = n.table.Incarnation(), n.table.Generation()
+	if n.table.Level() >= placement.ProfileLevel {
+		s.Cluster.Profile = n.table.Cluster().ChosenProfile()
+	}
 }
 
 func (n *Node) gossipMeta() gossip.Meta {

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -41,9 +40,9 @@ type standingTimes struct {
 }
 
 func (s *Standing) times() standingTimes {
-	timeout := consensus.OneRegion().Heartbeat
-	if s.n.state().Cluster.Profile == placement.MultiRegion {
-		timeout = consensus.MultiRegion().Heartbeat
+	timeout := raftTiming(s.n.state().Cluster.Profile).Heartbeat
+	if r := s.n.replica.Load(); r != nil {
+		timeout = r.Timing().Heartbeat // differs after a change of the profile
 	}
 	return standingTimes{heard: timeout * 40 / 100, silent: timeout * 75 / 100, survey: timeout * 65 / 100}
 }

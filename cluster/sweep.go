@@ -117,7 +117,7 @@ func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
 	if level <= s.table.Level() || now.Sub(s.levelSince) < s.cfg.RaiseLevelAfter {
 		return nil
 	}
-	if _, err := s.commitInTerm(ctx, s.term, &placement.RaiseLevel{Level: level}); err != nil {
+	if _, err := s.commitInTerm(ctx, s.term, s.raiseLevelCommands(level)...); err != nil {
 		return err
 	}
 	s.log.Info("the feature level was raised, since every node supports it", "feature_level", level)

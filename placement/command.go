@@ -50,6 +50,9 @@ const (
 	KindSetAppOptions     Kind = 51
 	KindFillKey           Kind = 52
 
+	KindSetProfile    Kind = 13
+	KindFinishProfile Kind = 14
+
 	KindRegisterAttempt Kind = 31
 	KindReleaseAttached Kind = 47
 

@@ -70,6 +70,8 @@ func sampleCommands() []Command {
 		&PutBan{Ban{App: app, User: "eve", Reason: "spam", Expires: 1_700_000_000}},
 		&RemoveBan{App: app, User: "eve"},
 		&ExpireBans{At: 1_700_000_000},
+		&SetProfile{Profile: MultiRegion},
+		&FinishProfile{},
 	}
 }
 

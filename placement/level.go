@@ -11,7 +11,7 @@ import (
 //	1: version 0.1.0
 //	2: backend versions, bans, moves, rooms that follow their players, resending to clients, reasons for a backend's end,
 //	   and revocations that wait for the lease
-//	3: apps whose rooms end with their backend, and the public keys of secrets from format 1
+//	3: apps whose rooms end with their backend, the public keys of secrets from format 1, and changes of the profile
 const MaxLevel = 3
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.

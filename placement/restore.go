@@ -167,8 +167,8 @@ func (s *restorer) readList(in *reader, take func(*reader) error) error {
 func (s *restorer) readHead(in *reader) error {
 	index, generation := in.u64(), in.u32()
 	incarnation, macKey := in.id128(), in.hash()
-	name, profile, region := in.text(MaxName), in.u8AtMost(MultiRegion), in.text(MaxRegion)
-	if in.failed || index > maxIndex || generation >= 1<<24 {
+	name, profile, region := in.text(MaxName), in.u8AtMost(LeavingMultiRegion), in.text(MaxRegion)
+	if in.failed || index > maxIndex || generation >= 1<<24 || profile == LeavingMultiRegion && s.c.level < ProfileLevel {
 		return snapshotError("malformed header section: index %d, generation %d", index, generation)
 	}
 	s.c.index = index

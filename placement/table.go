@@ -272,6 +272,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindSetFollowingApp:   func() Command { return new(SetFollowingApp) },
 	KindSetAppOptions:     func() Command { return new(SetAppOptions) },
 	KindFillKey:           func() Command { return new(FillKey) },
+	KindSetProfile:        func() Command { return new(SetProfile) },
+	KindFinishProfile:     func() Command { return new(FinishProfile) },
 	KindDeleteApp:         func() Command { return new(DeleteApp) },
 	KindForm:              func() Command { return new(Form) },
 	KindOpenLease:         func() Command { return new(OpenLease) },

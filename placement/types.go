@@ -72,10 +72,11 @@ type NodeInfo struct {
 	Ended int64
 }
 
-// ClusterInfo identifies a cluster. It is fixed after Form, except that Recover changes Generation and Incarnation.
+// ClusterInfo identifies a cluster. It is fixed after Form, except that Recover changes Generation and Incarnation,
+// and SetProfile changes Profile.
 type ClusterInfo struct {
 	Name        string // at most MaxName bytes
-	Profile     uint8  // OneRegion or MultiRegion
+	Profile     uint8  // OneRegion, MultiRegion or LeavingMultiRegion
 	Region      string // region of the node that formed the cluster, at most MaxRegion bytes
 	Generation  uint32 // upper 24 bits of every epoch, or 0 before Form
 	Incarnation [16]byte
@@ -85,6 +86,8 @@ type ClusterInfo struct {
 const (
 	OneRegion uint8 = iota
 	MultiRegion
+	// LeavingMultiRegion lies between the two: nodes get the leases of OneRegion, but may still hold those of MultiRegion.
+	LeavingMultiRegion
 )
 
 // Key is the public key that verifies a node's tokens.

@@ -100,6 +100,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/keys/{id}/use":         withKey(n.useKey),
 		"DELETE /v1/keys/{id}":           withKey(n.dropKey),
 
+		// This handler is in admin_profile.go.
+		"PUT /v1/cluster/profile": n.requireJoined(n.setProfile),
+
 		// These handlers are in dev_bots.go.
 		"POST /v1/dev/backends/{id}/stop": n.requireBots(n.stopBotBackend),
 		"POST /v1/dev/links/{a}/{b}/cut":  n.requireBots(n.cutLink),

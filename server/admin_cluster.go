@@ -16,7 +16,6 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/placement"
 )
 
 func (n *node) listMembers(*http.Request) (any, error) {
@@ -42,12 +41,10 @@ func (n *node) listMembers(*http.Request) (any, error) {
 func (n *node) clusterStatus(r *http.Request) (any, error) {
 	info := n.cluster.Table().Cluster()
 	out := admin.ClusterStatus{
-		Cluster: info.Name, Incarnation: hex.EncodeToString(info.Incarnation[:]), Generation: info.Generation, Profile: "one-region",
+		Cluster: info.Name, Incarnation: hex.EncodeToString(info.Incarnation[:]), Generation: info.Generation,
 		Region: info.Region, AskedAt: n.cfg.NodeID, MaxVoters: n.cfg.MaxVoters, Term: n.cluster.OwnStatus().Term,
 		Level: n.cluster.Table().Level(), Voters: []string{}, Nodes: []admin.NodeStatus{},
-	}
-	if info.Profile == placement.MultiRegion {
-		out.Profile = "multi-region"
+		Profile: profileNames[cluster.ProfileOf(n.cluster).Chosen()],
 	}
 	out.Leader, _ = n.cluster.Leader()
 	for _, p := range n.cluster.Peers() {
@@ -91,12 +88,13 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 		LastIndex: st.LastIndex, CommitIndex: st.CommitIndex, AppliedIndex: st.AppliedIndex, ContactMillis: st.LastContact,
 		LeaseHeld: st.LeaseLeft > 0, LeaseMillis: max(0, st.LeaseLeft), Level: st.Level,
 		Draining: extra.Draining, Sessions: extra.Sessions, Tunnels: extra.Tunnels, Links: emptyIfNil(extra.Links), SyncMillis: extra.SyncMillis,
+		NeedsRestart: extra.NeedsRestart,
 	}
 }
 
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
-	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster)}
+	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
 	if n.joined.Load() {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}

@@ -70,6 +70,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 func (n *node) initAfterJoin() error {
 	n.apps = apps.Policy{Table: n.cluster.Table(), Open: n.cfg.Apps == "open", DefaultMaxMessage: int(n.cfg.MaxMessage)}
 	n.history.CaughtUp()
+	n.warnOfIgnoredProfile()
 	err := runSteps(n.startUsage, n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
 	n.joined.Store(err == nil)
 	return err

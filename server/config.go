@@ -26,7 +26,7 @@ type Config struct {
 
 	BootstrapExpect int `help:"Number of nodes, including this node, required to form a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
-	Profile   string `help:"Preset for cluster timeouts. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
+	Profile   string `help:"Preset for the timeouts of a new cluster. 'trunkline profile set' changes it later." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
 	ForgetAfter Duration `help:"Time before the cluster removes a dead node (at least 10m), or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`

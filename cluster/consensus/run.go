@@ -84,6 +84,9 @@ func (r *Replica) observe(o *raft.Observation) bool {
 	return false
 }
 
+// Timing returns the timeouts that the replica was opened with.
+func (r *Replica) Timing() Timing { return r.cfg.Timing }
+
 // Fail stops the replica and makes Run return err.
 func (r *Replica) Fail(err error) { r.fsm.fail(err) }
 

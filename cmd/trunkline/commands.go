@@ -38,6 +38,7 @@ type commands struct {
 	ForceRemove forceRemoveCommand `cmd:"" help:"Remove a dead node from its cluster." group:"A cluster:"`
 	Revoke      revokeCommand      `cmd:"" help:"Ban a node from the cluster." group:"A cluster:"`
 	Key         keyCommand         `cmd:"" help:"Rotate the cluster secret." group:"A cluster:"`
+	Profile     profileCommand     `cmd:"" help:"Change the preset for cluster timeouts." group:"A cluster:"`
 	Snapshot    snapshotCommand    `cmd:"" help:"Save, restore and inspect snapshots of the table." group:"A cluster:"`
 	Recover     recoverCommand     `cmd:"" help:"Recover from a lost quorum by making a stopped node the only voter." group:"A cluster:"`
 

@@ -21,6 +21,9 @@ func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	}
 	proc := w.serverProcess(c.LogFormat)
 	logWarnings(proc, c.LogLevel, c.Warnings(givenFlags(k)))
+	if !slices.Contains(givenFlags(k), "profile") {
+		c.Profile = "" // the default is no reason for a warning
+	}
 	return server.Serve(ctx, &c.Config, proc)
 }
 

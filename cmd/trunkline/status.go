@@ -119,6 +119,7 @@ func writeStatusRows(t io.Writer, st admin.Status, checks []admin.Check, session
 func writeClusterRows(t io.Writer, c *admin.ClusterStatus) {
 	writeRow(t, "")
 	writeRow(t, "cluster", fmt.Sprintf("%s (incarnation %s, generation %d, %s)", c.Cluster, shortID(c.Incarnation), c.Generation, c.Profile))
+	writeRestartRow(t, c)
 	writeRow(t, "formed in", c.Region)
 	writeRow(t, "features", formatLevel(c))
 	writeRow(t, "leader", cmp.Or(c.Leader, "none known at "+c.AskedAt)+fmt.Sprintf(" (term %d)", c.Term))

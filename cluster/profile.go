@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// This file changes the profile of a running cluster. docs/adr/0013-leases-that-fence.md argues why that is safe.
+
+// Profile is a node's view of its cluster's profile.
+type Profile struct{ n *Node }
+
+// ProfileOf returns the Profile of a node.
+func ProfileOf(n *Node) Profile { return Profile{n} }
+
+// Chosen returns placement.OneRegion or placement.MultiRegion.
+func (p Profile) Chosen() uint8 { return p.n.leader.profile().ChosenProfile() }
+
+// NeedsRestart reports whether Raft and gossip still run with the timeouts of another profile. Their libraries fix some at the start.
+func (p Profile) NeedsRestart() bool {
+	r := p.n.replica.Load()
+	return r != nil && p.n.LeaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
+}
+
+// Set changes the profile, and waits until the leader ends leases by it.
+func (p Profile) Set(ctx context.Context, profile uint8) error {
+	err := outcomeError(p.n.commit(ctx, &placement.SetProfile{Profile: profile}))
+	if errors.Is(err, placement.ErrStale) {
+		err = errors.New("the change to one-region is not finished; retry in 15 seconds")
+	}
+	if err == nil {
+		err = p.n.CatchUp(ctx)
+	}
+	for err == nil && p.n.table.Cluster().Profile == placement.LeavingMultiRegion {
+		err = sleep(ctx, leaseCheckInterval)
+	}
+	return wrapf(err, "set profile")
+}
+
+func raftTiming(profile uint8) consensus.Timing {
+	if profile == placement.MultiRegion {
+		return consensus.MultiRegion()
+	}
+	return consensus.OneRegion()
+}
+
+// profile returns the cluster with the profile that is in force. Below placement.ProfileLevel the nodes go by their state
+// files. The table may differ from those, if an earlier release has restored the snapshot of another cluster.
+func (l *Leader) profile() placement.ClusterInfo {
+	if l.table.Level() < placement.ProfileLevel {
+		return placement.ClusterInfo{Profile: l.node.state().Cluster.Profile}
+	}
+	return l.table.Cluster()
+}
+
+// keepProfile is a SetProfile that follows a RaiseLevel in the same entry, so that the profile in force stays.
+type keepProfile struct{ placement.SetProfile }
+
+func (*keepProfile) NeedsLevel() uint16 { return 0 }
+
+// raiseLevelCommands returns the entry that raises the feature level.
+func (l *Leader) raiseLevelCommands(level uint16) []placement.Command {
+	cmds := []placement.Command{&placement.RaiseLevel{Level: level}}
+	if inForce := l.profile().Profile; level >= placement.ProfileLevel && inForce != l.table.Cluster().Profile {
+		cmds = append(cmds, &keepProfile{placement.SetProfile{Profile: inForce}})
+	}
+	return cmds
+}
+
+// expireAfter returns a limit that outlasts every lease that a node may hold.
+func (l *Leader) expireAfter() time.Duration {
+	if l.profile().Profile == placement.LeavingMultiRegion {
+		return TimesOf(placement.MultiRegion).ExpireAfter
+	}
+	return TimesOf(l.profile().Profile).ExpireAfter
+}
+
+// asksTooMuch reports whether a node renews an open lease for longer than the profile allows, because its table is behind.
+func (l *Leader) asksTooMuch(req renewRequest) bool {
+	_, open := l.table.Lease(req.Lease)
+	return open && TimesOf(req.Profile).Lease > TimesOf(l.profile().ChosenProfile()).Lease
+}
+
+// finishProfileLoop ends placement.LeavingMultiRegion once this term has seen it for as long as the longer leases last.
+func (l *Leader) finishProfileLoop(ctx context.Context, term uint64) {
+	for ctx.Err() == nil {
+		wait := checkInterval
+		leaving := l.table.Cluster().Profile == placement.LeavingMultiRegion
+		if leaving {
+			wait = TimesOf(placement.MultiRegion).ExpireAfter
+		}
+		if sleep(ctx, wait) != nil || !leaving {
+			continue
+		}
+		if _, err := l.commitInTerm(ctx, term, &placement.FinishProfile{}); err != nil && ctx.Err() == nil {
+			l.log.Warn("finishing the change of the profile failed; retrying", "err", err)
+		}
+	}
+}
