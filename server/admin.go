@@ -55,7 +55,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		// This handler is in drain.go.
 		"POST /v1/members/{node}/drain": n.requireJoined(n.drainNode),
 
-		// These handlers are in admin_apps.go.
+		// These handlers are in admin_apps.go and admin_scaling.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),
 		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
@@ -64,9 +64,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/secrets":        n.withApp(n.addSecret),
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
-
-		// This handler is in admin_scaling.go.
-		"GET /v1/apps/{app}/scaling": n.withApp(scaler{n}.get),
+		"GET /v1/apps/{app}/scaling":         n.withApp(scaler{n}.get),
 
 		// These handlers are in admin_shares.go.
 		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
