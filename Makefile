@@ -30,6 +30,7 @@ AWS         := $(PROVIDERS)/registry.opentofu.org/hashicorp/aws/6.46.0
 GOOGLE      := $(PROVIDERS)/registry.opentofu.org/hashicorp/google/7.33.0
 AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
 MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
+KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 
 FUZZTIME ?= 30s
@@ -73,8 +74,8 @@ test-foreground:
 test-background:
 	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
 
-test-nightly: ## run the full simulation, fuzzing, mutants, Terraform and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz hundred-nodes runbooks mutants terraform-test soak-faults soak-messages soak'
+test-nightly: ## run the full simulation, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
+	@test/steps.sh 'simulation fuzz hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
@@ -252,6 +253,9 @@ terraform-openstack: $(TOFU) $(OPENSTACK) terraform-package
 terraform-aws: $(TOFU) $(AWS) $(MOTO) $(OLD_PACKAGE) terraform-package
 	@$(DEPLOY) -run TestAWS
 
+helm-test: build $(KUBERNETES) ## install and upgrade the chart in a real control plane, and start its nodes (needs root and micromamba)
+	@$(LOGGED) env PATH="$(KUBERNETES):$$PATH" $(WITH_BINARY) go test -tags nightly -count=1 -timeout 20m -v ./test/kubernetes
+
 # ---------------------------------------------------------------- tools
 
 tools: $(GOFUMPT) $(STATICCHECK) $(NFPM) ## install the pinned tools in .tools
@@ -271,6 +275,9 @@ $(NFPM):
 $(TOOLS)/opentofu-%/bin/tofu:
 	@command -v micromamba >/dev/null || { echo "tofu is missing: see https://opentofu.org/docs/intro/install/"; exit 1; }
 	micromamba create -qy -p $(TOOLS)/opentofu-$* -c conda-forge opentofu=$*
+
+$(TOOLS)/kubernetes-%/bin:
+	micromamba create -qy -p $(@D) -c conda-forge kubernetes-server=$* etcd kubernetes-helm=4.2
 
 $(TOOLS)/moto-%/bin/moto_server:
 	micromamba create -qy -p $(TOOLS)/moto-$* -c conda-forge moto=$*

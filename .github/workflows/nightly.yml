@@ -9,7 +9,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [simulation fuzz, hundred-nodes runbooks, mutants, terraform-test, soak-faults, soak-messages, soak]
+        target: [simulation fuzz, hundred-nodes runbooks, mutants, terraform-test, helm-test, soak-faults, soak-messages, soak]
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts.
     container: {image: "golang:1.26-bookworm", options: --privileged}
@@ -24,7 +24,9 @@ jobs:
         with: {tofu_version: 1.11.5, tofu_wrapper: false}
       - if: matrix.target == 'terraform-test'
         run: apt-get update -q && apt-get install -qy --no-install-recommends systemd systemd-sysv curl jq nftables bzip2
-      - if: matrix.target == 'terraform-test' # for moto and the providers of AWS, Google and Azure
+      - if: matrix.target == 'helm-test'
+        run: apt-get update -q && apt-get install -qy --no-install-recommends bzip2
+      - if: matrix.target == 'terraform-test' || matrix.target == 'helm-test' # for moto, Terraform providers and Kubernetes
         uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none, generate-run-shell: false}
       - run: .ci/run ${{ matrix.target }} SOAK=5
