@@ -106,3 +106,13 @@ tests:
           - {labels: '{alertname="TrunklineLinkBreaking",instance="a"}', value: 1}
           - {labels: '{alertname="TrunklineGossipSplit",instance="b"}', value: 1}
           - {labels: '{alertname="TrunklineLeaseNotHeld",instance="b"}', value: 1}
+
+  - name: a login store that fills
+    interval: 1m
+    input_series:
+      - {series: 'trunkline_login_store_used_ratio{job="trunkline",instance="a"}', values: 0.85x3}
+      - {series: 'trunkline_login_store_used_ratio{job="trunkline",instance="b"}', values: 0.5x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: [{labels: '{alertname="TrunklineLoginStoreFilling",instance="a"}', value: 1}]
