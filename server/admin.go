@@ -55,7 +55,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		// This handler is in drain.go.
 		"POST /v1/members/{node}/drain": n.requireJoined(n.drainNode),
 
-		// These handlers are in admin_apps.go and admin_scaling.go.
+		// These handlers are in admin_apps.go, admin_scaling.go and admin_shares.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),
 		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
@@ -65,10 +65,8 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
 		"GET /v1/apps/{app}/scaling":         n.withApp(scaler{n}.get),
-
-		// These handlers are in admin_shares.go.
-		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
-		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
+		"POST /v1/apps/{app}/shares":         n.withApp(n.shareApp),
+		"DELETE /v1/apps/{app}/shares":       n.withApp(n.unshareApp),
 
 		// These handlers are in admin_users.go and admin_names.go.
 		"GET /v1/apps/{app}/users":    n.requireJoined(n.getOrFindUsers),
