@@ -55,7 +55,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		// This handler is in drain.go.
 		"POST /v1/members/{node}/drain": n.requireJoined(n.drainNode),
 
-		// These handlers are in admin_apps.go.
+		// These handlers are in admin_apps.go, admin_scaling.go and admin_shares.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),
 		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
@@ -64,13 +64,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/secrets":        n.withApp(n.addSecret),
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
-
-		// This handler is in admin_scaling.go.
-		"GET /v1/apps/{app}/scaling": n.withApp(scaler{n}.get),
-
-		// These handlers are in admin_shares.go.
-		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
-		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
+		"GET /v1/apps/{app}/scaling":         n.withApp(scaler{n}.get),
+		"POST /v1/apps/{app}/shares":         n.withApp(n.shareApp),
+		"DELETE /v1/apps/{app}/shares":       n.withApp(n.unshareApp),
 
 		// These handlers are in admin_users.go and admin_names.go.
 		"GET /v1/apps/{app}/users":    n.requireJoined(n.getOrFindUsers),
@@ -99,6 +95,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/keys":                  n.addKey,
 		"POST /v1/keys/{id}/use":         withKey(n.useKey),
 		"DELETE /v1/keys/{id}":           withKey(n.dropKey),
+
+		// This handler is in admin_profile.go.
+		"PUT /v1/cluster/profile": n.requireJoined(n.setProfile),
 
 		// These handlers are in dev_bots.go.
 		"POST /v1/dev/backends/{id}/stop": n.requireBots(n.stopBotBackend),
