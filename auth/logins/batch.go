@@ -81,11 +81,17 @@ func (s *Store) Import(data, next []byte) (changed int, err error) {
 	return s.merge(batch{origin, seq, records})
 }
 
-// merge keeps the newer of two records for a user. It skips expired records and records dated more than a day in the future.
-func (s *Store) merge(batches ...batch) (changed int, err error) {
+// skips returns a function that reports whether a peer's record has expired, or is dated more than a day in the future.
+func (s *Store) skips() func(record) bool {
 	expired, latest := s.expiry(), s.cfg.Clock().Add(maxClockSkew).UnixMilli()
+	return func(r record) bool { return expired(&r) || r.lastSeen > latest }
+}
+
+// merge keeps the newer of two records for a user, and leaves out those that the store skips.
+func (s *Store) merge(batches ...batch) (changed int, err error) {
+	skips := s.skips()
 	for i := range batches {
-		batches[i].records = slices.DeleteFunc(batches[i].records, func(r record) bool { return expired(&r) || r.lastSeen > latest })
+		batches[i].records = slices.DeleteFunc(batches[i].records, skips)
 	}
 	if changed, err = s.storage.write(batches...); err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)

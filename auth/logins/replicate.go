@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/spread"
 )
@@ -36,12 +38,17 @@ type index interface {
 	records(segment) []record
 }
 
-// replica implements [spread.Log]. The data of a page is a series of these entries:
+// replica implements [spread.Log]. The data of a page is the sender's Unix time in milliseconds (8), and a series of these entries:
 //
 //	origin (8) | sequence number (8) | length (4) | records, in the format of [Store.Export]
 type replica struct{ *Store }
 
-const entryHead = 8 + 8 + 4
+const (
+	pageHead  = 8
+	entryHead = 8 + 8 + 4
+	// maxClockDifference is how far a peer's clock may be off before a store stops skipping that peer's records.
+	maxClockDifference = time.Hour
+)
 
 func (r replica) Origin() uint64 { return r.origin }
 
@@ -75,6 +82,9 @@ func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error
 				page.More = true
 				return
 			}
+			if segments == 0 {
+				page.Data = numbers(uint64(r.cfg.Clock().UnixMilli()))
+			}
 			page.Data = appendEntry(page.Data, batch{s.origin, s.seq, records})
 			if s.origin == r.origin {
 				page.Last = s.seq
@@ -103,9 +113,18 @@ func appendEntry(data []byte, b batch) []byte {
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
 }
 
+// Write refuses a page if a wrong clock may be the reason to skip a record. The vector would claim that record for good, and so
+// would the vector of every store that pulls from this one.
 func (r replica) Write(_ string, data []byte) error {
+	if len(data) == 0 {
+		return nil
+	}
+	if len(data) < pageHead {
+		return fmt.Errorf("import logins: %w: the page is truncated", errBatch)
+	}
+	difference, skips := r.cfg.Clock().Sub(time.UnixMilli(int64(numberAt(data, 0)))).Abs(), r.skips()
 	var batches []batch
-	for len(data) > 0 {
+	for data = data[pageHead:]; len(data) > 0; {
 		if len(data) < entryHead || uint64(len(data)-entryHead) < uint64(binary.BigEndian.Uint32(data[16:])) {
 			return fmt.Errorf("import logins: %w: entry %d is truncated", errBatch, len(batches))
 		}
@@ -117,6 +136,9 @@ func (r replica) Write(_ string, data []byte) error {
 		b := batch{binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:]), records}
 		if b.seq == 0 || len(records) > maxExportRecords {
 			return fmt.Errorf("import logins: %w: entry %d has no number or too many records", errBatch, len(batches))
+		}
+		if difference > maxClockDifference && slices.ContainsFunc(records, skips) {
+			return fmt.Errorf("import logins: the clocks of the two nodes differ by %v; set the wrong one", difference.Round(time.Minute))
 		}
 		batches, data = append(batches, b), data[end:]
 	}

@@ -70,6 +70,35 @@ func TestLoginsAndDeletionsAreCopiedOnceThroughAnyStore(t *testing.T) {
 	})
 }
 
+func TestWrongClockLosesNoLoginOrDeletion(t *testing.T) {
+	for _, offset := range []time.Duration{-25 * time.Hour, 400 * 24 * time.Hour} {
+		clock, wrongClock := newClock(), newClock()
+		origin, wrong, wasDown := open(t, "", clock), open(t, "", wrongClock), open(t, "", clock)
+		put(t, origin, appA, "deleted")
+		mustFlush(t, origin)
+		pullPage(t, wrong, origin)
+		pullPage(t, wasDown, origin)
+
+		wrongClock.add(offset)
+		mustDelete(t, origin, appA, "deleted")
+		put(t, origin, appA, "new")
+		mustFlush(t, origin)
+		page, err := replica{origin}.Read(nil, false)
+		check(t, err)
+		if err := (replica{wrong}).Write("", page.Data); err == nil || !strings.Contains(err.Error(), "clock") {
+			t.Errorf("offset %v: got %v, want an error about the clock", offset, err)
+		}
+		wrongClock.add(-offset)
+		pullPage(t, wasDown, wrong)
+
+		for _, s := range []*Store{wrong, wasDown} {
+			if pullPage(t, s, origin); hasUser(s, "deleted") || !hasUser(s, "new") {
+				t.Errorf("offset %v: a store has the deleted user, or lacks the new one", offset)
+			}
+		}
+	}
+}
+
 // downgrade closes a store, and leaves its file as release 0.2.0 would have written it.
 func downgrade(t *testing.T, s *Store) {
 	check(t, s.storage.(*boltStorage).update(func(tx *bbolt.Tx) error {
@@ -172,6 +201,7 @@ func FuzzWritePage(f *testing.F) {
 	if got, want := fmt.Sprintf("%x", page[:entryHead+4]), "0000000000000001"+"0000000000000002"+"00000037"+"544b4c31"; got != want {
 		f.Errorf("the page begins with %s, want %s", got, want)
 	}
+	page = append(numbers(0), page...)
 	f.Add(page)
 	f.Add(page[:len(page)-1])
 	f.Add(page[:3])
