@@ -17,6 +17,8 @@ type RecordsReport struct {
 	Unreadable []SealedRecord `json:"unreadable,omitempty"`
 	// Unchecked lists all records if the node's key file is unknown.
 	Unchecked []SealedRecord `json:"unchecked,omitempty"`
+	// AdoptedOldKeyFile means that a new data directory runs with RestoreConfig.OldKeyFile, which undoes every later rotation.
+	AdoptedOldKeyFile bool `json:"adoptedOldKeyFile,omitempty"`
 }
 
 // SealedRecord names a record and the secret that has encrypted it.
@@ -70,6 +72,7 @@ func loadRestoreKeys(cfg RestoreConfig) (k restoreKeys, err error) {
 // reencrypt returns the commands that make a snapshot's records readable with the current keys. They also cancel its invites,
 // which may have been used or cancelled since.
 func (k restoreKeys) reencrypt(records []placement.Record) (edits []placement.Command, report RecordsReport) {
+	report.AdoptedOldKeyFile = k.adoptOld
 	edits = append(edits, &placement.DeleteRecords{Name: inviteRecordPrefix})
 	for _, r := range records {
 		if strings.HasPrefix(r.Name, inviteRecordPrefix+"/") {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -265,6 +266,15 @@ func TestRestoreNamesWhatItCannotDecrypt(t *testing.T) {
 		term := newTestCLI("")
 		if status := runCLI(t, term, append(restore, tc.flags...)...); status != tc.status || !strings.Contains(term.out.String()+term.err.String(), tc.want) {
 			t.Errorf("%q: status %d: %s%s", tc.flags, status, term.out.String(), term.err.String())
+		}
+	}
+	// The secret may have been dropped since, so the prompt and the result both warn. The node's own key file needs no warning.
+	restore = []string{"snapshot", "restore", snapshot, "--old-key-file", filepath.Join(dir, "node", "cluster.key"), "--data-dir"}
+	for _, args := range [][]string{{t.TempDir()}, {t.TempDir(), "--yes"}, {t.TempDir(), "--yes", "--key-file", otherKey}} {
+		term := newTestCLI("")
+		runCLI(t, term, append(restore, args...)...)
+		if strings.Contains(term.err.String(), "become valid again") == slices.Contains(args, "--key-file") {
+			t.Errorf("%q: %s", args, term.err.String())
 		}
 	}
 	term := newTestCLI("")

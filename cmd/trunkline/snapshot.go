@@ -87,6 +87,15 @@ func describeLostRecords(r cluster.RecordsReport) string {
 	return ""
 }
 
+// describeKeyRisks adds a warning to describeLostRecords if the restore may undo a rotation.
+func describeKeyRisks(r cluster.RecordsReport) string {
+	if !r.AdoptedOldKeyFile {
+		return describeLostRecords(r)
+	}
+	return strings.TrimSpace("The data directory is new, so the secrets of --old-key-file become valid again. If one was dropped since, " +
+		"restore into an empty directory with a newer --key-file, or one from 'trunkline keygen'. " + describeLostRecords(r))
+}
+
 type snapshotSaveCommand struct {
 	adminFlags
 	outputFlags
@@ -172,7 +181,7 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		return fmt.Errorf("restore %s: %w", c.File, err)
 	}
 	warning := fmt.Sprintf("This replaces the table in %s with %s (index %d, %d rooms) and starts a new cluster generation. Other nodes must copy the new table when they rejoin.", c.DataDir, c.File, out.Index, out.Rooms)
-	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeLostRecords(records)), "restore", "restore"); err != nil {
+	if err := c.confirm(w, strings.TrimSpace(warning+" "+describeKeyRisks(records)), "restore", "restore"); err != nil {
 		return err
 	}
 	f, err := os.Open(c.File)
@@ -188,8 +197,8 @@ func (c *snapshotRestoreCommand) Run(w *cli) error {
 		snapshotOutput
 		cluster.RestoreReport
 	}{out, done}
-	if lost := describeLostRecords(done.RecordsReport); lost != "" {
-		_, _ = fmt.Fprintln(w.stderr, "Warning:", escapeControls(lost))
+	if risks := describeKeyRisks(done.RecordsReport); risks != "" {
+		_, _ = fmt.Fprintln(w.stderr, "Warning:", escapeControls(risks))
 	}
 	return c.print(w, restored, func(t io.Writer) { writeRestoreRows(t, c.DataDir, done) })
 }
