@@ -28,6 +28,7 @@ var groupNames = [...]string{"other clients", "clients of affected rooms", "clie
 type checker struct {
 	lossless bool // whether I3 rejects every gap of a client that stays with one backend
 	mayDrop  bool // whether the node may drop and report a message, because three backends failed in a row
+	mayAsk   bool // whether any node may ask its clients to move, because faults of two others can take its quorum
 	cloned   bool // whether two processes have one identity, and may therefore share an epoch
 
 	clients  map[string]*clientSummary
@@ -142,7 +143,7 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "connected":
 		c.node = e.Node
 	case "disconnected":
-		if asked := c.mayMove && strings.Contains(e.Text, "code 1001"); !k.victims[c.node] && !asked {
+		if asked := (c.mayMove || k.mayAsk) && strings.Contains(e.Text, "code 1001"); !k.victims[c.node] && !asked {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
 		}
 		c.node, c.mayMove = "", false
