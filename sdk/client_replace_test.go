@@ -31,6 +31,7 @@ func TestClientKeepsItsConnectionUntilAnotherNodeAcceptsIt(t *testing.T) {
 	next.accept(next.body.Next, next.body.Seen+1)
 	next.send(dataFrame(1, "one"), dataFrame(2, "two"))
 	j.expect(t, "disconnected", "connected 5 resumed true", "message two")
+	c.Send([]byte("m2"))
 	if got := string(next.readMessage(1)); got != "m1" {
 		t.Errorf("the next node got %q, want the message that Connect announced", got)
 	}
