@@ -18,7 +18,7 @@ import (
 )
 
 // Three nodes are upgraded under load from the last release to the current code, one at a time. They are then rolled back in
-// the same way.
+// the same way. Each mix of versions creates logins and usage, and every node must keep all of them.
 func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	released, commit := buildRelease(t) // build before the parallel tests start, so that the compiler does not slow them down
 	w := newScenario(t, oneRegion)
@@ -27,6 +27,8 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 	}
 	w.nodes.Start().WaitHealthy()
 	l := w.startWorkload(workloadConfig{backends: 3, players: 9, sendInterval: 20 * time.Millisecond, roomsMayMove: true})
+	v := startVisits(t, w.nodes)
+	v.add()
 	for _, binary := range []string{"", released} {
 		leader := w.nodes.WaitLeader() // restart the leader last, so that both versions get to lead a mixed cluster
 		for _, n := range append(w.nodes.Running(leader), leader) {
@@ -38,6 +40,8 @@ func TestUpgradeAndBackLosesNoMessage(t *testing.T) {
 				return m.Status == "live" && strings.HasSuffix(m.Version, commit[:12]) == (binary == released)
 			})
 			checkStatusShowsVersions(t, w.nodes, n, commit)
+			v.add()
+			v.check()
 			l.waitCreate(n)
 			l.waitForReplies()
 			l.stopRequests()
