@@ -16,6 +16,11 @@ var metricHelp = withUsageHelp(map[string]string{
 	"usage_events_dropped_total": "Events not recorded because too many were waiting to be written.",
 	"usage_writes_failed_total":  "Failed writes to the usage file.",
 
+	"scaling_wanted_backends": "Backends that each app needs. Every node reports the whole cluster.",
+	"scaling_rooms":           "Rooms on each app's live backends, in the whole cluster.",
+	"scaling_capacity":        "Capacity of each app's backends that take new rooms, in the whole cluster.",
+	"scaling_waiting":         "Sessions and creates that wait for a backend of each app, in the whole cluster.",
+
 	"otlp_failures_total":       "Failed requests to --otlp-endpoint.",
 	"otlp_events_dropped_total": "Events dropped because the queue for --otlp-endpoint was full or a request failed.",
 	"webhook_events_total":      "Events for each app's webhook, by result: delivered or dropped.",
@@ -144,7 +149,9 @@ var metricHelp = withUsageHelp(map[string]string{
 	"login_store_written_total":            "Logins written.",
 	"login_store_refused_total":            "Logins not stored because too many were waiting to be written.",
 	"login_store_write_failures_total":     "Batches of logins that could not be written.",
-	"login_store_removed_total":            "Logins deleted after --login-retention.",
+	"login_store_removed_total":            "Logins deleted after --login-retention or --nickname-retention.",
+	"login_store_used_ratio":               "Used share of the login store's limit. At 1, the oldest logins are dropped.",
+	"login_store_evicted_total":            "Logins dropped because the login store was full.",
 	"login_store_imported_total":           "Logins copied from other nodes.",
 	"login_store_asks_failed_total":        "Failed requests to the login stores of other nodes.",
 	"tokens_minted_total":                  "Tokens signed.",
@@ -189,7 +196,13 @@ var metricHelp = withUsageHelp(map[string]string{
 	"raft_proposal_waiting_seconds":  "Age of this node's oldest pending proposal, or 0 if there is none.",
 	"raft_sync_waiting_seconds":      "Duration of the log sync in progress, or 0 if there is none.",
 	"raft_watchdog_transfers_total":  "Leadership transfers because this node could not commit in time.",
-	"leases_expired_total":           "Node leases that this node expired as the leader.",
+	"leases_expired_total":           "Node leases that this node expired as the leader, except those of nodes that announced their stop.",
+	"leader_failovers_total":         "Elections that this node won without a handover from the previous leader.",
+	"draining":                       "1 while this node is drained or stops, otherwise 0.",
+	"clock_offset_seconds":           "How far this node's clock is ahead of the median of its peers; negative if behind.",
+	"data_dir_free_bytes":            "Free space in the file system of --data-dir, on Linux and macOS.",
+	"data_dir_size_bytes":            "Size of the file system of --data-dir, on Linux and macOS.",
+	"certificates_missing":           "Names in --acme-domain for which this node has no certificate.",
 	"table_batches_forwarded_total":  "Batches of proposals that this node sent to the leader.",
 })
 

@@ -63,7 +63,7 @@ type Config struct {
 	// Listeners, if set, are shared in the same way, so that SDKs can learn them.
 	Listeners gossip.Listeners
 
-	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster.
+	// Profile is placement.OneRegion or placement.MultiRegion. It applies only if this node forms the cluster. See [Profile.Set].
 	Profile uint8
 	// MaxVoters limits the number of voters while this node leads. It must be odd.
 	MaxVoters int
@@ -166,7 +166,7 @@ func (c *Config) Validate() error {
 		return fmt.Errorf("invalid BootstrapExpect %d: must be between 0 and %d", c.BootstrapExpect, MaxBootstrap)
 	case c.BootstrapExpect > 1 && len(c.Join) == 0:
 		return fmt.Errorf("BootstrapExpect is %d, but Join is empty; list the addresses of the initial nodes in Join", c.BootstrapExpect)
-	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil:
+	case len(c.Join) > 0 && c.Keys == nil && c.Invite == nil && !HasKeyFile(c.DataDir):
 		return errors.New("join cluster: Config.Keys or Config.Invite is required")
 	}
 	return cmp.Or(checkNodeID(c.NodeID), TimesOf(c.Profile).Validate())

@@ -42,7 +42,7 @@ type Leader struct {
 	serversLock contextMutex         // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
-	batchesStarted, batches, commands, commandsRejected, leasesExpired atomic.Uint64
+	batchesStarted, batches, commands, commandsRejected, leasesExpired, failovers atomic.Uint64
 }
 
 // leaderNode is the part of Node that a Leader uses.
@@ -52,6 +52,7 @@ type leaderNode interface {
 	state() *nodeState
 	preparePromotion() error
 	isPeerDraining(node string) bool
+	stoppedOnRequest(placement.Lease) bool
 	cancelInvites(context.Context) error
 	removeExpiredInvites(ctx context.Context, now time.Time) error
 }
@@ -83,6 +84,9 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	l.granter.StartTerm(term, l.table.Leases(), l.cfg.Now())
 	defer l.granter.EndTerm()
 	l.log.Info("this node leads the cluster", "term", term)
+	if r := l.replica(); !r.WasHandedOver(term) && !r.IsOnlyVoter() {
+		l.failovers.Add(1)
+	}
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -90,6 +94,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	sweeper := &sweeper{Leader: l, term: term}
 	tasks.Go(func() { l.announceLoop(ctx) })
 	tasks.Go(func() { l.expireLoop(ctx, term) })
+	tasks.Go(func() { l.finishProfileLoop(ctx, term) })
 	tasks.Go(func() {
 		l.runPeriodically(ctx, checkInterval, slog.LevelWarn, "changing the voters", l.reconcileVoters)
 	})
@@ -147,7 +152,7 @@ func (l *Leader) expireLoop(ctx context.Context, term uint64) {
 
 // expireLeases ends all overdue leases in one entry.
 func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) error {
-	limit := l.node.times().ExpireAfter
+	limit := l.expireAfter() // read after now, so that no longer lease was granted before now
 	overdue := l.granter.MarkOverdue(l.table.Leases(), now, limit)
 	if len(overdue) == 0 {
 		return nil
@@ -158,7 +163,11 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	}
 	results, err := l.commitInTerm(ctx, term, cmds...)
 	for i, r := range results {
-		if r.Outcome == placement.Done {
+		switch {
+		case r.Outcome != placement.Done:
+		case l.node.stoppedOnRequest(overdue[i]):
+			l.log.Info("the lease of a stopped node has ended", "peer", overdue[i].Node, "lease", uint64(overdue[i].ID))
+		default:
 			l.leasesExpired.Add(1)
 			l.log.Warn("a node has not renewed its lease in time; the lease has ended",
 				"peer", overdue[i].Node, "lease", uint64(overdue[i].ID), "limit", limit)
@@ -173,9 +182,15 @@ func (l *Leader) handleRenew(ctx context.Context, from nodeport.Peer, req renewR
 	if lease, ok := l.table.Lease(req.Lease); ok && lease.Node != from.NodeID {
 		return 0, rpcErrorf(codeDenied, "lease %d does not belong to node %s", lease.ID, from.NodeID)
 	}
+	if l.asksTooMuch(req) { // such a request must not postpone the expiry
+		return 0, ErrNoLeader
+	}
 	term, err := l.granter.Renew(l.table, req.Lease, req.Applied, l.replica().HasServer(req.Server), l.cfg.Now())
 	if err != nil {
 		return 0, err
+	}
+	if l.asksTooMuch(req) { // the first check may have read the table before the term began
+		return 0, ErrNoLeader
 	}
 	return AnswerRenewal(l.table, req.Lease, l.replica().ConfirmLeadership(ctx, term) == nil)
 }

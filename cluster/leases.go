@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -85,6 +86,7 @@ type renewRequest struct {
 	Lease   wire.LeaseID `json:"lease"`
 	Applied uint64       `json:"applied"` // last log index that the node has applied
 	Server  string       `json:"server"`
+	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
 }
 
 // renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease, or when the
@@ -94,7 +96,8 @@ func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g.SetLimit(maxRenewals)
 	renew := func() { g.TryGo(func() error { return n.renewOnce(ctx, id) }) }
 	g.Go(func() error { return n.renewAfterElections(ctx, renew) })
-	for tick := time.Tick(n.times().Renew); ; {
+	for {
+		tick := time.After(n.times().Renew) // the profile may change
 		n.stall.observe(n.table.Index(), &n.holder)
 		if n.LeaseID() == id && n.stalledFor() >= n.times().Lease {
 			g.TryGo(func() error {
@@ -171,7 +174,7 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
 	sent := n.holder.Now()
-	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server}
+	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server, Profile: n.state().Cluster.Profile}
 	var index uint64
 	if n.leader.isLeader() {
 		index, err = n.leader.handleRenew(ctx, n.selfPeer(), req)
@@ -181,7 +184,7 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	switch {
 	case err == nil:
 		n.counts.renewals.Add(1)
-		n.holder.extend(sent, n.times().Lease, index)
+		n.holder.extend(sent, TimesOf(req.Profile).Lease, index)
 	case errors.Is(err, ErrLeaseOver):
 		n.holder.resign()
 		return ErrLeaseOver
@@ -192,23 +195,41 @@ func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	return nil
 }
 
-// callLeaderOrPeers is like callLeader, but tries every peer if the leader is unknown or unreachable.
-// A removed replica receives no more entries, so it cannot learn the current leader from Raft.
+// callLeaderOrPeers is like callLeader, but tries the voters and a few other peers if the leader is unknown or unreachable.
+// A removed replica receives no more entries, so it cannot learn the current leader or the voters from Raft.
 func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.Method[Req, Resp], req Req) (Resp, error) {
 	resp, err := callLeader(ctx, n, method, req)
 	if !errors.Is(err, ErrNoLeader) {
 		return resp, err
 	}
-	addrs := n.peerAddrs()
-	for _, i := range rand.Perm(len(addrs)) {
+	for _, addr := range possibleLeaders(n) {
 		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
-		resp, err := method.Call(ctx, n.client, addrs[i], "", req)
+		resp, err := method.Call(ctx, n.client, addr, "", req)
 		cancel()
 		if err == nil || errors.Is(err, ErrLeaseOver) {
 			return resp, err
 		}
 	}
 	return resp, err
+}
+
+// possibleLeaders returns the addresses of the voters and of sampledNonVoters random other peers, in random order. With all peers,
+// every node would connect to every other during an election.
+func possibleLeaders(n *Node) []string {
+	roles, isVoter := n.roles(), map[string]bool{}
+	for node, p := range n.state().Peers {
+		if roles[node] == "voter" {
+			isVoter[p.Addr], isVoter[n.addrOf(node)] = true, true
+		}
+	}
+	addrs, others := n.peerAddrs(), 0
+	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
+	return slices.DeleteFunc(addrs, func(addr string) bool {
+		if !isVoter[addr] {
+			others++
+		}
+		return !isVoter[addr] && others > sampledNonVoters
+	})
 }
 
 // CatchUp waits until the local table has every change that was acknowledged before the call.

@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
-	"os"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
@@ -14,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/osfile"
-	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // defaultClusterName is the name of a cluster that was started without a key file.
@@ -54,17 +51,19 @@ func (n *Node) listen() (err error) {
 // no secrets, it creates a key file.
 func (n *Node) openKeys() (err error) {
 	path := n.dir.path(nodeDir, clusterKeyFile)
-	_, statErr := os.Lstat(path)
 	switch {
 	case n.cfg.Keys != nil:
 		n.keys = n.cfg.Keys
-	case path != "" && !errors.Is(statErr, fs.ErrNotExist):
+	case HasKeyFile(n.cfg.DataDir):
 		n.keys, err = trust.LoadKeys(path)
 	case n.cfg.Invite != nil:
 		n.keys = n.cfg.Invite.Keys(path)
 	case path == "":
 		n.keys = trust.NewKeys(defaultClusterName)
 	default:
+		if s, _ := n.dir.readState(); s.Recovered { // a new secret would open none of the table's records
+			return fmt.Errorf("data directory %s was restored or recovered, and has no key file; set --key-file", n.cfg.DataDir)
+		}
 		if err = osfile.WritePrivate(path, trust.NewKeys(defaultClusterName).File()); err == nil {
 			n.keys, err = trust.LoadKeys(path)
 		}
@@ -146,8 +145,8 @@ func (n *Node) openGossip(bind string) error {
 		Name: n.cfg.NodeID, Cluster: n.keys.Name(), Meta: n.gossipMeta(),
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
-		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.localLoads, OnLoad: n.storePeerLoads,
-		Log: n.log,
+		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.outgoingLoads, OnLoad: n.storePeerLoads,
+		Log: n.log, Now: n.cfg.Now,
 	})
 	if err == nil {
 		n.gossip.Store(g)
@@ -181,13 +180,9 @@ func (n *Node) openReplica() error {
 }
 
 func (n *Node) loadReplica(s *nodeState) error {
-	timing := consensus.OneRegion()
-	if s.Cluster.Profile == placement.MultiRegion {
-		timing = consensus.MultiRegion()
-	}
 	r, err := consensus.New(consensus.Config{
 		ID: s.Server, Dir: n.dir.path(raftDir), Listener: n.raftListener, Dial: n.dialReplica,
-		Timing: timing, SnapshotBytes: n.cfg.SnapshotBytes, Log: n.log, Now: n.cfg.Now, Open: n.cfg.OpenFile,
+		Timing: raftTiming(s.Cluster.Profile), SnapshotBytes: n.cfg.SnapshotBytes, Log: n.log, Now: n.cfg.Now, Open: n.cfg.OpenFile,
 	}, n.table)
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		// This handler is in drain.go.
 		"POST /v1/members/{node}/drain": n.requireJoined(n.drainNode),
 
-		// These handlers are in admin_apps.go.
+		// These handlers are in admin_apps.go, admin_scaling.go and admin_shares.go.
 		"GET /v1/apps":                       n.requireJoined(n.listApps),
 		"POST /v1/apps":                      n.requireJoined(n.createApp),
 		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
@@ -64,10 +64,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/apps/{app}/secrets":        n.withApp(n.addSecret),
 		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
 		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
-
-		// These handlers are in admin_shares.go.
-		"POST /v1/apps/{app}/shares":   n.withApp(n.shareApp),
-		"DELETE /v1/apps/{app}/shares": n.withApp(n.unshareApp),
+		"GET /v1/apps/{app}/scaling":         n.withApp(scaler{n}.get),
+		"POST /v1/apps/{app}/shares":         n.withApp(n.shareApp),
+		"DELETE /v1/apps/{app}/shares":       n.withApp(n.unshareApp),
 
 		// These handlers are in admin_users.go and admin_names.go.
 		"GET /v1/apps/{app}/users":    n.requireJoined(n.getOrFindUsers),
@@ -97,6 +96,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		"POST /v1/keys/{id}/use":         withKey(n.useKey),
 		"DELETE /v1/keys/{id}":           withKey(n.dropKey),
 
+		// This handler is in admin_profile.go.
+		"PUT /v1/cluster/profile": n.requireJoined(n.setProfile),
+
 		// These handlers are in dev_bots.go.
 		"POST /v1/dev/backends/{id}/stop": n.requireBots(n.stopBotBackend),
 		"POST /v1/dev/links/{a}/{b}/cut":  n.requireBots(n.cutLink),
@@ -121,7 +123,7 @@ func (n *node) initAdmin() (err error) {
 		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
 		Endpoints: addDeprecated(n.adminEndpoints()), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
 		AppRoutes: appRoutes, AppBySecret: n.appBySecret, IsListed: n.isListed, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
-		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive,
+		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive, MetricsListeners: n.sockets.tcp["metrics"],
 	})
 	return err
 }
@@ -165,6 +167,9 @@ func (n *node) getStatus(*http.Request) (any, error) {
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()),
+	}
+	if clock := n.cluster.Clock(); clock.Differs {
+		out.ClockAheadMillis = clock.Offset.Milliseconds()
 	}
 	if n.joined.Load() {
 		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), n.router.Sessions()

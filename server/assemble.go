@@ -24,6 +24,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/netsim"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -69,6 +70,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 func (n *node) initAfterJoin() error {
 	n.apps = apps.Policy{Table: n.cluster.Table(), Open: n.cfg.Apps == "open", DefaultMaxMessage: int(n.cfg.MaxMessage)}
 	n.history.CaughtUp()
+	n.warnOfIgnoredProfile()
 	err := runSteps(n.startUsage, n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
 	n.joined.Store(err == nil)
 	return err
@@ -111,6 +113,11 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if cfg.IPv4, cfg.IPv6, err = s.publicAddrs(cfg.AdvertiseNode); err != nil {
 		return err
 	}
+	if n.dev == nil {
+		for _, warning := range s.describePrivate("--public-addr", cfg.IPv4, cfg.IPv6) {
+			n.log.Warn(warning)
+		}
+	}
 	cfg.DNS = s.DNSZone != ""
 	if s.AnnounceNodes {
 		cfg.Listeners = n.sockets.announced()
@@ -139,8 +146,10 @@ func (n *node) openLogins() (err error) {
 	if s.DataDir != "" {
 		path = filepath.Join(s.DataDir, "logins.db")
 	}
+	n.spread = spread.New(s.NodeID, s.Region, n.log)
 	n.logins, err = logins.Open(path, logins.Config{
-		Retention: s.LoginRetention.Duration(), Clock: time.Now, Log: n.log,
+		Retention: s.LoginRetention.Duration(), NicknameRetention: s.NicknameRetention.Duration(),
+		Clock: time.Now, Log: n.log, Spread: n.spread,
 		IsListed: func(app [32]byte) bool { return n.cluster.Table().IsListed(app) },
 	})
 	if err != nil {
@@ -209,6 +218,7 @@ func (n *node) initEdge() (err error) {
 	if err != nil {
 		return err
 	}
+	n.scaling = scaler{n}.newSignal()
 	public := api.Deps{
 		Tokens: n.clientTokens(), Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
 		Keys: n.publicKeys, Ready: n.checkReady, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
@@ -235,6 +245,7 @@ func (n *node) initEdge() (err error) {
 	}
 	clients.MessagesPerSecond, clients.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	n.rtts = nearest.New(s.NodeID, time.Now)
+	n.rttTopic = n.spread.Add("rtts", nearest.Log{Map: n.rtts})
 	n.client, err = client.New(clients, client.Deps{
 		Router: n.router.ForClients(), Auth: tokenVerifier{n.clientTokens(), n.checkClusterReady}, Policy: n.apps.Limits,
 		Handler: n.clientHandler(), TLS: n.tls, Log: n.log, Memory: n.memory, OnRTT: n.rtts.Record, OnWrongPort: n.warnOfWrongPort,

@@ -26,7 +26,7 @@ type Config struct {
 
 	BootstrapExpect int `help:"Number of nodes, including this node, required to form a new cluster. Ignored once the cluster exists." placeholder:"N" default:"0" group:"Cluster"`
 
-	Profile   string `help:"Preset for cluster timeouts. Cannot be changed after the cluster forms." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
+	Profile   string `help:"Preset for the timeouts of a new cluster. 'trunkline profile set' changes it later." enum:"one-region,multi-region" placeholder:"PROFILE" default:"one-region" group:"Cluster"`
 	MaxVoters int    `help:"Maximum number of Raft voters: 1, 3, 5 or 7. Must be the same on every node." placeholder:"N" default:"5" group:"Cluster"`
 
 	ForgetAfter Duration `help:"Time before the cluster removes a dead node (at least 10m), or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`
@@ -38,7 +38,8 @@ type Config struct {
 	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
 	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, UDP is disabled unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
 	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
-	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
+	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks, or unix:PATH for a socket. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
+	MetricsAddr   string   `help:"Listen address, such as :7181, for only metrics and health checks, over plain HTTP and without a token. Default: disabled." placeholder:"[HOST]:PORT" group:"Addresses"`
 	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
 	NodeAddr      string   `help:"Listen address for traffic between nodes: Raft, RPC and forwarded messages." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
 	AdvertiseAddr string   `help:"Address that other nodes use to reach this node. PORT must reach --gossip-addr, and PORT+1 must reach --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
@@ -67,10 +68,11 @@ type Config struct {
 
 	locations *dns.Locations // opened from GeoDB by LoadFiles
 
-	Apps           string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
-	URLTokens      bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Hathora client-sdk 1.3.x sends its token this way." default:"true" negatable:"" group:"Apps and tokens"`
-	TokenTTL       Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues, at least 1s." placeholder:"TIME" default:"24h" zero:"default" group:"Apps and tokens"`
-	LoginRetention Duration `help:"Time to keep a stored user identity after the user's last login, at least 1h." placeholder:"TIME" default:"365d" zero:"default" group:"Apps and tokens"`
+	Apps              string   `help:"App admission policy: 'listed' accepts only apps that an operator created, and 'open' accepts any app." enum:"open,listed" placeholder:"MODE" default:"listed" dev:"open" group:"Apps and tokens"`
+	URLTokens         bool     `name:"url-tokens" help:"Whether to accept user tokens in WebSocket URLs. Hathora client-sdk 1.3.x sends its token this way." default:"true" negatable:"" group:"Apps and tokens"`
+	TokenTTL          Duration `name:"token-ttl" help:"Lifetime of the user tokens that this node issues, at least 1s." placeholder:"TIME" default:"24h" zero:"default" group:"Apps and tokens"`
+	LoginRetention    Duration `help:"Time to keep a stored user identity after the user's last login, at least 1h." placeholder:"TIME" default:"365d" zero:"default" group:"Apps and tokens"`
+	NicknameRetention Duration `help:"Shorter time to keep the identity of a nickname login, at least 1h. With 0, --login-retention applies." placeholder:"TIME" default:"0" group:"Apps and tokens"`
 
 	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 

@@ -38,7 +38,7 @@ var (
 // Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and BufferMemory to
 // its share of the memory, and puts NodeID, Region and ACMEDomain in lower case.
 func (s *Config) Check() error {
-	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkTimes(), s.checkIssuerHosts(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkOTLP())
+	return cmp.Or(s.checkNames(), s.checkTLS(), s.checkLimits(), s.checkTimes(), s.checkIssuerHosts(), s.checkJoin(), s.checkCluster(), s.checkDNS(), s.checkAddresses(), s.checkAdminSocket(), s.checkOTLP())
 }
 
 // CheckServe calls Check, and also requires the certificate and data directory that [Serve] needs.
@@ -142,6 +142,8 @@ func (s *Config) checkTimes() error {
 		return fmt.Errorf("invalid --token-ttl %s: must be at least 1s", s.TokenTTL)
 	case s.LoginRetention != 0 && s.LoginRetention.Duration() < time.Hour:
 		return fmt.Errorf("invalid --login-retention %s: must be at least 1h", s.LoginRetention)
+	case s.NicknameRetention != 0 && s.NicknameRetention.Duration() < time.Hour:
+		return fmt.Errorf("invalid --nickname-retention %s: must be at least 1h", s.NicknameRetention)
 	}
 	cfg := edge.Default()
 	cfg.BackendWait, cfg.Hold, cfg.FollowAfter = s.BackendWait.Duration(), s.Hold.Duration(), s.FollowAfter.Duration()
@@ -168,7 +170,7 @@ func (s *Config) checkJoin() error {
 		return fmt.Errorf("invalid --join: %w", err)
 	case invite != nil && s.KeyFile != "":
 		return errors.New("--key-file and an invite in --join are mutually exclusive; remove --key-file")
-	case invite == nil && len(s.Join) > 0 && s.KeyFile == "":
+	case invite == nil && len(s.Join) > 0 && s.KeyFile == "" && !cluster.HasKeyFile(s.DataDir):
 		return errors.New("--join requires either --key-file (see 'trunkline keygen') or an invite (see 'trunkline invite')")
 	}
 	return nil

@@ -25,12 +25,14 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/pipe"
 	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/otlp"
+	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -45,8 +47,9 @@ const (
 )
 
 var (
-	errStarting = errors.New("the node is starting")
-	errNoLease  = errors.New("the node has no lease; check that it can reach the leader")
+	errStarting   = errors.New("the node is starting")
+	errNoLease    = errors.New("the node has no lease; check that it can reach the leader")
+	errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
 )
 
 // node holds the sockets and components of a running node. Each in-process restart creates a new node value.
@@ -67,6 +70,7 @@ type node struct {
 	cluster *cluster.Node
 	history *history.History
 	logins  *logins.Store
+	spread  *spread.Node
 	admin   *admin.Server
 	live    *live.Hub
 
@@ -84,6 +88,7 @@ type node struct {
 	providers   *auth.Providers
 	router      *edge.Router
 	departure   departure
+	scaling     *scaling.Signal
 	tunnels     *tunnel.Counters
 	directory   nodelist.Directory
 	endpoints   *api.API
@@ -94,6 +99,7 @@ type node struct {
 	memory      *pipe.Budget
 	usage       *usage.Recorder // nil with --usage off
 	rtts        *nearest.Map
+	rttTopic    *spread.Topic
 	peers       dns.Peers
 	regionCache regionCache
 }
@@ -111,7 +117,11 @@ func (n *node) checkReady() error {
 	if _, held := n.cluster.LeaseUntil(); !held {
 		return errNoLease
 	}
-	return cmp.Or(n.departure.checkReady(), n.router.Ready())
+	err := cmp.Or(n.departure.checkReady(), n.router.Ready())
+	if err == nil && n.cluster.Clock().Wrong {
+		return errWrongClock
+	}
+	return err
 }
 
 // start joins the cluster and starts the components in dependency order.
@@ -131,6 +141,7 @@ func (n *node) start(ctx context.Context) error {
 	// Webhooks stop after the router and the clients, and so get their last events.
 	run.start(ctx, "webhooks", n.webhooks.Run)
 	n.webhooks.Refresh(ctx)
+	run.start(ctx, "replication", n.spread.Run) // stops after the components that write records
 	if err := n.initAfterJoin(); err != nil {
 		return err
 	}
@@ -145,7 +156,7 @@ func (n *node) start(ctx context.Context) error {
 		}
 	}
 	run.start(ctx, "logins", n.logins.Run)
-	run.start(ctx, "login replication", func(ctx context.Context) error { return n.logins.Follow(ctx, n.loginPeers) })
+	run.start(ctx, "replication peers", replication{n.cluster, n.spread, n.logins}.run)
 	if err := n.startCertificates(ctx); err != nil {
 		return fmt.Errorf("load certificates: %w", err)
 	}
@@ -153,6 +164,7 @@ func (n *node) start(ctx context.Context) error {
 	run.start(ctx, "announcements", announcer{n.cluster, &n.directory}.run)
 	run.start(ctx, "router", n.router.Run)
 	run.start(ctx, "evacuation", evacuator{n}.run)
+	run.start(ctx, "scaling", n.scaling.Run)
 	run.start(ctx, "console", n.live.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {
@@ -166,7 +178,7 @@ func (n *node) start(ctx context.Context) error {
 	for _, socket := range n.sockets.udp["udp"] {
 		run.start(ctx, "udp clients", func(ctx context.Context) error { return n.udp.Serve(ctx, socket) })
 	}
-	run.start(ctx, "round trips", n.pollPeers)
+	run.start(ctx, "round trips", prober{n}.run)
 	run.start(ctx, "clients", n.client.Run)
 	run.start(ctx, "departure", func(ctx context.Context) error { return n.departure.run(ctx, n.router, n.client) })
 	for _, ln := range n.sockets.tcp["tcp"] {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -22,6 +23,10 @@ type transport struct {
 	contacts *contactTracker
 	appends  *contactTracker
 	answers  *answerTracker
+	repeats  repeatFilter
+	isVoter  func(raft.ServerID) bool
+
+	handedOver *atomic.Uint64
 
 	mu         sync.Mutex
 	heartbeats map[raft.ServerID]chan struct{} // closed at the follower's next successful heartbeat
@@ -33,8 +38,8 @@ func requestTimeout(t Timing) time.Duration { return max(4*t.Heartbeat, time.Sec
 func newTransport(r *Replica, log hclog.Logger) *transport {
 	s := newStreamLayer(&r.cfg)
 	t := &transport{
-		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers,
-		heartbeats: map[raft.ServerID]chan struct{}{},
+		stream: s, logs: r.logs, term: r.Term, contacts: &r.contacts, appends: &r.appends, answers: &r.answers, isVoter: r.isVoter,
+		heartbeats: map[raft.ServerID]chan struct{}{}, handedOver: &r.handedOver,
 	}
 	t.NetworkTransport = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: requestTimeout(r.cfg.Timing), Logger: log,
@@ -47,6 +52,11 @@ func newTransport(r *Replica, log hclog.Logger) *transport {
 // before returning the error. Otherwise repeated failures would raise raft's backoff to 10 s, and a reconnected follower
 // would be slow to catch up.
 func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	// Only a voter's answers confirm the leadership. The trackers record real answers alone.
+	if t.repeats.isRepeat(id, args, t.stream.cfg.Now()) && !t.isVoter(id) {
+		*resp = raft.AppendEntriesResponse{Term: args.Term, LastLog: args.PrevLogEntry, Success: true}
+		return nil
+	}
 	reached := t.nextHeartbeat(id)
 	t.extendBatch(args)
 	sent, answered := t.stream.cfg.Now(), t.answers.expect(id, args.Term)
@@ -60,7 +70,9 @@ func (t *transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, a
 		t.heartbeatSucceeded(id)
 	case err == nil:
 		t.appends.record(id, sent)
+		t.repeats.record(id, args, resp.Success, sent)
 	case !heartbeat:
+		t.repeats.record(id, args, false, sent)
 		select {
 		case <-reached:
 		case <-time.After(maxFailureDelay): // stop waiting, because a removed follower gets no more heartbeats
@@ -126,6 +138,17 @@ func (t *transport) heartbeatSucceeded(id raft.ServerID) {
 		close(ch)
 	}
 }
+
+// RequestVote notes an election that the previous leader has asked for.
+func (t *transport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if args.LeadershipTransfer {
+		t.handedOver.Store(args.Term)
+	}
+	return t.NetworkTransport.RequestVote(id, target, args, resp)
+}
+
+// WasHandedOver reports whether the previous leader has asked this replica to stand for the given term.
+func (r *Replica) WasHandedOver(term uint64) bool { return r.handedOver.Load() == term }
 
 // timeoutNow asks a voter to start an election immediately.
 func (t *transport) timeoutNow(to string) error {

@@ -8,7 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
-// Config configures a Gossip. All fields except Advertise are required.
+// Config configures a Gossip. All fields except Advertise and Now are required.
 type Config struct {
 	// Name identifies this node and stays the same across restarts.
 	Name string
@@ -30,11 +30,13 @@ type Config struct {
 	// Seeds returns the ip:port addresses of the nodes that should be members.
 	Seeds func() []string
 
-	// Loads returns the current load of each backend that is connected to this node.
-	Loads func() []Load
-	// OnLoad receives the loads of a peer's backends. It must not block and must be safe for concurrent use.
+	// Loads is called every second. It returns the loads to send, and the name of their recipient or "" for all peers.
+	Loads func() (loads []Load, to string)
+	// OnLoad receives the loads that a peer has sent. It must not block and must be safe for concurrent use.
 	OnLoad func(loads []Load)
 
+	// Now returns the wall clock that this node compares with those of its peers. The default is time.Now.
+	Now func() time.Time
 	Log *slog.Logger
 }
 

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"log"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -50,6 +51,7 @@ type Gossip struct {
 	transport  *transport
 	ring       memberlist.Keyring
 	members    memberTable
+	clock      clockCheck
 
 	wg          sync.WaitGroup
 	left        atomic.Bool
@@ -62,6 +64,9 @@ type Gossip struct {
 
 // New validates the configuration and binds the sockets.
 func New(cfg Config) (_ *Gossip, err error) {
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
 	g := &Gossip{
 		cfg:         cfg,
 		log:         loglimit.New(cfg.Log, loglimit.Interval),
@@ -165,6 +170,7 @@ func (g *Gossip) publishLoop(ctx context.Context, list *memberlist.Memberlist) {
 		case <-g.metaChanged:
 			_ = list.UpdateNode(time.Nanosecond) // do not wait for the broadcast, which stays queued after the timeout
 		case <-tick:
+			g.clock.update(g.cfg.Now(), g.livePeers(), g.cfg.Log)
 			g.sendLoads(list)
 		case <-ctx.Done():
 			return
@@ -174,12 +180,21 @@ func (g *Gossip) publishLoop(ctx context.Context, list *memberlist.Memberlist) {
 }
 
 func (g *Gossip) sendLoads(list *memberlist.Memberlist) {
-	loads, peers := g.cfg.Loads(), g.livePeers()
+	loads, to := g.cfg.Loads()
+	if len(loads) == 0 {
+		return
+	}
+	var peers []Member
+	if to == "" {
+		peers = g.livePeers()
+	} else if peer, known := g.Member(to); known {
+		peers = []Member{peer}
+	}
 	for len(loads) > 0 && len(peers) > 0 {
 		var packet []byte
 		packet, loads = appendLoads(nil, g.cfg.Name, loads)
 		for _, peer := range peers {
-			_ = list.SendBestEffort(peer.memberlistNode(), packet) // a lost packet is harmless, because loads are resent every second
+			_ = list.SendBestEffort(peer.memberlistNode(), packet) // a lost packet is harmless, because loads are resent
 		}
 	}
 }
@@ -222,7 +237,10 @@ func (g *Gossip) joinMissingSeeds(list *memberlist.Memberlist) error {
 		}
 		skip[addr] = true
 		joins.Go(func() error {
-			errs[i] = join(list, seed)
+			// One join reveals all members. A join with each of them would make N³ work of a cluster's start.
+			if !slices.ContainsFunc(g.livePeers(), func(peer Member) bool { return peer.Addr == addr }) {
+				errs[i] = join(list, seed)
+			}
 			return nil
 		})
 	}
