@@ -65,9 +65,7 @@ func startRegionalCluster(ctx context.Context, e *environment, binary string, si
 		}
 		ports := process.Ports{Client: ip + clientPort, Tunnel: ip + tunnelPort, Admin: ip + adminPort, Node: ip + nodePort}
 		c.nodes = append(c.nodes, &process.Dev{Process: p, Ports: ports})
-		if i > 0 && i < size-1 && i%regions != 0 {
-			continue // nodes start five at a time
-		}
+		// Nodes start one at a time. They all dial from 127.0.0.1, and a node limits the handshakes from one address.
 		if err := process.WaitForCluster(ctx, c.nodes); err != nil {
 			return nil, cmp.Or(c.checkRunning(), fmt.Errorf("%w; output of %s: %s", err, name, p.Tail()))
 		}
