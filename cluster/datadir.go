@@ -20,6 +20,8 @@ const (
 	raftDir    = "raft" // shared with package consensus
 	formatFile = "FORMAT"
 	lockFile   = "lock"
+	// restoringFile holds the snapshot during a restore. If it remains, the restore was killed.
+	restoringFile = "restoring"
 
 	nodeDir        = "node"
 	stateFile      = "member"
@@ -50,6 +52,14 @@ func (d *dataDir) path(elem ...string) string {
 func (d *dataDir) has(elem ...string) bool {
 	_, err := os.Lstat(d.path(elem...))
 	return d.root != "" && !errors.Is(err, fs.ErrNotExist)
+}
+
+// checkNotRestoring rejects a directory that may have a new generation without its snapshot.
+func (d *dataDir) checkNotRestoring() error {
+	if _, err := os.Lstat(d.path(restoringFile)); d.root != "" && err == nil {
+		return fmt.Errorf("a restore into %s was interrupted; repeat 'trunkline snapshot restore'", d.root)
+	}
+	return nil
 }
 
 // HasKeyFile reports whether a data directory has a key file of its own, as after a join by invite.

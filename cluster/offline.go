@@ -131,7 +131,7 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 		return report, err
 	}
 	defer o.dir.close()
-	f, err := os.CreateTemp(o.dir.root, ".restore-*")
+	f, err := os.OpenFile(o.dir.path(restoringFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return report, err
 	}

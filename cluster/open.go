@@ -22,7 +22,7 @@ func Open(cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	n := newNode(cfg)
 	// Bind the node port before opening any file, so that a port conflict leaves the disk untouched.
-	steps := []func() error{cfg.Validate, n.listen, n.dir.open, n.openKeys, n.migrateFormat1, n.openState, n.openPort, n.openReplica, n.openStaleGuard}
+	steps := []func() error{cfg.Validate, n.listen, n.dir.open, n.dir.checkNotRestoring, n.openKeys, n.migrateFormat1, n.openState, n.openPort, n.openReplica, n.openStaleGuard}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			_ = n.Close()

@@ -2,7 +2,10 @@ package cluster_test
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -104,6 +107,38 @@ func TestRestoreCreatesTheDataDirectory(t *testing.T) {
 		checkRestoredRecords(t, n.Start().WaitJoined())
 		c.Configure = nil
 		checkRestoredRecords(t, c.Add("n2", "eu").Start().WaitJoined())
+	})
+}
+
+// copyingReader copies a directory at its first read, which gives the state after a kill at that moment.
+type copyingReader struct {
+	io.Reader
+	from, to string
+}
+
+func (r *copyingReader) Read(b []byte) (int, error) {
+	if _, err := os.Stat(r.to); err != nil {
+		if err := exec.Command("cp", "-a", r.from, r.to).Run(); err != nil {
+			return 0, err
+		}
+	}
+	return r.Reader.Read(b)
+}
+
+func TestNodeDoesNotStartAfterAKilledRestore(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		n := clustertest.Form(t, 1).Leader()
+		snapshot, keyFile := backUp(t, n)
+		n.Crash()
+		cfg, killed := cluster.RestoreConfig{DataDir: n.Dir, KeyFile: keyFile}, filepath.Join(t.TempDir(), "killed")
+		_, err := cluster.RestoreSnapshot(cfg, &copyingReader{bytes.NewReader(snapshot), n.Dir, killed})
+		must(t, errors.Join(err, os.RemoveAll(n.Dir), os.Rename(killed, n.Dir)))
+		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "interrupted") {
+			t.Fatalf("a start after the kill: %v", err)
+		}
+		_, err = cluster.RestoreSnapshot(cfg, bytes.NewReader(snapshot))
+		must(t, err)
+		checkRestoredRecords(t, n.Start().WaitJoined())
 	})
 }
 
