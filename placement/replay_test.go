@@ -87,7 +87,8 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 			&Drain{b.ID, r.IntN(2) == 0}, &set, &SetFollowingApp{set}, open, open, &EndLease{lease, 5}, &PutKey{ID: name, Lease: lease},
 			&RemoveKey{name}, &RaiseLevel{uint16(2 + r.IntN(2))}, &PutRecord{Name: name + "/" + node, Data: []byte(node)}, &DeleteRecords{name},
 			&TakeLock{name, lease}, &DropLock{name, lease}, &PutBan{Ban{App: app, User: name, Expires: int64(r.IntN(9))}},
-			&RemoveBan{app, name}, &ExpireBans{int64(r.IntN(9))}, &SetAppOptions{set}, &FillKey{app, Secret{app, [32]byte{2}}})
+			&RemoveBan{app, name}, &ExpireBans{int64(r.IntN(9))}, &SetAppOptions{set}, &FillKey{app, Secret{app, [32]byte{2}}},
+			&SetProfile{uint8(r.IntN(2))}, &FinishProfile{})
 	}
 	return pick(&DeleteApp{app, version}, &BindNode{node, [32]byte{1}}, &Revoke{node, 3}, &Exclude{node}, unbind, unbind,
 		&Recover{index + 1, [16]byte{1, byte(index)}, 3})

@@ -50,7 +50,7 @@ func TestMisspeltVariablesAreNamed(t *testing.T) {
 	term := newTestCLI("",
 		"TRUNKLINE_DARIN", "3s", "TRUNKLINE_HOLD", "3s",
 		"TRUNKLINE_SERVICE_HOST", "10.0.0.1", "TRUNKLINE_PORT", "tcp://10.0.0.1:443", "TRUNKLINE_PORT_443_TCP_ADDR", "10.0.0.1") // Kubernetes injects these variables
-	if status := runCLI(t, term, "config", "check", "--data-dir", "d", "--tls", "off"); status != exitOK {
+	if status := runCLI(t, term, "config", "check", "--data-dir", "d", "--tls", "off", "--admin-addr", "unix:/run/admin.sock"); status != exitOK {
 		t.Fatalf("status %d: %s", status, term.err.String())
 	}
 	warnings := slices.Collect(strings.Lines(term.err.String()))
