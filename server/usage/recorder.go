@@ -12,6 +12,8 @@ import (
 	"sync"
 	"time"
 
+	bolterrors "go.etcd.io/bbolt/errors"
+
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -154,7 +156,7 @@ func (r *Recorder) every(ctx context.Context, interval time.Duration, f func(at 
 
 // report logs at most one error per minute. The node serves its clients even if it cannot record them.
 func (r *Recorder) report(err error) {
-	if err == nil || errors.Is(err, context.Canceled) {
+	if err == nil || errors.Is(err, context.Canceled) || errors.Is(err, bolterrors.ErrDatabaseNotOpen) { // a peer may push while the node stops
 		return
 	}
 	r.mu.Lock()
