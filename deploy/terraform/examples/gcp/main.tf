@@ -79,7 +79,8 @@ resource "google_compute_instance" "trunkline" {
   machine_type = each.value.size
   tags         = ["trunkline"]
   metadata = {
-    ssh-keys = "trunkline-admin:${trimspace(var.ssh_key)}"
+    enable-oslogin = "FALSE" # OS Login would ignore the key
+    ssh-keys       = "trunkline-admin:${trimspace(var.ssh_key)}"
     # Google runs this script at every boot. A second run would overwrite the settings that nodes.sh has added.
     startup-script = "#!/bin/sh\n[ ! -e /var/lib/trunkline-setup.status ] || exit 0\n${module.node.user_data[each.key]}"
   }
