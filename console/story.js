@@ -56,7 +56,8 @@ export function stepsOf(events, connections) {
     const step = steps.get(next?.events[0]);
     if (step?.kind !== "resumed" || next.nodeId === nodeId) continue;
     step.text = `Moved to node ${next.nodeId}.`;
-    const cause = end && timeOf(end) < next.from && end.reason; // a later end is a result of the move
+    // A later end is a result of the move, unless the node has asked the client to leave.
+    const cause = end && (timeOf(end) < next.from || end.code === 1001 && end.fault === "none") && end.reason;
     step.details.unshift(`from node ${nodeId}`, cause);
     steps.delete(end);
   }
