@@ -105,6 +105,8 @@ RACE_PACKAGES = $$(go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./te
 RACE := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
 # Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.
 RACE_ENV := GOGC=400 GORACE=clear_shadow_mmap_threshold=33554432
+# These tests only parse input, and are slow with the race detector. `make test` runs them without it.
+RACE_SKIPS := InvalidSettingsAreUsageErrors|InEveryForm|SettingsAreShownAsUsed|RoomNamesThatLookLikePaths
 
 build-race:
 	CGO_ENABLED=1 go build $(RACE) -o $(BUILD)/race/ ./cmd/trunkline
@@ -113,7 +115,7 @@ compile-race:
 	CGO_ENABLED=1 go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
 
 race: ## run the tests of each package with the race detector
-	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)' $(RACE_PACKAGES)
+	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 -skip '$(RACE_SKIPS)' $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)' $(RACE_PACKAGES)
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
