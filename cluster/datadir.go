@@ -20,7 +20,7 @@ const (
 	raftDir    = "raft" // shared with package consensus
 	formatFile = "FORMAT"
 	lockFile   = "lock"
-	// restoringFile holds the snapshot during a restore. If it remains, the restore was killed.
+	// restoringFile holds the snapshot during a restore. If it remains, the restore is unfinished.
 	restoringFile = "restoring"
 
 	nodeDir        = "node"

@@ -131,12 +131,19 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 		return report, err
 	}
 	defer o.dir.close()
+	if name := o.state.Cluster.Name; o.state.Node != "" && keys.current != nil && keys.current.Name() != name {
+		return report, fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
+	}
+	halfDone := o.dir.checkNotRestoring() != nil
 	f, err := os.OpenFile(o.dir.path(restoringFile), os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return report, err
 	}
-	defer os.Remove(f.Name())
-	defer f.Close()
+	defer func() {
+		if f.Close(); err == nil || !halfDone {
+			_ = os.Remove(f.Name())
+		}
+	}()
 	info, err := InspectSnapshot(io.TeeReader(src, f))
 	if err != nil {
 		return report, err
@@ -144,10 +151,10 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if _, err = f.Seek(0, io.SeekStart); err != nil {
 		return report, err
 	}
-	if o.state.Node == "" {
+	if halfDone = true; o.state.Node == "" {
 		err = o.createNode(cfg.NodeID, keys)
 	} else {
-		err = o.takeOverTable(keys)
+		err = o.takeOverTable()
 	}
 	if err != nil {
 		return report, err
@@ -173,10 +180,7 @@ func (o *offlineNode) createNode(id string, keys restoreKeys) error {
 }
 
 // takeOverTable makes the node the only voter of its table, or of an empty table if its own is unreadable.
-func (o *offlineNode) takeOverTable(keys restoreKeys) error {
-	if name := o.state.Cluster.Name; keys.current != nil && keys.current.Name() != name {
-		return fmt.Errorf("data directory %s belongs to cluster %q, but the key file is for %q; check --key-file", o.dir.root, name, keys.current.Name())
-	}
+func (o *offlineNode) takeOverTable() error {
 	if o.old != nil {
 		if err := o.old.run(); err != nil {
 			return err

@@ -133,6 +133,9 @@ func TestNodeDoesNotStartAfterAKilledRestore(t *testing.T) {
 		cfg, killed := cluster.RestoreConfig{DataDir: n.Dir, KeyFile: keyFile}, filepath.Join(t.TempDir(), "killed")
 		_, err := cluster.RestoreSnapshot(cfg, &copyingReader{bytes.NewReader(snapshot), n.Dir, killed})
 		must(t, errors.Join(err, os.RemoveAll(n.Dir), os.Rename(killed, n.Dir)))
+		if _, err := cluster.RestoreSnapshot(cfg, strings.NewReader("no snapshot")); err == nil {
+			t.Fatal("restored an invalid snapshot")
+		}
 		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "interrupted") {
 			t.Fatalf("a start after the kill: %v", err)
 		}
