@@ -33,7 +33,7 @@ const (
 type Node struct {
 	Name, Region string
 	IPv4, IPv6   netip.Addr // zero if the node has no such address
-	// Live is set if the node is up. Ready is set if it also responds to polls and is not draining. Answers fall back to
+	// Live is set if the node is up. Ready is set if it also responds to probes and is not draining. Answers fall back to
 	// live nodes if none is ready.
 	Ready, Live bool
 	// WrongClock is set if the node is not ready because of its clock. It still gets the A queries that no other node can.

@@ -8,4 +8,5 @@
 // the busiest address, so a flood cannot lock out other nodes. Rejected connections are counted by [Reason].
 //
 // [Port.Run] owns the accept loop and one goroutine per accepted connection. It closes all connections before it returns.
+// [Port.Dial] starts one goroutine per connect attempt, and cancels them when it returns.
 package nodeport
