@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/internal/connlimit"
-	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

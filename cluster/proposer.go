@@ -15,7 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/histogram"
+	"github.com/trunkline-edge/trunkline/internal/histogram"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/lease"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"

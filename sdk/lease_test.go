@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/lease"
+	"github.com/trunkline-edge/trunkline/internal/lease"
 )
 
 func TestRoomsPauseWithoutALease(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/connlimit"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 

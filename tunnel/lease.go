@@ -3,7 +3,7 @@ package tunnel
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/lease"
+	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

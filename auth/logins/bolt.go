@@ -15,8 +15,8 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
-	"github.com/trunkline-edge/trunkline/osfile"
-	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/internal/panics"
 )
 
 // The file has the following buckets. All numbers are big-endian.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/netsim"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
 )
 
 // Path describes the delay and loss of one direction between two hosts.

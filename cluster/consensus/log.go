@@ -10,7 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
 
 // segmentSize is the size of a segment file in bytes. Tests lower it.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
 
 // The log is stored in segment files. They are preallocated, so a sync never has to update the file size. A segment is a

@@ -26,7 +26,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
 
 const (

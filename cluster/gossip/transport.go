@@ -16,8 +16,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
 
 const (

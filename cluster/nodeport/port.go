@@ -12,7 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/cluster/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
 
 // ErrClosed is returned by Dial after Run has returned.

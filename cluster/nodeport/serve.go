@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/internal/panics"
 )
 
 // Run serves connections until ctx is done or the listener fails. It then closes all connections and waits for their handlers.

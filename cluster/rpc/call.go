@@ -27,7 +27,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/internal/panics"
 )
 
 // Method describes one kind of call. Use struct{} for an empty request or response.

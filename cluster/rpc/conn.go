@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/trunkline-edge/trunkline/cluster/loglimit"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
 
 // MaxBody is the maximum size of an encoded request or response, in bytes.

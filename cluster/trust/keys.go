@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
-	"github.com/trunkline-edge/trunkline/osfile"
 )
 
 var (

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
 
 func keyFile(t *testing.T) string {

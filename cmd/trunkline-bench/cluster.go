@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 

@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )

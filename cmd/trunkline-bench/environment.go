@@ -11,8 +11,8 @@ import (
 	"os"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
-	"github.com/trunkline-edge/trunkline/process"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -13,8 +13,8 @@ import (
 	"net/http"
 	"net/netip"
 
-	"github.com/trunkline-edge/trunkline/panics"
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

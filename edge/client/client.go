@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -3,7 +3,7 @@ package client
 import (
 	"sync/atomic"
 
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 type counters struct {

@@ -11,8 +11,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/pipe"
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

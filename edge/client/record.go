@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 // Recorder observes sessions. The server calls it for joins and ends, and once per ping interval for each session, but never

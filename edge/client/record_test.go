@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 type fakeRecorder struct {

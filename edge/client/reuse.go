@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 // upgradeReused serves a WebSocket upgrade that follows other requests on its connection. It takes the connection back from

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/histogram"
+	"github.com/trunkline-edge/trunkline/internal/histogram"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

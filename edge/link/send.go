@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/histogram"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 // This file implements the sending side of a link. Flows copy their frames into a ring buffer, and flush writes the buffer

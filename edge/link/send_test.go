@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/histogram"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/lease"
-	"github.com/trunkline-edge/trunkline/pipe"
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 

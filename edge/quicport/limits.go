@@ -11,7 +11,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 var errTooManyHandshakes = errors.New("accept QUIC connection: too many unfinished handshakes")

@@ -16,7 +16,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"golang.org/x/time/rate"
 
-	"github.com/trunkline-edge/trunkline/panics"
+	"github.com/trunkline-edge/trunkline/internal/panics"
 )
 
 // Native is the ALPN name of the native protocol.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/lease"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )

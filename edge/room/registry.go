@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

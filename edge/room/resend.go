@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 // This file keeps the messages of a client without an SDK, and resends them to the backend. resume.go has the other direction.

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/panics"
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 // idSize is the size of a connection ID in bytes, in both plain and DTLS mode.

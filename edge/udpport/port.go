@@ -16,8 +16,8 @@ import (
 	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/logging"
 
-	"github.com/trunkline-edge/trunkline/panics"
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/panics"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 // Native is the ALPN name of the native protocol.

@@ -3,7 +3,7 @@ package udpport
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/pipe"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
 
 // maxSecretFileBytes is large enough for a PEM key file that also contains a certificate chain.

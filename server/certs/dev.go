@@ -20,7 +20,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/osfile"
+	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/netsim"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
 )
 
 // Network is a simulated IPv4 network that can delay and drop packets. Its hosts have addresses in 10.77.0.0/16.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/netsim"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
 )
 
 // checkReachable tests reachability by dialing a closed port. A reachable host refuses the connection; otherwise the dial

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/netsim"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
 )
 
 type proxy struct {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 

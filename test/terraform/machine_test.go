@@ -13,7 +13,7 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 

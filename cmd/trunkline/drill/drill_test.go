@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/process"
+	"github.com/trunkline-edge/trunkline/internal/process"
 )
 
 // outcome describes a finished command. pids has the processes that the command has named, by name.

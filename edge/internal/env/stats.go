@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/histogram"
-	"github.com/trunkline-edge/trunkline/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 // Stats holds the counters and gauges of a router. Package edge maps them to metric names.
