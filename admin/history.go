@@ -51,7 +51,7 @@ type Assignment struct {
 // Cause tells why a room has left a backend.
 type Cause string
 
-// docs/operations/why.md explains these causes.
+// docs/operations/troubleshooting.md explains these causes.
 const (
 	CauseDisconnected Cause = "backend-disconnected"
 	CauseSilent       Cause = "backend-silent"

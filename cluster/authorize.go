@@ -17,7 +17,7 @@ func (n *Node) selfPeer() nodeport.Peer {
 	return nodeport.Peer{Claims: n.claims(), KeyHash: n.identity.KeyHash(), Secret: n.keys.Primary().ID()}
 }
 
-// authorize decides whether the node port accepts a peer. docs/adr/0010-pinned-keys.md explains the rules.
+// authorize decides whether the node port accepts a peer. docs/internals/design/trust.md explains the rules.
 func (n *Node) authorize(p nodeport.Peer) error {
 	if err := checkNodeID(p.NodeID); err != nil {
 		return err

@@ -109,7 +109,7 @@ const MaxBootstrap = 100
 // defaultNodePort applies to join addresses without a port.
 const defaultNodePort = "7947"
 
-// Default returns the defaults listed in docs/configuration.md.
+// Default returns the defaults listed in docs/reference/configuration.md.
 func Default() Config {
 	return Config{
 		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyRetention: 48 * time.Hour, SnapshotBytes: 64 << 20, MaxVoters: 5,

@@ -9,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// This file changes the profile of a running cluster. docs/adr/0013-leases-that-fence.md argues why that is safe.
+// This file changes the profile of a running cluster. docs/internals/design/leases.md argues why that is safe.
 
 // Profile is a node's view of its cluster's profile.
 type Profile struct{ n *Node }

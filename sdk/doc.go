@@ -53,7 +53,7 @@
 // its backend or owner node in between.
 //
 // All cases and their tests are listed at
-// https://github.com/trunkline-edge/trunkline/blob/main/docs/guarantees.md#order-and-delivery
+// https://github.com/trunkline-edge/trunkline/blob/main/docs/build/guarantees.md#order-and-delivery
 //
 // # Limits
 //

@@ -183,7 +183,7 @@ func (n *node) initTokens() error {
 			if n.isListed(app) { // anyone can make up unlisted apps, so they share one limit
 				kind += " " + app + " " + method
 			}
-			n.warnings.Log(slog.LevelWarn, kind, "rejected an ID token; see docs/logins.md", "app", app, "login", method, "claim", why.Claim, "reason", why.Reason)
+			n.warnings.Log(slog.LevelWarn, kind, "rejected an ID token; see docs/build/logins.md", "app", app, "login", method, "claim", why.Claim, "reason", why.Reason)
 		},
 	})
 	return err
@@ -266,7 +266,7 @@ func (n *node) warnOfBackendMistakes(id wire.BackendID) {
 	}
 	if err := apps.CheckLogin(backend.Login); err != nil {
 		app := backend.App.String()
-		n.warnings.Log(slog.LevelWarn, "login "+app, "ignoring a backend's invalid login settings; see docs/logins.md", "app", app, "err", err)
+		n.warnings.Log(slog.LevelWarn, "login "+app, "ignoring a backend's invalid login settings; see docs/build/logins.md", "app", app, "err", err)
 	}
 	if n.dev != nil {
 		n.warnOfMistypedSecret(backend.App)

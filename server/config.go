@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
-// Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/configuration.md
+// Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/reference/configuration.md
 // are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`. A "zero" tag makes the
 // command line replace 0 with the default.
 type Config struct {

@@ -8,7 +8,7 @@ import (
 )
 
 // This file implements backend leases. A backend asks for a renewal with each heartbeat, and the node grants it in the
-// acknowledgement. docs/adr/0013-leases-that-fence.md explains the times.
+// acknowledgement. docs/internals/design/leases.md explains the times.
 
 const (
 	// leaseTick is the longest time between two renewals, and the interval at which the node checks for silence.

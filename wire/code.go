@@ -3,7 +3,7 @@ package wire
 import "fmt"
 
 // Code is the reason why a session, room or connection ended. It appears in WebSocket close frames and in Close, RoomRefuse
-// and GoAway frames. When you add a code, also update docs/close-codes.md and testdata/codes.json.
+// and GoAway frames. When you add a code, also update docs/reference/close-codes.md and testdata/codes.json.
 type Code uint16
 
 // Reconnect is a client's reconnect policy after a close code.

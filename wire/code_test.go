@@ -79,7 +79,7 @@ func TestGoldenCodesForOtherLanguages(t *testing.T) {
 }
 
 func TestDocListsEveryCode(t *testing.T) {
-	doc, err := os.ReadFile("../docs/close-codes.md")
+	doc, err := os.ReadFile("../docs/reference/close-codes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func TestDocListsEveryCode(t *testing.T) {
 		}
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("docs/close-codes.md has the lines\n%s\nthe table has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("docs/reference/close-codes.md has the lines\n%s\nthe table has\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 

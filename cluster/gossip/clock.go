@@ -73,7 +73,7 @@ func (c *clockCheck) update(now time.Time, peers []Member, log *slog.Logger) {
 	next := Clock{Offset: median(leads), Wrong: median(append(leads, 0)).Abs() > limit}
 	next.Differs = next.Offset.Abs() > limit
 	c.latest.Store(&next)
-	const advice = "; synchronize the clocks with NTP, see docs/operations/alarms/clock-wrong.md"
+	const advice = "; synchronize the clocks with NTP, see docs/operations/alerts.md#trunklineclockwrong"
 	switch ahead := next.Offset.Round(time.Second); {
 	case next.Differs == old.Differs && next.Wrong == old.Wrong:
 	case next.Wrong:

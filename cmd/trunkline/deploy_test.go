@@ -55,46 +55,36 @@ func alertRules(t *testing.T) []alertRule {
 	return out
 }
 
-// Alerts and runbook pages must match one to one, and each page must show its alert's rule.
+// Alerts and the sections of the runbook must match one to one.
 func TestEveryAlertHasARunbook(t *testing.T) {
 	t.Parallel()
-	const dir = "docs/operations/alarms"
-	index, err := os.ReadFile(filepath.Join(repository, dir, "README.md"))
+	const page = "docs/operations/alerts.md"
+	text, err := os.ReadFile(filepath.Join(repository, page))
 	if err != nil {
 		t.Fatal(err)
 	}
-	monitoring, err := os.ReadFile(filepath.Join(repository, "docs/operations/monitoring.md"))
-	if err != nil {
-		t.Fatal(err)
+	sections := map[string]string{}
+	for _, section := range strings.Split(string(text), "\n## Trunkline")[1:] {
+		name, body, _ := strings.Cut(section, "\n")
+		sections["Trunkline"+name] = body
 	}
-	pages := []string{"README.md"}
 	for _, r := range alertRules(t) {
-		page := r.Annotations["runbook"]
-		text, err := os.ReadFile(filepath.Join(repository, page))
-		if err != nil || filepath.Dir(page) != dir {
-			t.Errorf("%s: its runbook is %q: %v", r.Alert, page, err)
-			continue
+		if got, want := r.Annotations["runbook"], page+"#"+strings.ToLower(r.Alert); got != want {
+			t.Errorf("%s: its runbook is %q, want %q", r.Alert, got, want)
 		}
-		name := filepath.Base(page)
-		pages = append(pages, name)
 		severity := map[string]string{"critical": "\nCritical.", "warning": "\nA warning."}[r.Labels["severity"]]
 		for _, want := range []string{severity, "\n" + r.Expr + "\n"} {
-			if want == "" || !strings.Contains(string(text), want) {
-				t.Errorf("%s lacks %q", page, want)
+			if want == "" || !strings.Contains(sections[r.Alert], want) {
+				t.Errorf("the section of %s in %s lacks %q", r.Alert, page, want)
 			}
 		}
-		if r.Annotations["summary"] == "" || !strings.Contains(string(index), "["+r.Alert+"]("+name+")") || !strings.Contains(string(monitoring), "["+r.Alert+"](alarms/"+name+")") {
-			t.Errorf("%s has no summary, or is not in the lists of alarms", r.Alert)
+		if r.Annotations["summary"] == "" {
+			t.Errorf("%s has no summary", r.Alert)
 		}
+		delete(sections, r.Alert)
 	}
-	files, err := os.ReadDir(filepath.Join(repository, dir))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range files {
-		if !slices.Contains(pages, f.Name()) {
-			t.Errorf("%s/%s belongs to no alert", dir, f.Name())
-		}
+	for name := range sections {
+		t.Errorf("the section %s of %s belongs to no alert", name, page)
 	}
 }
 

@@ -70,7 +70,7 @@ func TestDocsListEverySetting(t *testing.T) {
 		flag := strings.TrimSpace("--" + f.Name + " " + placeholder(f))
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", codeCell(flag), codeCell(f.Default), codeCell(dev[f.Name]), strings.ReplaceAll(flagHelp(f.Value), "|", `\|`))
 	}
-	checkGenerated(t, "configuration.md", "settings", b.String())
+	checkGenerated(t, "reference/configuration.md", "settings", b.String())
 }
 
 func TestDocsListEveryMetric(t *testing.T) {
@@ -79,7 +79,7 @@ func TestDocsListEveryMetric(t *testing.T) {
 	for _, m := range admin.MetricsReference() {
 		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(m.Name), m.Text)
 	}
-	checkGenerated(t, "operations/monitoring.md", "metrics", b.String())
+	checkGenerated(t, "reference/metrics.md", "metrics", b.String())
 }
 
 func TestDocsListEveryCommand(t *testing.T) {
@@ -89,11 +89,11 @@ func TestDocsListEveryCommand(t *testing.T) {
 	for _, leaf := range parser.Model.Leaves(true) {
 		fmt.Fprintf(&b, "| %s | %s |\n", codeCell(strings.TrimPrefix(leaf.FullPath(), "trunkline ")), leaf.Help)
 	}
-	checkGenerated(t, "operations/commands.md", "commands", b.String())
+	checkGenerated(t, "reference/commands.md", "commands", b.String())
 }
 
 func TestDocsExampleIsValid(t *testing.T) {
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -53,7 +53,7 @@ func (f secretFile) peculiarity() string {
 }
 
 func (f secretFile) warnOfRawUse(w *cli) {
-	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/text-files.md")
+	w.warn(f.peculiarity() + ", which the cluster knows as part of the secret, so it stays part of it; see docs/reference/text-files.md")
 }
 
 // ofExistingApp returns the raw form that an app has as its secret, or else the clean text. It contacts the node only if the file
@@ -128,7 +128,7 @@ func (f secretFile) adminBearer(ctx context.Context, w *cli, clients []*admin.Cl
 // errNoApp is the error for a secret that the admin port does not know.
 func (f secretFile) errNoApp() error {
 	if f.Raw != f.Text {
-		return fmt.Errorf("no app has the secret in %s, which has %s; use the secret with which the app's backends connect (see docs/text-files.md)", f.path, f.Difference())
+		return fmt.Errorf("no app has the secret in %s, which has %s; use the secret with which the app's backends connect (see docs/reference/text-files.md)", f.path, f.Difference())
 	}
 	return fmt.Errorf("no app has the secret in %s; use the secret with which the app's backends connect", f.path)
 }

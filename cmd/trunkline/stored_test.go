@@ -15,7 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Forwarded messages must never reach the disk, and docs/what-is-stored.md must list every file in the data directory.
+// Forwarded messages must never reach the disk, and docs/reference/what-is-stored.md must list every file in the data directory.
 func TestNoGameDataIsStored(t *testing.T) {
 	t.Parallel()
 	const payload, nickname = "canary-move-pawn-e4", "canary-nickname"
@@ -62,10 +62,10 @@ func TestNoGameDataIsStored(t *testing.T) {
 	checkDocumentedFiles(t, files)
 }
 
-// checkDocumentedFiles checks that docs/what-is-stored.md lists exactly the given files.
+// checkDocumentedFiles checks that docs/reference/what-is-stored.md lists exactly the given files.
 func checkDocumentedFiles(t *testing.T, files map[string]bool) {
 	t.Helper()
-	page, err := os.ReadFile(filepath.Join(repository, "docs/what-is-stored.md"))
+	page, err := os.ReadFile(filepath.Join(repository, "docs/reference/what-is-stored.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,11 +80,11 @@ func checkDocumentedFiles(t *testing.T, files map[string]bool) {
 			}
 		}
 		if !found {
-			t.Errorf("docs/what-is-stored.md lists %s, which does not exist", row[1])
+			t.Errorf("docs/reference/what-is-stored.md lists %s, which does not exist", row[1])
 		}
 	}
 	for file := range files {
-		t.Errorf("docs/what-is-stored.md lacks %s", file)
+		t.Errorf("docs/reference/what-is-stored.md lacks %s", file)
 	}
 }
 

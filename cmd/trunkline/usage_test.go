@@ -208,9 +208,9 @@ func TestDocsListEveryUsageMetricAndEventKind(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s |\n", m.Name, m.Unit, strings.Join(m.Stats, ", "), strings.Join(m.By, ", "), m.Help)
 	}
-	checkGenerated(t, "usage-api.md", "metrics", b.String())
+	checkGenerated(t, "reference/admin-api.md", "metrics", b.String())
 
-	page, err := os.ReadFile("../../docs/usage-api.md")
+	page, err := os.ReadFile("../../docs/reference/admin-api.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "| kind |")
 	section, _, _ = strings.Cut(section, "\n\n")

@@ -1,5 +1,5 @@
 # Prometheus alert rules. Scrape --metrics-addr of a cluster's nodes every 15 s, under one job whose name starts with "trunkline".
-# Each rule has a runbook in docs/operations/alarms. No rule may fire for a restart, an upgrade, a drain or a leave.
+# Each rule has a runbook in docs/operations/alerts.md. No rule may fire for a restart, an upgrade, a drain or a leave.
 groups:
   - name: trunkline-cluster
     rules:
@@ -9,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster {{ $labels.job }} has no leader.
-          runbook: docs/operations/alarms/no-leader.md
+          runbook: docs/operations/alerts.md#trunklinenoleader
       - alert: TrunklineNodeDown
         expr: >-
           up{job=~"trunkline.*"} == 0
@@ -18,14 +18,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Prometheus cannot reach {{ $labels.instance }}.
-          runbook: docs/operations/alarms/node-down.md
+          runbook: docs/operations/alerts.md#trunklinenodedown
       - alert: TrunklineMemberGone
         expr: max by (job) (trunkline_members{status=~"gone|suspect"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes of {{ $labels.job }} are unreachable."
-          runbook: docs/operations/alarms/member-gone.md
+          runbook: docs/operations/alerts.md#trunklinemembergone
       - alert: TrunklineLeaseNotHeld
         expr: >-
           trunkline_lease_seconds_left == 0
@@ -34,7 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no lease and is not ready."
-          runbook: docs/operations/alarms/lease-not-held.md
+          runbook: docs/operations/alerts.md#trunklineleasenotheld
       # Release 0.2.0 also counts graceful stops. It lacks the second metric, so the comparison excludes its samples.
       - alert: TrunklineLeasesExpired
         expr: >-
@@ -43,40 +43,40 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The leader expired {{ $value }} node leases that were not renewed.
-          runbook: docs/operations/alarms/leases-expired.md
+          runbook: docs/operations/alerts.md#trunklineleasesexpired
       - alert: TrunklineLeaderChanges
         expr: sum by (job) (increase(trunkline_leader_failovers_total[15m]) + increase(trunkline_raft_watchdog_transfers_total[15m])) > 3
         labels: {severity: warning}
         annotations:
           summary: The leader of {{ $labels.job }} failed {{ $value | humanize }} times in 15 minutes.
-          runbook: docs/operations/alarms/leader-changes.md
+          runbook: docs/operations/alerts.md#trunklineleaderchanges
       - alert: TrunklineReplicaBehind
         expr: max by (job) (trunkline_raft_commit_index) - on (job) group_right () trunkline_raft_applied_index > 5000
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: The table of {{ $labels.instance }} is {{ $value }} entries behind.
-          runbook: docs/operations/alarms/replica-behind.md
+          runbook: docs/operations/alerts.md#trunklinereplicabehind
       - alert: TrunklineGossipSplit
         expr: max_over_time(trunkline_gossip_members[1m]) < on (job) group_left () max by (job) (min_over_time(trunkline_gossip_members[1m]))
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} sees only {{ $value }} gossip members, fewer than its peers."
-          runbook: docs/operations/alarms/gossip-split.md
+          runbook: docs/operations/alerts.md#trunklinegossipsplit
       - alert: TrunklineClockWrong
         expr: abs(trunkline_clock_offset_seconds) > 5
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: The clock of {{ $labels.instance }} differs from its peers by {{ $value | humanizeDuration }}.
-          runbook: docs/operations/alarms/clock-wrong.md
+          runbook: docs/operations/alerts.md#trunklineclockwrong
       - alert: TrunklineJoinsRejected
         expr: increase(trunkline_node_joins_rejected_total[15m]) > 5
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} rejects nodes that try to join."
-          runbook: docs/operations/alarms/joins-rejected.md
+          runbook: docs/operations/alerts.md#trunklinejoinsrejected
   - name: trunkline-disk
     rules:
       - alert: TrunklineDiskSlow
@@ -87,7 +87,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync the log.
-          runbook: docs/operations/alarms/disk-slow.md
+          runbook: docs/operations/alerts.md#trunklinediskslow
       - alert: TrunklineDiskFilling
         expr: >-
           trunkline_data_dir_free_bytes / trunkline_data_dir_size_bytes < 0.1
@@ -96,39 +96,39 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free.
-          runbook: docs/operations/alarms/disk-filling.md
+          runbook: docs/operations/alerts.md#trunklinediskfilling
       - alert: TrunklineSnapshotFailing
         expr: increase(trunkline_raft_snapshot_failures_total[30m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot write a snapshot, so its log grows."
-          runbook: docs/operations/alarms/snapshot-failing.md
+          runbook: docs/operations/alerts.md#trunklinesnapshotfailing
       - alert: TrunklineProposalsWaiting
         expr: trunkline_table_proposals_waiting > 2000
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} proposals are pending at {{ $labels.instance }}."
-          runbook: docs/operations/alarms/proposals-waiting.md
+          runbook: docs/operations/alerts.md#trunklineproposalswaiting
       - alert: TrunklineChangesFailed
         expr: increase(trunkline_edge_proposals_failed_total[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} table changes failed at {{ $labels.instance }}."
-          runbook: docs/operations/alarms/changes-failed.md
+          runbook: docs/operations/alerts.md#trunklinechangesfailed
       - alert: TrunklineLoginsNotKept
         expr: increase(trunkline_logins_not_kept_total[15m]) + increase(trunkline_login_store_write_failures_total[15m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot store logins."
-          runbook: docs/operations/alarms/logins-not-kept.md
+          runbook: docs/operations/alerts.md#trunklineloginsnotkept
       - alert: TrunklineLoginStoreFilling
         expr: trunkline_login_store_used_ratio >= 0.8
         labels: {severity: warning}
         annotations:
           summary: "The login store of {{ $labels.instance }} is {{ $value | humanizePercentage }} full."
-          runbook: docs/operations/alarms/login-store-filling.md
+          runbook: docs/operations/alerts.md#trunklineloginstorefilling
   - name: trunkline-links
     rules:
       - alert: TrunklineLinkDown
@@ -137,26 +137,26 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot connect to {{ $labels.peer }}."
-          runbook: docs/operations/alarms/link-down.md
+          runbook: docs/operations/alerts.md#trunklinelinkdown
       - alert: TrunklineLinkRelayed
         expr: trunkline_link_relayed == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} reaches {{ $labels.peer }} only through a relay."
-          runbook: docs/operations/alarms/link-relayed.md
+          runbook: docs/operations/alerts.md#trunklinelinkrelayed
       - alert: TrunklineLinkBreaking
         expr: increase(trunkline_link_streams_resumed_total[10m]) > 10
         labels: {severity: warning}
         annotations:
           summary: Connections of {{ $labels.instance }} to other nodes broke {{ $value }} times in 10 minutes.
-          runbook: docs/operations/alarms/link-breaking.md
+          runbook: docs/operations/alerts.md#trunklinelinkbreaking
       - alert: TrunklineLinkOverflow
         expr: increase(trunkline_link_overflows_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} closed a link because its send queue overflowed."
-          runbook: docs/operations/alarms/link-overflow.md
+          runbook: docs/operations/alerts.md#trunklinelinkoverflow
   - name: trunkline-latency
     rules:
       - alert: TrunklineJoinsSlow
@@ -165,28 +165,28 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Joins are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
-          runbook: docs/operations/alarms/joins-slow.md
+          runbook: docs/operations/alerts.md#trunklinejoinsslow
       - alert: TrunklineCreatesSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_edge_create_seconds_bucket[5m]))) > 2.5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Creates are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
-          runbook: docs/operations/alarms/creates-slow.md
+          runbook: docs/operations/alerts.md#trunklinecreatesslow
       - alert: TrunklineCommitsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_table_commit_seconds_bucket[5m]))) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Commits are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
-          runbook: docs/operations/alarms/commits-slow.md
+          runbook: docs/operations/alerts.md#trunklinecommitsslow
       - alert: TrunklineForwardsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_link_forward_seconds_bucket[5m]))) > 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Messages between nodes are slow: p99 is {{ $value | humanizeDuration }} in {{ $labels.job }}."
-          runbook: docs/operations/alarms/forwards-slow.md
+          runbook: docs/operations/alerts.md#trunklineforwardsslow
   - name: trunkline-service
     rules:
       - alert: TrunklineNoBackend
@@ -195,56 +195,56 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No backend is available for clients at {{ $labels.instance }}.
-          runbook: docs/operations/alarms/no-backend.md
+          runbook: docs/operations/alerts.md#trunklinenobackend
       - alert: TrunklineHoldsOver
         expr: increase(trunkline_edge_holds_over_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} closed the clients of {{ $value }} rooms, since no backend reconnected."
-          runbook: docs/operations/alarms/holds-over.md
+          runbook: docs/operations/alerts.md#trunklineholdsover
       - alert: TrunklinePanic
         expr: increase(trunkline_client_panics_total[1h]) + increase(trunkline_http_panics_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: A panic in Trunkline ended connections at {{ $labels.instance }}.
-          runbook: docs/operations/alarms/panic.md
+          runbook: docs/operations/alerts.md#trunklinepanic
       - alert: TrunklineCertificateMissing
         expr: trunkline_certificates_missing > 0
         for: 10m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has no certificate for {{ $value }} of its names."
-          runbook: docs/operations/alarms/certificate-missing.md
+          runbook: docs/operations/alerts.md#trunklinecertificatemissing
       - alert: TrunklineCertificateOrderFailed
         expr: increase(trunkline_certificate_orders_total{result="failed"}[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} failed to order a certificate."
-          runbook: docs/operations/alarms/certificate-order-failed.md
+          runbook: docs/operations/alerts.md#trunklinecertificateorderfailed
       - alert: TrunklineCertificateExpires
         expr: trunkline_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: The client-facing certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}.
-          runbook: docs/operations/alarms/certificate-expires.md
+          runbook: docs/operations/alerts.md#trunklinecertificateexpires
       - alert: TrunklineCertificateNotRead
         expr: increase(trunkline_certificate_reloads_total{result="failed"}[1h]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} cannot read its changed certificate and keeps the old one."
-          runbook: docs/operations/alarms/certificate-not-read.md
+          runbook: docs/operations/alerts.md#trunklinecertificatenotread
       - alert: TrunklineDescriptorsLow
         expr: process_open_fds{job=~"trunkline.*"} / process_max_fds{job=~"trunkline.*"} > 0.8
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
-          runbook: docs/operations/alarms/descriptors-low.md
+          runbook: docs/operations/alerts.md#trunklinedescriptorslow
       - alert: TrunklineMetricsLeftOut
         expr: trunkline_metrics_refused{reason!="excess"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} omits {{ $value }} values from its metrics."
-          runbook: docs/operations/alarms/metrics-left-out.md
+          runbook: docs/operations/alerts.md#trunklinemetricsleftout

@@ -42,7 +42,7 @@ func (c *client) infoWithRTT(rtt time.Duration) SessionInfo {
 // Fault names the party that caused a disconnect.
 type Fault string
 
-// The faults are explained in docs/operations/sessions.md.
+// The faults are explained in docs/operations/troubleshooting.md.
 const (
 	FaultNone     Fault = "none"
 	FaultClient   Fault = "client"

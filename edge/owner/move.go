@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file moves a room from a backend of this node to another backend. docs/life-of-a-room.md lists the steps.
+// This file moves a room from a backend of this node to another backend. docs/internals/life-of-a-room.md lists the steps.
 
 const (
 	// holdTimeout is how long a move waits for the last messages from other nodes.

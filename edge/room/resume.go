@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file recovers the messages from a backend to a client. See docs/adr/0017-delivery-to-clients.md.
+// This file recovers the messages from a backend to a client. See docs/internals/design/delivery.md.
 //
 // The backend and the client's node both count a session's reliable messages, including broadcasts. The backend starts each
 // channel with its count. If the node has counted fewer, it asks the backend to resend, or reports a gap.

@@ -12,12 +12,12 @@ func TestQuickStartShowsThisClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/quick-start.md")
+	page, err := os.ReadFile("../../docs/build/quick-start.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, shown, found := strings.Cut(string(program), "\n)\n\n")
 	if !found || !strings.Contains(string(page), "```go\n"+shown+"```\n") {
-		t.Error("the code in docs/quick-start.md differs from main.go")
+		t.Error("the code in docs/build/quick-start.md differs from main.go")
 	}
 }

@@ -43,7 +43,7 @@ func on_message(data, _unreliable):
 	update()
 
 func on_closed(code):
-	show_status("play: session closed with code %d; see docs/close-codes.md" % code)
+	show_status("play: session closed with code %d; see docs/reference/close-codes.md" % code)
 
 func _input(event):
 	if event is InputEventMouse and event.button_mask:

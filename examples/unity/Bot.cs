@@ -10,7 +10,7 @@ using System.Threading.Tasks;
 static class Bot {
     const string App = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736"; // the app of `trunkline dev`
 
-    // Null means a broken connection. docs/close-codes.md explains the numbers.
+    // Null means a broken connection. docs/reference/close-codes.md explains the numbers.
     static readonly int?[] RetryableCodes = { null, 1001, 1011, 1012, 1013, 4001, 4409 };
 
     static void Main(string[] args) => Play(args.Length > 0 ? args[0] : "http://127.0.0.1:8080").GetAwaiter().GetResult();

@@ -48,7 +48,7 @@ public sealed class TrunklineClient : IDisposable {
         }
     }
 
-    // The node's close code, or null if the node has sent none. See docs/close-codes.md.
+    // The node's close code, or null if the node has sent none. See docs/reference/close-codes.md.
     public int? CloseCode => (int?)socket.CloseStatus;
 
     public void Dispose() => socket.Dispose();

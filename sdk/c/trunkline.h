@@ -2,7 +2,7 @@
  *
  * The library opens no sockets, starts no threads and allocates no memory. Supply callbacks that carry datagrams, and call
  * tl_update often, for example once per frame. Reliable messages arrive once and in order, even across reconnects. Unreliable
- * messages are never retransmitted. See docs/udp.md for the format, and examples/ for OpenSSL and plain sockets.
+ * messages are never retransmitted. See docs/build/engines.md for the format, and examples/ for OpenSSL and plain sockets.
  *
  *	static tl_client c;                      // about 200 KiB
  *	tl_init(&c, &config);
@@ -58,7 +58,7 @@ typedef struct {
 /* A client. Callers may read the first group of fields. */
 typedef struct {
 	tl_state state;
-	int code;          /* the close code, see docs/close-codes.md */
+	int code;          /* the close code, see docs/reference/close-codes.md */
 	char reason[124];  /* the explanation of the close code, in UTF-8 */
 	size_t kept;       /* bytes of messages that the room has not acknowledged */
 	uint32_t trip;     /* round-trip time in milliseconds */
@@ -193,7 +193,7 @@ static inline void tl__down(tl_client *c) {
 	c->pause = c->pause < 50 ? 100 : c->pause > 2500 ? 5000 : 2 * c->pause;
 }
 
-/* tl__closed handles a close code, see docs/close-codes.md. "Elsewhere" is "now" here, because connect chooses the node. */
+/* tl__closed handles a close code, see docs/reference/close-codes.md. "Elsewhere" is "now" here, because connect chooses the node. */
 static inline void tl__closed(tl_client *c, int code) {
 	int now = code == 1001 || code == 1005 || code == 1006 || code == 1012 || code == 4409;
 	int never = code == 4000 || code == 4002 || code == 4003 || code == 4401 || (code >= 4403 && code <= 4406);

@@ -8,13 +8,13 @@
 #	room.send("I take the key".to_utf8())          # arrives, once and in order
 #	room.send_unreliable(position_bytes)           # may be lost
 #
-# The client reconnects automatically and resends unacknowledged messages. See docs/udp.md for the format.
+# The client reconnects automatically and resends unacknowledged messages. See docs/build/engines.md for the format.
 extends Node
 
 signal connected()                # also emitted after each reconnect
 signal message(data, unreliable)  # a PoolByteArray, and whether it was sent as unreliable
 signal gap()                      # messages may be missing, in either direction: reload the room
-signal closed(code)               # see close_reason and docs/close-codes.md. After 4002 and 4401, call open with a new token
+signal closed(code)               # see close_reason and docs/reference/close-codes.md. After 4002 and 4401, call open with a new token
 
 enum State { IDLE, WAITING, HANDSHAKE, JOINING, CONNECTED, CLOSED }
 enum { DATA = 2, CLOSE = 3, ACK = 4, REPEAT = 5, HEARTBEAT = 17, HEARTBEAT_ACK = 18, GO_AWAY = 19

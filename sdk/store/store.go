@@ -2,7 +2,7 @@
 // the fencing token: after a backend has opened a room, every commit of an earlier backend fails.
 //
 // Most backends only set sdk.BackendConfig.Store to a [Dir] or an [S3]. The package starts no goroutines.
-// docs/adr/0014-fenced-store.md explains the rules and the format, which sdk/js/backend/store.js shares.
+// docs/internals/design/store.md explains the rules and the format, which sdk/js/backend/store.js shares.
 package store
 
 import (

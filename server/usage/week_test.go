@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 )
 
-// The errors that docs/usage.md states.
+// The errors that docs/build/usage.md states.
 const (
 	usersError      = 0.05  // of the true count
 	newcomersError  = 0.03  // of the day's users, in addition to usersError

@@ -100,7 +100,7 @@ func (b *storedBackend) Run() error {
 	return backend.Run(ctx)
 }
 
-// recordingDir emits an event for each commit. docs/adr/0014-fenced-store.md has the format of the records.
+// recordingDir emits an event for each commit. docs/internals/design/store.md has the format of the records.
 type recordingDir struct {
 	store.Dir
 	backend *storedBackend

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// faultScenario is one fault under load. docs/failover.md lists all of them, and explains the checks.
+// faultScenario is one fault under load. docs/reference/failover.md lists all of them, and explains the checks.
 type faultScenario struct {
 	name    string
 	run     func(*rig)    // injects the fault, proves its effect and repairs it
@@ -112,13 +112,13 @@ func TestScenarios(t *testing.T) {
 }
 
 func TestEveryScenarioIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/failover.md")
+	page, err := os.ReadFile("../../docs/reference/failover.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, spec := range scenarios {
 		if !strings.Contains(string(page), "`"+spec.name+"`") {
-			t.Errorf("docs/failover.md does not list %s", spec.name)
+			t.Errorf("docs/reference/failover.md does not list %s", spec.name)
 		}
 	}
 }

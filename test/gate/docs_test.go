@@ -9,8 +9,8 @@ import (
 )
 
 func TestWalkthroughsNameExistingFunctions(t *testing.T) {
-	step := regexp.MustCompile("\\]\\(\\.\\./(\\S+\\.go)\\) \\| `([^|]+)` \\|")
-	for _, page := range []string{"docs/life-of-a-message.md", "docs/life-of-a-room.md"} {
+	step := regexp.MustCompile("\\]\\(\\.\\./\\.\\./(\\S+\\.go)\\) \\| `([^|]+)` \\|")
+	for _, page := range []string{"docs/internals/life-of-a-message.md", "docs/internals/life-of-a-room.md"} {
 		steps := step.FindAllStringSubmatch(readFile(t, page), -1)
 		if len(steps) == 0 {
 			t.Errorf("%s has no steps", page)

@@ -35,11 +35,11 @@ func TestSecretsAreRecognised(t *testing.T) {
 	}
 }
 
-// Every rule in docs/guarantees.md and docs/security.md must name at least one test, and all named tests must exist.
+// Every rule in test/guarantees.md and test/security.md must name at least one test, and all named tests must exist.
 func TestGuaranteesNameTheirTests(t *testing.T) {
 	tests := testNames(t)
 	named := regexp.MustCompile("`((?:Test|Fuzz|Example|Benchmark)[A-Za-z0-9_]+)")
-	for _, document := range []string{"docs/guarantees.md", "docs/security.md"} {
+	for _, document := range []string{"test/guarantees.md", "test/security.md"} {
 		text, err := os.ReadFile(filepath.Join(root, document))
 		if err != nil {
 			t.Fatal(err)

@@ -16,14 +16,14 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// nodeExample returns the Node.js example from docs/logins.md.
+// nodeExample returns the Node.js example from docs/build/logins.md.
 func nodeExample(t *testing.T) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/logins.md")
+	page, err := os.ReadFile("../../docs/build/logins.md")
 	harness.Check(t, err)
 	found := regexp.MustCompile("(?s)```js\n(.*?)```").FindSubmatch(page)
 	if found == nil {
-		t.Fatal("docs/logins.md has no example for Node")
+		t.Fatal("docs/build/logins.md has no example for Node")
 	}
 	return string(found[1])
 }

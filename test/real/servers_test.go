@@ -21,7 +21,7 @@ import (
 // realServer is a published server, and the agent's settings for it.
 type realServer struct{ library, script, path, onRestart string }
 
-// realServers has the settings that docs/agent.md recommends.
+// realServers has the settings that docs/build/agent.md recommends.
 var realServers = []realServer{
 	{"y-websocket", "node_modules/@y/websocket-server/src/server.js", "/{room}", "keep"},
 	{"hocuspocus", "servers_hocuspocus.mjs", "/{room}", "reconnect"},

@@ -1,7 +1,7 @@
 // @trunkline/backend hosts rooms in a Node process. This file checks the options and keeps the backend attached to a node.
 //
 // A frame passes Tunnel (the socket), Router (all rooms) and RoomState (one room's handlers). RoomState and SessionState survive a
-// reconnect. Their parts on the current tunnel are Uplink and Channel. docs/protocols.md describes the frames and epochs.
+// reconnect. Their parts on the current tunnel are Uplink and Channel. docs/reference/protocols.md describes the frames and epochs.
 
 /// <reference types="node" preserve="true" />
 

@@ -1,5 +1,5 @@
 // Commits a room's content to a bucket that all backends share. The epoch fences earlier backends.
-// docs/adr/0014-fenced-store.md explains the rules and the format, which the Go package sdk/store shares.
+// docs/internals/design/store.md explains the rules and the format, which the Go package sdk/store shares.
 
 import { isUtf8 } from "node:buffer";
 import { createHash, randomBytes, randomInt } from "node:crypto";

@@ -34,7 +34,7 @@ export class Message extends Uint8Array {
   }
 }
 
-/** A permanent failure to join or stay in a room. See docs/close-codes.md for the codes. */
+/** A permanent failure to join or stay in a room. See docs/reference/close-codes.md for the codes. */
 export class RoomError extends Error {
   /** @param {Why} why */
   constructor({ code, reason }) {
@@ -51,7 +51,7 @@ export class RoomError extends Error {
  */
 
 /**
- * Returns the reconnect policy for a close code, including codes defined by backends. See docs/close-codes.md.
+ * Returns the reconnect policy for a close code, including codes defined by backends. See docs/reference/close-codes.md.
  * @param {number} code
  * @returns {Reconnect}
  */

@@ -35,7 +35,7 @@ variable "zone" {
 }
 
 variable "settings" {
-  description = "Extra settings for every node (see docs/configuration.md). They are stored in user data and in the Terraform state."
+  description = "Extra settings for every node (see docs/reference/configuration.md). They are stored in user data and in the Terraform state."
   type        = any
   default     = {}
   nullable    = false

@@ -65,7 +65,7 @@ export type Events = {
 export declare class Message extends Uint8Array {
     toString(): string;
 }
-/** A permanent failure to join or stay in a room. See docs/close-codes.md for the codes. */
+/** A permanent failure to join or stay in a room. See docs/reference/close-codes.md for the codes. */
 export declare class RoomError extends Error {
     code: number;
     /** @param {Why} why */
@@ -78,7 +78,7 @@ export type Reconnect = "now" | "elsewhere" | "later" | "never";
  * @typedef {"now" | "elsewhere" | "later" | "never"} Reconnect
  */
 /**
- * Returns the reconnect policy for a close code, including codes defined by backends. See docs/close-codes.md.
+ * Returns the reconnect policy for a close code, including codes defined by backends. See docs/reference/close-codes.md.
  * @param {number} code
  * @returns {Reconnect}
  */
