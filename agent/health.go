@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -117,7 +118,7 @@ func (h *serverHealth) run(ctx context.Context) {
 			return
 		case <-h.failed:
 		}
-		for down := true; down && sleep(ctx, probeInterval); {
+		for down := true; down && sleep.For(ctx, probeInterval); {
 			down = h.check(ctx)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -117,7 +118,7 @@ func (r *relay) run() {
 		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
 	}
 	for ok && !r.hasLeft() && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
-		ok = sleep(r.session.Room().Context(), maxRetryDelay)
+		ok = sleep.For(r.session.Room().Context(), maxRetryDelay)
 	}
 }
 
@@ -146,7 +147,7 @@ func (r *relay) connectLoop() error {
 		select {
 		case <-time.After(delay/2 + rand.N(delay/2)):
 		case <-recovery:
-			sleep(r.ctx, rand.N(recoverySpread))
+			sleep.For(r.ctx, rand.N(recoverySpread))
 		case <-r.ctx.Done():
 		}
 		if r.ctx.Err() != nil && conn == nil {
@@ -167,7 +168,7 @@ func (r *relay) dial() (*serverConn, error) {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		// A paused server answers once it continues. So the handshake stays open while the client waits, unless later ones succeed.
-		for slow := r.agent.slowHandshake; sleep(ctx, slow) && !r.hasLeft() && !r.agent.server.hasAnswered(slow/2); {
+		for slow := r.agent.slowHandshake; sleep.For(ctx, slow) && !r.hasLeft() && !r.agent.server.hasAnswered(slow/2); {
 			r.agent.server.dialed(context.DeadlineExceeded)
 		}
 		cancel()
@@ -228,7 +229,7 @@ func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool)
 	}
 	select {
 	case <-rejoined:
-		if sleep(r.ctx, writeDelay) && errors.Is(r.copyToServer(conn, readDone), os.ErrDeadlineExceeded) {
+		if sleep.For(r.ctx, writeDelay) && errors.Is(r.copyToServer(conn, readDone), os.ErrDeadlineExceeded) {
 			r.stop(errServerSlow)
 		}
 	case <-time.After(serverTimeout):
@@ -299,15 +300,5 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 			m.data = append(m.data, wire.BinaryMarker)
 		}
 		_ = r.session.Send(m.data) // if the tunnel is down, the SDK reports a gap when the session resumes
-	}
-}
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }

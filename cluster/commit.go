@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -238,7 +239,7 @@ func (l *Leader) announceLoop(ctx context.Context) {
 	for {
 		select {
 		case number := <-l.announce:
-			if sleep(ctx, announceDelay) == nil && l.batchesStarted.Load() == number {
+			if sleep.For(ctx, announceDelay) && l.batchesStarted.Load() == number {
 				_, _ = l.replica().CommitNoop(ctx) // after a failure, the next request carries the index
 			}
 		case <-ctx.Done():

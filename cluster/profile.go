@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -36,7 +37,8 @@ func (p Profile) Set(ctx context.Context, profile uint8) error {
 		err = p.n.CatchUp(ctx)
 	}
 	for err == nil && p.n.table.Cluster().Profile == placement.LeavingMultiRegion {
-		err = sleep(ctx, leaseCheckInterval)
+		sleep.For(ctx, leaseCheckInterval)
+		err = ctx.Err()
 	}
 	return wrapf(err, "set profile")
 }
@@ -93,7 +95,7 @@ func (l *Leader) finishProfileLoop(ctx context.Context, term uint64) {
 		if leaving {
 			wait = TimesOf(placement.MultiRegion).ExpireAfter
 		}
-		if sleep(ctx, wait) != nil || !leaving {
+		if !sleep.For(ctx, wait) || !leaving {
 			continue
 		}
 		if _, err := l.commitInTerm(ctx, term, &placement.FinishProfile{}); err != nil && ctx.Err() == nil {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // SinceRenewal returns the time since this node sent its newest granted renewal. It is at most Times.Lease, which means that
@@ -23,7 +25,7 @@ func (n *Node) logLapses(ctx context.Context) error {
 	if err := n.WaitJoined(ctx); err != nil {
 		return err
 	}
-	for sleep(ctx, max(n.holder.Left(), retryInterval)) == nil {
+	for sleep.For(ctx, max(n.holder.Left(), retryInterval)) {
 		if n.holder.Held() || n.holder.hasResigned() {
 			continue
 		}

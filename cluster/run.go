@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -134,7 +135,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 		seen, due = index, false
 		select {
 		case <-changed:
-			_ = sleep(ctx, 20*time.Millisecond) // handle a burst of entries in one pass
+			sleep.For(ctx, 20*time.Millisecond) // handle a burst of entries in one pass
 		case <-tick:
 			due = true
 		case <-ctx.Done():
@@ -202,14 +203,4 @@ func (n *Node) gossipSeeds() (addrs []string) {
 		}
 	}
 	return addrs
-}
-
-// sleep waits for d. It returns ctx.Err() if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -82,7 +83,7 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 		if left := t.silent - s.silence(); left > 0 && !s.missesRenewals() {
 			behind, askAll = 0, false
 			s.dropout.Store(nil)
-			_ = sleep(ctx, min(left, t.heard))
+			sleep.For(ctx, min(left, t.heard))
 			continue
 		}
 		wasSilent := s.silence() >= t.silent

@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -118,8 +119,8 @@ func (n *Node) WaitReplicated(ctx context.Context) error {
 	index := n.table.Index()
 	behind := func(st NodeStatus) bool { return st.Error == "" && st.AppliedIndex < index }
 	for slices.ContainsFunc(n.Status(ctx), behind) {
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
-			return err
+		if !sleep.For(ctx, 20*time.Millisecond) {
+			return ctx.Err()
 		}
 	}
 	return ctx.Err()

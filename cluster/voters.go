@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -105,8 +106,8 @@ func (l *Leader) probeVoters(ctx context.Context) error {
 		return !r.AckedSince(s.ID, start) && l.cfg.Now().Sub(r.LastAck(s.ID)) < contactTimeout
 	}
 	for slices.ContainsFunc(l.otherVoters(), undecided) {
-		if err := sleep(ctx, retryInterval); err != nil {
-			return err
+		if !sleep.For(ctx, retryInterval) {
+			return ctx.Err()
 		}
 	}
 	return nil
@@ -206,8 +207,8 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 			if !l.isLeader() {
 				return ErrNoLeader
 			}
-			if err := sleep(ctx, retryInterval); err != nil {
-				return err
+			if !sleep.For(ctx, retryInterval) {
+				return ctx.Err()
 			}
 		}
 	}

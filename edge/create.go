@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -152,7 +153,7 @@ func (r *Router) rollBack(app wire.AppID, placed placement.Placed) {
 			}
 			r.env.LogFailedProposal("release", app, placed.Room, err)
 			temporary := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, placement.ErrUnknown)
-			if !temporary || !env.Sleep(ctx, createBackoff) {
+			if !temporary || !sleep.For(ctx, createBackoff) {
 				return
 			}
 		}

@@ -31,6 +31,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -140,7 +141,7 @@ func (r *Router) Run(ctx context.Context) error {
 	r.env.Go(r.watch)
 	r.env.Go(r.watchWaits)
 	r.env.Go(func(ctx context.Context) { _ = r.bridge.Links.Run(ctx) }) // always returns nil
-	for env.Sleep(ctx, time.Second) {
+	for sleep.For(ctx, time.Second) {
 		r.env.CallWithRecover(r.rooms.Sweep)
 		r.env.CallWithRecover(r.bridge.Sweep)
 		r.env.CallWithRecover(r.owner.Sweep)
@@ -205,7 +206,7 @@ func (r *Router) sendAllElsewhere() {
 func (r *Router) DetachBackends(ctx context.Context, left time.Duration) {
 	r.sendAllElsewhere()
 	if len(r.owner.Backends()) > 0 { // includes backends with a broken tunnel, which may not have noticed yet
-		env.Sleep(ctx, min(r.env.Config.Grace, left*11/10))
+		sleep.For(ctx, min(r.env.Config.Grace, left*11/10))
 	}
 }
 

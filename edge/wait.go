@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // waitCheckInterval is shorter than room.WaitNoticeDelay, so that a wait seen by only one check reaches no client.
@@ -12,7 +12,7 @@ const waitCheckInterval = 250 * time.Millisecond
 
 // watchWaits finds the waits that begin without an event: a backend falls silent, or this node's lease expires.
 func (r *Router) watchWaits(ctx context.Context) {
-	for hadLease := true; env.Sleep(ctx, waitCheckInterval); {
+	for hadLease := true; sleep.For(ctx, waitCheckInterval); {
 		r.env.CallWithRecover(func() { r.owner.ReportWaits(r.bridge.AnnounceWait) })
 		if held := r.env.Lease.Held(); held != hadLease {
 			hadLease = held

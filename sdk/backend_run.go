@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -146,7 +147,7 @@ func (b *Backend) Run(ctx context.Context) error {
 	for {
 		retry.urgent = b.Rooms() > 0
 		addr, wait := retry.next()
-		if !sleep(ctx, wait) {
+		if !sleep.For(ctx, wait) {
 			return nil
 		}
 		attached, err := b.attach(ctx, addr, retry)

@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -155,19 +154,6 @@ func (f loggedFailures) shouldLog(addr string) bool {
 	}
 	f[addr] = time.Now()
 	return true
-}
-
-// sleep waits for d. It returns false if ctx is canceled first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 func tlsConfigOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {

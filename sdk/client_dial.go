@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,7 +26,7 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	}
 	for {
 		addr, wait := s.retry.next()
-		if !sleep(ctx, wait) {
+		if !sleep.For(ctx, wait) {
 			return nil, ctx.Err()
 		}
 		conn, err := c.connect(ctx, addr)

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 var (
@@ -42,7 +44,7 @@ func newFakeDialer(t *testing.T, network map[netip.AddrPort]time.Duration) *node
 		if !at.IsValid() {
 			at = nodeA
 		}
-		if network[at] == refuses || !sleep(ctx, network[at]) {
+		if network[at] == refuses || !sleep.For(ctx, network[at]) {
 			return fakeEndpoint{}, errors.New("no connection")
 		}
 		open.Add(1)

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 )
 
@@ -268,14 +269,14 @@ func (s *Store) Run(ctx context.Context) error {
 				return err
 			}
 		case <-s.wake:
-			if !sleep(ctx, flushDelay) {
+			if !sleep.For(ctx, flushDelay) {
 				continue
 			}
 			if err := s.flush(); errors.Is(err, errCorrupt) {
 				return err
 			} else if err != nil {
 				s.cfg.Log.Error("cannot write logins; they stay queued", "err", err)
-				sleep(ctx, writeRetryDelay)
+				sleep.For(ctx, writeRetryDelay)
 				s.wakeWriter()
 			}
 		}
@@ -286,16 +287,6 @@ func (s *Store) wakeWriter() {
 	select {
 	case s.wake <- struct{}{}:
 	default:
-	}
-}
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

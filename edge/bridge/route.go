@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -106,7 +106,7 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 // closeAfterLastFrames closes the flow to a backend that is gone. The table's change can overtake the backend's last messages,
 // acknowledgements and goodbye. The rooms need not wait for the flow's end, because NOT_OWNER follows those frames.
 func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
-	env.Sleep(ctx, lastFramesWait)
+	sleep.For(ctx, lastFramesWait)
 	out.close()
 }
 
@@ -134,7 +134,7 @@ func (out *Outbound) Ended(err error) {
 		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
 		out.shutDown(err)
 		out.bridge.owner.Accounts.MarkUnsent(out.Process, nil)
-		if env.Sleep(ctx, reopenDelay) {
+		if sleep.For(ctx, reopenDelay) {
 			out.unregister()
 			out.env.BackendChanged(out.Process.App, out.Backend)
 		}

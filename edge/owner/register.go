@@ -9,9 +9,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -223,6 +223,6 @@ func (o *Owner) replacePreviousTunnel(ctx context.Context, previous *placement.B
 func (o *Owner) refuseDuplicate(ctx context.Context, p Process) (refusal string) {
 	delay := min(max(2*o.duplicates.Take(p), minDuplicateDelay), maxDuplicateDelay)
 	o.duplicates.Add(p, delay, duplicateTTL)
-	env.Sleep(ctx, delay)
+	sleep.For(ctx, delay)
 	return refusedNameInUse
 }

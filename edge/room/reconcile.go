@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -179,7 +179,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
-		return env.Sleep(ctx, maxBackoff), nil
+		return sleep.For(ctx, maxBackoff), nil
 	}
 	return false, Refusal(wire.CodeInternal)
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -87,7 +87,7 @@ func (r *Room) recordRequiredVersion() {
 				return
 			}
 			r.env.LogFailedProposal("require version", r.App, r.ID, err)
-			if !env.Sleep(ctx, maxBackoff) || r.registry.Find(r.Key) != r {
+			if !sleep.For(ctx, maxBackoff) || r.registry.Find(r.Key) != r {
 				return
 			}
 		}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -115,7 +116,7 @@ func (b backend) run(ctx context.Context, nodes []Node, onAttached func()) error
 		if err != nil {
 			return fmt.Errorf("run %s: %w", b.name, err)
 		}
-		sleep(ctx, downtime)
+		sleep.For(ctx, downtime)
 		select {
 		case <-b.stopFor: // discard a request that arrived during the downtime
 		default:
@@ -167,7 +168,7 @@ func runPlayer(ctx context.Context, index int, nodes []Node) error {
 			return fmt.Errorf("run %s: %w", user.User, err)
 		}
 		playUntilClosed(ctx, client, user.Name)
-		sleep(ctx, rejoinDelay)
+		sleep.For(ctx, rejoinDelay)
 	}
 	return nil
 }
@@ -183,12 +184,5 @@ func playUntilClosed(ctx context.Context, client *sdk.Client, name string) {
 		case <-ended:
 			return
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
 	}
 }

@@ -21,6 +21,8 @@ import (
 
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -104,7 +106,7 @@ func (a *ACME) Run(ctx context.Context) error {
 		}
 	}
 	close(a.loaded)
-	for every := time.Second; sleep(ctx, every); {
+	for every := time.Second; sleep.For(ctx, every); {
 		every = a.renewCheckInterval()
 		r.cache.SetOptions(a.cacheOptions(every)) // calling this before the first sleep would race with the cache's goroutine
 		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
@@ -206,18 +208,9 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 			return
 		}
 		a.cfg.Log.Warn("failed to obtain a certificate; retrying", "domain", domain, "err", err, "after", retryInterval)
-		if !sleep(ctx, retryInterval) {
+		if !sleep.For(ctx, retryInterval) {
 			return
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -141,16 +141,6 @@ func (e *Env) LiveBackend(id wire.BackendID) (placement.Backend, bool) {
 	return entry, ok && !entry.Gone
 }
 
-// Sleep waits for d. It returns false if ctx is canceled first.
-func Sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // Wake signals a channel of capacity 1 without blocking. It does nothing for a nil channel.
 func Wake(c chan<- struct{}) {
 	select {
