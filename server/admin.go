@@ -132,7 +132,7 @@ func (n *node) initAdmin() (err error) {
 // empty.
 func (n *node) requireJoined(endpoint admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
-		if !n.joined.Load() {
+		if n.joined.Load() == nil {
 			return nil, admin.Unavailable.Errorf("%v; retry or use another node", errStarting)
 		}
 		return endpoint(r)
@@ -171,7 +171,7 @@ func (n *node) getStatus(*http.Request) (any, error) {
 	if clock := n.cluster.Clock(); clock.Differs {
 		out.ClockAheadMillis = clock.Offset.Milliseconds()
 	}
-	if n.joined.Load() {
+	if n.joined.Load() != nil {
 		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), n.router.Sessions()
 	}
 	for _, c := range n.certificates() {

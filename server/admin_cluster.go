@@ -95,7 +95,7 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
 	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
-	if n.joined.Load() {
+	if n.joined.Load() != nil {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}
 	text, _ := json.Marshal(extra) // encoding a NodeStatus cannot fail

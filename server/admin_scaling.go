@@ -51,7 +51,7 @@ func (s scaler) callLeader(ctx context.Context, body []byte) ([]byte, error) {
 }
 
 func (s scaler) serveReport(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
-	if !s.n.joined.Load() {
+	if s.n.joined.Load() == nil {
 		return nil, errStarting
 	}
 	return s.n.scaling.ServeReport(body)

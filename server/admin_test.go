@@ -93,8 +93,7 @@ func TestClusterSecretIsRotated(t *testing.T) {
 // A node that has not joined yet must return an error, because its table may be stale or empty.
 func TestTableIsUnavailableBeforeJoin(t *testing.T) {
 	n, _ := startNode(t)
-	n.joined.Store(false)
-	defer n.joined.Store(true)
+	defer n.joined.Store(n.joined.Swap(nil))
 	usesTable := regexp.MustCompile(`/v1/(apps|rooms|backends)`)
 	for pattern, endpoint := range n.adminEndpoints() {
 		if !usesTable.MatchString(pattern) {

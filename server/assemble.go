@@ -45,7 +45,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 	if r.dev != nil {
 		r.dev.listenHTTPS(r.cfg, b, httpsPort)
 	}
-	n := &node{runner: r, sockets: b, started: time.Now(), components: newComponents(), left: make(chan struct{})}
+	n := &node{runner: r, sockets: b, started: time.Now(), components: newComponents(), left: make(chan struct{}), dataPlane: &dataPlane{}}
 	n.warnings = loglimit.New(n.log, loglimit.Interval)
 	if err := n.openCluster(ctx); err != nil {
 		b.close()
@@ -72,7 +72,9 @@ func (n *node) initAfterJoin() error {
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
 	err := runSteps(n.startUsage, n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
-	n.joined.Store(err == nil)
+	if err == nil {
+		n.joined.Store(n.dataPlane)
+	}
 	return err
 }
 
@@ -129,7 +131,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	}
 	cfg.Handlers, cfg.Link, cfg.ExtraStatus = n.rpcHandlers(), n.serveLink, n.extraStatus
 	cfg.DetachBackends = func(ctx context.Context, left time.Duration) {
-		if n.joined.Load() {
+		if n.joined.Load() != nil {
 			n.router.DetachBackends(ctx, left)
 		}
 	}

@@ -109,7 +109,7 @@ func (n *node) playgroundURL(r *http.Request) string {
 }
 
 func (n *node) nextLive(ctx context.Context, app string, after time.Time) (admin.Live, error) {
-	if !n.joined.Load() {
+	if n.joined.Load() == nil {
 		return admin.Live{}, admin.Unavailable.Errorf("%v; retry or use another node", errStarting)
 	}
 	if _, err := parseHexID("app ID", app); app != "" && err != nil {

@@ -67,7 +67,7 @@ func (n *node) updateMark(change func(m *drainMark)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	change(m)
-	if n.joined.Load() {
+	if n.joined.Load() != nil {
 		n.router.SetDraining(m.byOperator || m.stopping)
 		n.cluster.AnnounceDraining(m.byOperator || m.stopping)
 	}

@@ -22,7 +22,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	if n.otlp != nil {
 		n.otlp.Collect(emit)
 	}
-	if !n.joined.Load() {
+	if n.joined.Load() == nil {
 		return
 	}
 	used, cuts := n.memory.Used()

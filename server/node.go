@@ -78,9 +78,13 @@ type node struct {
 	otlp          *otlp.Exporter // nil without --otlp-endpoint
 	userDeletions *ratelimit.Buckets[wire.AppID]
 
-	// joined is set once initAfterJoin has succeeded. Code that can run earlier must check joined before using the fields
-	// below.
-	joined      atomic.Bool
+	// joined is nil until initAfterJoin has succeeded. Code that can run earlier must load it, and not use the embedded field.
+	joined atomic.Pointer[dataPlane]
+	*dataPlane
+}
+
+// dataPlane holds the components that need the node lease and an up-to-date table, and so exist only after the join.
+type dataPlane struct {
 	keyID       string
 	publicKey   ed25519.PublicKey
 	apps        apps.Policy
@@ -109,7 +113,7 @@ func (n *node) checkReady() error {
 	if err := n.mark.reason(); err != nil {
 		return err
 	}
-	if !n.joined.Load() {
+	if n.joined.Load() == nil {
 		return errStarting
 	}
 	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
@@ -210,7 +214,7 @@ func (n *node) shutdown(ctx, drain context.Context) error {
 	if err := n.cluster.AnnounceStop(drain); err != nil {
 		n.log.Warn("failed to announce the shutdown to other nodes", "err", err)
 	}
-	if n.joined.Load() {
+	if n.joined.Load() != nil {
 		n.drainForShutdown(drain)
 	}
 	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.

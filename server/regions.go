@@ -102,7 +102,7 @@ func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
 // handleRTTs serves a peer's probe. The response has this node's client URL on the first line, followed by new round-trip
 // measurements.
 func (n *node) handleRTTs(_ context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
-	if !n.joined.Load() {
+	if n.joined.Load() == nil {
 		return nil, errStarting
 	}
 	measurements, err := n.rtts.ServePoll(body)

@@ -37,7 +37,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 			return n.logins.ServePoll(ctx, body)
 		}),
 		methodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
-			if !n.joined.Load() {
+			if n.joined.Load() == nil {
 				return nil, errStarting
 			}
 			return n.spread.Serve(from.NodeID, body)
@@ -66,7 +66,7 @@ func (n *node) rpcHandlers() []rpc.Handler {
 // jsonHandler adapts a typed function to an RPC handler. The handler fails until the node has joined.
 func jsonHandler[Request, Response any](n *node, handle func(context.Context, Request) Response) func(context.Context, nodeport.Peer, []byte) ([]byte, error) {
 	return func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
-		if !n.joined.Load() {
+		if n.joined.Load() == nil {
 			return nil, errStarting
 		}
 		var req Request
@@ -79,7 +79,7 @@ func jsonHandler[Request, Response any](n *node, handle func(context.Context, Re
 
 // serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done.
 func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
-	if !n.joined.Load() {
+	if n.joined.Load() == nil {
 		return // the peer will dial again
 	}
 	cut := n.linkCutSignal(from)

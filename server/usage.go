@@ -42,7 +42,7 @@ func (n *node) startUsage() (err error) {
 
 func (n *node) handleUsage(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 	switch {
-	case !n.joined.Load():
+	case n.joined.Load() == nil:
 		return nil, errStarting
 	case n.usage == nil:
 		return nil, errUsageOff
@@ -66,7 +66,7 @@ func (n *node) usagePeers() (peers []usage.Peer) {
 }
 
 func (n *node) usageBackends() (backends []usage.Backend) {
-	if !n.joined.Load() {
+	if n.joined.Load() == nil {
 		return nil
 	}
 	for _, b := range n.cluster.Table().AllBackends() {
@@ -80,7 +80,7 @@ func (n *node) usageBackends() (backends []usage.Backend) {
 
 // recordEvent receives each event once in the cluster. It may run under the table's lock, so it must not block or call the table.
 func (n *node) recordEvent(app wire.AppID, e admin.Event) {
-	if n.joined.Load() && n.usage != nil && n.usage.Record(app, &e) {
+	if n.joined.Load() != nil && n.usage != nil && n.usage.Record(app, &e) {
 		n.exportEvent(e)
 	}
 }
