@@ -126,7 +126,7 @@ func (s *Standing) sample(leases []placement.Lease, roles map[string]string) (as
 // survey asks all peers, or a sample. hasMajority reports whether a majority of the voters has answered.
 // A survey always takes its whole time, in which a leader that the peers have just elected reaches this node too.
 func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajority bool) {
-	t, leases := s.times(), s.n.times()
+	t := s.times()
 	ctx, cancel := context.WithTimeout(ctx, t.survey)
 	defer cancel()
 	d, answered := &Dropout{}, []string{}
@@ -134,16 +134,11 @@ func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajo
 	if !askAll {
 		asked, rest = s.sample(asked, s.n.roles())
 	}
-	for _, st := range s.n.statusOfAll(ctx, asked) {
-		if st.Error != "" {
-			continue
-		}
+	peers := slices.DeleteFunc(s.n.statusOfAll(ctx, asked), func(st NodeStatus) bool { return st.Error != "" })
+	for _, st := range peers {
 		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
-		hears := st.Leader != "" && st.Leader != s.n.cfg.NodeID && st.LastContact >= 0 && st.LastContact < t.heard.Milliseconds()
-		if st.Node != s.n.cfg.NodeID && !st.Draining && hears && st.LeaseLeft > (leases.Lease-2*leases.Renew).Milliseconds() {
-			d.PeerIsRenewed = true
-		}
 	}
+	d.PeerIsRenewed = hasRenewedPeer(s.n.cfg.NodeID, peers, t.heard, s.n.times())
 	if len(answered) > 1 {
 		for _, l := range rest {
 			d.Reached = append(d.Reached, l.ID)
@@ -159,4 +154,17 @@ func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajo
 		}
 	}
 	return d, lead > 0
+}
+
+// hasRenewedPeer reports whether a peer hears the leader and has a fresh lease. The leader renews its own lease without a call,
+// even if it is too slow for all others, so it counts only if no follower has answered.
+func hasRenewedPeer(self string, answers []NodeStatus, heard time.Duration, leases Times) bool {
+	peers := slices.DeleteFunc(slices.Clone(answers), func(st NodeStatus) bool { return st.Node == self || st.Draining })
+	if len(peers) > 1 {
+		peers = slices.DeleteFunc(peers, func(st NodeStatus) bool { return st.Node == st.Leader })
+	}
+	return slices.ContainsFunc(peers, func(st NodeStatus) bool {
+		hears := st.Leader != "" && st.Leader != self && st.LastContact >= 0 && st.LastContact < heard.Milliseconds()
+		return hears && st.LeaseLeft > (leases.Lease-2*leases.Renew).Milliseconds()
+	})
 }

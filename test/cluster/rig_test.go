@@ -75,7 +75,7 @@ func runScenario(t *testing.T, spec faultScenario) {
 		scenario: newScenario(t, hosts, "b1", "b2", "b3", "clients", "spare:us"), spec: spec, app: harness.NewApp("stored"),
 		backends: map[string]backendProcess{}, checker: newChecker(), size: setting(t, "TRUNKLINE_CLIENTS", 12, strconv.Atoi),
 	}
-	r.checker.lossless, r.checker.mayDrop, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.mayDrop, spec.cloned, spec.timed
+	r.checker.lossless, r.checker.mayDrop, r.checker.cloned, r.checker.mayAsk = !spec.mayGap, spec.mayDrop, spec.cloned, spec.mayAsk
 	r.limits = map[string]time.Duration{groupNames[bystander]: bystanderLimit, groupNames[inRoom]: spec.limit, groupNames[atVictim]: spec.limit}
 	defer r.reportProblems() // before the cleanup, which disconnects the clients
 	r.start()

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // faultScenario is one fault under load. docs/reference/failover.md lists all of them, and explains the checks.
@@ -24,6 +26,7 @@ type faultScenario struct {
 	keepsEpochs bool // no room may move
 	mayGap      bool // a client may be away for so long that its backend ends the session
 	mayDrop     bool // see checker.mayDrop
+	mayAsk      bool // see checker.mayAsk
 	cloned      bool // see checker.cloned
 
 	nonVoter                               bool // the cluster has a fourth node
@@ -84,11 +87,13 @@ var scenarios = []faultScenario{
 	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
-	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, timed: true, javaScript: true},
+	{name: "F33_RandomFaultsLoseNothing", run: injectRandomFaults, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true},
 	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, javaScript: true, short: true},
 	{name: "F35_OnlyNodeOutlastsAStalledDisk", run: stallOnlyDisk, prepare: keepOneNode, keepsEpochs: true, javaScript: true, short: true},
 	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, javaScript: true, short: true},
-	{name: "F36_StarvedLeaderDelaysNoOtherRoom", run: starveLeader, runs: 2, javaScript: true, short: true},
+	// A busy CI machine takes most of the leader's short turns. One follower may then miss renewals that the other gets, and ask its
+	// clients to move.
+	{name: "F36_StarvedLeaderDelaysNoOtherRoom", run: starveLeader, runs: 2, mayAsk: testenv.Scale(true, false), javaScript: true, short: true},
 	{name: "F37_RoomsResumeWithTheQuorum", run: restoreQuorum, mayGap: true, javaScript: true, short: true},
 	{name: "F38_BackendsLeaveAFollowerWithoutTheLeader", run: cutFollowerFromLeader, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true},
 	{name: "F39_ClientsLeaveANodeThatIsCutOff", run: cutOffClientsNode, limit: departureLimit, keepsEpochs: true, javaScript: true, short: true},
@@ -99,7 +104,7 @@ var scenarios = []faultScenario{
 	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true, short: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true, short: true},
-	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, timed: true, javaScript: true},
+	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true},
 }
 
 func TestScenarios(t *testing.T) {

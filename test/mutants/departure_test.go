@@ -14,7 +14,8 @@ var diskMutants = []mutant{
 
 var departureMutants = []mutant{
 	{"an election is no dropout", "cluster/standing.go", "d.PeerIsRenewed || !hasMajority", "true || !hasMajority", "cluster", "ElectionIsNoDropout"},
-	{"a renewed peer proves a dropout", "cluster/standing.go", "d.PeerIsRenewed = true", "d.PeerIsRenewed = false", "cluster", "HasDroppedOut"},
+	{"a renewed peer proves a dropout", "cluster/standing.go", "return hears &&", "return false && hears &&", "cluster", "HasDroppedOut"},
+	{"a slow leader proves no dropout", "cluster/standing.go", "len(peers) > 1", "false", "cluster", "SlowLeaderIsNoRenewedPeer"},
 	{"a stuck table is a dropout", "cluster/standing.go", " || s.n.TableStuck()", "", "cluster", "StuckTableDropsOut"},
 	{"a node without a quorum stays ready", "server/departure.go", "out != nil && out.PeerIsRenewed", "out != nil", "server", "Departure"},
 	{"a cut-off node keeps the clients that it can serve", "server/departure.go", "slices.Contains(out.Reached, ownerNode)", "slices.Contains(out.Reached, 0)", "server", "Departure"},
