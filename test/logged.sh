@@ -10,7 +10,11 @@ mkdir -p .build/logs
 echo "== $1"
 shift
 "$@" 2>&1 | tee "$log" | { grep --line-buffered -E '^(ok|not ok|FAIL|panic:|✔|✖)|^[[:space:]]*--- FAIL' || true; } && exit
-grep -vE '^[[:space:]]*(=== (RUN|PAUSE|CONT|NAME)|--- (PASS|SKIP))' "$log" | tail -n 400
+grep -vE '^[[:space:]]*(=== (RUN|PAUSE|CONT|NAME)|--- (PASS|SKIP))' "$log" | tail -n 200
+# Parallel tests mix their lines, so the first ones of each failed test are repeated together.
+awk 'NR == FNR { if ($1 == "---" && $2 == "FAIL:") failed[$3]; next }
+	$1 == "===" { test = $3; next }
+	/^    [^-]/ && test in failed && shown[test]++ < 30 { print "FAIL " test ":" $0 }' "$log" "$log"
 grep -E '^(FAIL|not ok|--- FAIL)' "$log" | tail -n 40
 echo "The whole output is in $log."
 exit 1
