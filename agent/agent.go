@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/semaphore"
-	"golang.org/x/time/rate"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -50,8 +50,8 @@ type Agent struct {
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
 	outages        outages
 	slowHandshake  time.Duration // how long the server may take to answer, before it counts as down
-	warnings       rate.Sometimes
-	silenceWarning rate.Sometimes
+	warnings       *loglimit.Logger
+	silenceWarning *loglimit.Logger
 	goroutines     sync.WaitGroup
 
 	activeRelays sync.Map      // set of *relay
@@ -68,7 +68,7 @@ func New(cfg Config) (*Agent, error) {
 	cfg.Backend.Log = cmp.Or(cfg.Backend.Log, slog.Default())
 	a := &Agent{
 		cfg: cfg, engineIO: u.Query().Get("EIO"), queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
-		slowHandshake: serverTimeout, warnings: rate.Sometimes{Interval: 5 * time.Second}, silenceWarning: rate.Sometimes{Interval: time.Minute},
+		slowHandshake: serverTimeout, warnings: loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
@@ -172,12 +172,10 @@ func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
 
 // warn logs at a limited rate, because a server failure affects all sessions at once.
 func (a *Agent) warn(text string, err error) {
-	a.warnings.Do(func() { a.cfg.Backend.Log.Warn(text, "err", err) })
+	a.warnings.Log(slog.LevelWarn, "server", text, "err", err)
 }
 
 func (a *Agent) warnOfSilence() {
-	a.silenceWarning.Do(func() {
-		a.cfg.Backend.Log.Warn("the server has sent nothing to a client that stayed connected through a restart; " +
-			"if clients begin with a handshake, a login or a subscription, start the agent with --on-restart reconnect")
-	})
+	a.silenceWarning.Warn("the server has sent nothing to a client that stayed connected through a restart; " +
+		"if clients begin with a handshake, a login or a subscription, start the agent with --on-restart reconnect")
 }

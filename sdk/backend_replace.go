@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -21,7 +22,8 @@ type registered struct {
 // awaitReplacement tries each address once for every GoAway on old. The rooms keep running on old in the meantime. It returns
 // the first new tunnel after closing old, or nil if old has ended without a replacement.
 func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *backoff) *registered {
-	for logged := (loggedFailures{}); ; {
+	logged := loglimit.Limiter{Interval: failureLogInterval}
+	for {
 		select {
 		case <-old.tun.Done():
 			return nil
@@ -33,7 +35,7 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 			if errors.Is(err, tunnel.ErrNoProbes) {
 				next, keepOld, err = b.tryReplacement(ctx, old.tun, addr, retry, false)
 			}
-			if err != nil && ctx.Err() == nil && logged.shouldLog(addr) {
+			if err != nil && ctx.Err() == nil && logged.Allow("connect", addr) {
 				b.cfg.Log.Warn("cannot move the tunnel to "+addr, "err", err)
 			}
 			if !keepOld {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -143,7 +144,7 @@ func (b *Backend) Run(ctx context.Context) error {
 	if b.cfg.Load != nil {
 		b.wg.Go(b.sampleLoad)
 	}
-	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loggedFailures{}
+	retry, logged := newBackoff(b.cfg.Addrs, b.cfg.InOrder), loglimit.Limiter{Interval: failureLogInterval}
 	for {
 		retry.urgent = b.Rooms() > 0
 		addr, wait := retry.next()
@@ -162,8 +163,8 @@ func (b *Backend) Run(ctx context.Context) error {
 		}
 		if attached {
 			retry.reset()
-			clear(logged)
-		} else if logged.shouldLog(addr) {
+			logged.Reset()
+		} else if logged.Allow("connect", addr) {
 			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.addConfigHint(err))
 		}
 	}

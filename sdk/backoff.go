@@ -144,18 +144,6 @@ func addPortHint(addr string, err error) error {
 // failureLogInterval is the minimum time between log messages about the same failing address.
 const failureLogInterval = time.Minute
 
-// loggedFailures maps each address to the time at which its failure was last logged.
-type loggedFailures map[string]time.Time
-
-// shouldLog reports whether to log a failure of addr now. If so, it records the time.
-func (f loggedFailures) shouldLog(addr string) bool {
-	if last, ok := f[addr]; ok && time.Since(last) < failureLogInterval {
-		return false
-	}
-	f[addr] = time.Now()
-	return true
-}
-
 func tlsConfigOrDefault(given *tls.Config, roots *x509.CertPool) *tls.Config {
 	if given != nil {
 		return given

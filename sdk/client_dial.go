@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -14,7 +15,7 @@ import (
 type nodeSearch struct {
 	c      *Client
 	retry  *backoff
-	logged loggedFailures
+	logged loglimit.Limiter
 }
 
 // run tries one address after another until a node accepts the client. It fails if ctx ends, or a close code forbids a retry.
@@ -31,13 +32,13 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 		}
 		conn, err := c.connect(ctx, addr)
 		if err == nil {
-			clear(s.logged)
+			s.logged.Reset()
 			return conn, nil
 		}
 		if ctx.Err() != nil || s.isFinal(err) {
 			return nil, err
 		}
-		if s.logged.shouldLog(addr) {
+		if s.logged.Allow("connect", addr) {
 			c.cfg.Log.Warn("cannot connect to "+addr+", retrying", "err", addCertHint(err))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,7 +38,7 @@ func (c *Client) Run(ctx context.Context) error {
 		c.mu.Unlock()
 	}()
 	defer c.nodes.stop()
-	search := nodeSearch{c: c, retry: newBackoff(c.addrs, c.cfg.InOrder), logged: loggedFailures{}}
+	search := nodeSearch{c: c, retry: newBackoff(c.addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
 	conn, err := search.run(ctx)
 	for err == nil {
 		if conn, err = c.serveUntilReplaced(ctx, conn, &search); conn == nil && err == nil {

@@ -12,8 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/time/rate"
-
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -35,7 +34,7 @@ type Server struct {
 	halfOpen   ratelimit.HalfOpen[*handshake]
 	counters   counters
 
-	proxyWarning rate.Sometimes
+	proxyWarning *loglimit.Logger
 
 	// The two histories are separate, so that clients without a valid token cannot evict the records of sessions.
 	endedSessions, rejectedJoins history
@@ -72,7 +71,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 		d.Clock = systemClock{}
 	}
 	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{}), stopped: make(chan struct{})}
-	s.proxyWarning.Interval = proxyWarningInterval
+	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()

@@ -1,10 +1,12 @@
-// Package loglimit keeps repeated log lines from flooding the log. It writes one line of each kind per interval and counts the rest.
-// It never delays a line and starts no goroutines.
+// Package loglimit keeps repeated log lines from flooding the log. It lets one line of each kind pass per interval, and counts
+// the rest. It never delays a line and starts no goroutines.
 package loglimit
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -13,26 +15,71 @@ import (
 // Interval is the recommended minimum time between two lines of the same kind.
 const Interval = 10 * time.Second
 
-// maxKinds limits the number of tracked kinds, because a kind can be derived from a peer's input.
-const maxKinds = 256
+// Kinds and keys are limited, because both can be derived from a peer's input.
+const (
+	maxKinds = 256
+	maxKeys  = 50 // of each kind, so that one kind cannot silence the others
+)
 
-// Logger is a rate-limited logger. It is safe for concurrent use.
-type Logger struct {
-	log      *slog.Logger
-	interval time.Duration
+// Limiter decides which lines may be logged. It is safe for concurrent use, and the zero value uses the constant Interval.
+type Limiter struct {
+	Interval time.Duration
 
 	mu    sync.Mutex
-	kinds map[string]kindState
+	kinds map[string]map[string]keyState
 }
 
-type kindState struct {
+type keyState struct {
 	next       time.Time
 	suppressed int
 }
 
+// Allow returns true at most once per interval for each kind and key. A key tells lines of one kind apart, such as the
+// address of a peer.
+func (l *Limiter) Allow(kind, key string) bool {
+	_, ok := l.allow(kind, key)
+	return ok
+}
+
+// Reset lets the next line of every kind pass.
+func (l *Limiter) Reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.kinds = nil
+}
+
+func (l *Limiter) allow(kind, key string) (suppressed int, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.kinds[kind] == nil {
+		if l.kinds == nil || len(l.kinds) >= maxKinds {
+			l.kinds = map[string]map[string]keyState{}
+		}
+		l.kinds[kind] = map[string]keyState{}
+	}
+	keys, now := l.kinds[kind], time.Now()
+	state := keys[key]
+	if now.Before(state.next) {
+		keys[key] = keyState{state.next, state.suppressed + 1}
+		return 0, false
+	}
+	maps.DeleteFunc(keys, func(_ string, s keyState) bool { return !now.Before(s.next) })
+	if len(keys) >= maxKeys {
+		return 0, false
+	}
+	keys[key] = keyState{next: now.Add(cmp.Or(l.Interval, Interval))}
+	return state.suppressed, true
+}
+
+// Logger writes the lines that a Limiter allows. It is safe for concurrent use.
+type Logger struct {
+	log   *slog.Logger
+	limit Limiter
+}
+
 // New returns a Logger that writes to log, at most once per interval for each kind of line.
 func New(log *slog.Logger, interval time.Duration) *Logger {
-	return &Logger{log: log, interval: interval, kinds: make(map[string]kindState)}
+	return &Logger{log: log, limit: Limiter{Interval: interval}}
 }
 
 // Warn logs a warning, at most once per interval for each msg.
@@ -44,7 +91,7 @@ func (l *Logger) Error(msg string, args ...any) { l.Log(slog.LevelError, msg, ms
 // Log writes a line, unless a line of the same kind was written within the interval. If lines of that kind were skipped, the
 // next line reports their number in the attribute "suppressed".
 func (l *Logger) Log(level slog.Level, kind, msg string, args ...any) {
-	suppressed, ok := l.allow(kind)
+	suppressed, ok := l.limit.allow(kind, "")
 	if !ok {
 		return
 	}
@@ -52,20 +99,4 @@ func (l *Logger) Log(level slog.Level, kind, msg string, args ...any) {
 		args = append(slices.Clip(args), "suppressed", suppressed)
 	}
 	l.log.Log(context.Background(), level, msg, args...)
-}
-
-func (l *Logger) allow(kind string) (suppressed int, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	h, now := l.kinds[kind], time.Now()
-	if now.Before(h.next) {
-		h.suppressed++
-		l.kinds[kind] = h
-		return 0, false
-	}
-	if len(l.kinds) >= maxKinds {
-		clear(l.kinds)
-	}
-	l.kinds[kind] = kindState{next: now.Add(l.interval)}
-	return h.suppressed, true
 }

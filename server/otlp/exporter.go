@@ -19,9 +19,9 @@ import (
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
-	"golang.org/x/time/rate"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
 
 const (
@@ -59,7 +59,7 @@ type Exporter struct {
 	started time.Time
 
 	failures, dropped atomic.Uint64
-	warnings          rate.Sometimes // limits the log of the receiver's warnings
+	warnings          *loglimit.Logger // for the receiver's warnings
 
 	mu     sync.Mutex
 	events []admin.Event
@@ -88,7 +88,7 @@ func New(cfg Config) *Exporter {
 		Transport: http.DefaultTransport.(*http.Transport).Clone(), Timeout: requestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // a redirect could leak the headers
 	}
-	return &Exporter{cfg: cfg, client: client, started: time.Now(), perApp: map[string]int{}, warnings: rate.Sometimes{Interval: time.Hour}}
+	return &Exporter{cfg: cfg, client: client, started: time.Now(), perApp: map[string]int{}, warnings: loglimit.New(cfg.Log, time.Hour)}
 }
 
 // Run exports until ctx is canceled. A last export then takes at most two seconds.
@@ -108,16 +108,13 @@ func (x *Exporter) Run(ctx context.Context) error {
 // repeat exports at once, at each interval, and once more after stop is closed. After a retryable failure, it waits as long
 // as the receiver has asked, and at least for its own backoff. It logs failures at most once a minute.
 func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval time.Duration, export func(context.Context) error) {
-	var logged time.Time
+	log := loglimit.New(x.cfg.Log, time.Minute)
 	backoff := firstBackoff
 	for last := false; ; {
 		err := export(ctx)
 		if err != nil {
 			x.failures.Add(1)
-			if time.Since(logged) >= time.Minute {
-				logged = time.Now()
-				x.cfg.Log.Warn("the OpenTelemetry export failed; check --otlp-endpoint and --otlp-headers-file", "err", err)
-			}
+			log.Warn("the OpenTelemetry export failed; check --otlp-endpoint and --otlp-headers-file", "err", err)
 		}
 		if last {
 			return

@@ -80,9 +80,7 @@ func (x *Exporter) checkPartialSuccess(path string, response []byte) error {
 		return partialSuccess{path, p.ErrorMessage, rejected}
 	}
 	if p.ErrorMessage != "" {
-		x.warnings.Do(func() {
-			x.cfg.Log.Warn("the OpenTelemetry receiver has accepted the export with a warning", "path", path, "warning", fmt.Sprintf("%.200s", p.ErrorMessage))
-		})
+		x.warnings.Warn("the OpenTelemetry receiver has accepted the export with a warning", "path", path, "warning", fmt.Sprintf("%.200s", p.ErrorMessage))
 	}
 	return nil
 }

@@ -11,16 +11,12 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
-)
-
-const (
-	logInterval = 10 * time.Second
-	maxLogKeys  = 50
 )
 
 // Env holds the dependencies and goroutines that the parts of one router share.
@@ -45,7 +41,7 @@ type Env struct {
 	// OnPause is edge.Deps.OnPause, and may be nil.
 	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
 
-	logged sync.Map // maps each kind of log line to an *Expiring of recently logged keys
+	logged loglimit.Limiter
 
 	mu     sync.Mutex // prevents Go from starting a goroutine after Stop
 	ctx    context.Context
@@ -117,15 +113,8 @@ func (e *Env) CallWithRecover(f func()) {
 	f()
 }
 
-// MayLog reports whether the caller may write a log line, so that untrusted peers cannot flood the log. It returns true at
-// most once per logInterval for each kind and key. Each kind has its own limit of maxLogKeys keys, so one kind cannot
-// silence the others. Kinds must come from a fixed set.
-func (e *Env) MayLog(kind, key string) bool {
-	v, _ := e.logged.LoadOrStore(kind, &Expiring[string, struct{}]{Limit: maxLogKeys})
-	keys := v.(*Expiring[string, struct{}])
-	keys.Sweep()
-	return keys.Add(key, struct{}{}, logInterval)
-}
+// MayLog reports whether the caller may write a log line, so that untrusted peers cannot flood the log.
+func (e *Env) MayLog(kind, key string) bool { return e.logged.Allow(kind, key) }
 
 // LogFailedProposal counts and logs a failed row change. It logs at debug level, because losing a compare-and-set is normal.
 func (e *Env) LogFailedProposal(command string, app wire.AppID, id wire.RoomID, err error) {
