@@ -76,6 +76,8 @@ type Config struct {
 
 	// Handlers are additional RPC handlers that the node serves on the node port.
 	Handlers []rpc.Handler
+	// Starting, if not nil, is the error for calls of other methods until Nodes().Serve has added the remaining handlers.
+	Starting error
 	// Link serves an inbound link connection until it closes. If nil, the node rejects links.
 	Link func(ctx context.Context, conn net.Conn, from wire.LeaseID)
 	// DetachBackends is called when the node gives up its lease to leave the cluster. It must block until the leases of the

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/lease"
@@ -38,6 +39,7 @@ type Node struct {
 	identity     *trust.Identity
 	port         *nodeport.Port
 	client       *rpc.Client
+	peers        *peers.Set
 	gossip       atomic.Pointer[gossip.Gossip] // replaced once if joining changes the node's profile or keys
 	raftListener net.Listener                  // queues inbound Raft connections until the replica runs
 	nodeAddr     string                        // advertised address of the node port
@@ -128,6 +130,9 @@ func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
 
 // Table returns the local table for reading. It may be stale or empty until WaitJoined returns.
 func (n *Node) Table() *placement.Table { return n.table }
+
+// Nodes returns the means to call the cluster's nodes, and to serve their calls.
+func (n *Node) Nodes() *peers.Set { return n.peers }
 
 // WaitJoined waits until the node holds a lease that appears in the local table. LeaseID, Lease and MACKey are valid
 // afterwards.

@@ -9,6 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
@@ -127,6 +128,9 @@ func (n *Node) openPort() (err error) {
 		return err
 	}
 	server := rpc.NewServer(n.log, n.handlers()...)
+	if n.cfg.Starting != nil {
+		server.ExpectMore(n.cfg.Starting)
+	}
 	n.port = nodeport.New(nodeport.Config{
 		Listener: n.cfg.Listener, Network: n.cfg.Network, Log: n.log,
 		Identity: n.identity, Keys: n.keys, Invite: n.inviteSecret, Claims: n.claims, Authorize: n.authorize,
@@ -136,6 +140,7 @@ func (n *Node) openPort() (err error) {
 	})
 	n.raftListener = n.port.Listener(nodeport.Raft)
 	n.client = rpc.NewClient(n.port)
+	n.peers = peers.New(n.cfg.NodeID, n.table, n.client, server)
 	return n.openGossip(n.cfg.GossipAddr)
 }
 

@@ -21,13 +21,10 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/internal/panics"
 )
 
 // Method describes one kind of call. Use struct{} for an empty request or response.
@@ -39,6 +36,9 @@ type Method[Req, Resp any] struct {
 	// Join allows nodes that are not yet members to call the method. Each call uses its own connection of kind
 	// nodeport.Join.
 	Join bool
+	// Failures, if not nil, marks a method whose Resp is struct{} and whose response is a JSON string: the text of the handler's
+	// error, or "". The caller gets a [Failure]. The map gives codes to the errors that errors.Is must recognize in it.
+	Failures map[Code]error
 }
 
 // Raw is a method that sends its request and response as bytes, without JSON encoding.
@@ -52,28 +52,38 @@ const (
 // Call calls m on a node and waits for the response. It reuses a connection to the node if it can, and otherwise dials addr.
 // An empty nodeID accepts any node at addr. The handler inherits the deadline and the cancellation of ctx.
 func (m Method[Req, Resp]) Call(ctx context.Context, c *Client, addr, nodeID string, req Req) (resp Resp, err error) {
-	defer func() { err = c.finishCall(m.Name, addr, nodeID, err) }()
+	var failure failureResponse
+	var out any = &resp
+	if m.Failures != nil {
+		out = &failure
+	}
+	if err := c.finishCall(m.Name, addr, nodeID, m.send(ctx, c, addr, nodeID, req, out)); err != nil {
+		return resp, err
+	}
+	return resp, failure.toError(m.Failures)
+}
+
+func (m Method[Req, Resp]) send(ctx context.Context, c *Client, addr, nodeID string, req Req, out any) error {
 	body, err := encode(req, MaxBody)
 	if err != nil {
-		return resp, err
+		return err
 	}
 	if m.Join {
 		conn, err := c.joinConn(ctx, addr, nodeID)
 		if err != nil {
-			return resp, wrapNotSent(err)
+			return wrapNotSent(err)
 		}
 		defer conn.close(nil)
-		err = conn.roundTrip(ctx, m.Name, body, &resp)
-		return resp, err
+		return conn.roundTrip(ctx, m.Name, body, out)
 	}
 	for attempt := 1; ; attempt++ {
 		conn, err := c.sharedConn(ctx, addr, nodeID, m.Bulk || len(body) > bulkThreshold)
 		if err != nil {
-			return resp, wrapNotSent(err)
+			return wrapNotSent(err)
 		}
-		err = conn.roundTrip(ctx, m.Name, body, &resp)
+		err = conn.roundTrip(ctx, m.Name, body, out)
 		if !errors.Is(err, errConnLost) || attempt == maxAttempts {
-			return resp, err
+			return err
 		}
 	}
 }
@@ -181,80 +191,13 @@ func readResponse(resp *http.Response, out any) error {
 	if resp.StatusCode != http.StatusOK {
 		return &Error{Code: Code(resp.Header.Get(errorHeader)), Text: truncate(string(body))}
 	}
+	if failure, ok := out.(*failureResponse); ok {
+		failure.code, out = Code(resp.Header.Get(errorHeader)), &failure.text
+	}
 	if err := decode(body, out); err != nil {
 		return wrapUnknown(fmt.Errorf("decode response: %w", err))
 	}
 	return nil
-}
-
-// Handler is the server's side of a method.
-type Handler struct {
-	name string
-	join bool
-	run  func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
-}
-
-// Handler returns a handler that serves m by calling f. f must return when its context ends.
-func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Peer, req Req) (Resp, error)) Handler {
-	run := func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
-		var req Req
-		if err := decode(body, &req); err != nil {
-			return nil, fmt.Errorf("%w: %w", ErrBadRequest, err)
-		}
-		resp, err := f(ctx, from, req)
-		if err != nil {
-			return nil, err
-		}
-		return encode(resp, MaxBody)
-	}
-	return Handler{name: m.Name, join: m.Join, run: run}
-}
-
-func (c *serverConn) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	status := http.StatusOK
-	body, err := c.handle(r)
-	if err != nil {
-		status, body = http.StatusInternalServerError, []byte(truncate(err.Error()))
-		w.Header().Set(errorHeader, string(codeOf(err)))
-	}
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Length", strconv.Itoa(len(body)))
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
-	w.WriteHeader(status)
-	_, _ = w.Write(body) // on failure the caller gets ErrUnknown
-}
-
-// handle checks a request against the connection's limits and runs its handler.
-func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
-	handler, found := c.server.handlers[strings.TrimPrefix(r.URL.Path, "/")]
-	switch {
-	case c.peer.Kind == nodeport.Join && !handler.join:
-		return nil, ErrUnauthenticated
-	case !found:
-		return nil, ErrUnknownMethod
-	case r.ContentLength > c.maxBody:
-		return nil, ErrTooLarge
-	case !c.budget.TryAcquire(budgetCost(r.ContentLength)):
-		return nil, wrapNotSent(errors.New("too many requests in progress"))
-	}
-	defer c.budget.Release(budgetCost(r.ContentLength))
-	body, err := readBody(r.Body, r.ContentLength)
-	if err != nil {
-		return nil, wrapNotSent(err)
-	}
-	timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader))
-	if err != nil || timeout > maxTimeout {
-		timeout = maxTimeout
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), timeout)
-	defer cancel()
-	defer func() {
-		if v := recover(); v != nil {
-			err = ErrPanicked
-			c.server.log.Error("rpc: handler panicked", "peer", c.peer.NodeID, "method", handler.name, panics.Attr(v))
-		}
-	}()
-	return handler.run(ctx, c.peer, body)
 }
 
 // readBody reads a body to its end. A body without a declared length must be empty.

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/internal/loglimit"
 )
 
 // MaxBody is the maximum size of an encoded request or response, in bytes.
@@ -53,21 +52,6 @@ func http2Settings() (*http.Protocols, *http.HTTP2Config) {
 		PingTimeout:                 deadTimeout - pingInterval,
 		WriteByteTimeout:            transferTimeout,
 	}
-}
-
-// Server serves the calls of other nodes.
-type Server struct {
-	handlers map[string]Handler
-	log      *loglimit.Logger
-}
-
-// NewServer returns a server for the given handlers. If several handlers have the same method name, the last one wins.
-func NewServer(log *slog.Logger, handlers ...Handler) *Server {
-	s := &Server{handlers: make(map[string]Handler), log: loglimit.New(log, loglimit.Interval)}
-	for _, h := range handlers {
-		s.handlers[h.name] = h
-	}
-	return s
 }
 
 type serverConn struct {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 var (
@@ -81,3 +82,52 @@ func codeOf(err error) Code {
 const maxErrorText = 1 << 10
 
 func truncate(text string) string { return text[:min(len(text), maxErrorText)] }
+
+// Failure is the error that another node's handler returned for a method with Failures. It wraps the error of its code, if any.
+type Failure struct {
+	Text  string
+	cause error
+}
+
+func (f *Failure) Error() string { return f.Text }
+func (f *Failure) Unwrap() error { return f.cause }
+
+// failureResponse is the response of a method with Failures. The text is the body, and the code travels in errorHeader.
+type failureResponse struct {
+	code Code
+	text string // empty on success
+}
+
+func (r *failureResponse) Error() string { return r.text }
+
+func newFailureResponse(err error, known map[Code]error) *failureResponse {
+	if err == nil {
+		return &failureResponse{}
+	}
+	for code, target := range known {
+		if errors.Is(err, target) {
+			return &failureResponse{code, err.Error()}
+		}
+	}
+	return &failureResponse{"failed", err.Error()}
+}
+
+func (r *failureResponse) toError(known map[Code]error) error {
+	switch {
+	case r.text == "":
+		return nil
+	case r.code == "":
+		return &Failure{r.text, matchText(r.text, known)}
+	}
+	return &Failure{r.text, known[r.code]}
+}
+
+// matchText recognizes an error from a node of version 0.2.0, which sends no code with a failure.
+func matchText(text string, known map[Code]error) error {
+	for _, target := range known {
+		if strings.Contains(text, target.Error()) {
+			return target
+		}
+	}
+	return nil
+}
