@@ -23,6 +23,7 @@ const module = "github.com/trunkline-edge/trunkline"
 var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"wire", `^(net|os|time|sync|context|math/rand|log)(/|$)`, "wire has no socket, no goroutine and no clock"},
 	{"placement", `^(net|os|math/rand|crypto/rand|log)(/|$)`, "the table must be deterministic"},
+	{"internal/delivery", `^(net|os|time|context|math/rand|log)(/|$)|^sync$|^\./([^w]|w[^i])`, "the simulation runs it in virtual time"},
 	{"wire placement", `^\./([^w]|w[^i])|^\w+\.`, "almost every package imports them, and would inherit their dependencies"},
 	{"sdk tunnel agent examples", `^\./(admin|auth|cluster|edge|placement|server)|hashicorp|prometheus`, "a backend must not depend on the node"},
 	{"cluster", `^\./(admin|edge|sdk|server|tunnel)`, "the control plane shares only the table with the data plane"},
@@ -68,10 +69,10 @@ func TestImportsFollowTheRules(t *testing.T) {
 	}
 }
 
-// The table must give the same result on every node and at any time.
+// The table and the rules of delivery must give the same result on every node and at any time.
 func TestPurePackagesUseNoGoroutineAndNoClock(t *testing.T) {
 	for _, s := range sources(t) {
-		if !s.isSourceOf("wire placement") {
+		if !s.isSourceOf("wire placement internal/delivery") {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -1,0 +1,388 @@
+// Package delivery decides what happens to a session's reliable messages when a tunnel, a link or a backend fails. ToBackend and
+// ToClient are state machines, one for each direction. Each method is an event, and returns the decision that the caller carries out.
+// docs/internals/design/delivery.md has the reasons for the protocol.
+//
+// The package has no goroutine, lock, clock or I/O, and never allocates. The caller serializes the events of a session with the
+// room's lock. Methods marked as lock-free are on the message path, and may run concurrently with the others.
+package delivery
+
+import (
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// An Action is what the caller must do after an event.
+type Action uint8
+
+const (
+	None    Action = iota // do nothing
+	Send                  // forward the message or the acknowledgement
+	Isolate               // forward the message once no other suspect message is in flight
+	Skip                  // drop the message or the acknowledgement
+	Resend                // have the sender repeat its messages, starting at From
+	Gap                   // tell the client that the messages are lost; From equals To if their numbers are unknown
+	Close                 // disconnect the client, because it has no other way to learn of a loss
+)
+
+// A Decision is an Action for the messages with the sequence numbers [From, To).
+type Decision struct {
+	Action   Action
+	From, To uint64
+}
+
+// Client is the kind of a session's client.
+type Client uint8
+
+const (
+	Plain Client = iota // cannot handle a gap, and leaves resending to its node
+	SDK                 // handles gaps, and resends its own messages
+)
+
+// Backend is the kind of a session's backend.
+type Backend uint8
+
+const (
+	Native Backend = iota // acknowledges messages, drops duplicates and reports its own gaps
+	Legacy                // does none of that, but resends the room's state whenever a session opens
+)
+
+// ToBackend tracks the messages from a client to its backend. The client's node and the owner node each have one per session.
+//
+//	flowing --Rewind, Retry--> rewound --Sent--> flowing
+//
+// Invariants:
+//   - The messages after acked and up to sent are in flight. No other message is resent.
+//   - acked never falls. It exceeds sent if an acknowledgement overtakes a resend, and nothing is in flight then.
+//   - After a rewind, no message passes before the first one that the backend lacks.
+//   - A message leaves the flight unacknowledged only through Drop, or if it was written to a legacy backend.
+type ToBackend struct {
+	sent        uint64
+	acked       atomic.Uint64
+	lastSuspect uint64 // messages up to this one may have crashed earlier backends
+	state       flow
+}
+
+type flow uint8
+
+const (
+	flowing flow = iota // messages arrive in order
+	rewound             // messages that left the client before the request to resend may still arrive
+)
+
+// Start sets the number of the client's next message, and treats all earlier ones as acknowledged.
+func (b *ToBackend) Start(next uint64) {
+	b.sent = max(next, 1) - 1
+	b.acked.Store(b.sent)
+}
+
+// Next returns the number of the message that the backend expects.
+func (b *ToBackend) Next() uint64 { return b.sent + 1 }
+
+// InFlight returns the first unacknowledged message, and how many messages are in flight.
+func (b *ToBackend) InFlight() (first, count uint64) {
+	acked := b.acked.Load()
+	return acked + 1, b.sent - min(b.sent, acked)
+}
+
+// Offer decides on message seq: Send, Isolate or Skip. The message may still have to wait, so only Sent changes the state.
+func (b *ToBackend) Offer(seq uint64) Action {
+	switch {
+	case b.state == rewound && seq != b.Next():
+		return Skip
+	case seq <= b.lastSuspect:
+		return Isolate
+	}
+	return Send
+}
+
+// Sent records that message seq is on its way.
+func (b *ToBackend) Sent(seq uint64) { b.sent, b.state = seq, flowing }
+
+// Acked decides on the backend's acknowledgement: Send or Skip. A repeated one passes, because the client awaits it for a resent
+// message. isNew is false for that one. Acked is lock-free.
+func (b *ToBackend) Acked(seq uint64) (_ Action, isNew bool) {
+	if seq == 0 || seq < b.acked.Load() {
+		return Skip, false
+	}
+	return Send, b.acked.Swap(seq) < seq
+}
+
+// Fate is what may have become of the messages in flight when their route ended.
+type Fate uint8
+
+const (
+	Repeatable   Fate = iota // the next backend recognizes those that were handled
+	Written                  // a legacy backend may have them, and the client was told so
+	Unrepeatable             // an agent's server may have them, and the next server would handle them again
+)
+
+// Settle decides on the messages of a route that has ended: None or Close. Those that stay in flight await Retry.
+func (b *ToBackend) Settle(fate Fate) Decision {
+	if fate == Written {
+		b.acked.Store(b.sent)
+	}
+	if _, count := b.InFlight(); fate == Unrepeatable && count > 0 {
+		return Decision{Action: Close}
+	}
+	return Decision{}
+}
+
+// Retry decides how a new tunnel or route starts: with a Resend of the messages in flight, or None.
+func (b *ToBackend) Retry() Decision {
+	if first, count := b.InFlight(); count > 0 {
+		return b.Rewind(first)
+	}
+	return Decision{}
+}
+
+// Rewind goes back to message first, and always decides on a Resend. The end of the range is open.
+func (b *ToBackend) Rewind(first uint64) Decision {
+	b.sent, b.state = first-1, rewound
+	return Decision{Action: Resend, From: first}
+}
+
+// Suspect makes Offer isolate the messages up to last.
+func (b *ToBackend) Suspect(last uint64) { b.lastSuspect = last }
+
+// Drop gives up message seq, which has crashed too many backends. loss is a Gap unless the message is acknowledged. It starts
+// before seq if the client has missed acknowledgements. then is None, Resend or Close.
+func (b *ToBackend) Drop(seq uint64, client Client) (loss, then Decision) {
+	first, _ := b.InFlight()
+	if seq < first {
+		return loss, then
+	}
+	b.acked.Store(seq)
+	if client == Plain {
+		then.Action = Close
+	} else if b.sent < seq { // the client has reconnected, and is about to resend the message
+		then = b.Rewind(seq + 1)
+	}
+	return Decision{Gap, first, seq + 1}, then
+}
+
+// ToClient tracks the messages from a backend to a client, on the client's node. Both ends count a session's reliable messages,
+// including broadcasts. The backend starts each channel with its count, and Sequence compares the two.
+//
+//	Unnumbered, Uncounted --Sequence--> Numbered, or Repairing if the backend can resend what is missing
+//	Repairing --Sequence, Missed------> Numbered
+//	Numbered, Repairing --Reopen in a new epoch--> Unnumbered
+//
+// Invariants:
+//   - The client gets each message at most once and in order, and delivered is the number of the last one.
+//   - The client learns of a loss before it gets a later message, through Gap or Close. A Plain client is spared that if the backend
+//     resends the room's state: a native one after a move, and a legacy one on each open.
+//   - A possible loss is kept in losses until the next route can settle it, and then in suspected until the backend has spoken.
+//     Only the backend's count clears it without a Gap.
+//   - The backend gets acknowledgements only for delivered messages. Between two calls of Sequence, they rise.
+type ToClient struct {
+	delivered   atomic.Uint64
+	duplicates  atomic.Int64 // how many of the channel's next messages the client has already
+	confirmed   uint64       // the last acknowledgement to the backend
+	unconfirmed atomic.Int32 // bytes delivered since the last request for an acknowledgement
+	state       atomic.Uint32
+	suspected   atomic.Bool
+	losses      Loss
+	client      Client
+	backend     Backend
+	accepted    bool // the backend of this epoch has accepted the session at least once
+}
+
+// Numbering is the state of a ToClient. The owner node tracks the first two for the sessions of its peers.
+type Numbering uint32
+
+const (
+	Unnumbered Numbering = iota // the backend has stated no count, so it gets no acknowledgements
+	Numbered                    // both ends count the same messages
+	Repairing                   // the node has asked for a resend, and skips all messages until the backend announces it
+	Uncounted                   // like Unnumbered, but the client has returned without its count, so a resend could be a duplicate
+)
+
+// Loss is a set of ways in which a route to another node may have lost messages. The backend cannot know of them.
+type Loss uint8
+
+const (
+	InTransit   Loss = 1 << iota // the channel was in use; settled when the next one to the same owner node is ready
+	Unreachable                  // the owner node fell silent, perhaps long ago; settled when the session reopens
+)
+
+const (
+	// ackInterval is the number of delivered bytes after which the backend gets an acknowledgement.
+	ackInterval = 32 << 10
+	// messageOverhead is what each message counts in the backend's buffer in addition to its payload, in bytes.
+	messageOverhead = 64
+)
+
+// Start sets the client's count. state is Unnumbered or Uncounted.
+func (c *ToClient) Start(client Client, seen uint64, state Numbering) {
+	c.client = client
+	c.delivered.Store(seen)
+	c.enter(state)
+}
+
+func (c *ToClient) enter(state Numbering)   { c.state.Store(uint32(state)) }
+func (c *ToClient) is(state Numbering) bool { return c.state.Load() == uint32(state) }
+
+// Delivered returns the number of the last message for the client. It is lock-free.
+func (c *ToClient) Delivered() uint64 { return c.delivered.Load() }
+
+// TakesAcks reports whether the backend keeps its messages until they are acknowledged. It is lock-free.
+func (c *ToClient) TakesAcks() bool { return c.is(Numbered) || c.is(Repairing) }
+
+// Message decides on the backend's next message: Send, Skip, or Gap and then send. It is lock-free.
+func (c *ToClient) Message() Decision {
+	switch {
+	case c.is(Repairing):
+		return Decision{Action: Skip}
+	case c.duplicates.Load() > 0:
+		c.duplicates.Add(-1)
+		return Decision{Action: Skip}
+	}
+	seq := c.delivered.Add(1)
+	if c.client == SDK && c.suspected.Load() {
+		c.suspected.Store(false)
+		return Decision{Gap, seq, seq}
+	}
+	return Decision{Action: Send}
+}
+
+// Queued counts the size of a delivered message, and reports whether an acknowledgement is due. It is lock-free.
+func (c *ToClient) Queued(size int) (ackDue bool) {
+	if !c.TakesAcks() || c.unconfirmed.Add(int32(size+messageOverhead)) < ackInterval {
+		return false
+	}
+	c.unconfirmed.Store(0)
+	return true
+}
+
+// Tick reports whether an acknowledgement is due, so that the backend can free the messages of a quiet session. It is lock-free.
+func (c *ToClient) Tick() (ackDue bool) { return c.unconfirmed.Swap(0) != 0 }
+
+// Acked decides on the client's acknowledgement. It skips old and invented numbers, so that a client cannot flood the tunnel.
+func (c *ToClient) Acked(seq uint64) Action {
+	if !c.TakesAcks() || seq <= c.confirmed || seq > c.Delivered() {
+		return Skip
+	}
+	c.confirmed = seq
+	return Send
+}
+
+// Sequence compares the backend's count with the client's. next is the number of the channel's next message, and the backend can
+// resend from first. loss is None, Gap or Close, and then is None or Resend.
+func (c *ToClient) Sequence(next, first uint64) (loss, then Decision) {
+	want, mayResend, state := c.Delivered()+1, !c.is(Uncounted), Numbered
+	sameSession := max(next, want)-min(next, want) < wire.SequenceStride
+	c.suspected.Store(false)
+	c.duplicates.Store(0)
+	c.losses &^= InTransit
+	if !sameSession && mayResend { // a new session may already have messages, such as the room's state
+		loss, sameSession, want = c.skipTo(first, false), true, first
+	}
+	switch {
+	case loss.Action == Close:
+	case sameSession && next <= want:
+		c.duplicates.Store(int64(want - next))
+	case sameSession && first <= want && mayResend:
+		then, state = Decision{Resend, want, next}, Repairing
+	default: // the backend cannot resend the missing messages
+		loss, want = c.skipTo(next, sameSession), next
+	}
+	c.enter(state)
+	c.confirmed = want - 1
+	if first < want && want-first < wire.SequenceStride { // the acknowledgement on the previous channel may be lost
+		c.confirmed = first - 1
+		c.unconfirmed.Add(1)
+	}
+	return loss, then
+}
+
+// skipTo continues with message next. If sameSession is false, the backend has started a new session.
+func (c *ToClient) skipTo(next uint64, sameSession bool) Decision {
+	from := c.delivered.Swap(next-1) + 1
+	switch {
+	case c.client == SDK && sameSession:
+		return Decision{Gap, from, next}
+	case c.client == SDK:
+		return Decision{Gap, next, next}
+	case sameSession || c.accepted || next%wire.SequenceStride != 0: // the new session has dropped its first messages
+		return Decision{Action: Close}
+	}
+	return Decision{}
+}
+
+// Open decides how the session's first channel starts: None or Gap. resumed tells whether the client was in the room before.
+func (c *ToClient) Open(backend Backend, resumed bool) Decision {
+	if c.backend = backend; resumed && !c.is(Uncounted) {
+		return c.suspect()
+	}
+	return Decision{}
+}
+
+// RouteLost records how the session's route has ended.
+func (c *ToClient) RouteLost(how Loss) { c.losses |= how }
+
+// WasUnreachable reports whether the last route has ended without the owner node's last frames.
+func (c *ToClient) WasUnreachable() bool { return c.losses&Unreachable != 0 }
+
+// Reopen decides how the session continues on a new route: None or Gap. moved tells whether the room has a new epoch.
+func (c *ToClient) Reopen(backend Backend, moved bool) Decision {
+	mayHaveLost := c.backend == Legacy || c.WasUnreachable()
+	c.backend = backend
+	c.losses &^= Unreachable
+	if moved {
+		if c.TakesAcks() {
+			c.enter(Unnumbered)
+		}
+		c.suspected.Store(false)
+		c.duplicates.Store(0)
+		c.accepted, mayHaveLost = false, c.client == SDK
+	}
+	if mayHaveLost {
+		return c.suspect()
+	}
+	return Decision{}
+}
+
+// OwnerChanged records that the new channel has another owner node or epoch. The backend then reports the gap itself.
+func (c *ToClient) OwnerChanged() { c.losses &^= InTransit }
+
+// ChannelReady decides on a loss in transit, once the owner node has reopened the session: None or Gap.
+func (c *ToClient) ChannelReady() Decision {
+	if c.losses&InTransit == 0 {
+		return Decision{}
+	}
+	c.losses &^= InTransit
+	return c.suspect()
+}
+
+// suspect leaves a possible loss to a native backend, whose count may show that nothing is missing.
+func (c *ToClient) suspect() Decision {
+	if c.backend == Legacy {
+		return c.Missed()
+	}
+	c.suspected.Store(true)
+	return Decision{}
+}
+
+// Accepted decides on a suspected loss, once the backend has accepted the session without a count: None, Gap or Close.
+func (c *ToClient) Accepted() Decision {
+	if c.accepted = true; c.suspected.Load() {
+		return c.Missed()
+	}
+	return Decision{}
+}
+
+// Missed decides on a loss of unknown messages: None, Gap or Close.
+func (c *ToClient) Missed() Decision {
+	if c.duplicates.Store(0); c.is(Repairing) {
+		c.enter(Numbered)
+	}
+	switch next := c.Delivered() + 1; {
+	case c.client == SDK:
+		c.suspected.Store(false)
+		return Decision{Gap, next, next}
+	case c.backend == Native:
+		return Decision{Action: Close}
+	}
+	return Decision{}
+}
