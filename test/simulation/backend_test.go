@@ -194,7 +194,7 @@ func (b *backend) open(c *channel) {
 	b.enqueue(r, func() {
 		o := &r.outboxes[c.session.client.number]
 		if *o == nil {
-			*o = new(outbox)
+			*o = c.session.client.newOutbox(c.resumed)
 		} else if c.serial < (*o).channel.serial {
 			if b.reach("a backend ignores a late Open"); c.session != (*o).channel.session {
 				c.kick()
@@ -235,10 +235,9 @@ func (b *backend) load(r *hostedRoom) {
 	t.atBackend.send(func() { t.node.roomLoaded(r.id, r.epoch) })
 }
 
-func (b *backend) receive(c *channel, seq uint64, received position) {
+func (b *backend) receive(c *channel, seq uint64) {
 	r, from := c.hosted, c.session.client.number
 	b.enqueue(r, func() {
-		r.outboxes[from].acknowledge(received)
 		if r.unacked[from] = r.outboxes[from].channel; seq <= r.handled[from] {
 			b.reach("a backend skips a duplicate", seq)
 		} else {

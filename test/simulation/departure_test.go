@@ -110,5 +110,5 @@ func (c *client) moveFrom(old *session) {
 
 // kick ends a session whose channel has lost against that of the client's other session.
 func (c *channel) kick() {
-	c.toClient(func() { c.session.atNode.fail() }, func() {})
+	c.toNode(func(s *session) { s.atNode.fail() })
 }

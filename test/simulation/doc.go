@@ -11,7 +11,7 @@
 //   - lease.Deadline, for nodes and backends, and lease.Permit, for an app that serves without a quorum
 //   - edge and tunnel: Config.Validate, the length and renewal interval of a backend's lease, and the timeouts for silence
 //   - edge/owner: the decision which rooms a returning backend keeps
-//   - edge/room: Progress, which decides what a client resends
+//   - internal/delivery: ToBackend and ToClient, which decide what a node sends, skips, has resent or reports as a gap
 //   - sdk/store: Open and Commit, over a bucket in memory
 //
 // Schedules also draw random timings, and use those that the Validate methods accept. A missing inequality therefore admits a
@@ -28,7 +28,7 @@
 //   - departure_test.go models how backends and clients leave a node that has dropped out. They know all nodes from the start.
 //   - Connections carry function calls instead of bytes, without flow control.
 //   - Clocks are computed, so the measurement of a suspension does not run.
-//   - replies_test.go models the delivery from backends to clients.
+//   - replies_test.go models the SDKs' side of the delivery to clients: the backend's buffer and the client's count.
 //
 // All clients and backends use an SDK, and all rooms use a store. check_test.go has the invariants.
 package simulation

@@ -1,16 +1,19 @@
 package simulation
 
-// This file models the delivery from a backend to a client. The backend numbers a session's replies, and keeps them in a bounded
-// buffer until the client acknowledges them. Each new channel states the client's position. The backend then resends the later
-// replies, or reports a gap. The invariant is that no reply is missing without a gap, and that none arrives twice.
+import (
+	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/wire"
+)
 
-const replyBuffer = 3
+// This file puts models of both SDKs around the real delivery.ToClient. The backend numbers a session's replies, keeps them in a
+// bounded buffer until the client acknowledges them, and starts each channel with its count. Replies travel without their numbers,
+// so the node and the client count them. The invariant is that no reply is missing without a gap, and that none arrives twice.
 
-// position names a reply. The epoch cannot replace the stream, because a backend may load a room twice in one epoch.
-type position struct {
-	stream *outbox
-	number uint64
-}
+const (
+	replyBuffer = 3
+	// numberingSize separates the numberings of one client's outboxes.
+	numberingSize = 2 * wire.SequenceStride
+)
 
 // reply has only the fields that the invariant needs.
 type reply struct {
@@ -28,11 +31,32 @@ type outbox struct {
 
 // inbox is the client's side of a session.
 type inbox struct {
-	position position
+	seen     uint64 // the number of the last reply
 	afterGap bool
 	received *reply // the last reply that arrived
-	produced *reply // the last reply that any backend produced
+
+	// Only an observer of all processes knows these fields.
+	produced *reply             // the last reply that any backend produced
+	outboxes map[uint64]*outbox // by numbering
 }
+
+// numbering identifies the outbox of a count. The epoch cannot do that, because a backend may load a room twice in one epoch.
+func numbering(count uint64) uint64 { return (count + 1) / numberingSize }
+
+// newOutbox starts a returning client at a number that no earlier count fits.
+func (in *inbox) newOutbox(resumed bool) *outbox {
+	o := new(outbox)
+	if resumed {
+		o.last = uint64(len(in.outboxes)+1)*numberingSize - 1
+	}
+	if in.outboxes == nil {
+		in.outboxes = map[uint64]*outbox{}
+	}
+	in.outboxes[numbering(o.last)] = o
+	return o
+}
+
+func (o *outbox) first() uint64 { return o.last + 1 - uint64(len(o.kept)) }
 
 func (o *outbox) send(to *client) {
 	r := &reply{previous: o.newest}
@@ -43,57 +67,105 @@ func (o *outbox) send(to *client) {
 	if o.kept = append(o.kept, r); len(o.kept) > replyBuffer {
 		o.kept = o.kept[1:]
 	}
-	o.transmit(o.last, r)
+	o.channel.reply(r)
 }
 
-func (o *outbox) acknowledge(p position) {
-	if p.stream == o {
-		o.kept = o.kept[len(o.kept)-min(len(o.kept), int(o.last-p.number)):]
+func (o *outbox) acknowledge(number uint64) {
+	if number >= o.first() && number <= o.last {
+		o.kept = o.kept[number+1-o.first():]
 	}
 }
 
 func (o *outbox) reopen(c *channel) {
 	o.channel = c
-	b, from, oldest := c.tunnel.backend, c.position.number, o.last-uint64(len(o.kept))
-	switch {
-	case c.position.stream != o:
-		from = oldest
-		o.transmit(from, nil)
-	case from < oldest:
-		b.reach("the buffer has lost replies")
-		from = o.last
-		o.transmit(from, nil)
-	}
-	for ; from < o.last; from++ {
-		b.reach("a backend resends a reply")
-		o.transmit(from+1, o.kept[from-oldest])
+	c.sequence(o.last+1, o.first())
+}
+
+func (o *outbox) resend(from uint64) {
+	from = min(max(from, o.first()), o.last+1)
+	o.channel.sequence(from, from)
+	for _, r := range o.kept[from-o.first():] {
+		o.channel.tunnel.backend.reach("a backend resends a reply")
+		o.channel.reply(r)
 	}
 }
 
-// transmit sends a reply. A nil reply is a gap that ends with the given number.
-func (o *outbox) transmit(number uint64, r *reply) {
-	s, p := o.channel.session, position{o, number}
-	o.channel.toClient(func() { s.position = p }, func() { s.client.receiveReply(p, r) })
+// toOutbox carries a frame from the client's node to the backend, which ignores it on a replaced channel.
+func (c *channel) toOutbox(handle func(o *outbox)) {
+	c.atSession.send(func() {
+		c.tunnel.atNode.send(func() {
+			c.tunnel.backend.enqueue(c.hosted, func() {
+				if o := c.hosted.outboxes[c.session.client.number]; o.channel == c {
+					handle(o)
+				}
+			})
+		})
+	})
 }
 
-func (c *client) receiveReply(p position, r *reply) {
-	if p.stream == c.position.stream && p.number <= c.position.number {
+func (c *channel) sequence(next, first uint64) {
+	c.toNode(func(s *session) {
+		loss, then := s.toClient.Sequence(next, first)
+		s.apply(loss)
+		s.apply(then)
+	})
+}
+
+func (c *channel) reply(r *reply) {
+	c.toNode(func(s *session) {
+		d := s.toClient.Message()
+		if s.apply(d); d.Action != delivery.Skip {
+			s.atNode.send(func() { s.receiveReply(r) })
+		}
+	})
+}
+
+// apply carries out a decision of s.toClient.
+func (s *session) apply(d delivery.Decision) {
+	switch d.Action {
+	case delivery.Skip:
+		s.node.reach("a node skips a reply until the resend")
+	case delivery.Resend:
+		s.channel.toOutbox(func(o *outbox) { o.resend(d.From) })
+	case delivery.Gap:
+		if d.From < d.To {
+			s.node.reach("the buffer has lost replies")
+		}
+		s.atNode.send(func() {
+			if s.advance(d.To - 1) {
+				s.client.afterGap = true
+			}
+		})
+	case delivery.Close:
+		s.node.w.failf("replies: %v is closed, although it can handle a gap", s.client)
+	}
+}
+
+// advance sets the connection's count, and reports whether that is news to the client.
+func (s *session) advance(count uint64) bool {
+	c := s.client
+	if s.count = count; numbering(count) == numbering(c.seen) && count <= c.seen {
 		c.reach("a client has this position from its previous node")
-		return
+		return false
 	}
-	c.position = p
+	c.seen = count
+	return true
+}
+
+func (s *session) receiveReply(r *reply) {
+	c := s.client
 	switch {
-	case r == nil:
-		c.afterGap = true
+	case !s.advance(s.count + 1):
 		return
 	case r.delivered:
-		c.w.failf("replies: %v receives number %d twice", c, p.number)
+		c.w.failf("replies: %v receives number %d twice", c, s.count)
 	case r.previous != c.received && !c.afterGap:
-		c.w.failf("replies: %v misses a reply before number %d, without a gap", c, p.number)
+		c.w.failf("replies: %v misses a reply before number %d, without a gap", c, s.count)
 	}
 	r.delivered, c.received, c.afterGap = true, r, false
 }
 
 func (c *client) hasAllReplies() bool {
-	return c.position.stream != nil && c.position.number == c.position.stream.last
+	o := c.outboxes[numbering(c.seen)]
+	return o != nil && c.seen == o.last
 }

@@ -3,12 +3,13 @@ package simulation
 import (
 	"slices"
 
-	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file stands for the client SDK, and for edge/room and edge/bridge. A client's message is only its sequence number.
+// This file stands for the client SDK, and for the code of edge that carries out the decisions of package delivery.
+// A client's message is only its sequence number.
 
 type client struct {
 	*process
@@ -21,17 +22,20 @@ type client struct {
 	inbox
 }
 
-// session is a client's connection to a node. The client uses only atClient.
+// session is a client's connection to a node. The client uses only atClient and count.
 type session struct {
 	client   *client
 	atClient *socket
 	atNode   *socket
 	node     *node
-	progress room.Progress
-	arrived  uint64   // the messages after progress.Sent wait for a channel
-	position position // the last reply that was forwarded to the client
-	serial   int      // orders the channels of all sessions of the client
-	channel  *channel
+	count    uint64 // the number of the last reply on this connection
+
+	toBackend delivery.ToBackend
+	toClient  delivery.ToClient
+	waiting   []uint64   // the messages that wait for a channel
+	epoch     wire.Epoch // of the last channel
+	serial    int        // orders the channels of all sessions of the client
+	channel   *channel
 
 	first        uint64 // the first message that the client sends in this session
 	askedToLeave bool
@@ -39,12 +43,12 @@ type session struct {
 
 // channel is the path of a session through the owner node to a backend, for one epoch and one tunnel.
 type channel struct {
-	session  *session
-	room     wire.RoomID
-	epoch    wire.Epoch
-	owner    wire.LeaseID
-	serial   int
-	position position
+	session *session
+	room    wire.RoomID
+	epoch   wire.Epoch
+	owner   wire.LeaseID
+	serial  int
+	resumed bool // the client has had an earlier channel
 
 	atSession, atOwner *socket
 	tunnel             *tunnel
@@ -67,8 +71,9 @@ func (c *client) reconnect() {
 func (c *client) dialNode() *session {
 	n := c.w.nodes[c.w.intn(nodeCount)]
 	c.connections++
-	s := &session{client: c, node: n, first: c.acked + 1, arrived: c.acked, position: c.position, serial: c.connections << 16}
-	s.progress.Start(s.first)
+	s := &session{client: c, node: n, first: c.acked + 1, count: c.seen, serial: c.connections << 16}
+	s.toBackend.Start(s.first)
+	s.toClient.Start(delivery.SDK, c.seen, delivery.Unnumbered)
 	s.atClient, s.atNode = c.dial(n.process)
 	s.atNode.onClose = s.end
 	return s
@@ -80,7 +85,7 @@ func (c *client) sendNext() {
 }
 
 func (c *client) sendFrom(first uint64) {
-	s, received := c.session, c.position
+	s, received := c.session, c.seen
 	for seq := first; seq <= c.sent; seq++ {
 		s.atClient.send(func() { s.receive(seq, received) })
 	}
@@ -103,24 +108,27 @@ func (s *session) end() {
 	}
 }
 
-// receive handles a client's message, which also acknowledges the replies up to a position.
-func (s *session) receive(seq uint64, received position) {
-	if s.askedToLeave { // the client's next node may still ask for these replies
-		received = position{}
+// receive handles a client's message, which also acknowledges the replies up to a number.
+func (s *session) receive(seq, received uint64) {
+	// After a request to leave, the client's next node may still ask for these replies.
+	if c := s.channel; c != nil && !s.askedToLeave && s.toClient.Acked(received) == delivery.Send {
+		c.toOutbox(func(o *outbox) { o.acknowledge(received) })
 	}
-	if seq == s.arrived+1 { // any other message was sent before the client saw a request to resend
-		s.arrived = seq
-		s.forward(received)
-	}
+	s.waiting = append(s.waiting, seq)
+	s.forward()
 }
 
-func (s *session) forward(received position) {
-	for c := s.channel; c != nil && s.progress.Sent < s.arrived; {
-		s.progress.Sent++
-		seq := s.progress.Sent
+func (s *session) forward() {
+	for c := s.channel; c != nil && len(s.waiting) > 0; s.waiting = s.waiting[1:] {
+		seq := s.waiting[0]
+		if s.toBackend.Offer(seq) == delivery.Skip {
+			s.node.reach("a message has crossed the request to resend", seq)
+			continue
+		}
+		s.toBackend.Sent(seq)
 		c.atSession.send(func() {
 			if t := c.tunnel; t.movingTo[c.room] == 0 {
-				t.atNode.send(func() { t.backend.receive(c, seq, received) })
+				t.atNode.send(func() { t.backend.receive(c, seq) })
 			}
 		})
 	}
@@ -163,42 +171,48 @@ func (s *session) open(row placement.Row) {
 	}
 	owner := n.w.nodes[i]
 	s.serial++
-	c := &channel{session: s, room: s.client.room, epoch: row.Epoch, owner: row.Node, serial: s.serial, position: s.position}
-	s.channel = c
+	c := &channel{session: s, room: s.client.room, epoch: row.Epoch, owner: row.Node, serial: s.serial}
+	if c.resumed = s.epoch != 0 || s.client.connections > 1; s.epoch == 0 {
+		s.apply(s.toClient.Open(delivery.Native, c.resumed))
+	} else {
+		s.apply(s.toClient.Reopen(delivery.Native, row.Epoch != s.epoch))
+	}
+	s.channel, s.epoch = c, row.Epoch
 	c.atSession, c.atOwner = n.dial(owner.process)
 	c.atSession.needsLease, c.atOwner.needsLease = true, true
 	c.atSession.onClose, c.atOwner.onClose = s.channelClosed, func() {}
 	c.atSession.send(func() { owner.openChannel(c) })
-	s.forward(position{})
+	s.forward()
 }
 
 func (s *session) channelClosed() {
 	s.channel = nil
-	if first, count := s.progress.Unacked(); count > 0 {
-		s.progress.Sent, s.arrived = first-1, first-1
+	s.toClient.RouteLost(delivery.Unreachable)
+	if d := s.toBackend.Retry(); d.Action == delivery.Resend {
 		s.atNode.send(func() {
-			s.client.reach("a client resends", first)
-			s.client.sendFrom(first)
+			s.client.reach("a client resends", d.From)
+			s.client.sendFrom(d.From)
 		})
 	}
 }
 
-// toClient carries a frame from the backend through both nodes. Each hop drops it if the channel has closed there.
-func (c *channel) toClient(atNode, atClient func()) {
-	s := c.session
+// toNode carries a frame from the backend to the client's node. Each hop drops it if the channel has closed there.
+func (c *channel) toNode(handle func(s *session)) {
 	c.tunnel.atBackend.send(func() {
 		c.atOwner.send(func() {
-			s.node.checkEpoch(c)
-			atNode()
-			s.atNode.send(atClient)
+			c.session.node.checkEpoch(c)
+			handle(c.session)
 		})
 	})
 }
 
 func (c *channel) acknowledge(seq uint64) {
-	s := c.session
-	c.toClient(func() { s.progress.Acked.Store(max(seq, s.progress.Acked.Load())) }, func() {
-		s.client.acked = max(s.client.acked, seq)
-		s.client.checkAcknowledged()
+	c.toNode(func(s *session) {
+		if action, _ := s.toBackend.Acked(seq); action == delivery.Send {
+			s.atNode.send(func() {
+				s.client.acked = max(s.client.acked, seq)
+				s.client.checkAcknowledged()
+			})
+		}
 	})
 }
