@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -35,8 +36,10 @@ func TestSecretsAreRecognised(t *testing.T) {
 	}
 }
 
-// Every rule in test/guarantees.md and test/security.md must name at least one test, and all named tests must exist.
+// Every rule in test/guarantees.md and test/security.md must name at least one test, and all named tests must exist. Every
+// promise to users must have its rules in test/guarantees.md.
 func TestGuaranteesNameTheirTests(t *testing.T) {
+	checkPromisesHaveRules(t)
 	tests := testNames(t)
 	named := regexp.MustCompile("`((?:Test|Fuzz|Example|Benchmark)[A-Za-z0-9_]+)")
 	for _, document := range []string{"test/guarantees.md", "test/security.md"} {
@@ -61,6 +64,37 @@ func TestGuaranteesNameTheirTests(t *testing.T) {
 			t.Errorf("%s has no list items or table rows", document)
 		}
 		t.Logf("%s: %d rules", document, len(rules))
+	}
+}
+
+// checkPromisesHaveRules compares the numbered promises of the manual with the numbered sections of test/guarantees.md.
+func checkPromisesHaveRules(t *testing.T) {
+	t.Helper()
+	unmapped := map[string]bool{}
+	promise := regexp.MustCompile(`(?m)^(\d+)\. (?:\*\*([^*]+)\.\*\*)?`)
+	for i, found := range promise.FindAllStringSubmatch(readFile(t, "docs/build/guarantees.md"), -1) {
+		if found[1] != strconv.Itoa(i+1) || found[2] == "" {
+			t.Errorf("docs/build/guarantees.md: promise %d needs that number and a bold title, but begins with %q", i+1, found[0])
+		}
+		unmapped[found[1]+". "+strings.Join(strings.Fields(found[2]), " ")] = true
+	}
+	if len(unmapped) == 0 {
+		t.Error("docs/build/guarantees.md has no numbered promises")
+	}
+	for _, section := range strings.Split(readFile(t, "test/guarantees.md"), "\n## ")[1:] {
+		heading, body, _ := strings.Cut(section, "\n")
+		if !promise.MatchString(heading) {
+			continue
+		}
+		if !unmapped[heading] {
+			t.Errorf("test/guarantees.md: the section %q is repeated, or is no promise of docs/build/guarantees.md", heading)
+		}
+		if len(parseListItems(body)) > 0 {
+			delete(unmapped, heading)
+		}
+	}
+	for title := range unmapped {
+		t.Errorf("test/guarantees.md has no rules for the promise %q", title)
 	}
 }
 
