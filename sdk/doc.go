@@ -52,7 +52,7 @@
 // be lost, and OnGap is called. Its owner node drops the messages that a client sends twice, unless the room has changed
 // its backend or owner node in between.
 //
-// All cases and their tests are listed at
+// The promises are listed at
 // https://github.com/trunkline-edge/trunkline/blob/main/docs/build/guarantees.md#order-and-delivery
 //
 // # Limits

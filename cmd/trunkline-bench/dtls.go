@@ -12,7 +12,7 @@ import (
 	"github.com/pion/dtls/v4"
 )
 
-// The datagram format is specified in docs/build/engines.md.
+// The datagram format is specified in docs/reference/protocols.md.
 const (
 	kindUnreliable   = 0
 	kindStream       = 1

@@ -2,7 +2,7 @@
  *
  * The library opens no sockets, starts no threads and allocates no memory. Supply callbacks that carry datagrams, and call
  * tl_update often, for example once per frame. Reliable messages arrive once and in order, even across reconnects. Unreliable
- * messages are never retransmitted. See docs/build/engines.md for the format, and examples/ for OpenSSL and plain sockets.
+ * messages are never retransmitted. See docs/reference/protocols.md for the format, and examples/ for OpenSSL and plain sockets.
  *
  *	static tl_client c;                      // about 200 KiB
  *	tl_init(&c, &config);

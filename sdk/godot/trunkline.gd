@@ -8,7 +8,7 @@
 #	room.send("I take the key".to_utf8())          # arrives, once and in order
 #	room.send_unreliable(position_bytes)           # may be lost
 #
-# The client reconnects automatically and resends unacknowledged messages. See docs/build/engines.md for the format.
+# The client reconnects automatically and resends unacknowledged messages. See docs/reference/protocols.md for the format.
 extends Node
 
 signal connected()                # also emitted after each reconnect
