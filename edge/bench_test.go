@@ -39,7 +39,7 @@ func (nullDownlink) Data(*tunnel.Session, uint64, []byte, bool)     {}
 func (nullDownlink) Close(*tunnel.Session, uint64, wire.Code)       {}
 func (nullDownlink) Ack(*tunnel.Session, uint64)                    {}
 func (nullDownlink) Repeat(*tunnel.Session, uint64)                 {}
-func (nullDownlink) Store()                                         {}
+func (nullDownlink) SaveRoom()                                      {}
 func (nullDownlink) Handled(tunnel.Handled)                         {}
 func (nullDownlink) Admit(int) <-chan struct{}                      { return nil }
 func (nullDownlink) Released()                                      {}

@@ -55,7 +55,7 @@ type flowEnd struct {
 	near    *tunnel.Near
 	far     *tunnel.Far
 	sink    tunnel.NearSink
-	handler tunnel.Handler
+	handler tunnel.FarHandler
 	ended   chan error
 }
 
@@ -104,7 +104,7 @@ func (s hookSink) ToAll(_ wire.RoomID, _ wire.Epoch, _ uint32, p []byte, _ bool)
 func (s hookSink) ToSession(ch uint32, seq uint64, _ []byte, _ bool)             { s.r.onSession(ch, seq) }
 
 type hookHandler struct {
-	tunnel.Handler
+	tunnel.FarHandler
 	r *flowPair
 }
 

@@ -15,7 +15,7 @@ import (
 )
 
 func (f *fakeTunnel) Features() wire.Features { return f.features }
-func (l *fakeDownlink) Store()                { l.t.record("store %s", l.room) }
+func (l *fakeDownlink) SaveRoom()             { l.t.record("store %s", l.room) }
 func (l *fakeDownlink) Handled(h tunnel.Handled) {
 	l.t.record("handled %s %s %d", l.room, h.User, h.Seq)
 }
@@ -169,7 +169,7 @@ func TestRoomContinuesAfterAFailedMove(t *testing.T) {
 			m.join(plainJoin, "bob")
 			m.expect(0, "open 7 ann; store 7")
 			if failure == "could not save" {
-				m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.RoomStore(7, before.Epoch) })
+				m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.SaveFailed(7, before.Epoch) })
 			}
 			m.expectResult(result, failure)
 			m.expect(0, `open 7 bob; data 7 ann 1 "held"`)
@@ -203,7 +203,7 @@ func TestRetryWaitsForTheAnswerToAnEarlierMove(t *testing.T) {
 		m.expectResult(m.start(0), "within 10s")
 		m.join(plainJoin, "ann")
 		m.expectResult(m.start(0), "still saving")
-		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.RoomStore(7, m.row().Epoch) })
+		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.SaveFailed(7, m.row().Epoch) })
 		result := m.start(0)
 		m.release(0, 0)
 		m.expectResult(result, "<nil>")

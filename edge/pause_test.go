@@ -37,7 +37,7 @@ func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
 		"move after a failed move": {func(m *moveFixture) {
 			result := m.start(0)
 			time.Sleep(time.Second)
-			m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.RoomStore(7, m.row().Epoch) })
+			m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.SaveFailed(7, m.row().Epoch) })
 			m.expectResult(result, "could not save")
 			result = m.start(0)
 			time.Sleep(200 * time.Millisecond)

@@ -31,7 +31,7 @@ func TestAbandonedRegistrationDoesNotTakeTheBackend(t *testing.T) {
 	})
 }
 
-// A move would not stop the old copy of a claimed room, because RoomStore names the new epoch.
+// A move would not stop the old copy of a claimed room, because SaveRoom names the new epoch.
 func TestReturningBackendDropsARoomOfAnEarlierEpoch(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		epoch := m.row().Epoch

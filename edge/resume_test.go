@@ -334,7 +334,7 @@ func TestBackendExcludesASecondChannelFromABroadcast(t *testing.T) {
 	onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
 		b, ann, bob := joinNumbered(owner, edge)
 		owner.fromBackend(b, func(s tunnel.Sink) {
-			s.Sequence(1, 0, 0)
+			s.Mute(1)
 			broadcastText(owner, s, "m2")
 			s.SessionAccepted(1)
 			broadcastText(owner, s, "m3")

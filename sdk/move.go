@@ -5,8 +5,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// RoomStore saves and releases a room after its queued messages. A room that is not in memory is released at once.
-func (att *attachment) RoomStore(id wire.RoomID, epoch wire.Epoch) {
+// SaveRoom saves and releases a room after its queued messages. A room that is not in memory is released at once.
+func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	r := att.b.findRoom(id, epoch)
 	if r != nil && att.b.handlers.Moving != nil {
 		att.b.wg.Go(func() {
@@ -39,7 +39,7 @@ func (r *Room) handleMove(att *attachment) {
 	r.sendAcks()
 	if err := r.saveForMove(); err != nil {
 		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
-		r.withUplink(att, tunnel.Uplink.RefuseStore)
+		r.withUplink(att, tunnel.Uplink.SaveFailed)
 		if r.stored != nil && r.stored.abandoned { // the room could never commit again
 			r.releaseAfterPanic()
 		}

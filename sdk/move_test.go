@@ -11,7 +11,7 @@ func (s *sink) RoomHandled(id wire.RoomID, _ wire.Epoch, h tunnel.Handled) {
 	s.record("handled %v %s %d", id, h.User, h.Seq)
 }
 
-func (s *sink) RoomStore(id wire.RoomID, _ wire.Epoch) { s.record("not saved %v", id) }
+func (s *sink) SaveFailed(id wire.RoomID, _ wire.Epoch) { s.record("not saved %v", id) }
 
 func TestMovedRoomSkipsHandledMessagesAndPassesThemOn(t *testing.T) {
 	c, j := newTunnelNode(t), newEventLog()
@@ -28,7 +28,7 @@ func TestMovedRoomSkipsHandledMessagesAndPassesThemOn(t *testing.T) {
 	downlink.Open(u)
 	downlink.Data(u, 1, []byte("resent"), false)
 	downlink.Data(u, 2, []byte("new"), false)
-	move.Store()
+	move.SaveRoom()
 	a.Flush()
 	j.expect(t, "new", "save")
 	for _, line := range []string{"acked 1 2", "handled 2 absent 9", "handled 2 u 2", "released 2 1"} {

@@ -186,7 +186,7 @@ func TestBothChannelsOfASessionGetTheSameMessages(t *testing.T) {
 	f.expect(t, "sequence 2 1 from 1", "joined 2")
 	_ = f.ann.Send([]byte("a"))
 	_ = room.BroadcastExcept(f.ann, []byte("b"))
-	if got := strings.Join(f.await(t, 5), "; "); got != "session 1 1 a; session 2 1 a; sequence 1 0 from 0; all 5 9 but 2 b; joined 1" {
+	if got := strings.Join(f.await(t, 5), "; "); got != "session 1 1 a; session 2 1 a; mute 1; all 5 9 but 2 b; joined 1" {
 		t.Errorf("the node received %s", got)
 	}
 }

@@ -179,7 +179,7 @@ func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
 		}
 	}
 	for _, channel := range older {
-		r.up.Sequence(channel, 0, 0)
+		r.up.Mute(channel)
 	}
 	r.up.ToAll(newest, data, unreliable)
 	for _, channel := range older {

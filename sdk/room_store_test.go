@@ -132,7 +132,7 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 	dir := t.TempDir()
 	f := startStored(t, dir, 1)
 	move := func() {
-		f.tun.Downlink(2, 1).Store()
+		f.tun.Downlink(2, 1).SaveRoom()
 		f.tun.Flush()
 	}
 	f.dir.failing.Store(true)
@@ -151,7 +151,7 @@ func TestMoveWaitsForTheCommit(t *testing.T) {
 func TestRoomIsReleasedIfSavePanicsDuringAMove(t *testing.T) {
 	f := startStored(t, t.TempDir(), 1)
 	f.savePanics.Store(true)
-	f.tun.Downlink(2, 1).Store()
+	f.tun.Downlink(2, 1).SaveRoom()
 	f.tun.Flush()
 	f.expect(t, "not saved 2", "released 2 1")
 }

@@ -266,6 +266,7 @@ func (s *sink) Sequence(ch uint32, next, first uint64) {
 }
 
 func (s *sink) Repeat(ch uint32, seq uint64) { s.record("repeat %d %d", ch, seq) }
+func (s *sink) Mute(ch uint32)               { s.record("mute %d", ch) }
 func (s *sink) Gap(ch uint32)                { s.record("gap %d", ch) }
 func (s *sink) Load(tunnel.Load)             { s.heartbeats <- struct{}{} }
 func (s *sink) Leaving()                     { s.record("leaving") }

@@ -14,33 +14,6 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Handler handles frames from a node. [Attachment.Run] calls it from one goroutine, in frame order. Its methods must not
-// block or retain slices.
-type Handler interface {
-	MoveReceiver
-	// NewRoom is called when the node asks the backend to create a room. Reply with Uplink.Accept or Uplink.Refuse.
-	NewRoom(room wire.RoomID, epoch wire.Epoch, user, data []byte)
-	// Open is called when a client wants to join a room. Reply with Uplink.Join or Uplink.CloseSession.
-	Open(s Session)
-	// Data delivers one message of a session. Call Uplink.Consumed after handling a reliable message.
-	Data(channel uint32, seq uint64, payload []byte, unreliable bool)
-	// Closed is called once when the node closes a session, even if this end closed the session first. Reply with
-	// Uplink.CloseSession after sending the session's last message.
-	Closed(channel uint32, seq uint64, code wire.Code, reason []byte)
-	// Acked is called when the client has received the messages up to seq.
-	Acked(channel uint32, seq uint64)
-	// Repeat is called when the client lacks the messages from seq on. Reply with Uplink.Sequence and the messages.
-	Repeat(channel uint32, seq uint64)
-	// Released is called when the node confirms an Uplink.Release.
-	Released(room wire.RoomID, epoch wire.Epoch)
-	// NotOwner is called when the room has moved to another backend.
-	NotOwner(room wire.RoomID, epoch wire.Epoch)
-	// GoAway is called when the node asks the backend to reconnect to another node.
-	GoAway()
-	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
-	Flush()
-}
-
 // Attachment is the backend's end of one native tunnel.
 // All methods except Run are safe for concurrent use.
 type Attachment struct {
@@ -223,6 +196,10 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		fallthrough
 	case wire.Heartbeat:
 		a.handleHeartbeat(f)
+	case wire.RoomStore:
+		h.SaveRoom(f.Room, f.Epoch)
+	case wire.Handled:
+		h.RoomHandled(f.Room, f.Epoch, handledOf(f))
 	default:
 		return a.handleNodeFrame(f, h)
 	}

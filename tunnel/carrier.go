@@ -112,15 +112,6 @@ func (c *carrierMux) Queued() int {
 // tunnel, without registration or heartbeats. All methods except Receive are safe for concurrent use.
 type Near struct{ carrierMux }
 
-// NearSink handles the frames that a Near receives. A Near never calls the sink's Load, CloseUser or Flush methods.
-type NearSink interface {
-	Sink
-	// NotOwner is called when the peer does not have the room. The sink must look up the room's backend again.
-	NotOwner(room wire.RoomID, epoch wire.Epoch)
-	// Pause asks the sink to stop forwarding a session's messages until the next call to Acked.
-	Pause(channel uint32)
-}
-
 var _ End = (*Near)(nil)
 
 // NewNear returns a Near that sends over c. The timeouts in cfg are ignored.
@@ -161,6 +152,22 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 		} else if n.checkChannel(f.Channel) {
 			sink.Pause(f.Channel)
 		}
+	case wire.Ack:
+		switch {
+		case !n.checkChannel(f.Channel):
+		case f.Seq == 0:
+			sink.Resume(f.Channel)
+		default:
+			sink.Acked(f.Channel, f.Seq)
+		}
+	case wire.RoomStore:
+		sink.DrainRoom(f.Room, f.Epoch)
+	case wire.RoomAccept:
+		sink.ResumeRoom(f.Room, f.Epoch)
+		sink.RoomAccepted(f.Room, f.Epoch)
+	case wire.RoomRefuse:
+		sink.RoomRefused(f.Room, f.Epoch, f.Code, f.Payload)
+	case wire.RoomRelease, wire.Handled: // these concern only the backend's node
 	default:
 		return n.handleBackendFrame(f, sink)
 	}
@@ -202,6 +209,17 @@ func (a *Far) NotOwner(room wire.RoomID, epoch wire.Epoch) {
 }
 
 // Receive passes a batch of frames to h. The caller must then call Flush, or close the Carrier if Receive failed.
-func (a *Far) Receive(batch []byte, h Handler) error {
-	return a.decodeBatch(batch, func(f *wire.Frame) error { return a.handleNodeFrame(f, h) })
+func (a *Far) Receive(batch []byte, h FarHandler) error {
+	return a.decodeBatch(batch, func(f *wire.Frame) error { return a.handleFrame(f, h) })
+}
+
+func (a *Far) handleFrame(f *wire.Frame, h FarHandler) error {
+	switch f.Type {
+	case wire.RoomStore:
+		h.RoomDrained(f.Room, f.Epoch)
+	case wire.Handled: // the list of a move travels in a call between the backends' nodes
+	default:
+		return a.handleNodeFrame(f, h)
+	}
+	return nil
 }

@@ -95,7 +95,10 @@ func (m *memoryCarrier) run(ctx context.Context, receive func(batch []byte) erro
 	}
 }
 
+// nearRecorder omits the ResumeRoom of each accepted room, so that a Near and a Tunnel record the same lines.
 type nearRecorder struct{ *recorder }
+
+func (nearRecorder) ResumeRoom(wire.RoomID, wire.Epoch) {}
 
 func carrierPair(t testing.TB, cfg Config) *pair {
 	p := &pair{sink: newRecorder(), handler: newRecorder()}

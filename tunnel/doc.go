@@ -5,6 +5,9 @@
 // nodes, a [Carrier] transports native frames between a [Near] and a [Far]. The code that runs for every native message is
 // in send.go and receive.go.
 //
+// Some frames have several meanings. Each meaning has its own method at the sender and at the receiver, so no other package
+// needs to know which frame carries it. sink.go and handler.go list the receivers' methods.
+//
 // # Ordering and flow control
 //
 // The frames of a room arrive in order. They go straight into the next batch while the connection keeps up. Otherwise each

@@ -306,7 +306,7 @@ func (r *legacyRoom) Ack(*Session, uint64) {}
 
 func (r *legacyRoom) Repeat(*Session, uint64) {}
 
-func (r *legacyRoom) Store() {}
+func (r *legacyRoom) SaveRoom() {}
 
 func (r *legacyRoom) Handled(Handled) {}
 

@@ -2,21 +2,14 @@ package tunnel
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file carries the frames that move a room on command.
+// This file carries the frames that move a room on command. The meaning of RoomStore depends on its sender: SaveRoom from a node,
+// SaveFailed from a backend, DrainRoom from a Far and RoomDrained from a Near.
 
 // Handled states that a room has handled a client's messages up to Seq.
 type Handled struct {
 	User   string
 	Client wire.ClientID
 	Seq    uint64
-}
-
-// MoveReceiver is the part of a Sink or Handler that handles the frames of a move.
-type MoveReceiver interface {
-	// RoomStore is called for a RoomStore frame. Package wire describes its meaning in each direction.
-	RoomStore(room wire.RoomID, epoch wire.Epoch)
-	// RoomHandled is called with a client's last message that the room has handled before its move.
-	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 }
 
 // SupportsMoves reports whether a tunnel's backend has offered wire.FeatureMoves.
@@ -27,7 +20,9 @@ func SavesRooms(t Tunnel) bool { return SupportsMoves(t) && t.Features()&wire.Fe
 
 func (t *native) Features() wire.Features { return t.hello.Features }
 
-func (r *muxRoom) Store() {
+func (r *muxRoom) SaveRoom() { r.sendRoomStore() }
+
+func (r *muxRoom) sendRoomStore() {
 	r.sendFrame(&wire.Frame{Type: wire.RoomStore, Room: r.id, Epoch: r.epoch})
 }
 
@@ -37,26 +32,29 @@ func (r *muxRoom) Handled(h Handled) {
 	}
 }
 
-// Handled reports a client's last handled message. Call it in reply to RoomStore, before Release.
+func handledOf(f *wire.Frame) Handled {
+	return Handled{User: string(f.User), Client: f.Client, Seq: f.Index}
+}
+
+// Handled reports a client's last handled message. Call it in reply to Handler.SaveRoom, before Release.
 func (u Uplink) Handled(h Handled) { u.room.Handled(h) }
 
-// RefuseStore replies to RoomStore that the backend could not save the room, and keeps the room.
-func (u Uplink) RefuseStore() { u.room.Store() }
+// SaveFailed replies to Handler.SaveRoom that the backend could not save the room, and keeps the room.
+func (u Uplink) SaveFailed() { u.room.sendRoomStore() }
 
-// HoldRoom asks the peer to hold the messages of a room's clients. The peer confirms with RoomStore, after its last message.
-func (a *Far) HoldRoom(room wire.RoomID, epoch wire.Epoch) {
+// DrainRoom asks the peer to stop forwarding the messages of a room's clients. The reply arrives as FarHandler.RoomDrained.
+func (a *Far) DrainRoom(room wire.RoomID, epoch wire.Epoch) {
 	a.sendControl(&wire.Frame{Type: wire.RoomStore, Room: room, Epoch: epoch})
 }
 
-// ResumeRoom cancels HoldRoom. The peer receives it as Sink.RoomAccepted.
-func (a *Far) ResumeRoom(room wire.RoomID, epoch wire.Epoch) {
-	a.sendControl(&wire.Frame{Type: wire.RoomAccept, Room: room, Epoch: epoch})
+// RoomDrained replies to NearSink.DrainRoom, after the room's queued messages.
+func (n *Near) RoomDrained(room wire.RoomID, epoch wire.Epoch) {
+	if r := n.findRoom(room); r != nil && r.epoch == epoch {
+		r.sendRoomStore()
+	}
 }
 
-func handleMoveFrame(f *wire.Frame, r MoveReceiver) {
-	if f.Type == wire.RoomStore {
-		r.RoomStore(f.Room, f.Epoch)
-	} else {
-		r.RoomHandled(f.Room, f.Epoch, Handled{User: string(f.User), Client: f.Client, Seq: f.Index})
-	}
+// ResumeRoom cancels DrainRoom.
+func (a *Far) ResumeRoom(room wire.RoomID, epoch wire.Epoch) {
+	a.sendControl(&wire.Frame{Type: wire.RoomAccept, Room: room, Epoch: epoch})
 }

@@ -64,9 +64,14 @@ func nativeConversation(t *testing.T, p *pair) {
 	up.ToSession(2, 3, []byte("after the end"), false)
 	up.Release()
 	p.far.Flush()
-	expectLines(t, p.sink, "accepted 5 9", "joined 2", "session 2 1 welcome false", "user 5 9 bob you",
-		"all 5 9 but 0 all false", "all 5 9 but 2 others true", "acked 2 8", "repeat 2 9", "gap 2",
-		"close session 2 4000 kicked", "released 5 9")
+	calls := []string{
+		"accepted 5 9", "joined 2", "session 2 1 welcome false", "user 5 9 bob you", "all 5 9 but 0 all false",
+		"all 5 9 but 2 others true", "acked 2 8", "repeat 2 9", "gap 2", "close session 2 4000 kicked",
+	}
+	if p.node != nil { // a Near ignores a release
+		calls = append(calls, "released 5 9")
+	}
+	expectLines(t, p.sink, calls...)
 
 	l.Close(bob, 9, 4000)
 	l.Released()

@@ -140,12 +140,18 @@ func (n *recorder) Leaving()                                 { n.record("leaving
 func (n *recorder) Gap(ch uint32)                            { n.record("gap %d", ch) }
 func (n *recorder) Repeat(ch uint32, seq uint64)             { n.record("repeat %d %d", ch, seq) }
 func (n *recorder) Pause(ch uint32)                          { n.record("pause %d", ch) }
+func (n *recorder) Resume(ch uint32)                         { n.record("resume %d", ch) }
+func (n *recorder) Mute(ch uint32)                           { n.record("mute %d", ch) }
 
 func (n *recorder) Sequence(ch uint32, next, first uint64) {
 	n.record("sequence %d %d from %d", ch, next, first)
 }
 
-func (n *recorder) RoomStore(s wire.RoomID, e wire.Epoch) { n.record("store %v %d", s, e) }
+func (n *recorder) SaveRoom(s wire.RoomID, e wire.Epoch)    { n.record("save %v %d", s, e) }
+func (n *recorder) SaveFailed(s wire.RoomID, e wire.Epoch)  { n.record("not saved %v %d", s, e) }
+func (n *recorder) DrainRoom(s wire.RoomID, e wire.Epoch)   { n.record("drain %v %d", s, e) }
+func (n *recorder) RoomDrained(s wire.RoomID, e wire.Epoch) { n.record("drained %v %d", s, e) }
+func (n *recorder) ResumeRoom(s wire.RoomID, e wire.Epoch)  { n.record("resume room %v %d", s, e) }
 
 func (n *recorder) RoomHandled(s wire.RoomID, e wire.Epoch, h Handled) {
 	n.record("handled %v %d %d", s, e, h.Seq)

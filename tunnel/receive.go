@@ -89,14 +89,24 @@ func (t *native) handleFrame(f *wire.Frame, sink Sink) error {
 		t.handleHeartbeat(f)
 	case wire.HeartbeatAck:
 		t.handleHeartbeat(f)
+	case wire.RoomAccept:
+		sink.RoomAccepted(f.Room, f.Epoch)
+	case wire.RoomRefuse:
+		sink.RoomRefused(f.Room, f.Epoch, f.Code, f.Payload)
+	case wire.RoomRelease:
+		sink.RoomReleased(f.Room, f.Epoch)
+	case wire.RoomStore:
+		sink.SaveFailed(f.Room, f.Epoch)
+	case wire.Handled:
+		sink.RoomHandled(f.Room, f.Epoch, handledOf(f))
 	default:
 		return t.handleBackendFrame(f, sink)
 	}
 	return nil
 }
 
-// handleBackendFrame passes a backend's session or room frame to sink. It rejects unknown frame types.
-func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
+// handleBackendFrame passes a backend's session frame to sink. It rejects unknown frame types.
+func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 	switch f.Type {
 	case wire.Data:
 		return m.handleBackendData(f, sink)
@@ -113,21 +123,13 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink Sink) error {
 		if m.checkChannel(f.Channel) {
 			handleSessionFrame(f, sink)
 		}
-	case wire.RoomAccept:
-		sink.RoomAccepted(f.Room, f.Epoch)
-	case wire.RoomRefuse:
-		sink.RoomRefused(f.Room, f.Epoch, f.Code, f.Payload)
-	case wire.RoomRelease:
-		sink.RoomReleased(f.Room, f.Epoch)
-	case wire.RoomStore, wire.Handled:
-		handleMoveFrame(f, sink)
 	default:
 		return m.handleCredit(f)
 	}
 	return nil
 }
 
-func (m *mux) handleBackendData(f *wire.Frame, sink Sink) error {
+func (m *mux) handleBackendData(f *wire.Frame, sink SessionSink) error {
 	r, live := m.channelRoom(f.Channel)
 	if r == nil {
 		m.cfg.Counters.countDropped(dropChannel)
@@ -148,7 +150,7 @@ func (m *mux) handleBackendData(f *wire.Frame, sink Sink) error {
 
 // handleBroadcast delivers a message to a user or to all sessions. If the room or epoch is unknown, the credit is returned
 // immediately and only unfragmented messages are delivered.
-func (m *mux) handleBroadcast(f *wire.Frame, sink Sink) error {
+func (m *mux) handleBroadcast(f *wire.Frame, sink SessionSink) error {
 	r := m.findRoom(f.Room)
 	if r == nil || r.epoch != f.Epoch {
 		n := len(f.Payload)
@@ -174,7 +176,7 @@ func (m *mux) handleBroadcast(f *wire.Frame, sink Sink) error {
 	return nil
 }
 
-func broadcast(f *wire.Frame, sink Sink) {
+func broadcast(f *wire.Frame, sink SessionSink) {
 	if f.Flags&wire.ToUser != 0 {
 		sink.ToUser(f.Room, f.Epoch, f.User, f.Payload)
 		return
@@ -182,7 +184,7 @@ func broadcast(f *wire.Frame, sink Sink) {
 	sink.ToAll(f.Room, f.Epoch, f.Channel, f.Payload, f.Flags&wire.Unreliable != 0)
 }
 
-func handleSessionFrame(f *wire.Frame, sink Sink) {
+func handleSessionFrame(f *wire.Frame, sink SessionSink) {
 	switch f.Type {
 	case wire.Accept:
 		sink.SessionAccepted(f.Channel)
@@ -191,14 +193,18 @@ func handleSessionFrame(f *wire.Frame, sink Sink) {
 	case wire.Gap:
 		sink.Gap(f.Channel)
 	case wire.Sequence:
-		sink.Sequence(f.Channel, f.Seq, f.Index)
+		if f.Seq == 0 {
+			sink.Mute(f.Channel)
+		} else {
+			sink.Sequence(f.Channel, f.Seq, f.Index)
+		}
 	default:
 		sink.Repeat(f.Channel, f.Seq)
 	}
 }
 
 // handleNodeFrame passes a node's session or room frame to h. It rejects unknown frame types.
-func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
+func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	switch f.Type {
 	case wire.Data:
 		return m.handleNodeData(f, h)
@@ -230,8 +236,6 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 		h.Released(f.Room, f.Epoch)
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
-	case wire.RoomStore, wire.Handled:
-		handleMoveFrame(f, h)
 	case wire.Ack:
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:
@@ -242,7 +246,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h Handler) error {
 	return nil
 }
 
-func (m *mux) handleNodeData(f *wire.Frame, h Handler) error {
+func (m *mux) handleNodeData(f *wire.Frame, h commonHandler) error {
 	r, live := m.channelRoom(f.Channel)
 	if r == nil {
 		m.cfg.Counters.countDropped(dropChannel)
@@ -260,7 +264,7 @@ func (m *mux) handleNodeData(f *wire.Frame, h Handler) error {
 	return nil
 }
 
-func (m *mux) handleNewRoom(f *wire.Frame, h Handler) error {
+func (m *mux) handleNewRoom(f *wire.Frame, h commonHandler) error {
 	r := m.findOrCreateRoom(f.Room, f.Epoch)
 	whole, err := m.assemble(r, f)
 	if err != nil || !whole {

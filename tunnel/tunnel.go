@@ -129,8 +129,8 @@ type Downlink interface {
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})
-	// Store sends RoomStore after the room's queued messages. On a tunnel, it requires [SupportsMoves].
-	Store()
+	// SaveRoom asks the backend to save and release the room, after its queued messages. It requires [SupportsMoves].
+	SaveRoom()
 	// Handled passes on what the room's previous backend has handled. It requires [SupportsMoves], and precedes the first Open.
 	Handled(h Handled)
 	// Released confirms to a native backend that the room was released, and removes the room from the tunnel.
@@ -175,42 +175,4 @@ type Load struct {
 	Permille uint32
 	// Sessions is the number of sessions on the backend.
 	Sessions uint64
-}
-
-// Sink handles frames from a backend. [Tunnel.Run] calls it from one goroutine, in frame order. Its methods must not block
-// or retain slices. On a legacy tunnel the epoch is always 0.
-type Sink interface {
-	MoveReceiver
-	// ToSession delivers a message to one session (native only).
-	ToSession(channel uint32, seq uint64, payload []byte, unreliable bool)
-	// ToUser delivers a message to all sessions of a user in a room.
-	ToUser(room wire.RoomID, epoch wire.Epoch, user, payload []byte)
-	// ToAll delivers a message to all joined sessions of a room. If except is not 0, it skips that channel.
-	ToAll(room wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool)
-	// CloseUser closes all sessions of a user in a room (legacy only).
-	CloseUser(room wire.RoomID, user []byte)
-	// CloseSession closes one session (native only).
-	CloseSession(channel uint32, code wire.Code, reason []byte)
-	// RoomAccepted is called when a native backend has created or loaded a room.
-	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
-	// RoomRefused is called when a native backend fails to create or load a room.
-	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
-	// RoomReleased is called when the backend releases a room.
-	RoomReleased(room wire.RoomID, epoch wire.Epoch)
-	// SessionAccepted is called when a session has joined. The session receives all later broadcasts.
-	SessionAccepted(channel uint32)
-	// Acked is called when the backend has handled all messages up to seq.
-	Acked(channel uint32, seq uint64)
-	// Repeat requests that the client resend its messages, starting at seq.
-	Repeat(channel uint32, seq uint64)
-	// Gap is called when messages to a session may have been lost.
-	Gap(channel uint32)
-	// Sequence is called with the number of a session's next message. The backend can resend the messages from first on.
-	Sequence(channel uint32, next, first uint64)
-	// Load is called for each heartbeat with the backend's load report.
-	Load(load Load)
-	// Leaving is called when a native backend announces its shutdown.
-	Leaving()
-	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
-	Flush()
 }

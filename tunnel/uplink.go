@@ -88,10 +88,17 @@ func (u Uplink) Sequence(channel uint32, next, first uint64) {
 	u.room.sendFrame(&wire.Frame{Type: wire.Sequence, Channel: channel, Seq: next, Index: first})
 }
 
-// Pause asks the client's node to stop forwarding a session's messages until the next Ack. It bypasses the room's queue.
+// Mute excludes a session from broadcasts until the next Join.
+func (u Uplink) Mute(channel uint32) { u.Sequence(channel, 0, 0) }
+
+// Pause asks the client's node to stop forwarding a session's messages until the next Resume or Ack. It bypasses the room's
+// queue.
 func (u Uplink) Pause(channel uint32) {
 	u.room.m.sendControl(&wire.Frame{Type: wire.Pause, Channel: channel})
 }
+
+// Resume lets the client's node forward the messages of a new or paused session. It bypasses the room's queue.
+func (u Uplink) Resume(channel uint32) { u.Ack(channel, 0) }
 
 // Consumed returns a message's flow control credit to the node. Call it with the payload size after handling each reliable
 // message from Handler.Data.

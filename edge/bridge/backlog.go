@@ -32,7 +32,7 @@ const (
 	requestClose
 	requestCreate
 	requestRelease
-	requestHeld
+	requestDrained
 )
 
 // request is an operation that a peer asks this node to apply to a room or session.
@@ -54,9 +54,9 @@ type request struct {
 type backlog struct {
 	wake chan struct{}
 
-	mu    sync.Mutex
-	queue []request       // a goroutine runs drain while the queue is not empty
-	holds []chan struct{} // results of Hold that the peer has yet to confirm, oldest first
+	mu     sync.Mutex
+	queue  []request       // a goroutine runs drain while the queue is not empty
+	drains []chan struct{} // results of Drain that the peer has yet to confirm, oldest first
 }
 
 // handleOrEnqueue handles a request immediately if possible, and otherwise adds the request to the backlog. Only the link's
@@ -102,7 +102,7 @@ func (rr *remoteRoom) dequeue() (next request, ok bool) {
 	rr.in.charge(-len(rr.queue[0].payload), -1)
 	if s := rr.queue[0].session; s != nil && s.backlog.Add(-1) == 0 && s.pauseRequested {
 		s.pauseRequested = false
-		rr.uplink.Ack(s.channel, 0)
+		rr.uplink.Resume(s.channel)
 	}
 	rr.queue[0], rr.queue = request{}, rr.queue[1:]
 	if len(rr.queue) == 0 {
@@ -158,8 +158,8 @@ func (rr *remoteRoom) tryHandle(q *request, f *pendingFlush) (done bool, retry <
 	switch s := q.session; {
 	case q.kind == requestRelease || rr.closed.Load():
 		rr.close()
-	case q.kind == requestHeld:
-		rr.confirmHolds()
+	case q.kind == requestDrained:
+		rr.confirmDrains()
 	case q.kind == requestData:
 		attempt := room.Attempt{Since: q.queuedAt}
 		done = s.forward(q.seq, q.payload, &attempt, f)

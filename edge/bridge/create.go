@@ -29,9 +29,8 @@ func (out *Outbound) Disown(id wire.RoomID, epoch wire.Epoch) {
 // Done implements owner.Creator.
 func (out *Outbound) Done() <-chan struct{} { return out.done }
 
-// RoomAccepted reports success to the pending Create call for the room. It also ends the hold of a canceled move.
+// RoomAccepted reports success to the pending Create call for the room.
 func (out *Outbound) RoomAccepted(id wire.RoomID, epoch wire.Epoch) {
-	out.resumeRoom(id, epoch)
 	out.leaveIfUnused(id, epoch)
 	out.creates.Finish(id, epoch, 0)
 }

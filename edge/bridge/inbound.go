@@ -26,7 +26,7 @@ const (
 	throttlePoll    = 5 * time.Millisecond
 )
 
-// Inbound is a flow from a peer to a backend on this node. It implements link.Receiver and tunnel.Handler.
+// Inbound is a flow from a peer to a backend on this node. It implements link.Receiver and tunnel.FarHandler.
 type Inbound struct {
 	bridge *Bridge
 	env    *env.Env

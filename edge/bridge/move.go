@@ -2,22 +2,22 @@ package bridge
 
 import "github.com/trunkline-edge/trunkline/wire"
 
-// This file holds a room's messages on the clients' nodes while the room moves. Pause cannot do that, because the backend's
+// This file stops a room's messages on the clients' nodes while the room moves. Pause cannot do that, because the backend's
 // next acknowledgement ends a pause.
 
-// Hold implements owner.Audience.
-func (rr *remoteRoom) Hold() <-chan struct{} {
-	held := make(chan struct{})
+// Drain implements owner.Audience.
+func (rr *remoteRoom) Drain() <-chan struct{} {
+	drained := make(chan struct{})
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
 	if rr.closed.Load() {
-		close(held)
-		return held
+		close(drained)
+		return drained
 	}
-	rr.holds = append(rr.holds, held)
-	rr.in.far.HoldRoom(rr.id, rr.epoch)
+	rr.drains = append(rr.drains, drained)
+	rr.in.far.DrainRoom(rr.id, rr.epoch)
 	rr.in.flushSoon()
-	return held
+	return drained
 }
 
 // Resume implements owner.Audience.
@@ -26,35 +26,36 @@ func (rr *remoteRoom) Resume() {
 	rr.in.flushSoon()
 }
 
-// RoomStore handles the peer's confirmation of a hold, once the room's earlier messages have been forwarded.
-func (in *Inbound) RoomStore(id wire.RoomID, epoch wire.Epoch) {
+// RoomDrained completes a call of Drain, once the room's earlier messages have been forwarded.
+func (in *Inbound) RoomDrained(id wire.RoomID, epoch wire.Epoch) {
 	in.mu.Lock()
 	rr := in.rooms[id]
 	in.mu.Unlock()
 	if rr != nil && rr.epoch == epoch {
-		rr.handleOrEnqueue(request{kind: requestHeld})
+		rr.handleOrEnqueue(request{kind: requestDrained})
 	}
 }
 
-// confirmHolds completes the oldest call of Hold, or all calls if the room is closed.
-func (rr *remoteRoom) confirmHolds() {
+// confirmDrains completes the oldest call of Drain, or all calls if the room is closed.
+func (rr *remoteRoom) confirmDrains() {
 	rr.mu.Lock()
 	defer rr.mu.Unlock()
-	for more := true; more && len(rr.holds) > 0; more = rr.closed.Load() {
-		close(rr.holds[0])
-		rr.holds = rr.holds[1:]
+	for more := true; more && len(rr.drains) > 0; more = rr.closed.Load() {
+		close(rr.drains[0])
+		rr.drains = rr.drains[1:]
 	}
 }
 
-// RoomStore holds the messages of a room's clients, and confirms the hold after the last forwarded message.
-func (out *Outbound) RoomStore(id wire.RoomID, epoch wire.Epoch) {
+// DrainRoom makes the messages of a room's clients wait, and confirms that after the last forwarded message.
+func (out *Outbound) DrainRoom(id wire.RoomID, epoch wire.Epoch) {
 	out.updateRoute(id, epoch, func(rt *route) {
 		rt.held = true
-		rt.downlink.Store()
+		out.near.RoomDrained(id, epoch)
 	})
 }
 
-func (out *Outbound) resumeRoom(id wire.RoomID, epoch wire.Epoch) {
+// ResumeRoom forwards the clients' messages again after a canceled move.
+func (out *Outbound) ResumeRoom(id wire.RoomID, epoch wire.Epoch) {
 	out.updateRoute(id, epoch, func(rt *route) {
 		rt.held = false
 		rt.room.WakeReaders()

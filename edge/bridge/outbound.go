@@ -201,8 +201,7 @@ func (out *Outbound) route(id wire.RoomID) *route {
 	return out.routes[id]
 }
 
-// Acked forwards an acknowledgement to the client. Any acknowledgement, even with seq 0, also marks a new or paused channel
-// as ready.
+// Acked forwards an acknowledgement to the client. It also resumes a paused channel.
 func (out *Outbound) Acked(number uint32, seq uint64) {
 	c := out.channels.Get(number)
 	if c == nil {
@@ -212,6 +211,13 @@ func (out *Outbound) Acked(number uint32, seq uint64) {
 		out.updateChannel(number, (*channel).resume)
 	}
 	c.session.Acked(&out.batch, seq)
+}
+
+// Resume marks a new or paused channel as ready for the client's messages.
+func (out *Outbound) Resume(number uint32) {
+	if c := out.channels.Get(number); c != nil && !c.ready.Load() {
+		out.updateChannel(number, (*channel).resume)
+	}
 }
 
 func (c *channel) resume() {
@@ -234,7 +240,7 @@ func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
 	}
 }
 
-// Pause holds a client's messages on this node until the next acknowledgement.
+// Pause holds a client's messages on this node until Resume or the next acknowledgement.
 func (out *Outbound) Pause(number uint32) {
 	out.updateChannel(number, func(c *channel) { c.ready.Store(false) })
 }
@@ -242,6 +248,11 @@ func (out *Outbound) Pause(number uint32) {
 // SessionAccepted subscribes a session to the room's broadcasts.
 func (out *Outbound) SessionAccepted(number uint32) {
 	out.updateChannel(number, func(c *channel) { c.session.Accepted(&out.batch) })
+}
+
+// Mute excludes a session from the room's broadcasts.
+func (out *Outbound) Mute(number uint32) {
+	out.updateChannel(number, func(c *channel) { c.session.Mute() })
 }
 
 // Repeat asks a client to resend the messages that the backend's previous tunnel lost.
@@ -254,10 +265,10 @@ func (out *Outbound) Gap(number uint32) {
 	out.updateChannel(number, func(c *channel) { c.session.Gap() })
 }
 
-// Sequence passes the backend's count to a session. The number 0 only excludes the session from broadcasts.
+// Sequence passes the backend's count to a session.
 func (out *Outbound) Sequence(number uint32, next, first uint64) {
 	out.updateChannel(number, func(c *channel) {
-		c.unreportedGap = c.unreportedGap && next == 0
+		c.unreportedGap = false
 		c.session.Sequence(next, first)
 	})
 }
@@ -294,10 +305,3 @@ func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 
 // Leaving records that the backend is shutting down, so its exit does not count as a crash.
 func (out *Outbound) Leaving() { out.shuttingDown.Store(true) }
-
-// The methods below do nothing, because the owner node handles these frames and never forwards them.
-
-func (*Outbound) CloseUser(wire.RoomID, []byte)                       {}
-func (*Outbound) RoomReleased(wire.RoomID, wire.Epoch)                {}
-func (*Outbound) Load(tunnel.Load)                                    {}
-func (*Outbound) RoomHandled(wire.RoomID, wire.Epoch, tunnel.Handled) {}

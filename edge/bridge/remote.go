@@ -121,12 +121,6 @@ func (in *Inbound) allRooms() map[*remoteRoom]bool {
 // Resumed does nothing, because no client of this node waits for an inbound flow.
 func (*Inbound) Resumed() {}
 
-// GoAway does nothing, because a peer never sends a GoAway frame on a flow.
-func (*Inbound) GoAway() {}
-
-// RoomHandled does nothing, because the list of a move travels in a call between the owner nodes.
-func (*Inbound) RoomHandled(wire.RoomID, wire.Epoch, tunnel.Handled) {}
-
 // findOrAddRoom returns the flow's state for a room, creating it if necessary. It returns nil if the epoch is stale.
 func (in *Inbound) findOrAddRoom(id wire.RoomID, epoch wire.Epoch) *remoteRoom {
 	in.mu.Lock()
@@ -210,7 +204,7 @@ func (rr *remoteRoom) Evict() {
 func (rr *remoteRoom) close() {
 	in := rr.in
 	rr.closed.Store(true)
-	rr.confirmHolds()
+	rr.confirmDrains()
 	env.Wake(rr.wake)
 	in.mu.Lock()
 	if in.rooms[rr.id] == rr {
@@ -307,12 +301,20 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 	}
 }
 
+// Mute implements owner.Client.
+func (s *remoteSession) Mute() {
+	s.numbered = true
+	s.setAccepted(false)
+	s.parent.uplink.Mute(s.channel)
+	s.parent.in.flushSoon()
+}
+
 // Pause implements owner.Client.
 func (s *remoteSession) Pause() {
 	s.setAccepted(false)
 	s.parent.uplink.Pause(s.channel)
 	if s.mayBeNumbered() { // the peer must not count the broadcasts that other sessions receive before this one resumes
-		s.parent.uplink.Sequence(s.channel, 0, 0)
+		s.parent.uplink.Mute(s.channel)
 	}
 	s.parent.in.flushSoon()
 }
@@ -326,7 +328,7 @@ func (s *remoteSession) mayBeNumbered() bool {
 
 // Resume implements owner.Client.
 func (s *remoteSession) Resume() {
-	s.parent.uplink.Ack(s.channel, 0)
+	s.parent.uplink.Resume(s.channel)
 	s.parent.in.flushSoon()
 	env.Wake(s.parent.wake)
 }
@@ -345,9 +347,7 @@ func (s *remoteSession) Gap() {
 
 // Sequence implements owner.Client.
 func (s *remoteSession) Sequence(next, first uint64) {
-	if s.numbered = true; next == 0 {
-		s.setAccepted(false)
-	}
+	s.numbered = true
 	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }

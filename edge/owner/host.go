@@ -28,10 +28,10 @@ type Host struct {
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
 
-	move        *move   // not nil while the room moves on command
-	storeSentOn *Tunnel // the tunnel that carried an unanswered RoomStore frame
-	handedOver  bool    // sendHandover has run
-	majority    majority
+	move       *move   // not nil while the room moves on command
+	saveSentOn *Tunnel // the tunnel that carried an unanswered SaveRoom
+	handedOver bool    // sendHandover has run
+	majority   majority
 }
 
 func hostOf(r *room.Room) *Host {
@@ -73,7 +73,7 @@ func (h *Host) Stale(row room.Row) bool {
 
 // Idle implements room.Host.
 func (h *Host) Idle() bool {
-	return len(h.members) == 0 && !h.local && h.load == nil && h.move == nil && !h.awaitsStoreAnswer()
+	return len(h.members) == 0 && !h.local && h.load == nil && h.move == nil && !h.awaitsSaveAnswer()
 }
 
 // TunnelChanged implements room.Host.

@@ -15,6 +15,8 @@ type Client interface {
 	Acked(b *room.Batch, seq uint64)
 	// Accepted is called when the backend has accepted the session.
 	Accepted(b *room.Batch)
+	// Mute excludes the session from broadcasts until the next call to Accepted.
+	Mute()
 	// Pause is called when the backend has lost its tunnel.
 	Pause()
 	// Resume is called when the member is ready to forward the client's messages.

@@ -16,15 +16,15 @@ type Audience interface {
 	ToAll(b *room.Batch, except Client, payload []byte, unreliable bool) int
 	// Evict is called when the host has ended. The audience must close or discard its members.
 	Evict()
-	// Hold makes the peer hold its clients' messages. The channel is closed once the peer's last message has been forwarded.
-	Hold() <-chan struct{}
-	// Resume cancels Hold.
+	// Drain makes the peer hold its clients' messages. The channel is closed once the peer's last message has been forwarded.
+	Drain() <-chan struct{}
+	// Resume cancels Drain.
 	Resume()
 }
 
 // Downlink implements room.Channel.
 func (m *Member) Downlink() *room.Downlink {
-	if m.state != memberOpen || m.host.move != nil && m.host.move.storing {
+	if m.state != memberOpen || m.host.move != nil && m.host.move.saving {
 		return nil
 	}
 	return m.host.downlink

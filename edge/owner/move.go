@@ -46,7 +46,7 @@ type MoveRequest struct {
 type move struct {
 	tunnel    *Tunnel
 	audiences []Audience // the peers that hold their clients' messages
-	storing   bool       // RoomStore was sent, so all messages wait
+	saving    bool       // SaveRoom was sent, so all messages wait
 	released  bool       // the backend has saved and released the room, so the move can no longer be canceled
 	handled   handledList
 
@@ -78,11 +78,11 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	for _, peerIsDone := range held {
 		h.awaitOrCancel(ctx, m, peerIsDone, holdTimeout, errHoldTimeout)
 	}
-	ctx = context.WithoutCancel(ctx) // RoomStore cannot be taken back, so the move no longer depends on its caller
+	ctx = context.WithoutCancel(ctx) // SaveRoom cannot be taken back, so the move no longer depends on its caller
 	h.room.Update(func() {
-		if m.storing = h.move == m; m.storing {
-			h.storeSentOn = m.tunnel
-			h.downlink.Store()
+		if m.saving = h.move == m; m.saving {
+			h.saveSentOn = m.tunnel
+			h.downlink.SaveRoom()
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	})
@@ -126,7 +126,7 @@ func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *Host, m 
 			err = errMoving
 		case h.tunnel == nil:
 			err = errDetached
-		case h.awaitsStoreAnswer(): // this move would mistake that answer for its own
+		case h.awaitsSaveAnswer(): // this move would mistake that answer for its own
 			err = errStillSaving
 		case !tunnel.SupportsMoves(h.tunnel.Conn):
 			err = errCannotStore
@@ -138,7 +138,7 @@ func (o *Owner) startMove(q MoveRequest, checkedStore wire.StoreID) (h *Host, m 
 			m, err = &move{tunnel: h.tunnel, decided: make(chan struct{})}, nil
 			h.move, m.audiences = m, append(m.audiences, h.audiences...)
 			for _, a := range m.audiences {
-				held = append(held, a.Hold())
+				held = append(held, a.Drain())
 			}
 		}
 	})
@@ -195,18 +195,18 @@ func (h *Host) endMove() {
 	}
 }
 
-// awaitsStoreAnswer reports whether the backend has yet to answer a RoomStore frame, even if that move has timed out.
-func (h *Host) awaitsStoreAnswer() bool { return h.tunnel != nil && h.storeSentOn == h.tunnel }
+// awaitsSaveAnswer reports whether the backend has yet to answer SaveRoom, even if that move has timed out.
+func (h *Host) awaitsSaveAnswer() bool { return h.tunnel != nil && h.saveSentOn == h.tunnel }
 
-// isSavingOn reports whether the current move has sent RoomStore on t.
-func (h *Host) isSavingOn(t *Tunnel) bool { return h.tunnel == t && h.move != nil && h.move.storing }
+// isSavingOn reports whether the current move has sent SaveRoom on t.
+func (h *Host) isSavingOn(t *Tunnel) bool { return h.tunnel == t && h.move != nil && h.move.saving }
 
-// endSave handles the backend's response to RoomStore. It calls decide inside Room.Update, and reports whether a move was waiting.
+// endSave handles the backend's response to SaveRoom. It calls decide inside Room.Update, and reports whether a move was waiting.
 func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Host)) (waiting bool) {
 	if h := t.backend.host(id); h != nil && h.epoch == epoch {
 		h.room.Update(func() {
-			if h.storeSentOn == t {
-				h.storeSentOn = nil
+			if h.saveSentOn == t {
+				h.saveSentOn = nil
 			}
 			if waiting = h.isSavingOn(t); waiting {
 				decide(h)
@@ -216,8 +216,8 @@ func (t *Tunnel) endSave(id wire.RoomID, epoch wire.Epoch, decide func(h *Host))
 	return waiting
 }
 
-// RoomStore cancels a move, because the backend could not save the room.
-func (t *Tunnel) RoomStore(id wire.RoomID, epoch wire.Epoch) {
+// SaveFailed cancels a move, because the backend could not save the room.
+func (t *Tunnel) SaveFailed(id wire.RoomID, epoch wire.Epoch) {
 	t.endSave(id, epoch, func(h *Host) { h.cancelMove(errSaveFailed) })
 }
 

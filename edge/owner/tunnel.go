@@ -126,6 +126,11 @@ func (t *Tunnel) SessionAccepted(channel uint32) {
 	})
 }
 
+// Mute excludes a session from the room's broadcasts.
+func (t *Tunnel) Mute(channel uint32) {
+	t.updateMember(channel, func(m *Member) { m.client.Mute() })
+}
+
 // Gap notifies a client that it may have missed messages.
 func (t *Tunnel) Gap(channel uint32) {
 	t.updateMember(channel, func(m *Member) { m.client.Gap() })

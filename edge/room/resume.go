@@ -85,12 +85,7 @@ func (s *Session) Received(seq uint64) {
 
 // Sequence compares next, the number of the channel's next message, with the client's count. It then skips duplicates, requests
 // a resend or reports a gap. The backend can resend from first.
-// If next is 0, the session is excluded from broadcasts until the backend accepts it again.
 func (s *Session) Sequence(next, first uint64) {
-	if next == 0 {
-		s.Pause()
-		return
-	}
 	want := s.delivered.Load() + 1
 	sameSession := max(next, want)-min(next, want) < wire.SequenceStride
 	s.numbered.Store(true)

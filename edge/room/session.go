@@ -216,9 +216,11 @@ func (s *Session) Accepted(*Batch) {
 	}
 }
 
-// Pause excludes the session from broadcasts until the backend accepts the session again. It is called when the session
-// loses its tunnel or route.
-func (s *Session) Pause() {
+// Pause is called when the session loses its tunnel or route.
+func (s *Session) Pause() { s.Mute() }
+
+// Mute excludes the session from broadcasts until the backend accepts the session again.
+func (s *Session) Mute() {
 	s.accepted = false
 	env.Wake(s.wake)
 }

@@ -1,0 +1,80 @@
+package tunnel
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// This file declares what a node receives: from a backend through a Sink, and from the backend's node through a NearSink.
+
+// Sink handles what a backend sends. [Tunnel.Run] calls it from one goroutine, in frame order. Its methods must not block
+// or retain slices. On a legacy tunnel the epoch is always 0.
+type Sink interface {
+	SessionSink
+	RoomSink
+	MoveSink
+	// CloseUser closes all sessions of a user in a room (legacy only).
+	CloseUser(room wire.RoomID, user []byte)
+	// Load is called for each heartbeat with the backend's load report.
+	Load(load Load)
+	// Leaving is called when a native backend announces its shutdown.
+	Leaving()
+	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
+	Flush()
+}
+
+// NearSink handles what a Near receives from the backend's node.
+type NearSink interface {
+	SessionSink
+	RoomSink
+	// NotOwner is called when the peer does not have the room. The sink must look up the room's backend again.
+	NotOwner(room wire.RoomID, epoch wire.Epoch)
+	// Pause asks the sink to stop forwarding a session's messages until the next call to Resume or Acked.
+	Pause(channel uint32)
+	// Resume lets the sink forward the messages of a new or paused session.
+	Resume(channel uint32)
+	// DrainRoom asks the sink to stop forwarding the messages of a room that moves. Reply with Near.RoomDrained.
+	DrainRoom(room wire.RoomID, epoch wire.Epoch)
+	// ResumeRoom cancels DrainRoom. It shares a frame with RoomAccepted, so each of the two calls may find nothing to do.
+	ResumeRoom(room wire.RoomID, epoch wire.Epoch)
+	// Leaving is called when the backend announces its shutdown.
+	Leaving()
+}
+
+// SessionSink handles what a backend sends to its sessions.
+type SessionSink interface {
+	// SessionAccepted is called when a session has joined. The session receives all later broadcasts.
+	SessionAccepted(channel uint32)
+	// Mute excludes a session from broadcasts until the next call to SessionAccepted.
+	Mute(channel uint32)
+	// CloseSession closes one session (native only).
+	CloseSession(channel uint32, code wire.Code, reason []byte)
+	// ToSession delivers a message to one session (native only).
+	ToSession(channel uint32, seq uint64, payload []byte, unreliable bool)
+	// ToUser delivers a message to all sessions of a user in a room.
+	ToUser(room wire.RoomID, epoch wire.Epoch, user, payload []byte)
+	// ToAll delivers a message to all joined sessions of a room. If except is not 0, it skips that channel.
+	ToAll(room wire.RoomID, epoch wire.Epoch, except uint32, payload []byte, unreliable bool)
+	// Acked is called when the backend has handled all messages up to seq.
+	Acked(channel uint32, seq uint64)
+	// Repeat requests that the client resend its messages, starting at seq.
+	Repeat(channel uint32, seq uint64)
+	// Gap is called when messages to a session may have been lost.
+	Gap(channel uint32)
+	// Sequence is called with the number of a session's next message, which is never 0. The backend can resend the messages
+	// from first on.
+	Sequence(channel uint32, next, first uint64)
+}
+
+// RoomSink handles a native backend's answers to a request to create or load a room.
+type RoomSink interface {
+	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
+	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
+}
+
+// MoveSink handles a room that leaves its backend, of its own accord or after Downlink.SaveRoom.
+type MoveSink interface {
+	// RoomHandled is called with a client's last message that the room has handled before its move.
+	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
+	// RoomReleased is called when the backend releases a room.
+	RoomReleased(room wire.RoomID, epoch wire.Epoch)
+	// SaveFailed is called when the backend could not save a room, and keeps it.
+	SaveFailed(room wire.RoomID, epoch wire.Epoch)
+}
