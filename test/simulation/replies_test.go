@@ -8,6 +8,9 @@ import (
 // This file puts models of both SDKs around the real delivery.ToClient. The backend numbers a session's replies, keeps them in a
 // bounded buffer until the client acknowledges them, and starts each channel with its count. Replies travel without their numbers,
 // so the node and the client count them. The invariant is that no reply is missing without a gap, and that none arrives twice.
+//
+// An app that serves without a quorum has one exception. Two copies of its room can run, and a client can return to the copy that
+// it has left. The client then gets a gap, followed by all replies that this copy still keeps.
 
 const (
 	replyBuffer = 3
@@ -27,6 +30,7 @@ type outbox struct {
 	last    uint64
 	kept    []*reply // ends with number last
 	newest  *reply
+	left    bool // the client has gone on to another outbox
 }
 
 // inbox is the client's side of a session.
@@ -148,6 +152,9 @@ func (s *session) advance(count uint64) bool {
 		c.reach("a client has this position from its previous node")
 		return false
 	}
+	if o := c.outboxes[numbering(c.seen)]; o != nil && numbering(count) != numbering(c.seen) {
+		o.left = true
+	}
 	c.seen = count
 	return true
 }
@@ -157,7 +164,7 @@ func (s *session) receiveReply(r *reply) {
 	switch {
 	case !s.advance(s.count + 1):
 		return
-	case r.delivered:
+	case r.delivered && !(c.w.serves && c.outboxes[numbering(s.count)].left):
 		c.w.failf("replies: %v receives number %d twice", c, s.count)
 	case r.previous != c.received && !c.afterGap:
 		c.w.failf("replies: %v misses a reply before number %d, without a gap", c, s.count)
