@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -55,24 +58,46 @@ type admission struct {
 	runID  string
 }
 
+// admitter answers join calls. On the leader, it gives the caller a replica and a lease.
+type admitter struct {
+	table   *placement.Table
+	state   *stateStore
+	roster  *roster
+	leader  *Leader
+	gate    *gate
+	invites *Invites
+	stale   *staleGuard
+
+	runID           string // random for each Open, so that the leader recognizes repeated join requests
+	bootstrapExpect int
+	now             func() time.Time
+	log             *slog.Logger
+	limitedLog      *loglimit.Logger
+
+	bootstrap  atomic.Pointer[bootstrapStatus] // nil unless the node is waiting for a new cluster to form
+	admitting  atomic.Value                    // ID of the node that is being admitted, as a string
+	admissions map[string]admission            // latest admission by node ID; guarded by Leader.serversLock
+	joins      atomic.Uint64
+}
+
 // handleJoin serves the join RPC. Any node can respond, but only the leader admits the caller. A rejection goes in
 // resp.Error, so that the caller still receives the rest of resp.
-func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
+func (a *admitter) handleJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (resp joinResponse, err error) {
 	if req.NodeAddr == "" || max(len(req.NodeAddr), len(req.GossipAddr)) > placement.MaxAddr || len(req.Region) > placement.MaxRegion ||
 		req.Server != "" && nodeOf(req.Server) != from.NodeID {
 		return resp, rpc.ErrBadRequest
 	}
 	resp = joinResponse{
-		Node: n.cfg.NodeID, Self: req.RunID == n.runID, Cluster: n.state().Cluster,
-		NodeAddr: n.nodeAddr, GossipAddr: n.GossipAddr(), BootstrapExpect: n.cfg.BootstrapExpect,
+		Node: a.roster.self, Self: req.RunID == a.runID, Cluster: a.state.get().Cluster,
+		NodeAddr: a.roster.addr, GossipAddr: a.roster.gossipAddr(), BootstrapExpect: a.bootstrapExpect,
 	}
-	if b := n.bootstrap.Load(); b != nil {
+	if b := a.bootstrap.Load(); b != nil {
 		resp.Founder = b.founder
 	}
-	if resp.Position, err = n.logPosition(); err != nil || resp.Self {
+	if resp.Position, err = a.roster.logPosition(); err != nil || resp.Self {
 		return resp, err
 	}
-	if err = n.decideJoin(ctx, from, req, &resp); err == nil {
+	if err = a.decideJoin(ctx, from, req, &resp); err == nil {
 		resp.Final = !req.Probe
 		return resp, nil
 	}
@@ -82,8 +107,8 @@ func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinReque
 		resp.Final = true
 		fallthrough
 	case codeOtherCluster:
-		n.counts.joinsRejected.Add(1)
-		n.limitedLog.Warn("join rejected", "from", from.Remote, "peer", from.NodeID, "err", err)
+		a.gate.joinsRejected.Add(1)
+		a.limitedLog.Warn("join rejected", "from", from.Remote, "peer", from.NodeID, "err", err)
 	case codeDuplicateNode, codeRemoved:
 		resp.Final = true
 	}
@@ -92,7 +117,7 @@ func (n *Node) handleJoin(ctx context.Context, from nodeport.Peer, req joinReque
 
 // decideJoin processes a join request and stores the result in resp. The leader admits the caller, and a follower redirects
 // the caller to the leader. A caller with a valid invite also receives the key file.
-func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinRequest, resp *joinResponse) (err error) {
+func (a *admitter) decideJoin(ctx context.Context, from nodeport.Peer, req joinRequest, resp *joinResponse) (err error) {
 	switch own := resp.Cluster; {
 	case req.Cluster.Name != own.Name:
 		return rpcErrorf(codeOtherCluster, "the key file of node %s is for cluster %.128q instead of %q; check --join and the key file", from.NodeID, req.Cluster.Name, own.Name)
@@ -103,100 +128,100 @@ func (n *Node) decideJoin(ctx context.Context, from nodeport.Peer, req joinReque
 	case req.Cluster.exists() && req.Cluster.Incarnation != own.Incarnation:
 		return ErrNoLeader // the caller detects the generation mismatch from resp.Cluster
 	}
-	if from.Secret != "" && !n.hasSecret(from) {
-		if resp.KeyFile, err = n.redeemInvite(ctx, from); err != nil {
+	if from.Secret != "" && !a.gate.hasSecret(from) {
+		if resp.KeyFile, err = a.invites.redeem(ctx, from); err != nil {
 			return err
 		}
 	}
-	if n.leader.isLeader() {
-		resp.admission, err = n.admit(ctx, from, req)
+	if a.leader.isLeader() {
+		resp.admission, err = a.admit(ctx, from, req)
 		return err
 	}
-	if _, addr, known := n.leaderAddr(); known {
+	if _, addr, known := a.roster.leaderAddr(); known {
 		resp.LeaderAddr = addr
 		return ErrNoLeader
 	}
 	// No leader is known. Record the caller's address, because the caller may have moved and the election may need its vote.
-	if m, known := n.gossip.Load().Member(from.NodeID); (!known || m.State != gossip.Live) && n.authorizeMember(from) == nil {
-		err = n.updateState(func(s *nodeState) { s.setPeerAddr(from.NodeID, req.NodeAddr, s.Peers[from.NodeID].Index+1) })
+	if m, known := a.roster.gossip().Member(from.NodeID); (!known || m.State != gossip.Live) && a.gate.authorizeMember(from) == nil {
+		err = a.state.update(func(s *nodeState) { s.setPeerAddr(from.NodeID, req.NodeAddr, s.Peers[from.NodeID].Index+1) })
 	}
 	return cmp.Or(err, ErrNoLeader)
 }
 
 // admit checks a join request on the leader and commits it. A repeated request returns the same admission.
-func (n *Node) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
+func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinRequest) (admission, error) {
 	// The barrier brings the table up to date. Run it before locking, so that concurrent joins share one Raft round trip.
-	term := n.replica.Load().Term()
-	if err := n.replica.Load().Barrier(ctx); err != nil {
+	term := a.roster.replica().Term()
+	if err := a.roster.replica().Barrier(ctx); err != nil {
 		return admission{}, err
 	}
-	unlock, err := n.leader.serversLock.lock(ctx)
+	unlock, err := a.leader.serversLock.lock(ctx)
 	if err != nil {
 		return admission{}, err
 	}
 	defer unlock()
-	if !n.leader.isLeader() || n.replica.Load().Term() != term {
+	if !a.leader.isLeader() || a.roster.replica().Term() != term {
 		return admission{}, ErrNoLeader
 	}
-	if err := n.checkJoin(from, req); err != nil || req.Probe {
+	if err := a.checkJoin(from, req); err != nil || req.Probe {
 		return admission{}, err
 	}
-	last := n.admissions[from.NodeID]
-	if _, open := n.table.Lease(last.Lease); open && last.runID == req.RunID {
+	last := a.admissions[from.NodeID]
+	if _, open := a.table.Lease(last.Lease); open && last.runID == req.RunID {
 		return last, nil
 	}
 	// Finish the join even if the caller times out, so that a retry gets the same server ID and lease.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), admitTimeout)
 	defer cancel()
-	a, err := n.commitJoin(ctx, from, req)
+	granted, err := a.commitJoin(ctx, from, req)
 	if err != nil {
 		return admission{}, err
 	}
-	n.admissions[from.NodeID] = a
-	n.counts.joins.Add(1)
-	return a, nil
+	a.admissions[from.NodeID] = granted
+	a.joins.Add(1)
+	return granted, nil
 }
 
 // checkJoin returns an error if the leader must reject the request.
-func (n *Node) checkJoin(from nodeport.Peer, req joinRequest) error {
-	node, local := from.NodeID, req.RunID == n.runID
-	info, _ := n.table.NodeInfo(node)
+func (a *admitter) checkJoin(from nodeport.Peer, req joinRequest) error {
+	node, local := from.NodeID, req.RunID == a.runID
+	info, _ := a.table.NodeInfo(node)
 	if info.Revoked {
 		return nodeError(node, ErrRevoked)
 	}
-	if err := n.compareLog(node, req.Position); err != nil {
-		n.stopIfStale(err)
+	if err := a.stale.compareLog(node, req.Position); err != nil {
+		a.stale.stopIfStale(err)
 		return err
 	}
-	if err := placement.CheckLevel(n.table.Level(), req.Level); err != nil {
+	if err := placement.CheckLevel(a.table.Level(), req.Level); err != nil {
 		return rpcErrorf(codeDenied, "%v", err)
 	}
-	hasLease := slices.ContainsFunc(n.table.Leases(), func(l placement.Lease) bool { return l.Node == node })
+	hasLease := slices.ContainsFunc(a.table.Leases(), func(l placement.Lease) bool { return l.Node == node })
 	switch {
-	case !local && n.state().PinnedAt == 0: // the leader must finish its own join before a new replica can authenticate it
+	case !local && a.state.get().PinnedAt == 0: // the leader must finish its own join before a new replica can authenticate it
 		return ErrNoLeader
-	case info.Key != from.KeyHash && (hasLease || node == n.cfg.NodeID && !local):
+	case info.Key != from.KeyHash && (hasLease || node == a.roster.self && !local):
 		return nodeError(node, ErrNameTaken)
 	case info.Key != from.KeyHash && from.Secret == "":
 		return nodeport.ErrNoSharedSecret
-	case node == n.cfg.NodeID && !local:
-		return duplicateError(node, n.nodeAddr)
-	case req.Server != "" && !n.replica.Load().HasServer(req.Server):
+	case node == a.roster.self && !local:
+		return duplicateError(node, a.roster.addr)
+	case req.Server != "" && !a.roster.replica().HasServer(req.Server):
 		return errRemoved
 	}
-	return n.checkAddress(node, req.NodeAddr)
+	return a.checkAddress(node, req.NodeAddr)
 }
 
 // checkAddress returns an error if another live node uses addr, or if the joining node is still live at a different address.
 // A node counts as live until it has missed two renewals.
-func (n *Node) checkAddress(node, addr string) error {
-	for _, lease := range n.table.Leases() {
-		silence, known := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
+func (a *admitter) checkAddress(node, addr string) error {
+	for _, lease := range a.table.Leases() {
+		silence, known := a.leader.granter.sinceRenewal(lease.ID, a.now())
 		switch {
-		case !known || silence >= 2*n.times().Renew:
-		case lease.Node != node && n.addrOf(lease.Node) == addr:
+		case !known || silence >= 2*a.state.times().Renew:
+		case lease.Node != node && a.roster.addrOf(lease.Node) == addr:
 			return fmt.Errorf("%s is already the address of node %s; give each node its own address", addr, lease.Node)
-		case lease.Node == node && lease.NodeAddr != addr && node != n.cfg.NodeID:
+		case lease.Node == node && lease.NodeAddr != addr && node != a.roster.self:
 			return duplicateError(node, lease.NodeAddr)
 		}
 	}
@@ -209,41 +234,41 @@ func duplicateError(node, addr string) error {
 }
 
 // commitJoin pins the caller's key, adds its replica and opens its lease. It skips the steps that a returning node does not need.
-func (n *Node) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (a admission, err error) {
-	node, term := from.NodeID, n.replica.Load().Term()
+func (a *admitter) commitJoin(ctx context.Context, from nodeport.Peer, req joinRequest) (granted admission, err error) {
+	node, term := from.NodeID, a.roster.replica().Term()
 	commit := func(cmd placement.Command) (wire.LeaseID, error) {
-		results, err := n.leader.commitInTerm(ctx, term, cmd)
+		results, err := a.leader.commitInTerm(ctx, term, cmd)
 		if err != nil {
 			return 0, err
 		}
 		return results[0].Node, outcomeError(results[0], nil)
 	}
-	if info, _ := n.table.NodeInfo(node); info.Key != from.KeyHash {
+	if info, _ := a.table.NodeInfo(node); info.Key != from.KeyHash {
 		if _, err := commit(&placement.BindNode{NodeID: node, Key: from.KeyHash}); err != nil {
-			return a, fmt.Errorf("pin node key: %w", err)
+			return granted, fmt.Errorf("pin node key: %w", err)
 		}
 	}
-	n.admittingNode.Store(node)
-	defer n.admittingNode.Store("")
-	if err := n.updateState(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, n.table.Index()+1) }); err != nil {
-		return a, err
+	a.admitting.Store(node)
+	defer a.admitting.Store("")
+	if err := a.state.update(func(s *nodeState) { s.setPeerAddr(node, req.NodeAddr, a.table.Index()+1) }); err != nil {
+		return granted, err
 	}
-	a = admission{Server: req.Server, runID: req.RunID}
-	if a.Server == "" {
-		if a.Server, err = n.addReplica(ctx, node); err != nil {
-			return a, err
+	granted = admission{Server: req.Server, runID: req.RunID}
+	if granted.Server == "" {
+		if granted.Server, err = a.addReplica(ctx, node); err != nil {
+			return granted, err
 		}
 	}
-	a.Lease, err = commit(&placement.OpenLease{
+	granted.Lease, err = commit(&placement.OpenLease{
 		NodeID: node, Region: req.Region, NodeAddr: req.NodeAddr, GossipAddr: req.GossipAddr, Key: from.KeyHash, Level: req.Level,
 	})
-	return a, wrapf(err, "open node lease")
+	return granted, wrapf(err, "open node lease")
 }
 
 // addReplica removes any Raft servers that belong to node, adds a new non-voter, and returns its server ID. The ID includes
 // a log index, so it is never reused.
-func (n *Node) addReplica(ctx context.Context, node string) (server string, err error) {
-	r := n.replica.Load()
+func (a *admitter) addReplica(ctx context.Context, node string) (server string, err error) {
+	r := a.roster.replica()
 	for _, s := range r.Servers() {
 		if nodeOf(s.ID) != node {
 			continue
@@ -253,6 +278,6 @@ func (n *Node) addReplica(ctx context.Context, node string) (server string, err 
 		}
 	}
 	server = serverID(node, r.LastIndex()+1)
-	n.log.Info("adding a replica for a joining node", "peer", node, "server", server, "address", n.addrOf(node))
+	a.log.Info("adding a replica for a joining node", "peer", node, "server", server, "address", a.roster.addrOf(node))
 	return server, r.AddNonvoter(ctx, server)
 }

@@ -3,55 +3,70 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
-func (n *Node) claims() nodeport.Claims {
-	s := n.state()
+// gate decides which peers may use the node port, and what this node claims about itself.
+type gate struct {
+	table    *placement.Table
+	state    *stateStore
+	holder   *leaseHolder
+	keys     *trust.Keys
+	identity *trust.Identity
+	invited  bool // the node was started with an invite
+
+	joinsRejected atomic.Uint64
+}
+
+func (g *gate) claims() nodeport.Claims {
+	s := g.state.get()
 	return nodeport.Claims{NodeID: s.Node, Incarnation: s.Cluster.Incarnation, PinnedAt: s.PinnedAt}
 }
 
 // selfPeer returns the Peer that this node passes when it calls its own handlers directly.
-func (n *Node) selfPeer() nodeport.Peer {
-	return nodeport.Peer{Claims: n.claims(), KeyHash: n.identity.KeyHash(), Secret: n.keys.Primary().ID()}
+func (g *gate) selfPeer() nodeport.Peer {
+	return nodeport.Peer{Claims: g.claims(), KeyHash: g.identity.KeyHash(), Secret: g.keys.Primary().ID()}
 }
 
 // authorize decides whether the node port accepts a peer. docs/internals/design/trust.md explains the rules.
-func (n *Node) authorize(p nodeport.Peer) error {
+func (g *gate) authorize(p nodeport.Peer) error {
 	if err := checkNodeID(p.NodeID); err != nil {
 		return err
 	}
 	if p.Kind != nodeport.Join {
-		return n.authorizeMember(p)
+		return g.authorizeMember(p)
 	}
-	if p.Secret == "" && !n.hasMemberKey(p) {
-		if p.Inbound && n.keys.HasOnlyInvite() { // this node has no secret to check the peer against
+	if p.Secret == "" && !g.hasMemberKey(p) {
+		if p.Inbound && g.keys.HasOnlyInvite() { // this node has no secret to check the peer against
 			return nodeport.ErrJoining
 		}
-		n.counts.joinsRejected.Add(1)
-		if p.Inbound && n.state().Cluster.exists() && n.LeaseID() == 0 {
+		g.joinsRejected.Add(1)
+		if p.Inbound && g.state.get().Cluster.exists() && g.holder.leaseID() == 0 {
 			return nodeport.ErrInvitesUnavailable
 		}
 		return nodeport.ErrNoSharedSecret
 	}
 	// Accept join calls from a revoked node, so that it learns why it must stop. Never call a revoked node, because its
 	// responses cannot be trusted.
-	if info, _ := n.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
+	if info, _ := g.table.NodeInfo(p.NodeID); !p.Inbound && info.Revoked && info.Key == p.KeyHash {
 		return fmt.Errorf("node %q is revoked", p.NodeID)
 	}
 	return nil
 }
 
 // authorizeMember returns an error unless p is a cluster member. Only members may use Raft, RPC, link and relay connections.
-func (n *Node) authorizeMember(p nodeport.Peer) error {
-	index := n.table.Index() // read the index first, so that info is at least as recent
-	info, known := n.table.NodeInfo(p.NodeID)
-	_, held := n.LeaseUntil()
-	joining := n.acceptorIsJoining(p) // check this before authenticating, because a concurrent join changes the keys and the incarnation
-	authenticated, sameIncarnation := n.hasSecret(p) || n.hasMemberKey(p), n.sameIncarnation(p)
+func (g *gate) authorizeMember(p nodeport.Peer) error {
+	index := g.table.Index() // read the index first, so that info is at least as recent
+	info, known := g.table.NodeInfo(p.NodeID)
+	held := g.holder.Left() > 0
+	joining := g.acceptorIsJoining(p) // check this before authenticating, because a concurrent join changes the keys and the incarnation
+	authenticated, sameIncarnation := g.hasSecret(p) || g.hasMemberKey(p), g.sameIncarnation(p)
 	switch pinned := info.Key == p.KeyHash; {
-	case !authenticated && joining && p.Inbound && n.cfg.Invite != nil: // an invited node has no cluster secret until it has joined
+	case !authenticated && joining && p.Inbound && g.invited: // an invited node has no cluster secret until it has joined
 		return nodeport.ErrJoining
 	case !authenticated:
 		return nodeport.ErrNoSharedSecret
@@ -65,7 +80,7 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 		return nil
 	case known && p.PinnedAt <= index:
 		return fmt.Errorf("node %q was removed or replaced and must join the cluster again", p.NodeID)
-	case info.Key != [32]byte{} && held && n.LeaseID() != 0:
+	case info.Key != [32]byte{} && held && g.holder.leaseID() != 0:
 		return fmt.Errorf("node %q is pinned to another key; give each node its own --node-id", p.NodeID)
 	}
 	// The local table is too old to have the peer's key. Accept the peer, because it may be the leader, and only the leader
@@ -74,9 +89,9 @@ func (n *Node) authorizeMember(p nodeport.Peer) error {
 }
 
 // acceptorIsJoining reports whether the node that accepted the connection has yet to join a cluster.
-func (n *Node) acceptorIsJoining(p nodeport.Peer) bool {
+func (g *gate) acceptorIsJoining(p nodeport.Peer) bool {
 	if p.Inbound {
-		return !n.state().Cluster.exists()
+		return !g.state.get().Cluster.exists()
 	}
 	return p.Incarnation == id128{}
 }
@@ -85,8 +100,8 @@ func (n *Node) acceptorIsJoining(p nodeport.Peer) bool {
 //
 // The leader dials a new replica before the joining node has received the join response. A node without a cluster therefore
 // accepts Raft connections. The connections wait in the listener's queue until startReplica authorizes them again.
-func (n *Node) sameIncarnation(p nodeport.Peer) bool {
-	dialer, acceptor := n.state().Cluster.Incarnation, id128(p.Incarnation)
+func (g *gate) sameIncarnation(p nodeport.Peer) bool {
+	dialer, acceptor := g.state.get().Cluster.Incarnation, id128(p.Incarnation)
 	if p.Inbound {
 		dialer, acceptor = acceptor, dialer
 	}
@@ -94,13 +109,13 @@ func (n *Node) sameIncarnation(p nodeport.Peer) bool {
 }
 
 // hasSecret reports whether p has proved that it knows one of the cluster's current secrets. An invite does not count.
-func (n *Node) hasSecret(p nodeport.Peer) bool {
-	_, ok := n.keys.Secret(p.Secret)
-	return ok && !n.keys.HasOnlyInvite()
+func (g *gate) hasSecret(p nodeport.Peer) bool {
+	_, ok := g.keys.Secret(p.Secret)
+	return ok && !g.keys.HasOnlyInvite()
 }
 
 // hasMemberKey reports whether p presented the pinned key of a current member. It reads the pinned keys from the state file,
 // because the table is incomplete after a restart.
-func (n *Node) hasMemberKey(p nodeport.Peer) bool {
-	return bytes.Equal(n.state().Peers[p.NodeID].Key, p.KeyHash[:])
+func (g *gate) hasMemberKey(p nodeport.Peer) bool {
+	return bytes.Equal(g.state.get().Peers[p.NodeID].Key, p.KeyHash[:])
 }

@@ -32,12 +32,12 @@ func (j *joiner) bootstrap(ctx context.Context, results []joinResult) error {
 			j.seenCluster = true
 			// Keep reporting this peer as the founder, so that it can form the cluster again if it loses its disk before
 			// this node joins.
-			n.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
+			n.admitter.bootstrap.Store(&bootstrapStatus{founder: r.resp.Node})
 			return nil
 		}
 	}
 	status := chooseFounder(&n.cfg, results)
-	n.bootstrap.Store(&status)
+	n.admitter.bootstrap.Store(&status)
 	if status.waitingFor != "" {
 		return nil
 	}
@@ -87,7 +87,7 @@ func chooseFounder(cfg *Config, results []joinResult) bootstrapStatus {
 // createCluster records in the state file that this node forms a new cluster. formTable then commits the first entry.
 func (n *Node) createCluster() error {
 	id := randomID()
-	return n.updateState(func(s *nodeState) {
+	return n.state.update(func(s *nodeState) {
 		s.Cluster = clusterInfo{Name: n.keys.Name(), ID: id, Incarnation: id, Generation: generationAt(n.cfg.Now()), Profile: n.cfg.Profile}
 		s.Server, s.Forming, s.OnlyVoter = serverID(s.Node, 1), true, true
 	})
@@ -105,7 +105,7 @@ func (n *Node) formTable(ctx context.Context) error {
 	if err := n.replica.Load().WaitForLeadership(ctx); err != nil {
 		return err
 	}
-	if c := n.state().Cluster; n.table.Generation() == 0 {
+	if c := n.state.get().Cluster; n.table.Generation() == 0 {
 		form := &placement.Form{Generation: c.Generation, Incarnation: c.Incarnation, Name: c.Name, Profile: c.Profile, Region: n.cfg.Region}
 		_, _ = rand.Read(form.MACKey[:]) // crypto/rand never fails
 		if _, err := n.submit(ctx, newProposal(form, &placement.RaiseLevel{Level: n.cfg.Level})); err != nil {
@@ -115,5 +115,5 @@ func (n *Node) formTable(ctx context.Context) error {
 			return errors.New("the table belongs to another cluster; check --data-dir, or use an empty data directory to form a new cluster")
 		}
 	}
-	return n.updateState(func(s *nodeState) { s.Forming = false })
+	return n.state.update(func(s *nodeState) { s.Forming = false })
 }

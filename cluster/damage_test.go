@@ -123,10 +123,10 @@ func TestNodeThatWaitsForItsClusterSavesNoSnapshot(t *testing.T) {
 		if _, err := n.SnapshotSave(io.Discard); !errors.Is(err, cluster.ErrNotMember) {
 			t.Errorf("save a snapshot: %v", err)
 		}
-		if _, err := n.KeyAdd(t.Context(), nil); !errors.Is(err, cluster.ErrNotMember) {
+		if _, err := n.Rotation.Add(t.Context(), nil); !errors.Is(err, cluster.ErrNotMember) {
 			t.Errorf("add a secret: %v", err)
 		}
-		if _, err := n.KeyStatus(t.Context()); !errors.Is(err, cluster.ErrNotMember) {
+		if _, err := n.Rotation.Status(t.Context()); !errors.Is(err, cluster.ErrNotMember) {
 			t.Errorf("list the secrets: %v", err)
 		}
 	})

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -40,7 +41,7 @@ func TransferLeadership(ctx context.Context, n *Node, server string) error {
 
 // Credentials returns a configuration with which a test can dial as n.
 func Credentials(n *Node) nodeport.Config {
-	return nodeport.Config{Identity: n.identity, Keys: n.keys, Claims: n.claims}
+	return nodeport.Config{Identity: n.gate.identity, Keys: n.keys, Claims: n.gate.claims}
 }
 
 // Probe sends the join call to addr without requesting a lease.
@@ -50,23 +51,26 @@ func Probe(ctx context.Context, n *Node, addr string) error {
 
 // RefreshedPeerAddr updates the state file from the table, and then returns the peer's stored address.
 func RefreshedPeerAddr(n *Node, peer string) (string, error) {
-	err := n.updateState(n.syncStateFromTable)
-	return n.state().Peers[peer].Addr, err
+	err := n.state.update(n.syncStateFromTable)
+	return n.state.get().Peers[peer].Addr, err
 }
 
 // ForgetPeers removes the addresses and keys of all peers from the state file.
 func ForgetPeers(n *Node) error {
-	return n.updateState(func(s *nodeState) { clear(s.Peers) })
+	return n.state.update(func(s *nodeState) { clear(s.Peers) })
 }
 
 var ChooseRelays = chooseRelays
 
 const MaxRelayedPerPeer = maxRelayedPerPeer
 
-var PossibleLeaders = possibleLeaders
+func PossibleLeaders(n *Node) []string { return n.roster.possibleLeaders() }
+
+func (n *Node) SinceRenewal() time.Duration { return n.keeper.sinceRenewal() }
+func (n *Node) TableStuck() bool            { return n.keeper.tableStuck() }
 
 // Sample returns the leases that the node's first survey asks.
 func Sample(n *Node) []placement.Lease {
-	asked, _ := NewStanding(n).sample(n.table.Leases(), n.roles())
+	asked, _ := NewStanding(n).sample(n.table.Leases(), n.roster.roles())
 	return asked
 }

@@ -402,17 +402,17 @@ func TestKeyIsRotatedUnderLoad(t *testing.T) {
 		l := startLoad(t, 4, c.All()...)
 		at, ctx := c.Node("n2").Get(), t.Context()
 		first := c.Node("n1").Keys().Primary().ID()
-		id, err := at.KeyAdd(ctx, nil)
+		id, err := at.Rotation.Add(ctx, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := at.KeyDrop(ctx, first); err == nil {
+		if err := at.Rotation.Drop(ctx, first); err == nil {
 			t.Error("a key was dropped that all encrypt with")
 		}
-		if err := at.KeyUse(ctx, id); err != nil {
+		if err := at.Rotation.Use(ctx, id); err != nil {
 			t.Fatal(err)
 		}
-		if err := at.KeyDrop(ctx, first); err != nil {
+		if err := at.Rotation.Drop(ctx, first); err != nil {
 			t.Fatal(err)
 		}
 		for _, n := range c.All() {

@@ -24,7 +24,7 @@ var hostilePeer = nodeport.Peer{Claims: nodeport.Claims{NodeID: "n2"}, KeyHash: 
 func TestNodeCannotActForAnother(t *testing.T) {
 	n := startNode(t, Config{Link: func(context.Context, net.Conn, wire.LeaseID) { t.Error("a link was served") }})
 	ctx := t.Context()
-	key := n.identity.KeyHash()
+	key := n.gate.identity.KeyHash()
 	for name, a := range map[string]*proposal{
 		"a higher feature level":       newProposal(&placement.RaiseLevel{Level: placement.MaxLevel + 1}),
 		"a lease of another node":      newProposal(&placement.OpenLease{NodeID: "n1", Key: hostilePeer.KeyHash, Level: 1}),
@@ -43,7 +43,7 @@ func TestNodeCannotActForAnother(t *testing.T) {
 	if _, err := n.leader.handleRemove(ctx, hostilePeer, removeRequest{Mode: removeLeave, Node: "n1", Lease: n.LeaseID()}); codeOf(err) != codeDenied {
 		t.Errorf("left for another node: %v", err)
 	}
-	if _, err := n.handleJoin(ctx, hostilePeer, joinRequest{Server: "n1.1", NodeAddr: "127.0.0.1:9"}); err == nil {
+	if _, err := n.admitter.handleJoin(ctx, hostilePeer, joinRequest{Server: "n1.1", NodeAddr: "127.0.0.1:9"}); err == nil {
 		t.Error("moved the replica of another node to its own address")
 	}
 	n.expectLinkRejected(hostilePeer, n.LeaseID())
@@ -62,7 +62,7 @@ func (r *testNode) expectLinkRejected(peer nodeport.Peer, from wire.LeaseID) {
 		head := binary.BigEndian.AppendUint64(nil, uint64(from))
 		_, _ = there.Write(binary.BigEndian.AppendUint64(head, uint64(r.LeaseID())))
 	}()
-	if got, err := r.readLinkHeader(r.t.Context(), here, peer); err == nil {
+	if got, err := r.Links.readHeader(r.t.Context(), here, peer); err == nil {
 		r.t.Errorf("a link of node lease %d was taken from %s", got, peer.NodeID)
 	}
 }
@@ -72,12 +72,12 @@ func TestANodeCannotMakeItselfAVoter(t *testing.T) {
 	ctx := t.Context()
 	from := hostilePeer
 	from.Secret = n.keys.Primary().ID()
-	req := joinRequest{RunID: "1", Cluster: n.state().Cluster, NodeAddr: "127.0.0.1:9", Level: placement.MaxLevel}
-	first, err := n.handleJoin(ctx, from, req)
+	req := joinRequest{RunID: "1", Cluster: n.state.get().Cluster, NodeAddr: "127.0.0.1:9", Level: placement.MaxLevel}
+	first, err := n.admitter.handleJoin(ctx, from, req)
 	if err != nil || first.Lease == 0 {
 		t.Fatalf("join: %+v, %v", first, err)
 	}
-	if again, err := n.handleJoin(ctx, from, req); err != nil || again.admission != first.admission {
+	if again, err := n.admitter.handleJoin(ctx, from, req); err != nil || again.admission != first.admission {
 		t.Errorf("repeated join: %+v, %v", again, err)
 	}
 	if err := n.leader.reconcileVoters(ctx); err != nil {
@@ -192,13 +192,13 @@ func TestFilesOfTheClusterArePrivate(t *testing.T) {
 
 func TestKeyFileIsSentForAnInviteOnly(t *testing.T) {
 	n := startNode(t, Config{})
-	invite, _, err := n.Invite(t.Context(), time.Hour)
+	invite, _, err := n.Invites.Create(t.Context(), time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
 	from := hostilePeer
 	for _, from.Secret = range []trust.KeyID{"", "dropped", n.keys.Primary().ID(), invite.Secret.ID()} {
-		resp, err := n.handleJoin(t.Context(), from, joinRequest{Probe: true, Cluster: n.state().Cluster, NodeAddr: "127.0.0.1:9"})
+		resp, err := n.admitter.handleJoin(t.Context(), from, joinRequest{Probe: true, Cluster: n.state.get().Cluster, NodeAddr: "127.0.0.1:9"})
 		if err != nil || (resp.KeyFile != nil) != (from.Secret == invite.Secret.ID()) {
 			t.Errorf("secret %q: got %d bytes, %v", from.Secret, len(resp.KeyFile), err)
 		}

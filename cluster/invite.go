@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // Limits on the lifetime and number of invites.
@@ -40,26 +42,38 @@ type storedInvite struct {
 
 func inviteRecordName(id trust.KeyID) string { return inviteRecordPrefix + "/" + string(id) }
 
-// Invite creates an invite for one new node, and returns it with its expiry time.
-func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, time.Time, error) {
-	expires := n.cfg.Now().Add(ttl).Round(0)
+// Invites creates and redeems the invites with which a node joins without the key file. They are encrypted records of the table.
+type Invites struct {
+	table    *placement.Table
+	proposer *Proposer
+	keys     *trust.Keys
+	state    *stateStore
+	addr     string // of this node's node port
+	leaseID  func() wire.LeaseID
+	now      func() time.Time
+	log      *slog.Logger
+}
+
+// Create makes an invite for one new node, and returns it with its expiry time.
+func (v *Invites) Create(ctx context.Context, ttl time.Duration) (*trust.Invite, time.Time, error) {
+	expires := v.now().Add(ttl).Round(0)
 	switch {
 	case ttl < MinInviteTTL || ttl > MaxInviteTTL:
 		return nil, expires, ErrInviteTTL
-	case n.LeaseID() == 0:
+	case v.leaseID() == 0:
 		return nil, expires, ErrNotMember
-	case len(n.table.Records(inviteRecordPrefix)) >= MaxInvites:
+	case len(v.table.Records(inviteRecordPrefix)) >= MaxInvites:
 		return nil, expires, fmt.Errorf("create invite: %w (maximum %d invites); retry after old invites are removed, one day after they expire", placement.ErrFull, MaxInvites)
 	}
-	out := &trust.Invite{Cluster: n.keys.Name(), ClusterID: n.state().Cluster.ID, Secret: trust.NewSecret(), Addrs: []string{n.nodeAddr}}
-	for _, l := range n.table.Leases() {
+	out := &trust.Invite{Cluster: v.keys.Name(), ClusterID: v.state.get().Cluster.ID, Secret: trust.NewSecret(), Addrs: []string{v.addr}}
+	for _, l := range v.table.Leases() {
 		if !slices.Contains(out.Addrs, l.NodeAddr) && len(out.Addrs) < trust.MaxInviteAddrs {
 			out.Addrs = append(out.Addrs, l.NodeAddr)
 		}
 	}
 	data, err := json.Marshal(storedInvite{Secret: out.Secret.Reveal(), Expires: expires})
 	if err == nil {
-		err = n.PutRecord(ctx, inviteRecordName(out.Secret.ID()), data)
+		err = v.proposer.PutRecord(ctx, inviteRecordName(out.Secret.ID()), data)
 	}
 	if err != nil {
 		return nil, expires, fmt.Errorf("create invite: %w", err)
@@ -67,71 +81,71 @@ func (n *Node) Invite(ctx context.Context, ttl time.Duration) (*trust.Invite, ti
 	return out, expires, nil
 }
 
-// readInvite decrypts the named invite record and returns it with its version. ok is false if the record is missing or
+// read decrypts the named invite record and returns it with its version. ok is false if the record is missing or
 // unreadable.
-func (n *Node) readInvite(name string) (i storedInvite, version uint64, ok bool) {
-	r, ok := n.table.Record(name)
+func (v *Invites) read(name string) (i storedInvite, version uint64, ok bool) {
+	r, ok := v.table.Record(name)
 	if !ok {
 		return i, 0, false
 	}
-	data, err := n.keys.Open(name, r.Data)
+	data, err := v.keys.Open(name, r.Data)
 	if err == nil {
 		err = json.Unmarshal(data, &i)
 	}
 	return i, r.Version, err == nil
 }
 
-// inviteSecret looks up an invite's secret in the table, even if the invite is used or expired.
-func (n *Node) inviteSecret(id trust.KeyID) (trust.Secret, bool) {
-	i, _, _ := n.readInvite(inviteRecordName(id))
+// secret looks up an invite's secret in the table, even if the invite is used or expired.
+func (v *Invites) secret(id trust.KeyID) (trust.Secret, bool) {
+	i, _, _ := v.read(inviteRecordName(id))
 	s, err := trust.ParseSecret(i.Secret)
 	return s, err == nil
 }
 
-// redeemInvite marks the peer's invite as used by that peer's key, and returns the cluster's key file. The same peer may
+// redeem marks the peer's invite as used by that peer's key, and returns the cluster's key file. The same peer may
 // repeat the call.
-func (n *Node) redeemInvite(ctx context.Context, from nodeport.Peer) ([]byte, error) {
+func (v *Invites) redeem(ctx context.Context, from nodeport.Peer) ([]byte, error) {
 	name := inviteRecordName(from.Secret)
-	i, version, ok := n.readInvite(name)
+	i, version, ok := v.read(name)
 	switch {
 	case !ok:
 		return nil, nodeport.ErrNoSharedSecret // the invite or secret was removed after the handshake
 	case bytes.Equal(i.Key, from.KeyHash[:]):
-		return n.keys.File(), nil
+		return v.keys.File(), nil
 	case i.Node != "":
 		return nil, invalidInviteError(fmt.Sprintf("node %q has already used it", i.Node))
-	case n.cfg.Now().After(i.Expires):
+	case v.now().After(i.Expires):
 		return nil, invalidInviteError("it expired at " + i.Expires.UTC().Format(time.RFC3339))
 	}
 	i.Node, i.Key = from.NodeID, from.KeyHash[:]
 	data, err := json.Marshal(i)
 	if err == nil {
-		err = n.commitRecord(ctx, &placement.PutRecord{Name: name, Expect: version, Data: n.keys.Seal(name, data)})
+		err = v.proposer.commitRecord(ctx, &placement.PutRecord{Name: name, Expect: version, Data: v.keys.Seal(name, data)})
 	}
 	if err != nil {
 		return nil, fmt.Errorf("redeem invite: %w", err)
 	}
-	n.log.Info("a node has redeemed an invite", "peer", from.NodeID)
-	return n.keys.File(), nil
+	v.log.Info("a node has redeemed an invite", "peer", from.NodeID)
+	return v.keys.File(), nil
 }
 
 func invalidInviteError(reason string) error {
 	return rpcErrorf(codeBadInvite, "the invite in --join is not valid: %s; 'trunkline invite' prints a new one", reason)
 }
 
-func (n *Node) cancelInvites(ctx context.Context) error {
-	if _, err := n.commit(ctx, &placement.DeleteRecords{Name: inviteRecordPrefix}); err != nil {
+func (v *Invites) cancelAll(ctx context.Context) error {
+	if _, err := v.proposer.commit(ctx, &placement.DeleteRecords{Name: inviteRecordPrefix}); err != nil {
 		return fmt.Errorf("cancel invites: %w", err)
 	}
 	return nil
 }
 
-// removeExpiredInvites removes unreadable invites and those that expired more than inviteRetention ago.
-func (n *Node) removeExpiredInvites(ctx context.Context, now time.Time) error {
+// removeExpired removes unreadable invites and those that expired more than inviteRetention ago.
+func (v *Invites) removeExpired(ctx context.Context, now time.Time) error {
 	var errs []error
-	for _, name := range n.table.Records(inviteRecordPrefix) {
-		if i, _, ok := n.readInvite(name); !ok || now.Sub(i.Expires) > inviteRetention {
-			_, err := n.commit(ctx, &placement.DeleteRecords{Name: name})
+	for _, name := range v.table.Records(inviteRecordPrefix) {
+		if i, _, ok := v.read(name); !ok || now.Sub(i.Expires) > inviteRetention {
+			_, err := v.proposer.commit(ctx, &placement.DeleteRecords{Name: name})
 			errs = append(errs, err)
 		}
 	}

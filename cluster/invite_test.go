@@ -16,7 +16,7 @@ import (
 
 func invite(t *testing.T, n *clustertest.Node, ttl time.Duration) *trust.Invite {
 	t.Helper()
-	i, _, err := n.Get().Invite(t.Context(), ttl)
+	i, _, err := n.Get().Invites.Create(t.Context(), ttl)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func TestInviteExpires(t *testing.T) {
 			t.Errorf("a late node: %v", err)
 		}
 		for _, ttl := range []time.Duration{-1, 0, cluster.MinInviteTTL - 1, cluster.MaxInviteTTL + 1} {
-			if _, _, err := c.Leader().Get().Invite(t.Context(), ttl); !errors.Is(err, cluster.ErrInviteTTL) {
+			if _, _, err := c.Leader().Get().Invites.Create(t.Context(), ttl); !errors.Is(err, cluster.ErrInviteTTL) {
 				t.Errorf("an invite for %v: %v", ttl, err)
 			}
 		}
@@ -122,12 +122,12 @@ func TestDroppedSecretCancelsInvites(t *testing.T) {
 		c := clustertest.Form(t, 2)
 		n, old := c.Leader().Get(), c.Keys.Primary().ID()
 		i := invite(t, c.Leader(), time.Hour)
-		id, err := n.KeyAdd(t.Context(), nil)
+		id, err := n.Rotation.Add(t.Context(), nil)
 		if err == nil {
-			err = n.KeyUse(t.Context(), id)
+			err = n.Rotation.Use(t.Context(), id)
 		}
 		if err == nil {
-			err = n.KeyDrop(t.Context(), old)
+			err = n.Rotation.Drop(t.Context(), old)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -68,7 +68,7 @@ func (r joinResult) failed() bool { return r.resp == nil }
 // run sends rounds of join calls with backoff, until ctx is done or the node must stop.
 func (j *joiner) run(ctx context.Context) error {
 	for backoff := minJoinBackoff; ; backoff = min(2*backoff, maxJoinBackoff) {
-		started, changed := j.replicaStarted, j.node.leaderChanged()
+		started, changed := j.replicaStarted, j.node.roster.leaderChanged()
 		results := j.sendRound(ctx)
 		if err := cmp.Or(ctx.Err(), j.storeResponses(results), j.fatalError(results)); err != nil {
 			return err
@@ -95,10 +95,10 @@ func (j *joiner) run(ctx context.Context) error {
 func (j *joiner) sendRound(ctx context.Context) []joinResult {
 	n := j.node
 	switch {
-	case !j.replicaStarted && n.state().Forming:
+	case !j.replicaStarted && n.state.get().Forming:
 		return nil
-	case !j.replicaStarted && n.state().Server != "":
-		return j.callAll(ctx, probeTimeout, n.staleGuard.Load() != nil, n.peerAddrs(), nil)
+	case !j.replicaStarted && n.state.get().Server != "":
+		return j.callAll(ctx, probeTimeout, n.stale.isArmed(), n.roster.peerAddrs(), nil)
 	case !j.admitted && n.leader.isLeader():
 		return []joinResult{n.joinLocally(ctx)}
 	case !j.admitted:
@@ -122,16 +122,16 @@ func (j *joiner) sendRound(ctx context.Context) []joinResult {
 
 // renewalsOverdue reports whether the node has gone three renewal intervals without extending its lease.
 func (j *joiner) renewalsOverdue() bool {
-	times := j.node.times()
+	times := j.node.state.times()
 	until, _ := j.node.LeaseUntil()
 	return time.Since(j.startTime) > 3*times.Renew && until.Sub(j.node.cfg.Now()) <= times.Lease-3*times.Renew
 }
 
 // samplePeers returns the addresses of the leader and of a random sample of the other nodes.
 func (j *joiner) samplePeers() []string {
-	addrs := j.node.peerAddrs()
+	addrs := j.node.roster.peerAddrs()
 	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
-	_, leader, _ := j.node.leaderAddr()
+	_, leader, _ := j.node.roster.leaderAddr()
 	return append(addrs[:min(len(addrs), maxJoinPeers)], leader)
 }
 
@@ -155,7 +155,7 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 		results []joinResult
 	)
 	call = func(addr string) {
-		if _, duplicate := called.LoadOrStore(addr, true); duplicate || skip[addr] || addr == "" || addr == n.nodeAddr {
+		if _, duplicate := called.LoadOrStore(addr, true); duplicate || skip[addr] || addr == "" || addr == n.roster.addr {
 			return
 		}
 		calls.Go(func() {
@@ -186,7 +186,7 @@ func (j *joiner) callAll(ctx context.Context, timeout time.Duration, probe bool,
 
 func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
 	for ctx.Err() == nil {
-		changed := n.leaderChanged()
+		changed := n.roster.leaderChanged()
 		if leader, ok := n.Leader(); ok && leader != previous {
 			return
 		}
@@ -215,11 +215,11 @@ func resolveJoinAddr(ctx context.Context, hostPort string) (addrs []string) {
 }
 
 func (n *Node) newJoinRequest(probe bool) (joinRequest, error) {
-	s := n.state()
-	position, err := n.logPosition()
+	s := n.state.get()
+	position, err := n.roster.logPosition()
 	return joinRequest{
-		RunID: n.runID, Probe: probe, Cluster: s.Cluster, Server: s.Server, Position: position,
-		Region: n.cfg.Region, NodeAddr: n.nodeAddr, GossipAddr: n.GossipAddr(), Level: n.cfg.Level,
+		RunID: n.admitter.runID, Probe: probe, Cluster: s.Cluster, Server: s.Server, Position: position,
+		Region: n.cfg.Region, NodeAddr: n.roster.addr, GossipAddr: n.GossipAddr(), Level: n.cfg.Level,
 	}, err
 }
 
@@ -228,14 +228,14 @@ func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) jo
 	var resp joinResponse
 	req, err := n.newJoinRequest(probe)
 	if err == nil {
-		resp, err = methodJoin.Call(ctx, n.client, addr, nodeID, req)
+		resp, err = methodJoin.Call(ctx, n.roster.client, addr, nodeID, req)
 	}
 	if err != nil {
 		return joinResult{addr: addr, err: err}
 	}
 	err = n.compareCluster(addr, resp.Cluster)
 	if err == nil {
-		err = n.compareLog(resp.Node, resp.Position)
+		err = n.stale.compareLog(resp.Node, resp.Position)
 	}
 	if err == nil && resp.Error != nil {
 		err = resp.Error
@@ -247,12 +247,12 @@ func (n *Node) callJoin(ctx context.Context, addr, nodeID string, probe bool) jo
 func (n *Node) joinLocally(ctx context.Context) joinResult {
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	resp := joinResponse{Node: n.cfg.NodeID, Cluster: n.state().Cluster}
+	resp := joinResponse{Node: n.cfg.NodeID, Cluster: n.state.get().Cluster}
 	req, err := n.newJoinRequest(false)
 	if err == nil {
-		resp.admission, err = n.admit(ctx, n.selfPeer(), req)
+		resp.admission, err = n.admitter.admit(ctx, n.gate.selfPeer(), req)
 	}
-	return joinResult{n.nodeAddr, &resp, err}
+	return joinResult{n.roster.addr, &resp, err}
 }
 
 // storeResponses stores the key file and the gossip addresses from a round's responses.
@@ -264,7 +264,7 @@ func (j *joiner) storeResponses(results []joinResult) error {
 			continue
 		}
 		j.responded[r.addr] = true
-		if r.resp.GossipAddr != "" && r.resp.Cluster == n.state().Cluster {
+		if r.resp.GossipAddr != "" && r.resp.Cluster == n.state.get().Cluster {
 			seeds = append(seeds, r.resp.GossipAddr)
 		}
 		if r.resp.KeyFile != nil {
@@ -288,11 +288,11 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 		return nil
 	case granted >= 0:
 		return j.acceptAdmission(ctx, results[granted].resp)
-	case !n.state().Cluster.exists():
+	case !n.state.get().Cluster.exists():
 		return j.bootstrap(ctx, results)
-	case n.state().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow:
+	case n.state.get().Server == "" || time.Since(j.lastDuplicate) < duplicateWindow:
 		return nil // the node has no replica, or may be a clone of another node and must not vote
-	case n.staleGuard.Load() != nil && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.startTime) < probeTimeout:
+	case n.stale.isArmed() && slices.ContainsFunc(results, joinResult.failed) && time.Since(j.startTime) < probeTimeout:
 		return nil // let peers report a newer log before this sole voter elects itself
 	}
 	return j.startReplicaOnce(ctx) // the cluster may need this replica's vote to elect a leader
@@ -302,9 +302,9 @@ func (j *joiner) handleResults(ctx context.Context, results []joinResult) error 
 func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error {
 	n := j.node
 	j.admitted = true
-	n.bootstrap.Store(nil)
+	n.admitter.bootstrap.Store(nil)
 	n.joinSeeds.Store(nil) // from now on, gossip seeds come from the table
-	err := n.updateState(func(s *nodeState) {
+	err := n.state.update(func(s *nodeState) {
 		s.Cluster, s.Server, s.PinnedAt = resp.Cluster, resp.Server, cmp.Or(s.PinnedAt, uint64(resp.Lease))
 		s.setPeerAddr(resp.Node, resp.NodeAddr, uint64(resp.Lease))
 	})
@@ -315,9 +315,14 @@ func (j *joiner) acceptAdmission(ctx context.Context, resp *joinResponse) error 
 		return err
 	}
 	// Start renewing at once, because the lease could otherwise expire while the replica catches up with the log.
-	j.spawn(func(ctx context.Context) error { return n.renewLoop(ctx, resp.Lease) })
+	j.spawn(func(ctx context.Context) error { return n.keeper.renewLoop(ctx, resp.Lease) })
 	j.spawn(func(ctx context.Context) error { return n.becomeMember(ctx, resp.Lease) })
-	j.spawn(n.logLapses)
+	j.spawn(func(ctx context.Context) error {
+		if err := n.WaitJoined(ctx); err != nil {
+			return err
+		}
+		return n.keeper.logLapses(ctx)
+	})
 	return nil
 }
 
@@ -331,7 +336,7 @@ func (j *joiner) startReplicaOnce(ctx context.Context) error {
 
 func (j *joiner) logFailure(results []joinResult) {
 	n := j.node
-	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
+	if b := n.admitter.bootstrap.Load(); b != nil && b.waitingFor != "" {
 		n.limitedLog.Log(slog.LevelInfo, "bootstrap", "waiting to form the cluster", "for", b.waitingFor)
 		return
 	}
@@ -347,7 +352,7 @@ func (j *joiner) logFailure(results []joinResult) {
 		return
 	}
 	j.firstFailure = cmp.Or(j.firstFailure, time.Now())
-	if onlyLeaderMissing && !n.state().Joined && time.Since(j.firstFailure) < electionGrace { // a new cluster is briefly without a leader
+	if onlyLeaderMissing && !n.state.get().Joined && time.Since(j.firstFailure) < electionGrace { // a new cluster is briefly without a leader
 		return
 	}
 	n.limitedLog.Warn(cmp.Or(n.WaitingFor(), "this node has not joined the cluster yet")+"; retrying", "err", strings.Join(reasons, "; "))

@@ -171,7 +171,7 @@ func TestLoadReportsReachTheLeader(t *testing.T) {
 		at := register(t, c.Node("n2"), "a")
 		c.WaitUntil("the leader knows", func() bool {
 			c.Node("n2").Get().Report(at.Backend, 900, 12)
-			permille, leases, ok := c.Node("n1").Get().Load(at.Backend)
+			permille, leases, ok := c.Node("n1").Get().Loads.Of(at.Backend)
 			return ok && permille == 900 && leases == 12
 		})
 	})

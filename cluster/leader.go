@@ -10,7 +10,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -25,7 +24,11 @@ const (
 type Leader struct {
 	cfg      *Config
 	log      *slog.Logger
-	node     leaderNode
+	state    *stateStore
+	roster   *roster
+	loads    *Loads
+	node     *Node
+	invites  *Invites
 	table    *placement.Table
 	replica  func() *consensus.Replica // returns nil until the node has a replica
 	proposer *Proposer                 // used for changes that are safe to retry after a leader change
@@ -43,18 +46,6 @@ type Leader struct {
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
 	batchesStarted, batches, commands, commandsRejected, leasesExpired, failovers atomic.Uint64
-}
-
-// leaderNode is the part of Node that a Leader uses.
-type leaderNode interface {
-	Load(wire.BackendID) (permille uint32, sessions uint64, ok bool)
-	times() Times
-	state() *nodeState
-	preparePromotion() error
-	isPeerDraining(node string) bool
-	stoppedOnRequest(placement.Lease) bool
-	cancelInvites(context.Context) error
-	removeExpiredInvites(ctx context.Context, now time.Time) error
 }
 
 // run calls runTerm for each term that this node leads, until ctx ends.
@@ -165,7 +156,7 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 	for i, r := range results {
 		switch {
 		case r.Outcome != placement.Done:
-		case l.node.stoppedOnRequest(overdue[i]):
+		case l.roster.stoppedOnRequest(overdue[i]):
 			l.log.Info("the lease of a stopped node has ended", "peer", overdue[i].Node, "lease", uint64(overdue[i].ID))
 		default:
 			l.leasesExpired.Add(1)

@@ -5,16 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
-	"sync"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -74,8 +71,6 @@ func (t Times) Validate() error {
 	return nil
 }
 
-func (n *Node) times() Times { return TimesOf(n.state().Cluster.Profile) }
-
 const (
 	renewTimeout = 2 * time.Second
 	// maxRenewals limits the concurrent renewals. It is high enough that stuck calls cannot delay later renewals.
@@ -89,20 +84,34 @@ type renewRequest struct {
 	Profile uint8        `json:"profile,omitempty"` // the profile whose lease the node asks for
 }
 
+// leaseKeeper renews this node's lease at the leader, and gives it up if the local table is stuck.
+type leaseKeeper struct {
+	holder   *leaseHolder
+	table    *placement.Table
+	state    *stateStore
+	roster   *roster
+	leader   *Leader
+	selfPeer func() nodeport.Peer
+	log      *slog.Logger
+
+	stall                    tableStall
+	renewals, renewalsFailed atomic.Uint64
+}
+
 // renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease, or when the
 // node gives the lease up because its table is stuck.
-func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
+func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(maxRenewals)
-	renew := func() { g.TryGo(func() error { return n.renewOnce(ctx, id) }) }
-	g.Go(func() error { return n.renewAfterElections(ctx, renew) })
+	renew := func() { g.TryGo(func() error { return k.renewOnce(ctx, id) }) }
+	g.Go(func() error { return k.renewAfterElections(ctx, renew) })
 	for {
-		tick := time.After(n.times().Renew) // the profile may change
-		n.stall.observe(n.table.Index(), &n.holder)
-		if n.LeaseID() == id && n.stalledFor() >= n.times().Lease {
+		tick := time.After(k.state.times().Renew) // the profile may change
+		k.stall.observe(k.table.Index(), k.holder)
+		if k.holder.leaseID() == id && k.stalledFor() >= k.state.times().Lease {
 			g.TryGo(func() error {
-				n.log.Error("the table receives no changes, so this node gives up its lease; check its disk")
-				n.holder.resign()
+				k.log.Error("the table receives no changes, so this node gives up its lease; check its disk")
+				k.holder.resign()
 				return ErrLeaseOver
 			})
 		} else {
@@ -118,22 +127,22 @@ func (n *Node) renewLoop(ctx context.Context, id wire.LeaseID) error {
 
 // renewAfterElections calls renew as soon as a new leader is known. A leader grants nothing before its first commit, so the call
 // is repeated with backoff, until a renewal is granted or the next regular one is due.
-func (n *Node) renewAfterElections(ctx context.Context, renew func()) error {
-	for changed := n.leaderChanged(); ; {
+func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) error {
+	for changed := k.roster.leaderChanged(); ; {
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		changed = n.leaderChanged()
-		elected := n.holder.Now()
-		for wait := retryInterval; wait < n.times().Renew; wait *= 2 {
-			if _, known := n.Leader(); !known {
+		changed = k.roster.leaderChanged()
+		elected := k.holder.Now()
+		for wait := retryInterval; wait < k.state.times().Renew; wait *= 2 {
+			if _, known := k.roster.leader(); !known {
 				break
 			}
 			renew()
 			attempt, cancel := context.WithTimeout(ctx, wait)
-			_, err := n.holder.waitForRenewal(attempt, elected.Add(-1))
+			_, err := k.holder.waitForRenewal(attempt, elected.Add(-1))
 			if cancel(); err == nil {
 				break
 			}
@@ -161,153 +170,45 @@ func (s *tableStall) observe(applied uint64, h *leaseHolder) {
 	s.applied, s.leaders = applied, h.index
 }
 
-func (n *Node) stalledFor() time.Duration {
-	return time.Duration(n.stall.intervals.Load()) * n.times().Renew
+func (k *leaseKeeper) stalledFor() time.Duration {
+	return time.Duration(k.stall.intervals.Load()) * k.state.times().Renew
 }
 
-// TableStuck reports whether the local table has stopped following the leader's for half a lease. The node gives up its lease
+// tableStuck reports whether the local table has stopped following the leader's for half a lease. The node gives up its lease
 // after the other half.
-func (n *Node) TableStuck() bool { return n.stalledFor() >= n.times().Lease/2 }
+func (k *leaseKeeper) tableStuck() bool { return k.stalledFor() >= k.state.times().Lease/2 }
 
 // renewOnce sends one renewal. It returns an error only if the lease has ended.
-func (n *Node) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
+func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, renewTimeout)
 	defer cancel()
-	sent := n.holder.Now()
-	req := renewRequest{Lease: id, Applied: n.table.Index(), Server: n.state().Server, Profile: n.state().Cluster.Profile}
+	sent := k.holder.Now()
+	req := renewRequest{Lease: id, Applied: k.table.Index(), Server: k.state.get().Server, Profile: k.state.get().Cluster.Profile}
 	var index uint64
-	if n.leader.isLeader() {
-		index, err = n.leader.handleRenew(ctx, n.selfPeer(), req)
+	if k.leader.isLeader() {
+		index, err = k.leader.handleRenew(ctx, k.selfPeer(), req)
 	} else {
-		index, err = callLeaderOrPeers(ctx, n, methodRenew, req)
+		index, err = callLeaderOrPeers(ctx, k.roster, methodRenew, req)
 	}
 	switch {
 	case err == nil:
-		n.counts.renewals.Add(1)
-		n.holder.extend(sent, TimesOf(req.Profile).Lease, index)
+		k.renewals.Add(1)
+		k.holder.extend(sent, TimesOf(req.Profile).Lease, index)
 	case errors.Is(err, ErrLeaseOver):
-		n.holder.resign()
+		k.holder.resign()
 		return ErrLeaseOver
 	default:
-		n.counts.renewalsFailed.Add(1)
-		n.holder.recordFailure(sent, err)
+		k.renewalsFailed.Add(1)
+		k.holder.recordFailure(sent, err)
 	}
 	return nil
 }
 
-// callLeaderOrPeers is like callLeader, but tries the voters and a few other peers if the leader is unknown or unreachable.
-// A removed replica receives no more entries, so it cannot learn the current leader or the voters from Raft.
-func callLeaderOrPeers[Req, Resp any](ctx context.Context, n *Node, method rpc.Method[Req, Resp], req Req) (Resp, error) {
-	resp, err := callLeader(ctx, n, method, req)
-	if !errors.Is(err, ErrNoLeader) {
-		return resp, err
-	}
-	for _, addr := range possibleLeaders(n) {
-		ctx, cancel := context.WithTimeout(ctx, renewTimeout)
-		resp, err := method.Call(ctx, n.client, addr, "", req)
-		cancel()
-		if err == nil || errors.Is(err, ErrLeaseOver) {
-			return resp, err
-		}
-	}
-	return resp, err
-}
-
-// possibleLeaders returns the addresses of the voters and of sampledNonVoters random other peers, in random order. With all peers,
-// every node would connect to every other during an election.
-func possibleLeaders(n *Node) []string {
-	roles, isVoter := n.roles(), map[string]bool{}
-	for node, p := range n.state().Peers {
-		if roles[node] == "voter" {
-			isVoter[p.Addr], isVoter[n.addrOf(node)] = true, true
-		}
-	}
-	addrs, others := n.peerAddrs(), 0
-	rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
-	return slices.DeleteFunc(addrs, func(addr string) bool {
-		if !isVoter[addr] {
-			others++
-		}
-		return !isVoter[addr] && others > sampledNonVoters
-	})
-}
-
-// CatchUp waits until the local table has every change that was acknowledged before the call.
-// Unlike Barrier, it adds no traffic: it waits for the next lease renewal, whose response includes the leader's index.
-func (n *Node) CatchUp(ctx context.Context) error {
-	index, err := n.holder.waitForRenewal(ctx, n.holder.Now())
+// catchUp waits for the next renewal, whose response includes the leader's index, and then for the table to reach that index.
+func (k *leaseKeeper) catchUp(ctx context.Context) error {
+	index, err := k.holder.waitForRenewal(ctx, k.holder.Now())
 	if err != nil {
 		return err
 	}
-	return n.table.WaitIndex(ctx, index)
-}
-
-// leaseHolder tracks the deadline of this node's lease, measured from when the last granted renewal was sent.
-type leaseHolder struct {
-	lease.Deadline
-
-	mu       sync.Mutex
-	resigned bool      // the holder ignores granted renewals
-	sentAt   time.Time // send time of the newest granted renewal
-	index    uint64    // the leader's table index at the newest granted renewal
-	failure  error     // why a renewal has failed that was sent after sentAt, or nil
-	extended condition
-}
-
-// extend moves the deadline forward after a granted renewal. It never shortens the lease, because responses may arrive out
-// of order.
-func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint64) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if sent.After(h.sentAt) && !h.resigned {
-		h.Extend(sent, duration)
-		h.sentAt, h.index, h.failure = sent, index, nil
-		h.extended.broadcast()
-	}
-}
-
-func (h *leaseHolder) recordFailure(sent time.Time, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if sent.After(h.sentAt) {
-		h.failure = err
-	}
-}
-
-func (h *leaseHolder) lastFailure() error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.failure
-}
-
-func (h *leaseHolder) hasResigned() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.resigned
-}
-
-// waitForRenewal waits until a renewal sent after the given time is granted, and returns the leader's table index.
-func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (index uint64, err error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for err == nil && !h.sentAt.After(after) {
-		err = h.extended.wait(ctx, &h.mu)
-	}
-	return h.index, err
-}
-
-// resign ends the lease early, and returns the time that it had left.
-func (h *leaseHolder) resign() (left time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	left, h.resigned = h.Left(), true
-	h.End()
-	return left
-}
-
-// resume undoes resign. The lease is valid again after the next renewal.
-func (h *leaseHolder) resume() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.resigned = false
+	return k.table.WaitIndex(ctx, index)
 }

@@ -149,7 +149,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 	before := n.leader.batches.Load()
 	n.leader.granter.mu.Lock()
 	for _, id := range ids {
-		n.leader.granter.leases[id] = leaseState{renewedAt: n.cfg.Now().Add(-n.times().ExpireAfter)}
+		n.leader.granter.leases[id] = leaseState{renewedAt: n.cfg.Now().Add(-n.state.times().ExpireAfter)}
 	}
 	n.leader.granter.mu.Unlock()
 	for open := true; open; { // the leader expires leases once per second

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -18,28 +20,35 @@ import (
 // linkHeaderTimeout limits the time to read a link's header and to wait for the dialer's lease to appear in the table.
 const linkHeaderTimeout = 5 * time.Second
 
-// Call sends an RPC to the node that holds the given lease, and returns the response body.
-func (n *Node) Call(ctx context.Context, to wire.LeaseID, method rpc.Raw, body []byte) ([]byte, error) {
-	s, err := n.leaseOf(to)
-	if err != nil {
-		return nil, err
-	}
-	return method.Call(ctx, n.client, s.NodeAddr, s.Node, body)
+// Links opens and accepts the connections that carry the data plane's traffic between nodes.
+type Links struct {
+	self    string
+	table   *placement.Table
+	nodes   *peers.Set
+	port    *nodeport.Port
+	gossip  func() *gossip.Gossip
+	members func() []Member
+	leaseID func() wire.LeaseID
+	accept  func(ctx context.Context, conn net.Conn, from wire.LeaseID) // Config.Link
+	stopped <-chan struct{}
+	log     *slog.Logger
+
+	paths linkPaths
 }
 
-// DialLink opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.
+// Dial opens a link connection to the node with the given lease. The connection starts with the lease IDs of both ends.
 // If the direct path fails, a third node relays the connection. A relayed connection closes when the direct path works again.
-func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
-	s, err := n.leaseOf(to)
+func (l *Links) Dial(ctx context.Context, to wire.LeaseID) (net.Conn, error) {
+	s, err := l.nodes.Lease(to)
 	if err != nil {
 		return nil, err
 	}
-	c, err := n.dialAnyPath(ctx, s)
+	c, err := l.dialAnyPath(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	// Send the peer's lease ID too, so that the peer can reject the link if it has restarted with a new lease.
-	head := binary.BigEndian.AppendUint64(nil, uint64(n.LeaseID()))
+	head := binary.BigEndian.AppendUint64(nil, uint64(l.leaseID()))
 	if _, err := c.Write(binary.BigEndian.AppendUint64(head, uint64(to))); err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf("open link to node %s: %w", s.Node, err)
@@ -47,28 +56,20 @@ func (n *Node) DialLink(ctx context.Context, to wire.LeaseID) (net.Conn, error) 
 	return c, nil
 }
 
-func (n *Node) leaseOf(id wire.LeaseID) (placement.Lease, error) {
-	s, ok := n.table.Lease(id)
-	if !ok {
-		return s, fmt.Errorf("look up peer: node lease %d is not in the table: %w", id, placement.ErrStale)
-	}
-	return s, nil
-}
-
-// serveLink checks the header of an inbound link connection and passes the connection to Config.Link.
-func (n *Node) serveLink(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
-	from, err := n.readLinkHeader(ctx, conn, peer)
+// serve checks the header of an inbound link connection and passes the connection to Config.Link.
+func (l *Links) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
+	from, err := l.readHeader(ctx, conn, peer)
 	if err != nil {
 		if ctx.Err() == nil {
-			n.log.Debug("link rejected", "peer", peer.NodeID, "err", err)
+			l.log.Debug("link rejected", "peer", peer.NodeID, "err", err)
 		}
 		return
 	}
-	n.cfg.Link(ctx, conn, from)
+	l.accept(ctx, conn, from)
 }
 
-func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.Peer) (wire.LeaseID, error) {
-	if n.cfg.Link == nil {
+func (l *Links) readHeader(ctx context.Context, conn net.Conn, peer nodeport.Peer) (wire.LeaseID, error) {
+	if l.accept == nil {
 		return 0, errors.New("accept link: Config.Link is not set")
 	}
 	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
@@ -81,13 +82,13 @@ func (n *Node) readLinkHeader(ctx context.Context, conn net.Conn, peer nodeport.
 		return 0, fmt.Errorf("read link header: %w", err)
 	}
 	from, to := wire.LeaseID(binary.BigEndian.Uint64(head[:])), wire.LeaseID(binary.BigEndian.Uint64(head[8:]))
-	if to != n.LeaseID() {
-		return 0, fmt.Errorf("invalid link header: link is for lease %d, but this node has lease %d", to, n.LeaseID())
+	if to != l.leaseID() {
+		return 0, fmt.Errorf("invalid link header: link is for lease %d, but this node has lease %d", to, l.leaseID())
 	}
-	if err := n.table.WaitIndex(ctx, uint64(from)); err != nil {
+	if err := l.table.WaitIndex(ctx, uint64(from)); err != nil {
 		return 0, fmt.Errorf("wait for lease %d in the table: %w", from, err)
 	}
-	switch s, ok := n.table.Lease(from); {
+	switch s, ok := l.table.Lease(from); {
 	case !ok:
 		return 0, fmt.Errorf("invalid link header: node lease %d is not in the table", from)
 	case s.Node != peer.NodeID:

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -47,14 +48,14 @@ func callsAndLinksIdentifyTheCaller(t *testing.T) {
 	defer cancel()
 	a, b := c.Node("n1").Get(), c.Node("n2").Get()
 	c.WaitConverged()
-	got, err := a.Call(ctx, b.LeaseID(), rpc.Raw{Name: "probe"}, []byte("x"))
+	got, err := peers.Call(ctx, a.Nodes(), b.LeaseID(), rpc.Raw{Name: "probe"}, []byte("x"))
 	if err != nil || string(got) != "n1 x" {
 		t.Fatalf("%q, %v", got, err)
 	}
-	if _, err := a.Call(ctx, 4711, rpc.Raw{Name: "probe"}, nil); !errors.Is(err, placement.ErrStale) {
+	if _, err := peers.Call(ctx, a.Nodes(), 4711, rpc.Raw{Name: "probe"}, nil); !errors.Is(err, placement.ErrStale) {
 		t.Errorf("call of a lease that is not open: %v", err)
 	}
-	conn, err := a.DialLink(ctx, b.LeaseID())
+	conn, err := a.Links.Dial(ctx, b.LeaseID())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,13 +7,20 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// loadCache caches the load reports of backends. Reports are only placement hints, so they are not stored in the table. Every
+// Loads caches the load reports of backends. Reports are only placement hints, so they are not stored in the table. Every
 // node gets them, because any node may become the leader. In a large cluster they travel through the leader, so that the
 // packets of a follower do not grow with the cluster.
-type loadCache struct {
+type Loads struct {
+	table   *placement.Table
+	state   *stateStore
+	roster  *roster
+	leaseID func() wire.LeaseID
+	now     func() time.Time
+
 	mu     sync.Mutex
 	local  map[wire.BackendID]loadReport
 	remote map[wire.BackendID]loadReport
@@ -39,47 +46,52 @@ const (
 	forwardInterval = reportTTL / 3
 )
 
-// Report records a local backend's load, in thousandths of its capacity, and its session count. The report expires after 15 s.
-func (n *Node) Report(id wire.BackendID, permille uint32, sessions uint64) {
-	n.loads.mu.Lock()
-	defer n.loads.mu.Unlock()
-	if n.loads.local == nil {
-		n.loads.local = map[wire.BackendID]loadReport{}
-	}
-	n.loads.local[id] = loadReport{permille, sessions, n.cfg.Now()}
+func (c *Loads) report(id wire.BackendID, permille uint32, sessions uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.local[id] = loadReport{permille, sessions, c.now()}
 }
 
-// Load returns a backend's last reported load and session count. ok is false if the report is missing or has expired.
-func (n *Node) Load(id wire.BackendID) (permille uint32, sessions uint64, ok bool) {
-	n.loads.mu.Lock()
-	defer n.loads.mu.Unlock()
-	r, ok := n.loads.local[id]
-	if other, found := n.loads.remote[id]; found && (!ok || other.at.After(r.at)) {
+// Candidates returns the live backends of an app with their reported loads, oldest first.
+func (c *Loads) Candidates(app wire.AppID) []placement.Candidate {
+	list := c.table.Candidates(app, nil)
+	for i := range list {
+		list[i].ReportedLoad, _, _ = c.Of(list[i].ID)
+	}
+	return list
+}
+
+// Of returns a backend's last reported load and session count. ok is false if the report is missing or has expired.
+func (c *Loads) Of(id wire.BackendID) (permille uint32, sessions uint64, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, ok := c.local[id]
+	if other, found := c.remote[id]; found && (!ok || other.at.After(r.at)) {
 		r, ok = other, true
 	}
-	if !ok || n.cfg.Now().Sub(r.at) > reportTTL {
+	if !ok || c.now().Sub(r.at) > reportTTL {
 		return 0, 0, false
 	}
 	return r.permille, r.sessions, true
 }
 
-// outgoingLoads returns the loads that gossip sends in this second, and their recipient or "" for all peers.
-func (n *Node) outgoingLoads() (loads []gossip.Load, to string) {
-	own := n.loads.own(n.cfg.Now())
-	switch leader, known := n.Leader(); {
-	case len(n.state().Peers) < maxDirectNodes || n.table.Level() < forwardLevel:
+// outgoing returns the loads that gossip sends in this second, and their recipient or "" for all peers.
+func (c *Loads) outgoing() (loads []gossip.Load, to string) {
+	own := c.own(c.now())
+	switch leader, known := c.roster.leader(); {
+	case len(c.state.get().Peers) < maxDirectNodes || c.table.Level() < forwardLevel:
 		return own, ""
 	case !known: // the reports outlive an election
 		return nil, ""
-	case leader == n.cfg.NodeID:
-		return append(n.loads.dueForForwarding(), own...), ""
+	case leader == c.roster.self:
+		return append(c.dueForForwarding(), own...), ""
 	default:
 		return own, leader
 	}
 }
 
 // own returns the reports of this node's backends. It runs every second, so it also deletes all expired reports.
-func (c *loadCache) own(now time.Time) (out []gossip.Load) {
+func (c *Loads) own(now time.Time) (out []gossip.Load) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	expired := func(_ wire.BackendID, r loadReport) bool { return now.Sub(r.at) > reportTTL }
@@ -94,12 +106,9 @@ func (c *loadCache) own(now time.Time) (out []gossip.Load) {
 
 // dueForForwarding returns the remote reports that have changed, or have been repeated for forwardInterval. A report that its
 // node no longer repeats is never due again, and so expires everywhere.
-func (c *loadCache) dueForForwarding() (out []gossip.Load) {
+func (c *Loads) dueForForwarding() (out []gossip.Load) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.forwarded == nil {
-		c.forwarded = map[wire.BackendID]loadReport{}
-	}
 	for id, r := range c.remote {
 		if last, ok := c.forwarded[id]; !ok || r.permille != last.permille || r.at.Sub(last.at) >= forwardInterval {
 			c.forwarded[id] = r
@@ -109,21 +118,18 @@ func (c *loadCache) dueForForwarding() (out []gossip.Load) {
 	return out
 }
 
-// storePeerLoads ignores the backends of this node, whose reports return from the leader with a delay.
-func (n *Node) storePeerLoads(received []gossip.Load) {
-	now, own := n.cfg.Now(), n.LeaseID()
+// receive ignores the backends of this node, whose reports return from the leader with a delay.
+func (c *Loads) receive(received []gossip.Load) {
+	now, own := c.now(), c.leaseID()
 	received = slices.DeleteFunc(received, func(l gossip.Load) bool {
-		b, ok := n.table.Backend(l.Backend)
+		b, ok := c.table.Backend(l.Backend)
 		return ok && b.Node == own
 	})
-	n.loads.mu.Lock()
-	defer n.loads.mu.Unlock()
-	if n.loads.remote == nil {
-		n.loads.remote = map[wire.BackendID]loadReport{}
-	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	for _, l := range received {
-		if _, known := n.loads.remote[l.Backend]; known || len(n.loads.remote) < maxReports {
-			n.loads.remote[l.Backend] = loadReport{l.Permille, l.Sessions, now}
+		if _, known := c.remote[l.Backend]; known || len(c.remote) < maxReports {
+			c.remote[l.Backend] = loadReport{l.Permille, l.Sessions, now}
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func TestLeaderForwardsALoadWhileItsNodeRepeatsIt(t *testing.T) {
-	c, start := loadCache{remote: map[wire.BackendID]loadReport{}}, time.Now()
+	c, start := Loads{forwarded: map[wire.BackendID]loadReport{}, remote: map[wire.BackendID]loadReport{}}, time.Now()
 	var forwardedAt []int
 	for second := range 40 {
 		now := start.Add(time.Duration(second) * time.Second)

@@ -37,7 +37,7 @@ type Member struct {
 // Members returns the cluster's nodes, sorted by node number. The list includes revoked nodes and nodes that left recently.
 func (n *Node) Members() []Member {
 	leases := n.table.Leases()
-	roles, leased, members := n.roles(), make(map[string]bool, len(leases)), slices.Grow([]Member(nil), len(leases))
+	roles, leased, members := n.roster.roles(), make(map[string]bool, len(leases)), slices.Grow([]Member(nil), len(leases))
 	for _, lease := range leases {
 		leased[lease.Node] = true
 		members = append(members, n.leasedMember(lease, roles[lease.Node]))
@@ -78,9 +78,9 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	m.Revoked = info.Revoked
 	ago, tracked := n.leader.granter.sinceRenewal(lease.ID, n.cfg.Now())
 	if tracked {
-		m.LeaseLeft, m.Lag = max(0, n.times().ExpireAfter-ago), n.leader.granter.lag(lease.ID, n.table.Index())
+		m.LeaseLeft, m.Lag = max(0, n.state.times().ExpireAfter-ago), n.leader.granter.lag(lease.ID, n.table.Index())
 	}
-	overdue := tracked && ago > 3*n.times().Renew // missed renewals reveal a failure sooner than gossip does
+	overdue := tracked && ago > 3*n.state.times().Renew // missed renewals reveal a failure sooner than gossip does
 	switch {
 	case peer.State == gossip.Left:
 		m.Status, m.Role = "left", role
@@ -95,39 +95,11 @@ func (n *Node) leasedMember(lease placement.Lease, role string) Member {
 	return m
 }
 
-// roles returns "voter" or "non-voter" for each node in the Raft configuration, keyed by node ID.
-func (n *Node) roles() map[string]string {
-	roles := map[string]string{}
-	if r := n.replica.Load(); r != nil {
-		for _, s := range r.Servers() {
-			roles[nodeOf(s.ID)] = "non-voter"
-			if s.Voter {
-				roles[nodeOf(s.ID)] = "voter"
-			}
-		}
-	}
-	return roles
-}
-
 func (n *Node) role() string {
-	if r := n.replica.Load(); r == nil || !r.HasServer(n.state().Server) {
+	if r := n.replica.Load(); r == nil || !r.HasServer(n.state.get().Server) {
 		return "joining"
 	}
-	return n.roles()[n.cfg.NodeID]
-}
-
-// addrOf returns a node's last known address, or "". Another node may listen there by now, so callers verify the node ID.
-func (n *Node) addrOf(node string) string {
-	if node == n.cfg.NodeID {
-		return n.nodeAddr
-	}
-	known := n.state().Peers[node]
-	// Gossip keeps a moved node's old address for a few seconds, so ignore gossip if the state file is newer.
-	m, ok := n.gossip.Load().Member(node)
-	if ok && m.State == gossip.Live && m.Meta.NodeAddr != "" && (m.Meta.Lease == 0 || uint64(m.Meta.Lease) > known.Index) {
-		return m.Meta.NodeAddr
-	}
-	return known.Addr
+	return n.roster.roles()[n.cfg.NodeID]
 }
 
 func (n *Node) collectMembers(emit func(name string, value float64, labels ...string)) {
@@ -160,7 +132,7 @@ func (n *Node) collectPort(emit func(name string, value float64, labels ...strin
 	for reason, count := range c.Rejected {
 		emit("node_port_refused_total", float64(count), "reason", string(reason))
 	}
-	calls, failed := n.client.Counts()
+	calls, failed := n.roster.client.Counts()
 	emit("control_calls_total", float64(calls))
 	emit("control_calls_failed_total", float64(failed))
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net"
@@ -14,7 +13,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -22,77 +20,49 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Node is this process's membership in a cluster. It owns the replica, the node port, gossip and the node lease. The
-// embedded Proposer changes the table. All methods are safe for concurrent use.
+// Node is this process's membership in a cluster. It owns the replica, the node port, gossip and the node lease, and runs the
+// parts that use them. The embedded Proposer changes the table. All methods are safe for concurrent use.
 type Node struct {
 	*Proposer
-	leader *Leader
+	Invites  *Invites
+	Rotation *Rotation
+	Links    *Links
+	Loads    *Loads
+
+	leader   *Leader
+	roster   *roster
+	gate     *gate
+	admitter *admitter
+	keeper   *leaseKeeper
+	stale    *staleGuard
+	relay    *relay
+	peers    *peers.Set
 
 	cfg        Config
 	log        *slog.Logger
+	limitedLog *loglimit.Logger
 	table      *placement.Table
 	dir        dataDir
-	runID      string // random for each Open, so that the leader recognizes repeated join requests
-	limitedLog *loglimit.Logger
+	state      *stateStore
+	keys       *trust.Keys
+	holder     *leaseHolder
 
-	keys         *trust.Keys
-	identity     *trust.Identity
 	port         *nodeport.Port
-	client       *rpc.Client
-	peers        *peers.Set
-	gossip       atomic.Pointer[gossip.Gossip] // replaced once if joining changes the node's profile or keys
-	raftListener net.Listener                  // queues inbound Raft connections until the replica runs
-	nodeAddr     string                        // advertised address of the node port
+	raftListener net.Listener                      // queues inbound Raft connections until the replica runs
+	replica      atomic.Pointer[consensus.Replica] // nil until the node has a server ID
+	replicaStuck atomic.Bool                       // the replica's goroutines have outlived its Run
 
-	holder leaseHolder
-	stall  tableStall
-	loads  loadCache
-	counts nodeCounters
-
-	paths     linkPaths
-	relayLoad relayLoad
-
-	replica atomic.Pointer[consensus.Replica] // nil until the node has a server ID
-	lease   atomic.Pointer[placement.Lease]   // nil until the lease is open
+	gossip        atomic.Pointer[gossip.Gossip] // replaced once if joining changes the node's profile or keys
+	gossipProfile uint8                         // the profile that gossip was opened with
+	joinSeeds     atomic.Pointer[[]string]      // gossip addresses from join responses
 
 	draining atomic.Bool // set by AnnounceStop and AnnounceDraining
 	leaving  atomic.Bool // set by HandOver and Leave
 	left     atomic.Bool // set when Leave has succeeded
 
-	replicaStuck atomic.Bool // the replica's goroutines have outlived its Run
-
 	joined   chan struct{} // closed once the node holds a lease that appears in the local table
 	stopped  chan struct{} // closed by Close, which Run calls before it returns
 	stopOnce sync.Once
-
-	stateMu    sync.Mutex // serializes updateState
-	savedState atomic.Pointer[nodeState]
-
-	bootstrap     atomic.Pointer[bootstrapStatus] // nil unless the node is waiting for a new cluster to form
-	staleGuard    atomic.Pointer[staleGuard]      // nil unless the node has been the only voter since it started
-	admittingNode atomic.Value                    // ID of the node that this leader is admitting, as a string
-	joinSeeds     atomic.Pointer[[]string]        // gossip addresses from join responses
-	gossipProfile uint8                           // the profile that gossip was opened with
-	admissions    map[string]admission            // latest admission by node ID; guarded by Leader.serversLock
-	pendingKey    atomic.Pointer[trust.KeyID]     // set while a KeyAdd is incomplete
-}
-
-func newNode(cfg Config) *Node {
-	n := &Node{
-		cfg: cfg, log: cfg.Log, table: placement.NewWithMaxLevel(cfg.Level),
-		dir: dataDir{root: cfg.DataDir}, runID: rand.Text(), limitedLog: loglimit.New(cfg.Log, loglimit.Interval),
-		admissions: map[string]admission{}, joined: make(chan struct{}), stopped: make(chan struct{}),
-	}
-	n.holder.Clock = func() time.Time { return cfg.Now().Add(lease.Suspended()) }
-	p := &Proposer{node: n, table: n.table, log: n.log, stopped: n.stopped}
-	l := &Leader{
-		cfg: &n.cfg, log: n.log, node: n, table: n.table, replica: n.replica.Load, proposer: p,
-		announce: make(chan uint64, 1), serversLock: make(contextMutex, 1),
-	}
-	p.forwards = batcher{flush: p.forward, maxFlushes: maxForwards, maxBytes: maxForwardBytes}
-	l.commits = batcher{flush: l.commitBatch, maxFlushes: 1, maxBytes: maxBatchBytes}
-	n.Proposer, n.leader, p.localLeader = p, l, l
-	return n
 }
 
 // Errors returned by membership operations.
@@ -148,16 +118,11 @@ func (n *Node) WaitJoined(ctx context.Context) error {
 }
 
 // LeaseID returns the ID of this node's lease, or 0 before the lease is open.
-func (n *Node) LeaseID() wire.LeaseID {
-	if s := n.lease.Load(); s != nil {
-		return s.ID
-	}
-	return 0
-}
+func (n *Node) LeaseID() wire.LeaseID { return n.holder.leaseID() }
 
 // Lease returns this node's lease, or the zero value before the lease is open.
 func (n *Node) Lease() placement.Lease {
-	if s := n.lease.Load(); s != nil {
+	if s := n.holder.lease.Load(); s != nil {
 		return *s
 	}
 	return placement.Lease{}
@@ -170,10 +135,10 @@ func (n *Node) MACKey() [32]byte { return n.table.MACKey() }
 func (n *Node) Secrets() *trust.Keys { return n.keys }
 
 // NodeAddr returns the advertised address of the node port.
-func (n *Node) NodeAddr() string { return n.nodeAddr }
+func (n *Node) NodeAddr() string { return n.roster.addr }
 
 // GossipAddr returns the advertised gossip address.
-func (n *Node) GossipAddr() string { return n.gossip.Load().AdvertiseAddr().String() }
+func (n *Node) GossipAddr() string { return n.roster.gossipAddr() }
 
 // LeaseUntil returns the deadline of this node's lease, and whether the lease is still valid.
 func (n *Node) LeaseUntil() (until time.Time, held bool) {
@@ -181,48 +146,25 @@ func (n *Node) LeaseUntil() (until time.Time, held bool) {
 	return n.cfg.Now().Add(left), left > 0
 }
 
+// CatchUp waits until the local table has every change that was acknowledged before the call. Unlike Barrier, it adds no traffic,
+// but waits for the next lease renewal.
+func (n *Node) CatchUp(ctx context.Context) error { return n.keeper.catchUp(ctx) }
+
+// Report records a local backend's load, in thousandths of its capacity, and its session count. The report expires after 15 s.
+func (n *Node) Report(id wire.BackendID, permille uint32, sessions uint64) {
+	n.Loads.report(id, permille, sessions)
+}
+
 // Deadline returns the end of this node's lease. Callers must not extend or end it.
 func (n *Node) Deadline() *lease.Deadline { return &n.holder.Deadline }
 
 // Leader returns the name of the current leader, if this node knows one.
-func (n *Node) Leader() (node string, ok bool) {
-	node, _, ok = n.leaderAddr()
-	return node, ok
-}
+func (n *Node) Leader() (node string, ok bool) { return n.roster.leader() }
 
 // IsLeader reports whether this node leads. It takes no lock, so an observer of the table may call it.
 func (n *Node) IsLeader() bool {
 	r := n.replica.Load()
 	return r != nil && r.IsLeader()
-}
-
-func (n *Node) leaderAddr() (node, addr string, ok bool) {
-	r := n.replica.Load()
-	if r == nil {
-		return "", "", false
-	}
-	id, ok := r.Leader()
-	if !ok {
-		return "", "", false
-	}
-	return nodeOf(id), n.addrOf(nodeOf(id)), true
-}
-
-// remoteLeader is like leaderAddr, but ok is false if this node is the leader.
-func (n *Node) remoteLeader() (node, addr string, ok bool) {
-	node, addr, ok = n.leaderAddr()
-	return node, addr, ok && node != n.cfg.NodeID
-}
-
-func (n *Node) rpcClient() *rpc.Client { return n.client }
-
-// leaderChanged returns a channel that is closed at the next change of leader, or nil if the node has no replica. To avoid
-// missing a change, get the channel before looking up the leader.
-func (n *Node) leaderChanged() <-chan struct{} {
-	if r := n.replica.Load(); r != nil {
-		return r.LeadershipChanged()
-	}
-	return nil
 }
 
 // Close releases the node's ports and files. Run calls it on exit, so callers need it only for a Node that was never run.
@@ -251,11 +193,6 @@ func (n *Node) markStopped() {
 	})
 }
 
-type nodeCounters struct {
-	renewals, renewalsFailed atomic.Uint64
-	joins, joinsRejected     atomic.Uint64
-}
-
 // Collect emits the metrics of the table and of this node.
 func (n *Node) Collect(emit func(name string, value float64, labels ...string)) {
 	st := n.table.Stats()
@@ -275,15 +212,15 @@ func (n *Node) Collect(emit func(name string, value float64, labels ...string)) 
 	n.commitTime.Collect("table_commit_seconds", emit)
 	until, _ := n.LeaseUntil()
 	emit("lease_seconds_left", max(0, until.Sub(n.cfg.Now()).Seconds()))
-	emit("lease_renewals_total", float64(n.counts.renewals.Load()))
-	emit("lease_renewals_failed_total", float64(n.counts.renewalsFailed.Load()))
+	emit("lease_renewals_total", float64(n.keeper.renewals.Load()))
+	emit("lease_renewals_failed_total", float64(n.keeper.renewalsFailed.Load()))
 	emit("leases_expired_total", float64(n.leader.leasesExpired.Load()))
 	emit("leader_failovers_total", float64(n.leader.failovers.Load()))
-	emit("node_joins_total", float64(n.counts.joins.Load()))
-	emit("node_joins_rejected_total", float64(n.counts.joinsRejected.Load()))
+	emit("node_joins_total", float64(n.admitter.joins.Load()))
+	emit("node_joins_rejected_total", float64(n.gate.joinsRejected.Load()))
 	n.collectMembers(emit)
 	n.collectPort(emit)
-	n.relayLoad.collect(emit)
+	n.relay.collect(emit)
 	if r := n.replica.Load(); r != nil {
 		r.Collect(emit)
 	}

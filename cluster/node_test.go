@@ -380,7 +380,7 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	l := startNode(t, Config{Now: clock.now})
 	a, b := l.registerLegacy("a"), l.registerLegacy("b")
 	l.Report(a.Backend, 900, 12)
-	if p, s, ok := l.Load(a.Backend); !ok || p != 900 || s != 12 {
+	if p, s, ok := l.Loads.Of(a.Backend); !ok || p != 900 || s != 12 {
 		t.Fatalf("load %d, %d, %v", p, s, ok)
 	}
 	for range 50 {
@@ -389,13 +389,13 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 		}
 	}
 	clock.add(reportTTL + time.Second)
-	if _, _, ok := l.Load(a.Backend); ok {
+	if _, _, ok := l.Loads.Of(a.Backend); ok {
 		t.Fatal("an old report counts")
 	}
 	if p := l.create(); p.Backend != a.Backend {
 		t.Fatal("an old report counts when choosing")
 	}
-	if l.outgoingLoads(); len(l.loads.local) != 0 { // outgoingLoads deletes expired reports
+	if l.Loads.outgoing(); len(l.Loads.local) != 0 { // outgoingLoads deletes expired reports
 		t.Fatal("an old report is kept")
 	}
 	l.must(l.SetDraining(t.Context(), a.Backend, true))

@@ -9,8 +9,6 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/peers"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
@@ -23,7 +21,10 @@ func Open(cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	n := newNode(cfg)
 	// Bind the node port before opening any file, so that a port conflict leaves the disk untouched.
-	steps := []func() error{cfg.Validate, n.listen, n.dir.open, n.dir.checkNotRestoring, n.openKeys, n.migrateFormat1, n.openState, n.openPort, n.openReplica, n.openStaleGuard}
+	steps := []func() error{
+		cfg.Validate, n.listen, n.dir.open, n.dir.checkNotRestoring, n.openKeys, n.migrateFormat1, n.openState,
+		n.openMembership, n.openPort, n.openReplica, n.stale.arm,
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			_ = n.Close()
@@ -44,7 +45,7 @@ func (n *Node) listen() (err error) {
 	if port == "0" {
 		_, port, err = net.SplitHostPort(bound)
 	}
-	n.nodeAddr = net.JoinHostPort(host, port)
+	n.roster.addr = net.JoinHostPort(host, port)
 	return wrapf(err, "invalid advertise address")
 }
 
@@ -86,9 +87,9 @@ func (n *Node) openState() error {
 	if s.Node == "" || s.Left {
 		s = &nodeState{Node: n.cfg.NodeID, Cluster: clusterInfo{Name: n.keys.Name()}, Peers: map[string]peerState{}}
 	}
-	n.savedState.Store(s)
+	n.state.current.Store(s)
 	if s.Recovered {
-		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.times().ExpireAfter)
+		n.leader.holdFreeRowsUntil = n.cfg.Now().Add(n.state.times().ExpireAfter)
 	}
 	if s.Cluster.exists() || len(n.cfg.Join) > 0 {
 		return nil
@@ -122,35 +123,13 @@ func (n *Node) checkState(s *nodeState) error {
 	return nil
 }
 
-// openPort sets up the node port, RPC and gossip.
-func (n *Node) openPort() (err error) {
-	if n.identity, err = trust.OpenIdentity(n.dir.path(nodeDir, nodeKeyFile)); err != nil {
-		return err
-	}
-	server := rpc.NewServer(n.log, n.handlers()...)
-	if n.cfg.Starting != nil {
-		server.ExpectMore(n.cfg.Starting)
-	}
-	n.port = nodeport.New(nodeport.Config{
-		Listener: n.cfg.Listener, Network: n.cfg.Network, Log: n.log,
-		Identity: n.identity, Keys: n.keys, Invite: n.inviteSecret, Claims: n.claims, Authorize: n.authorize,
-		Serve: map[nodeport.Kind]nodeport.Handler{
-			nodeport.Control: server.Serve, nodeport.Join: server.Serve, nodeport.Link: n.serveLink, nodeport.Relay: n.serveRelay,
-		},
-	})
-	n.raftListener = n.port.Listener(nodeport.Raft)
-	n.client = rpc.NewClient(n.port)
-	n.peers = peers.New(n.cfg.NodeID, n.table, n.client, server)
-	return n.openGossip(n.cfg.GossipAddr)
-}
-
 func (n *Node) openGossip(bind string) error {
-	n.gossipProfile = n.state().Cluster.Profile
+	n.gossipProfile = n.state.get().Cluster.Profile
 	g, err := gossip.New(gossip.Config{
 		Name: n.cfg.NodeID, Cluster: n.keys.Name(), Meta: n.gossipMeta(),
 		Keys: n.keys.GossipKeys, KeysChanged: n.keys.Changed,
 		Network: n.cfg.Network, Bind: bind, Advertise: n.cfg.AdvertiseGossip,
-		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.outgoingLoads, OnLoad: n.storePeerLoads,
+		Profile: gossip.Profile(n.gossipProfile), Seeds: n.gossipSeeds, Loads: n.Loads.outgoing, OnLoad: n.Loads.receive,
 		Log: n.log, Now: n.cfg.Now,
 	})
 	if err == nil {
@@ -164,7 +143,7 @@ var errReplicaMissing = errors.New("table files are missing")
 // openReplica loads the node's replica, if it has one. If the files are damaged and other nodes can supply the table,
 // openReplica moves the files aside and returns nil.
 func (n *Node) openReplica() error {
-	s, dir := n.state(), n.dir.path(raftDir)
+	s, dir := n.state.get(), n.dir.path(raftDir)
 	if s.Server == "" || n.replica.Load() != nil {
 		return nil
 	}
@@ -178,7 +157,7 @@ func (n *Node) openReplica() error {
 	}
 	// The replica may have forgotten a vote, so its server ID must not be used again.
 	n.log.Error("this node's table is damaged; keeping the files and fetching the table from the other nodes", "dir", dir, "err", err)
-	if err := n.updateState((*nodeState).dropReplica); err != nil {
+	if err := n.state.update((*nodeState).dropReplica); err != nil {
 		return err
 	}
 	return consensus.SetAside(dir)

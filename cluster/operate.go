@@ -7,7 +7,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // AnnounceStop notifies the other nodes that this node is about to stop, so that they stop directing new clients here.
@@ -18,13 +17,7 @@ func (n *Node) AnnounceStop(ctx context.Context) error {
 		return nil
 	}
 	// The lease may expire under a leader that has missed the announcement, so the node repeats it after its restart.
-	return errors.Join(err, n.updateState(func(s *nodeState) { s.Stopped = max(s.Stopped, n.LeaseID()) }))
-}
-
-// stoppedOnRequest reports whether a lease belongs to a process that has announced its stop.
-func (n *Node) stoppedOnRequest(lease placement.Lease) bool {
-	peer, _ := n.gossip.Load().Member(lease.Node)
-	return lease.ID <= peer.Meta.Stopped
+	return errors.Join(err, n.state.update(func(s *nodeState) { s.Stopped = max(s.Stopped, n.LeaseID()) }))
 }
 
 // AnnounceDraining publishes whether this node is draining. It must not be called with false after AnnounceStop.
@@ -36,11 +29,6 @@ func (n *Node) AnnounceDraining(draining bool) {
 // TransferLeadership hands the leadership to another voter, if this node leads and another voter exists. It avoids voters that
 // are draining.
 func (n *Node) TransferLeadership(ctx context.Context) error { return n.leader.transferLeadership(ctx) }
-
-func (n *Node) isPeerDraining(node string) bool {
-	peer, _ := n.gossip.Load().Member(node)
-	return peer.Meta.Draining
-}
 
 func (n *Node) isStopping() bool { return n.draining.Load() || n.leaving.Load() }
 
@@ -66,7 +54,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	}
 	n.left.Store(true)
 	n.log.Info("this node has left the cluster")
-	err := n.updateState(func(s *nodeState) { s.Left = true })
+	err := n.state.update(func(s *nodeState) { s.Left = true })
 	if err := n.gossip.Load().Leave(ctx); err != nil {
 		n.log.Warn("announcing the leave failed; the other nodes will detect it", "err", err)
 	}
@@ -124,11 +112,11 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 	interrupted := n.retry(ctx, func() (done bool) {
 		switch {
 		case n.leader.isLeader():
-			_, err = n.leader.handleRemove(ctx, n.selfPeer(), req)
+			_, err = n.leader.handleRemove(ctx, n.gate.selfPeer(), req)
 		case self:
-			_, err = callLeaderOrPeers(ctx, n, methodRemove, req)
+			_, err = callLeaderOrPeers(ctx, n.roster, methodRemove, req)
 		default:
-			_, err = callLeader(ctx, n, methodRemove, req)
+			_, err = callLeader(ctx, n.roster, methodRemove, req)
 		}
 		again := errors.Is(err, ErrNoLeader) || self && errors.Is(err, rpc.ErrUnknown)
 		return !again
@@ -137,12 +125,6 @@ func (n *Node) requestRemoval(ctx context.Context, req removeRequest) (err error
 		return ErrNoNode // the RPC details would not help the operator
 	}
 	return errors.Join(interrupted, err)
-}
-
-// preparePromotion clears OnlyVoter in the state file, and must run before the leader promotes another node. Otherwise the
-// leader could mistake its log for stale after a restart and discard its replica, which might cost the cluster its quorum.
-func (n *Node) preparePromotion() error {
-	return n.updateState(func(s *nodeState) { s.OnlyVoter = false })
 }
 
 // Clock compares this node's wall clock with those of its peers.

@@ -13,30 +13,34 @@ import (
 // This file changes the profile of a running cluster. docs/internals/design/leases.md argues why that is safe.
 
 // Profile is a node's view of its cluster's profile.
-type Profile struct{ n *Node }
+type Profile struct {
+	leader   *Leader
+	proposer *Proposer
+	keeper   *leaseKeeper
+}
 
 // ProfileOf returns the Profile of a node.
-func ProfileOf(n *Node) Profile { return Profile{n} }
+func ProfileOf(n *Node) Profile { return Profile{n.leader, n.Proposer, n.keeper} }
 
 // Chosen returns placement.OneRegion or placement.MultiRegion.
-func (p Profile) Chosen() uint8 { return p.n.leader.profile().ChosenProfile() }
+func (p Profile) Chosen() uint8 { return p.leader.profile().ChosenProfile() }
 
 // NeedsRestart reports whether Raft and gossip still run with the timeouts of another profile. Their libraries fix some at the start.
 func (p Profile) NeedsRestart() bool {
-	r := p.n.replica.Load()
-	return r != nil && p.n.LeaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
+	r := p.leader.replica()
+	return r != nil && p.keeper.holder.leaseID() != 0 && r.Timing() != raftTiming(p.Chosen())
 }
 
 // Set changes the profile, and waits until the leader ends leases by it.
 func (p Profile) Set(ctx context.Context, profile uint8) error {
-	err := outcomeError(p.n.commit(ctx, &placement.SetProfile{Profile: profile}))
+	err := outcomeError(p.proposer.commit(ctx, &placement.SetProfile{Profile: profile}))
 	if errors.Is(err, placement.ErrStale) {
 		err = errors.New("the change to one-region is not finished; retry in 15 seconds")
 	}
 	if err == nil {
-		err = p.n.CatchUp(ctx)
+		err = p.keeper.catchUp(ctx)
 	}
-	for err == nil && p.n.table.Cluster().Profile == placement.LeavingMultiRegion {
+	for err == nil && p.proposer.table.Cluster().Profile == placement.LeavingMultiRegion {
 		sleep.For(ctx, leaseCheckInterval)
 		err = ctx.Err()
 	}
@@ -54,7 +58,7 @@ func raftTiming(profile uint8) consensus.Timing {
 // files. The table may differ from those, if an earlier release has restored the snapshot of another cluster.
 func (l *Leader) profile() placement.ClusterInfo {
 	if l.table.Level() < placement.ProfileLevel {
-		return placement.ClusterInfo{Profile: l.node.state().Cluster.Profile}
+		return placement.ClusterInfo{Profile: l.state.get().Cluster.Profile}
 	}
 	return l.table.Cluster()
 }

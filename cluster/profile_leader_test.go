@@ -9,13 +9,13 @@ import (
 
 // SetStateProfile changes the profile in the node's state file only.
 func SetStateProfile(n *Node, profile uint8) error {
-	return n.updateState(func(s *nodeState) { s.Cluster.Profile = profile })
+	return n.state.update(func(s *nodeState) { s.Cluster.Profile = profile })
 }
 
 func TestProfileLimitsTheLeaseOfANodeThatIsBehind(t *testing.T) {
 	n := startNode(t, Config{Profile: placement.MultiRegion})
 	renew := func(profile uint8) error {
-		_, err := n.leader.handleRenew(t.Context(), n.selfPeer(), renewRequest{Lease: n.LeaseID(), Server: n.state().Server, Profile: profile})
+		_, err := n.leader.handleRenew(t.Context(), n.gate.selfPeer(), renewRequest{Lease: n.LeaseID(), Server: n.state.get().Server, Profile: profile})
 		return err
 	}
 	if err := errors.Join(renew(placement.MultiRegion), outcomeError(n.commit(t.Context(), &placement.SetProfile{Profile: placement.OneRegion}))); err != nil {

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/histogram"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -41,6 +40,7 @@ var (
 // If the outcome cannot be determined, it returns placement.ErrUnknown.
 type Proposer struct {
 	node        proposerNode
+	roster      *roster
 	localLeader *Leader // commits the proposals while this node leads
 	table       *placement.Table
 	log         *slog.Logger
@@ -60,9 +60,6 @@ type proposerNode interface {
 	LeaseID() wire.LeaseID
 	Left() bool
 	Secrets() *trust.Keys
-	leaderChanged() <-chan struct{}
-	remoteLeader() (node, addr string, ok bool)
-	rpcClient() *rpc.Client
 }
 
 // A proposal is one requested change: a room that needs a backend, or a list of commands.
@@ -267,7 +264,7 @@ func (p *Proposer) send(ctx context.Context, prop *proposal) (response, error) {
 // at once.
 func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error {
 	for ctx.Err() == nil {
-		changed := p.node.leaderChanged()
+		changed := p.roster.leaderChanged()
 		if attempt() {
 			return nil
 		}
@@ -288,7 +285,7 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
 	p.forwarded.Add(1)
-	body, err := callLeader(ctx, p.node, methodPropose, encodeBatch(batch, codeProposal))
+	body, err := callLeader(ctx, p.roster, methodPropose, encodeBatch(batch, codeProposal))
 	if err != nil {
 		return nil, err
 	}
@@ -303,19 +300,6 @@ func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 		return nil, errors.New("forward proposals: a response has an invalid status or result count")
 	}
 	return responses, nil
-}
-
-// callLeader sends an RPC to the leader. If callLeader returns ErrNoLeader, the RPC had no effect.
-func callLeader[Req, Resp any](ctx context.Context, n proposerNode, method rpc.Method[Req, Resp], req Req) (resp Resp, err error) {
-	node, addr, ok := n.remoteLeader()
-	if !ok {
-		return resp, ErrNoLeader
-	}
-	resp, err = method.Call(ctx, n.rpcClient(), addr, node, req)
-	if errors.Is(err, rpc.ErrNotSent) && !errors.Is(err, rpc.ErrUnknown) {
-		err = fmt.Errorf("%w: %w", ErrNoLeader, err)
-	}
-	return resp, err
 }
 
 // matches reports whether r is a valid response to p.

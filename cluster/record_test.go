@@ -126,11 +126,11 @@ func TestRecordsOutliveTheSecretThatTheyWereEncryptedWith(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := n.Keys().Primary().ID()
-		id, err := at.KeyAdd(ctx, nil)
+		id, err := at.Rotation.Add(ctx, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := errors.Join(at.KeyUse(ctx, id), at.KeyDrop(ctx, first)); err != nil {
+		if err := errors.Join(at.Rotation.Use(ctx, id), at.Rotation.Drop(ctx, first)); err != nil {
 			t.Fatal(err)
 		}
 		if got, ok := at.Record("edge.key"); !ok || string(got) != "a private key" {

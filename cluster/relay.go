@@ -6,16 +6,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// This file implements the relay: the node that copies bytes between two nodes that cannot reach each other.
 
 const (
 	maxRelayedPerPeer = 64 // connections that this node relays for one dialer
@@ -24,56 +24,58 @@ const (
 	relayIdle = 30 * time.Second
 )
 
-// relayLoad counts the work that this node does as a relay.
-type relayLoad struct {
+// relay copies the bytes of links between two nodes that cannot reach each other.
+type relay struct {
+	self    string
+	nodes   *peers.Set
+	network nodeport.Network
+	log     *slog.Logger
+
 	bytes  atomic.Uint64
 	mu     sync.Mutex
 	byPeer map[string]int // open connections by the dialer's node ID
 }
 
 // acquire counts a connection, unless the peer has reached maxRelayedPerPeer.
-func (l *relayLoad) acquire(peer string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.byPeer[peer] >= maxRelayedPerPeer {
+func (r *relay) acquire(peer string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPeer[peer] >= maxRelayedPerPeer {
 		return false
 	}
-	if l.byPeer == nil {
-		l.byPeer = map[string]int{}
-	}
-	l.byPeer[peer]++
+	r.byPeer[peer]++
 	return true
 }
 
-func (l *relayLoad) release(peer string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.byPeer[peer]--; l.byPeer[peer] == 0 {
-		delete(l.byPeer, peer)
+func (r *relay) release(peer string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPeer[peer]--; r.byPeer[peer] == 0 {
+		delete(r.byPeer, peer)
 	}
 }
 
-func (l *relayLoad) collect(emit func(name string, value float64, labels ...string)) {
+func (r *relay) collect(emit func(name string, value float64, labels ...string)) {
 	open := 0
-	l.mu.Lock()
-	for _, count := range l.byPeer {
+	r.mu.Lock()
+	for _, count := range r.byPeer {
 		open += count
 	}
-	l.mu.Unlock()
+	r.mu.Unlock()
 	emit("relay_connections", float64(open))
-	emit("relay_bytes_total", float64(l.bytes.Load()))
+	emit("relay_bytes_total", float64(r.bytes.Load()))
 }
 
-// serveRelay connects a member to the node that it names, and copies bytes until either side ends.
-func (n *Node) serveRelay(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
-	if !n.relayLoad.acquire(peer.NodeID) {
-		n.log.Debug("relay request rejected: connection limit reached", "peer", peer.NodeID)
+// serve connects a member to the node that it names, and copies bytes until either side ends.
+func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
+	if !r.acquire(peer.NodeID) {
+		r.log.Debug("relay request rejected: connection limit reached", "peer", peer.NodeID)
 		return
 	}
-	defer n.relayLoad.release(peer.NodeID)
-	target, err := n.dialRelayTarget(ctx, conn)
+	defer r.release(peer.NodeID)
+	target, err := r.dialTarget(ctx, conn)
 	if err != nil {
-		n.log.Debug("relay request failed", "peer", peer.NodeID, "err", err)
+		r.log.Debug("relay request failed", "peer", peer.NodeID, "err", err)
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -82,7 +84,7 @@ func (n *Node) serveRelay(ctx context.Context, conn net.Conn, peer nodeport.Peer
 	for _, ends := range [][2]net.Conn{{conn, target}, {target, conn}} {
 		copies.Go(func() {
 			defer cancel()
-			n.relayLoad.copy(ends[0], ends[1])
+			r.copy(ends[0], ends[1])
 		})
 	}
 	<-ctx.Done()
@@ -91,9 +93,9 @@ func (n *Node) serveRelay(ctx context.Context, conn net.Conn, peer nodeport.Peer
 	copies.Wait()
 }
 
-// dialRelayTarget reads a lease ID and dials that node directly. The address comes from the local table, so a caller can
+// dialTarget reads a lease ID and dials that node directly. The address comes from the local table, so a caller can
 // reach only node ports.
-func (n *Node) dialRelayTarget(ctx context.Context, conn net.Conn) (net.Conn, error) {
+func (r *relay) dialTarget(ctx context.Context, conn net.Conn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, linkHeaderTimeout)
 	defer cancel()
 	if err := conn.SetReadDeadline(time.Now().Add(linkHeaderTimeout)); err != nil {
@@ -103,25 +105,25 @@ func (n *Node) dialRelayTarget(ctx context.Context, conn net.Conn) (net.Conn, er
 	if _, err := io.ReadFull(conn, request[:]); err != nil {
 		return nil, fmt.Errorf("read relay request: %w", err)
 	}
-	target, err := n.leaseOf(wire.LeaseID(binary.BigEndian.Uint64(request[:])))
+	target, err := r.nodes.Lease(wire.LeaseID(binary.BigEndian.Uint64(request[:])))
 	if err != nil {
 		return nil, err
 	}
-	if target.Node == n.cfg.NodeID {
+	if target.Node == r.self {
 		return nil, errors.New("invalid relay request: the target is this node")
 	}
-	return n.cfg.Network.Dial(ctx, target.NodeAddr)
+	return r.network.Dial(ctx, target.NodeAddr)
 }
 
 // copy copies bytes in one direction until a read or a write fails.
-func (l *relayLoad) copy(to, from net.Conn) {
+func (r *relay) copy(to, from net.Conn) {
 	buf := make([]byte, relayBuffer)
 	for {
 		_ = from.SetReadDeadline(time.Now().Add(relayIdle))
 		size, readErr := from.Read(buf)
 		_ = to.SetWriteDeadline(time.Now().Add(relayIdle))
 		written, writeErr := to.Write(buf[:size])
-		l.bytes.Add(uint64(written))
+		r.bytes.Add(uint64(written))
 		if readErr != nil || writeErr != nil {
 			return
 		}

@@ -53,10 +53,10 @@ func (p *linkPaths) pauseLeft(to wire.LeaseID) time.Duration {
 
 // Relay returns the node that relays this node's links to a peer, and the time at which it began. via is "" if the links
 // are direct.
-func (n *Node) Relay(to wire.LeaseID) (via string, since time.Time) {
-	n.paths.mu.Lock()
-	defer n.paths.mu.Unlock()
-	for _, c := range n.paths.relayed {
+func (l *Links) Relay(to wire.LeaseID) (via string, since time.Time) {
+	l.paths.mu.Lock()
+	defer l.paths.mu.Unlock()
+	for _, c := range l.paths.relayed {
 		if c.to == to {
 			return c.via, c.since
 		}
@@ -74,34 +74,34 @@ type dialResult struct {
 // dialAnyPath dials the direct path and then one relay after another, and returns the first connection. The next attempt
 // starts when an earlier one fails or after headStart, because a path that drops packets reports no error. The relays are
 // dialed again after relayPause, while the direct dial has no result.
-func (n *Node) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
+func (l *Links) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan dialResult)
-	go n.dialPath(ctx, to, Member{}, results)
-	next := time.NewTimer(max(n.directHeadStart(to), n.paths.pauseLeft(to.ID)))
+	go l.dialPath(ctx, to, Member{}, results)
+	next := time.NewTimer(max(l.directHeadStart(to), l.paths.pauseLeft(to.ID)))
 	defer next.Stop()
-	relays, directFailed := chooseRelays(n.Members(), n.cfg.NodeID, to.Node), false
+	relays, directFailed := chooseRelays(l.members(), l.self, to.Node), false
 	var errs []error
 	for started := 1; len(errs) < started; {
 		select {
 		case r := <-results:
 			if r.err == nil {
-				return n.trackPath(r, to), nil
+				return l.trackPath(r, to), nil
 			}
-			if errs = append(errs, r.err); started == 1 && n.paths.pauseLeft(to.ID) > 0 {
+			if errs = append(errs, r.err); started == 1 && l.paths.pauseLeft(to.ID) > 0 {
 				return nil, r.err
 			}
 			directFailed = directFailed || r.via == ""
 		case <-next.C:
 			if len(relays) == 0 && !directFailed {
-				relays = chooseRelays(n.Members(), n.cfg.NodeID, to.Node)
+				relays = chooseRelays(l.members(), l.self, to.Node)
 			}
 		case <-ctx.Done():
 			return nil, errors.Join(append(errs, ctx.Err())...)
 		}
 		if len(relays) > 0 {
-			go n.dialPath(ctx, to, relays[0], results)
+			go l.dialPath(ctx, to, relays[0], results)
 			started++
 			wait := headStart
 			if relays = relays[1:]; len(relays) == 0 {
@@ -110,23 +110,23 @@ func (n *Node) dialAnyPath(ctx context.Context, to placement.Lease) (net.Conn, e
 			next.Reset(wait)
 		}
 	}
-	n.paths.recordFailure(to.ID)
+	l.paths.recordFailure(to.ID)
 	return nil, errors.Join(errs...)
 }
 
 // directHeadStart returns how long a direct dial runs before the first relay is dialed. A direct dial takes three round trips.
-func (n *Node) directHeadStart(to placement.Lease) time.Duration {
-	peer, _ := n.gossip.Load().Member(to.Node)
+func (l *Links) directHeadStart(to placement.Lease) time.Duration {
+	peer, _ := l.gossip().Member(to.Node)
 	return headStart + 3*peer.RTT
 }
 
 // dialPath dials through a relay, or directly if relay is the zero Member. It discards its result if ctx ends first.
-func (n *Node) dialPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
+func (l *Links) dialPath(ctx context.Context, to placement.Lease, relay Member, results chan<- dialResult) {
 	r, began := dialResult{via: relay.Node}, time.Now()
 	if relay.Node == "" {
-		r.conn, r.err = n.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link)
+		r.conn, r.err = l.port.Dial(ctx, to.NodeAddr, to.Node, nodeport.Link)
 	} else {
-		r.conn, r.err = n.port.DialRelayed(ctx, nodeport.Route{
+		r.conn, r.err = l.port.DialRelayed(ctx, nodeport.Route{
 			RelayAddr: relay.NodeAddr, RelayID: relay.Node, Request: binary.BigEndian.AppendUint64(nil, uint64(to.ID)),
 			NodeID: to.Node, KeyHash: to.Key,
 		})
@@ -186,23 +186,23 @@ func (c *relayedConn) Close() error {
 }
 
 // trackPath returns the connection of a successful dial. It registers a relayed connection and starts testing the direct path.
-func (n *Node) trackPath(r dialResult, to placement.Lease) net.Conn {
+func (l *Links) trackPath(r dialResult, to placement.Lease) net.Conn {
 	if r.via == "" {
 		return r.conn
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	c := &relayedConn{Conn: r.conn, paths: &n.paths, to: to.ID, via: r.via, since: time.Now(), stopTesting: cancel}
-	n.paths.mu.Lock()
-	n.paths.relayed = append(n.paths.relayed, c)
-	n.paths.mu.Unlock()
-	n.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
-	go n.closeWhenDirectWorks(ctx, c, to, r.took)
+	c := &relayedConn{Conn: r.conn, paths: &l.paths, to: to.ID, via: r.via, since: time.Now(), stopTesting: cancel}
+	l.paths.mu.Lock()
+	l.paths.relayed = append(l.paths.relayed, c)
+	l.paths.mu.Unlock()
+	l.log.Info("link is relayed, because the direct path does not respond", "peer", to.Node, "via", r.via)
+	go l.closeWhenDirectWorks(ctx, c, to, r.took)
 	return c
 }
 
 // closeWhenDirectWorks closes c once a direct handshake is fast enough to win the next dial against the relay. The link then
 // dials again and resumes without loss.
-func (n *Node) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease, relayTook time.Duration) {
+func (l *Links) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to placement.Lease, relayTook time.Duration) {
 	retry := time.NewTicker(directRetry)
 	defer retry.Stop()
 	for {
@@ -210,14 +210,14 @@ func (n *Node) closeWhenDirectWorks(ctx context.Context, c *relayedConn, to plac
 		case <-retry.C:
 		case <-ctx.Done():
 			return
-		case <-n.stopped:
+		case <-l.stopped:
 			return
 		}
-		dialCtx, cancel := context.WithTimeout(ctx, n.directHeadStart(to)+relayTook)
-		direct, err := n.port.Dial(dialCtx, to.NodeAddr, to.Node, nodeport.Link)
+		dialCtx, cancel := context.WithTimeout(ctx, l.directHeadStart(to)+relayTook)
+		direct, err := l.port.Dial(dialCtx, to.NodeAddr, to.Node, nodeport.Link)
 		cancel()
 		if err == nil {
-			n.log.Info("link returns to the direct path", "peer", to.Node)
+			l.log.Info("link returns to the direct path", "peer", to.Node)
 			_ = direct.Close()
 			_ = c.Close()
 			return

@@ -113,7 +113,7 @@ func (c *relayCluster) block(a, b string, err error) {
 // link dials a link, checks that it echoes, and returns it with its relay.
 func (c *relayCluster) link(from, to string) (conn net.Conn, via string) {
 	c.t.Helper()
-	conn, err := c.Node(from).Get().DialLink(c.t.Context(), c.lease(to))
+	conn, err := c.Node(from).Get().Links.Dial(c.t.Context(), c.lease(to))
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func (c *relayCluster) link(from, to string) (conn net.Conn, via string) {
 	if _, err := io.ReadFull(conn, got); err != nil || !bytes.Equal(got, sent) {
 		c.t.Fatalf("the echo differs: %v", err)
 	}
-	via, _ = c.Node(from).Get().Relay(c.lease(to))
+	via, _ = c.Node(from).Get().Links.Relay(c.lease(to))
 	return conn, via
 }
 
@@ -225,7 +225,7 @@ func TestLinkNeverUsesTwoRelays(t *testing.T) {
 		if _, via := c.link("n1", "n3"); via != "n2" {
 			t.Errorf("relay %q, want n2", via)
 		}
-		if _, err := c.Node("n1").Get().DialLink(t.Context(), c.lease("n4")); !errors.Is(err, context.DeadlineExceeded) {
+		if _, err := c.Node("n1").Get().Links.Dial(t.Context(), c.lease("n4")); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("dial from n1 to n4: %v, want a timeout", err)
 		}
 	})
@@ -344,7 +344,7 @@ func TestRelaysRarelyDialADeadNode(t *testing.T) {
 		clear(c.dials)
 		c.mu.Unlock()
 		for range 30 {
-			if _, err := c.Node("n2").Get().DialLink(t.Context(), c.lease("n3")); err == nil {
+			if _, err := c.Node("n2").Get().Links.Dial(t.Context(), c.lease("n3")); err == nil {
 				t.Fatal("the dial succeeded")
 			}
 			time.Sleep(100 * time.Millisecond)

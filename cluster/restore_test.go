@@ -52,10 +52,10 @@ func TestRestoreAfterRotationNamesOrReencryptsRecords(t *testing.T) {
 		c := clustertest.Form(t, 1)
 		n, old := c.Leader(), c.Keys.Primary().ID()
 		snapshot, oldKeyFile := backUp(t, n)
-		id, err := n.Get().KeyAdd(t.Context(), nil)
+		id, err := n.Get().Rotation.Add(t.Context(), nil)
 		must(t, err)
-		must(t, n.Get().KeyUse(t.Context(), id))
-		must(t, n.Get().KeyDrop(t.Context(), old))
+		must(t, n.Get().Rotation.Use(t.Context(), id))
+		must(t, n.Get().Rotation.Drop(t.Context(), old))
 		restore := func(keyFile, oldKeyFile string) (cluster.RestoreReport, error) {
 			return cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir, KeyFile: keyFile, OldKeyFile: oldKeyFile}, bytes.NewReader(snapshot))
 		}

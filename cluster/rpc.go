@@ -44,17 +44,3 @@ func codeOf(err error) rpc.Code {
 	}
 	return ""
 }
-
-// handlers returns this package's handlers and Config.Handlers. If both define a method, the handler in Config.Handlers
-// wins.
-func (n *Node) handlers() []rpc.Handler {
-	all := []rpc.Handler{
-		methodJoin.Handler(n.handleJoin),
-		methodPropose.Handler(n.leader.handlePropose),
-		methodRenew.Handler(n.leader.handleRenew),
-		methodKeys.Handler(n.handleKeys),
-		methodStatus.Handler(n.handleStatus),
-		methodRemove.Handler(n.leader.handleRemove),
-	}
-	return append(all, n.cfg.Handlers...)
-}

@@ -25,7 +25,7 @@ func (n *Node) Run(ctx context.Context) error {
 		g.Go(func() error { return n.ignoreWhileLeaving(task(ctx)) })
 	}
 	spawn(n.port.Run)
-	spawn(n.client.Run)
+	spawn(n.roster.client.Run)
 	spawn(newJoiner(n, spawn).run)
 	err := n.prepareNextRun(g.Wait())
 	if errors.Is(err, ErrLeaseOver) && n.replicaStuck.Load() { // a new Node would share its files with the blocked replica
@@ -43,7 +43,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 		return ErrLeaseOver
 	}
 	// Reopen gossip if joining has changed the node's profile or keys.
-	if g := n.gossip.Load(); n.state().Cluster.Profile != n.gossipProfile || n.cfg.Invite != nil {
+	if g := n.gossip.Load(); n.state.get().Cluster.Profile != n.gossipProfile || n.cfg.Invite != nil {
 		g.Close()
 		if err := n.openGossip(g.Addr().String()); err != nil {
 			return err
@@ -61,7 +61,7 @@ func (n *Node) startReplica(ctx context.Context, spawn func(func(context.Context
 	})
 	spawn(n.leader.run)
 	spawn(n.watchMembership)
-	if n.state().Forming {
+	if n.state.get().Forming {
 		return wrapf(n.formTable(ctx), "form the cluster")
 	}
 	return nil
@@ -77,11 +77,11 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	if !open {
 		return ErrLeaseOver
 	}
-	n.lease.Store(&lease)
+	n.holder.lease.Store(&lease)
 	if _, err := n.holder.waitForRenewal(ctx, time.Time{}); err != nil {
 		return err
 	}
-	err := n.updateState(func(s *nodeState) {
+	err := n.state.update(func(s *nodeState) {
 		s.Joined, s.Recovered = true, false
 		s.Stopped = min(s.Stopped, id-1) // a recovery may have lowered the IDs of leases
 		n.syncStateFromTable(s)
@@ -94,7 +94,7 @@ func (n *Node) becomeMember(ctx context.Context, id wire.LeaseID) error {
 	}
 	n.port.Reauthorize() // a node with a lease checks its peers' keys more strictly
 	n.log.Info("this node is a member of the cluster", "cluster", n.keys.Name(),
-		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state().Server)
+		"lease", uint64(id), "number", lease.Number, "boot", lease.Boot, "server", n.state.get().Server)
 	close(n.joined)
 	return nil
 }
@@ -105,7 +105,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 	var (
 		seen      uint64
 		published gossip.Meta
-		onlyVoter = n.state().OnlyVoter
+		onlyVoter = n.state.get().OnlyVoter
 		tick      = time.Tick(time.Second) // Raft roles and secrets change outside the table, so they need polling
 		due       = true
 	)
@@ -118,11 +118,11 @@ func (n *Node) watchMembership(ctx context.Context) error {
 				return err
 			}
 			n.port.Reauthorize()
-			err = n.updateState(n.syncStateFromTable)
+			err = n.state.update(n.syncStateFromTable)
 		}
 		if only := n.replica.Load().IsOnlyVoter(); err == nil && only != onlyVoter && n.LeaseID() != 0 {
-			n.staleGuard.Store(nil) // other nodes may lead from now on
-			if err = n.updateState(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
+			n.stale.disarm() // other nodes may lead from now on
+			if err = n.state.update(func(s *nodeState) { s.OnlyVoter, s.OnlyVoterTerm = only, n.replica.Load().Term() }); err == nil {
 				onlyVoter = only
 			}
 		}
@@ -146,7 +146,7 @@ func (n *Node) watchMembership(ctx context.Context) error {
 
 // syncStateFromTable updates the addresses and keys of the peers in s. It removes peers that have neither a lease nor a replica.
 func (n *Node) syncStateFromTable(s *nodeState) {
-	admitting := n.admittingNode.Load() // read before the leases, so that a node admitted in between is not missed
+	admitting := n.admitter.admitting.Load() // read before the leases, so that a node admitted in between is not missed
 	current, members := n.LeaseID() != 0, map[string]bool{}
 	for _, lease := range n.table.Leases() {
 		s.setPeerAddr(lease.Node, lease.NodeAddr, uint64(lease.ID))
@@ -179,10 +179,10 @@ func (n *Node) syncStateFromTable(s *nodeState) {
 
 func (n *Node) gossipMeta() gossip.Meta {
 	m := gossip.Meta{
-		Incarnation: n.state().Cluster.Incarnation, Lease: n.Lease().ID,
-		NodeAddr: n.nodeAddr, Version: n.cfg.Version, Draining: n.isStopping(),
+		Incarnation: n.state.get().Cluster.Incarnation, Lease: n.Lease().ID,
+		NodeAddr: n.roster.addr, Version: n.cfg.Version, Draining: n.isStopping(),
 		DNS: n.cfg.DNS, IPv4: n.cfg.IPv4, IPv6: n.cfg.IPv6, Listeners: n.cfg.Listeners,
-		WrongClock: n.Clock().Wrong, Stopped: n.state().Stopped,
+		WrongClock: n.Clock().Wrong, Stopped: n.state.get().Stopped,
 	}
 	m.Version = m.Version[:min(len(m.Version), 32)]
 	if m.Validate() != nil { // omit a version string that gossip would reject

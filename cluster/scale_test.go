@@ -34,7 +34,7 @@ func TestLoadsOfALargeClusterTravelThroughTheLeader(t *testing.T) {
 		id := register(t, owner, "a").Backend
 		allHave := func(want uint32) func() bool {
 			return func() bool {
-				return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool { got, _, _ := n.Get().Load(id); return got != want })
+				return !slices.ContainsFunc(c.All(), func(n *clustertest.Node) bool { got, _, _ := n.Get().Loads.Of(id); return got != want })
 			}
 		}
 		c.Net.Cut(owner.Name, other.Name)
@@ -42,7 +42,7 @@ func TestLoadsOfALargeClusterTravelThroughTheLeader(t *testing.T) {
 			began := time.Now()
 			owner.Get().Report(id, load, 1)
 			c.WaitUntil("all nodes have the load", func() bool {
-				if got, _, _ := owner.Get().Load(id); got != load {
+				if got, _, _ := owner.Get().Loads.Of(id); got != load {
 					t.Fatalf("the owner node has load %d after a report of %d", got, load)
 				}
 				return allHave(load)()

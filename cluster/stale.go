@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
@@ -31,7 +32,7 @@ func isStale(err error) bool {
 
 // compareCluster returns an error if the node at addr is in another cluster or generation.
 func (n *Node) compareCluster(addr string, other clusterInfo) error {
-	switch own := n.state().Cluster; {
+	switch own := n.state.get().Cluster; {
 	case !own.exists() || !other.exists() || other.Incarnation == own.Incarnation:
 		return nil
 	case other.ID != own.ID:
@@ -54,65 +55,69 @@ type logPosition struct {
 	Index uint64 `json:"index"`
 }
 
-func (n *Node) logPosition() (p logPosition, err error) {
-	if r := n.replica.Load(); r != nil {
-		p.Term, p.Index, err = r.LastPosition()
-	}
-	return p, err
-}
-
 // staleGuard keeps a node that starts as the only voter from replicating stale data.
 //
 // Such a node can elect itself. If its data comes from a backup, the node would overwrite newer entries on other nodes.
 // Before replicating to a peer, the node therefore checks that its own log contains the peer's last entry.
 type staleGuard struct {
-	start    logPosition // last log entry when the node was opened
-	compared sync.Map    // set of node IDs that have passed compareLog
+	state  *stateStore
+	roster *roster
+
+	start    atomic.Pointer[logPosition] // last log entry when the node was opened; nil unless it has been the only voter since
+	compared sync.Map                    // set of node IDs that have passed compareLog
 }
 
-func (g *staleGuard) needsComparison(node string) bool {
-	if g == nil {
-		return false
-	}
-	_, done := g.compared.Load(node)
-	return !done
-}
-
-func (n *Node) openStaleGuard() error {
-	if s := n.state(); !s.OnlyVoter || !s.Joined || s.Recovered {
+// arm turns the guard on if the node starts as the only voter.
+func (g *staleGuard) arm() error {
+	if s := g.state.get(); !s.OnlyVoter || !s.Joined || s.Recovered {
 		return nil
 	}
-	start, err := n.logPosition()
-	n.staleGuard.Store(&staleGuard{start: start})
+	start, err := g.roster.logPosition()
+	g.start.Store(&start)
 	return err
+}
+
+func (g *staleGuard) disarm()       { g.start.Store(nil) }
+func (g *staleGuard) isArmed() bool { return g.start.Load() != nil }
+
+func (g *staleGuard) needsComparison(node string) bool {
+	_, done := g.compared.Load(node)
+	return g.isArmed() && !done
 }
 
 // compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node
 // started as the only voter and lacks entries that the peer has.
-func (n *Node) compareLog(node string, other logPosition) error {
-	g := n.staleGuard.Load()
+func (g *staleGuard) compareLog(node string, other logPosition) error {
+	start := g.start.Load()
 	switch {
-	case node == n.cfg.NodeID || !g.needsComparison(node):
+	case node == g.roster.self || start == nil || !g.needsComparison(node):
 		return nil
-	case cmp.Or(cmp.Compare(other.Term, g.start.Term), cmp.Compare(other.Index, g.start.Index)) > 0:
+	case cmp.Or(cmp.Compare(other.Term, start.Term), cmp.Compare(other.Index, start.Index)) > 0:
 		return fmt.Errorf("node %s has newer data: %w", node, consensus.ErrStaleLog)
-	case other.Term < n.state().OnlyVoterTerm: // this node won a later election, so any entries that it lacks were never committed
-	case !n.replica.Load().HasEntry(other.Term, other.Index): // this node has already led with stale data in an earlier run
+	case other.Term < g.state.get().OnlyVoterTerm: // this node won a later election, so any entries that it lacks were never committed
+	case !g.roster.replica().HasEntry(other.Term, other.Index): // this node has already led with stale data in an earlier run
 		return fmt.Errorf("nodes %s and %s have changed the table independently; "+
-			"start one of them with an empty data directory and --join, which drops its changes", node, n.cfg.NodeID)
+			"start one of them with an empty data directory and --join, which drops its changes", node, g.roster.self)
 	}
 	g.compared.Store(node, true)
 	return nil
+}
+
+// stopIfStale shuts the node down if err shows that the node's data is stale.
+func (g *staleGuard) stopIfStale(err error) {
+	if isStale(err) {
+		g.roster.replica().Fail(err)
+	}
 }
 
 // dialReplica opens a Raft connection. A node that started as the only voter first checks that the peer has no newer
 // entries.
 func (n *Node) dialReplica(ctx context.Context, server string) (net.Conn, error) {
 	node := nodeOf(server)
-	addr := n.addrOf(node)
-	if g := n.staleGuard.Load(); g.needsComparison(node) {
-		if err := n.callJoin(ctx, addr, node, true).err; g.needsComparison(node) {
-			n.stopIfStale(err)
+	addr := n.roster.addrOf(node)
+	if n.stale.needsComparison(node) {
+		if err := n.callJoin(ctx, addr, node, true).err; n.stale.needsComparison(node) {
+			n.stale.stopIfStale(err)
 			return nil, fmt.Errorf("compare logs with node %s: %w", node, cmp.Or(err, ErrNoLeader))
 		}
 	}

@@ -17,7 +17,12 @@ const sampledNonVoters = 3
 // Standing finds out why a node misses its renewals: the whole cluster is electing, or the node has dropped out of it. Its
 // results are hints for sending clients and backends elsewhere. Only the leases decide who may run a room.
 type Standing struct {
-	n       *Node
+	table  *placement.Table
+	roster *roster
+	keeper *leaseKeeper
+	ask    func(context.Context, []placement.Lease) []NodeStatus
+	now    func() time.Time
+
 	dropout atomic.Pointer[Dropout]
 }
 
@@ -31,7 +36,9 @@ type Dropout struct {
 }
 
 // NewStanding returns the Standing of a node. The caller must call Run after the node has joined.
-func NewStanding(n *Node) *Standing { return &Standing{n: n} }
+func NewStanding(n *Node) *Standing {
+	return &Standing{table: n.table, roster: n.roster, keeper: n.keeper, ask: n.statusOfAll, now: n.cfg.Now}
+}
 
 // standingTimes follow from Raft's heartbeat timeout. The leader sends a heartbeat at least five times in that time.
 type standingTimes struct {
@@ -41,8 +48,8 @@ type standingTimes struct {
 }
 
 func (s *Standing) times() standingTimes {
-	timeout := raftTiming(s.n.state().Cluster.Profile).Heartbeat
-	if r := s.n.replica.Load(); r != nil {
+	timeout := raftTiming(s.roster.state.get().Cluster.Profile).Heartbeat
+	if r := s.roster.replica(); r != nil {
 		timeout = r.Timing().Heartbeat // differs after a change of the profile
 	}
 	return standingTimes{heard: timeout * 40 / 100, silent: timeout * 75 / 100, survey: timeout * 65 / 100}
@@ -61,15 +68,15 @@ func (s *Standing) HearsLeader() bool { return s.silence() < s.times().heard && 
 
 // missesRenewals also counts a stuck table, because the node is about to give up its lease.
 func (s *Standing) missesRenewals() bool {
-	t := s.n.times()
-	return s.n.SinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.n.TableStuck()
+	t := s.roster.state.times()
+	return s.keeper.sinceRenewal() > t.Renew+t.RoundTrip+t.Tick || s.keeper.tableStuck()
 }
 
 // silence returns the time since the node last heard from a leader.
 func (s *Standing) silence() time.Duration {
-	if r := s.n.replica.Load(); r != nil {
+	if r := s.roster.replica(); r != nil {
 		if _, known := r.Leader(); known {
-			return s.n.cfg.Now().Sub(r.LastContact())
+			return s.now().Sub(r.LastContact())
 		}
 	}
 	return time.Hour
@@ -94,7 +101,7 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 			behind = 0
 		}
 		lostLeader := wasSilent && s.silence() >= t.silent && (d.PeerIsRenewed || !hasMajority)
-		isStuck := d.PeerIsRenewed && s.n.TableStuck()
+		isStuck := d.PeerIsRenewed && s.keeper.tableStuck()
 		keepsLagging := behind > 2 // a few lost packets, or an election, also delay a renewal
 		if lostLeader || isStuck || keepsLagging {
 			s.dropout.Store(d)
@@ -108,11 +115,11 @@ func (s *Standing) Run(ctx context.Context, onDropout func()) {
 // sample splits the leases into those of this node, the voters and the next few non-voters, and the rest. In an election all nodes
 // survey at once, and a connection between each pair of them would starve the voters.
 func (s *Standing) sample(leases []placement.Lease, roles map[string]string) (asked, rest []placement.Lease) {
-	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.n.LeaseID() }))
+	own := max(0, slices.IndexFunc(leases, func(l placement.Lease) bool { return l.ID == s.keeper.holder.leaseID() }))
 	others := 0
 	for _, l := range slices.Concat(leases[own:], leases[:own]) {
 		switch {
-		case l.ID == s.n.LeaseID() || roles[l.Node] == "voter":
+		case l.ID == s.keeper.holder.leaseID() || roles[l.Node] == "voter":
 			asked = append(asked, l)
 		case others < sampledNonVoters:
 			asked, others = append(asked, l), others+1
@@ -130,15 +137,15 @@ func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajo
 	ctx, cancel := context.WithTimeout(ctx, t.survey)
 	defer cancel()
 	d, answered := &Dropout{}, []string{}
-	asked, rest := s.n.table.Leases(), []placement.Lease(nil)
+	asked, rest := s.table.Leases(), []placement.Lease(nil)
 	if !askAll {
-		asked, rest = s.sample(asked, s.n.roles())
+		asked, rest = s.sample(asked, s.roster.roles())
 	}
-	peers := slices.DeleteFunc(s.n.statusOfAll(ctx, asked), func(st NodeStatus) bool { return st.Error != "" })
+	peers := slices.DeleteFunc(s.ask(ctx, asked), func(st NodeStatus) bool { return st.Error != "" })
 	for _, st := range peers {
 		d.Reached, answered = append(d.Reached, st.Lease), append(answered, st.Node)
 	}
-	d.PeerIsRenewed = hasRenewedPeer(s.n.cfg.NodeID, peers, t.heard, s.n.times())
+	d.PeerIsRenewed = hasRenewedPeer(s.roster.self, peers, t.heard, s.roster.state.times())
 	if len(answered) > 1 {
 		for _, l := range rest {
 			d.Reached = append(d.Reached, l.ID)
@@ -146,7 +153,7 @@ func (s *Standing) survey(ctx context.Context, askAll bool) (_ *Dropout, hasMajo
 	}
 	<-ctx.Done()
 	lead := 0
-	for node, role := range s.n.roles() {
+	for node, role := range s.roster.roles() {
 		if role == "voter" && slices.Contains(answered, node) {
 			lead++
 		} else if role == "voter" {

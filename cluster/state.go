@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -70,35 +71,35 @@ func (s *nodeState) startGeneration(c clusterInfo) {
 	}
 }
 
-// state returns the current content of the state file. The caller must not modify the result.
-func (n *Node) state() *nodeState { return n.savedState.Load() }
+// stateStore keeps the state file, and a copy of it in memory. It is safe for concurrent use.
+type stateStore struct {
+	dir     *dataDir
+	mu      sync.Mutex // serializes update
+	current atomic.Pointer[nodeState]
+}
 
-// updateState applies change to a copy of the state, writes the copy to disk and then publishes it.
-func (n *Node) updateState(change func(*nodeState)) error {
-	n.stateMu.Lock()
-	defer n.stateMu.Unlock()
-	next := *n.state()
+// get returns the content of the file. The caller must not modify the result.
+func (st *stateStore) get() *nodeState { return st.current.Load() }
+
+// update applies change to a copy of the state, writes the copy to disk and then publishes it.
+func (st *stateStore) update(change func(*nodeState)) error {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	next := *st.get()
 	next.Peers = maps.Clone(next.Peers)
 	change(&next)
-	if reflect.DeepEqual(&next, n.state()) {
+	if reflect.DeepEqual(&next, st.get()) {
 		return nil
 	}
-	if err := n.dir.writeState(&next); err != nil {
+	if err := st.dir.writeState(&next); err != nil {
 		return err
 	}
-	n.savedState.Store(&next)
+	st.current.Store(&next)
 	return nil
 }
 
-// peerAddrs returns the node port addresses of all known peers. If gossip and the state file disagree on a peer's address,
-// the result includes both.
-func (n *Node) peerAddrs() (addrs []string) {
-	for node, p := range n.state().Peers {
-		addrs = append(addrs, n.addrOf(node), p.Addr)
-	}
-	slices.Sort(addrs)
-	return slices.Compact(addrs)
-}
+// times returns the lease timing of the cluster's profile.
+func (st *stateStore) times() Times { return TimesOf(st.get().Cluster.Profile) }
 
 // serverID returns the Raft server ID for a replica of node. index is the log index at which the replica is added.
 func serverID(node string, index uint64) string { return fmt.Sprintf("%s.%d", node, index) }

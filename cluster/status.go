@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -57,7 +56,7 @@ func (n *Node) OwnStatus() NodeStatus {
 	until, _ := n.LeaseUntil()
 	st := NodeStatus{
 		Node: n.cfg.NodeID, Lease: n.LeaseID(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.isStopping(),
-		Server: n.state().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
+		Server: n.state.get().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
 	}
 	if until.IsZero() {
@@ -74,10 +73,6 @@ func (n *Node) OwnStatus() NodeStatus {
 		st.Extra = n.cfg.ExtraStatus()
 	}
 	return st
-}
-
-func (n *Node) handleStatus(context.Context, nodeport.Peer, struct{}) (NodeStatus, error) {
-	return n.OwnStatus(), nil
 }
 
 // Status returns the status of every node that has a lease, ordered by lease ID. A failed request is reported in that node's
@@ -103,7 +98,7 @@ func (n *Node) statusOf(ctx context.Context, lease placement.Lease) NodeStatus {
 	if lease.ID == n.LeaseID() {
 		return n.OwnStatus()
 	}
-	st, err := methodStatus.Call(ctx, n.client, lease.NodeAddr, lease.Node, struct{}{})
+	st, err := methodStatus.Call(ctx, n.roster.client, lease.NodeAddr, lease.Node, struct{}{})
 	if err == nil && st.Lease != lease.ID {
 		err = errors.New("node restarted during the status request; try again")
 	}
@@ -140,7 +135,7 @@ func describeCallError(err error) string {
 // WaitingFor describes which other nodes must be up before this node can join. It returns "" if this node is not waiting for
 // other nodes.
 func (n *Node) WaitingFor() string {
-	if b := n.bootstrap.Load(); b != nil && b.waitingFor != "" {
+	if b := n.admitter.bootstrap.Load(); b != nil && b.waitingFor != "" {
 		return "waiting to form the cluster: " + b.waitingFor
 	}
 	r := n.replica.Load()
@@ -152,7 +147,7 @@ func (n *Node) WaitingFor() string {
 	for _, s := range r.Servers() {
 		switch {
 		case !s.Voter:
-		case s.ID == n.state().Server:
+		case s.ID == n.state.get().Server:
 			own = 1
 		default:
 			others = append(others, nodeOf(s.ID))
@@ -188,7 +183,7 @@ func (n *Node) Peers() []Peer {
 	now := n.cfg.Now()
 	var out []Peer
 	for _, s := range r.Servers() {
-		p := Peer{Server: s.ID, Node: nodeOf(s.ID), Addr: n.addrOf(nodeOf(s.ID)), Voter: s.Voter, Leader: s.ID == leader, LastContact: -1}
+		p := Peer{Server: s.ID, Node: nodeOf(s.ID), Addr: n.roster.addrOf(nodeOf(s.ID)), Voter: s.Voter, Leader: s.ID == leader, LastContact: -1}
 		if at := r.LastAck(s.ID); !at.IsZero() {
 			p.LastContact = now.Sub(at).Milliseconds()
 		}

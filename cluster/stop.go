@@ -42,11 +42,11 @@ const (
 // fatalError returns an error if any of results requires the node to stop. It returns nil if the joiner can continue or
 // retry.
 func (j *joiner) fatalError(results []joinResult) error {
-	n, s := j.node, j.node.state()
+	n, s := j.node, j.node.state.get()
 	if slices.ContainsFunc(results, func(r joinResult) bool { return !r.failed() }) {
 		delete(j.rejectedSince, codeBadInvite)
 	}
-	aboutToLeadAlone := !j.replicaStarted && n.staleGuard.Load() != nil && len(s.Peers) == 0
+	aboutToLeadAlone := !j.replicaStarted && n.stale.isArmed() && len(s.Peers) == 0
 	for _, r := range results {
 		switch {
 		case isStale(r.err) || j.isFatalRejection(codeOf(r.err)):
@@ -71,9 +71,9 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 	case codeRevoked, codeDenied, codeBadInvite:
 		return true
 	case codeRemoved:
-		return !n.leader.isLeader() && n.staleGuard.Load() == nil // a node that can lead ignores this rejection and relies on compareLog
+		return !n.leader.isLeader() && !n.stale.isArmed() // a node that can lead ignores this rejection and relies on compareLog
 	case codeNameTaken:
-		return n.state().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // after a disk wipe, the node's own old lease may still hold the name
+		return n.state.get().Cluster.exists() || j.rejectionPersists(code, nameConflictTimeout) // after a disk wipe, the node's own old lease may still hold the name
 	case codeDuplicateNode:
 		// Retry for a while, because a node that restarts at a new address also looks like a copy. The leader accepts the
 		// node once the old process has missed two lease renewals.
@@ -81,7 +81,7 @@ func (j *joiner) isFatalRejection(code rpc.Code) bool {
 			delete(j.rejectedSince, code)
 		}
 		j.lastDuplicate = time.Now()
-		return !j.admitted && j.rejectionPersists(code, n.times().ExpireAfter)
+		return !j.admitted && j.rejectionPersists(code, n.state.times().ExpireAfter)
 	}
 	return false
 }
@@ -107,13 +107,6 @@ func (n *Node) checkLease() error {
 	return ErrLeaseOver
 }
 
-// stopIfStale shuts the node down if err shows that the node's data is stale.
-func (n *Node) stopIfStale(err error) {
-	if isStale(err) {
-		n.replica.Load().Fail(err)
-	}
-}
-
 // ignoreWhileLeaving suppresses ErrLeaseOver and errRemoved while the node is leaving. The node can then keep serving
 // clients until Run is canceled.
 func (n *Node) ignoreWhileLeaving(err error) error {
@@ -137,13 +130,13 @@ func (n *Node) prepareNextRun(cause error) error {
 	case errors.Is(cause, consensus.ErrStaleLog):
 		n.log.Error("this node's data is older than the cluster's; if it finds no other node, start it with --join", "err", cause)
 	case errors.Is(cause, errRemoved):
-		n.log.Warn("this node's replica was removed from the cluster; rejoining with a new one", "server", n.state().Server)
+		n.log.Warn("this node's replica was removed from the cluster; rejoining with a new one", "server", n.state.get().Server)
 	case codeOf(cause) == codeDuplicateNode:
-		return errors.Join(cause, n.updateState(func(s *nodeState) { s.Copy = true }))
+		return errors.Join(cause, n.state.update(func(s *nodeState) { s.Copy = true }))
 	case errors.Is(cause, context.Canceled), errors.Is(cause, context.DeadlineExceeded):
 		return nil
 	default:
 		return cause
 	}
-	return cmp.Or(n.updateState(update), fmt.Errorf("%w: %w", ErrLeaseOver, cause))
+	return cmp.Or(n.state.update(update), fmt.Errorf("%w: %w", ErrLeaseOver, cause))
 }

@@ -36,7 +36,7 @@ type sweeper struct {
 func (s *sweeper) sweep(ctx context.Context) error {
 	now := s.cfg.Now()
 	for _, step := range []func(context.Context, time.Time) error{
-		s.sweepRows, s.node.removeExpiredInvites, s.sweepKeys, s.sweepBans, s.raiseLevel, s.forgetNodes,
+		s.sweepRows, s.invites.removeExpired, s.sweepKeys, s.sweepBans, s.raiseLevel, s.forgetNodes,
 	} {
 		if err := step(ctx, now); err != nil {
 			return err

@@ -123,10 +123,10 @@ func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	l := startNode(t, Config{Now: clock.now})
 	ctx, s := t.Context(), &sweeper{Leader: l.leader}
 	for range MaxInvites {
-		_, _, err := l.Invite(ctx, time.Hour)
+		_, _, err := l.Invites.Create(ctx, time.Hour)
 		l.must(err)
 	}
-	if _, _, err := l.Invite(ctx, time.Hour); !errors.Is(err, placement.ErrFull) {
+	if _, _, err := l.Invites.Create(ctx, time.Hour); !errors.Is(err, placement.ErrFull) {
 		t.Errorf("one invite too many: %v", err)
 	}
 	clock.add(24 * time.Hour)

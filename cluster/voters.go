@@ -44,7 +44,7 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 		return err
 	}
 	defer unlock()
-	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.node.state().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
+	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.state.get().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
 		if !step.Promote {
 			if err := l.replica().Demote(ctx, step.ID); err != nil {
 				return err
@@ -52,7 +52,9 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 			l.log.Info("demoted a voter", "server", step.ID)
 			continue
 		}
-		if err := l.node.preparePromotion(); err != nil {
+		// With OnlyVoter set, this node could mistake its log for stale after a restart and discard its replica, which might cost
+		// the cluster its quorum.
+		if err := l.state.update(func(s *nodeState) { s.OnlyVoter = false }); err != nil {
 			return fmt.Errorf("promote %s: %w", step.ID, err)
 		}
 		if err := l.replica().Promote(ctx, step.ID); err != nil {
@@ -66,7 +68,7 @@ func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
 // observePeers returns the health of all replicas and updates l.stableSince. leaving is the ID of a departing node, or
 // empty.
 func (l *Leader) observePeers(leaving string) []consensus.Peer {
-	r, now, timeout := l.replica(), l.cfg.Now(), l.node.times().ExpireAfter
+	r, now, timeout := l.replica(), l.cfg.Now(), l.state.times().ExpireAfter
 	if leaving != "" { // the remaining voters must be reachable right now
 		timeout = contactTimeout
 	}
@@ -81,7 +83,7 @@ func (l *Leader) observePeers(leaving string) []consensus.Peer {
 		info, _ := l.table.NodeInfo(node) // unlike a lease, NodeInfo keeps the region while the node restarts
 		p := consensus.Peer{
 			ID: s.ID, Voter: s.Voter, Region: info.Region, Leaving: node == leaving,
-			Live: s.ID == l.node.state().Server || silence < timeout,
+			Live: s.ID == l.state.get().Server || silence < timeout,
 		}
 		if silence < contactTimeout {
 			stableSince[s.ID] = cmp.Or(l.stableSince[s.ID], now)
@@ -124,9 +126,9 @@ func (l *Leader) transferLeadership(ctx context.Context) error {
 		return err
 	}
 	voters, to := l.otherVoters(), ""
-	if slices.ContainsFunc(voters, func(s consensus.Server) bool { return l.node.isPeerDraining(nodeOf(s.ID)) }) {
+	if slices.ContainsFunc(voters, func(s consensus.Server) bool { return l.roster.isPeerDraining(nodeOf(s.ID)) }) {
 		for _, s := range voters {
-			if !l.node.isPeerDraining(nodeOf(s.ID)) && l.replica().AckedSince(s.ID, start) {
+			if !l.roster.isPeerDraining(nodeOf(s.ID)) && l.replica().AckedSince(s.ID, start) {
 				to = s.ID
 			}
 		}
@@ -239,7 +241,7 @@ func (l *Leader) revoke(ctx context.Context, node string) error {
 	case r.Outcome != placement.Done:
 		return ErrNoNode
 	}
-	return l.node.cancelInvites(ctx) // the revoked node may know the invites' secrets
+	return l.invites.cancelAll(ctx) // the revoked node may know the invites' secrets
 }
 
 // removeReplicas removes a node's replicas. It adjusts the voters first, so that the cluster keeps an odd number of voters

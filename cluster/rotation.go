@@ -9,10 +9,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const keysTimeout = 10 * time.Second
@@ -33,40 +37,46 @@ type keysRequest struct {
 	Drop trust.KeyID `json:"drop,omitempty"`
 }
 
-func (n *Node) handleKeys(_ context.Context, _ nodeport.Peer, req keysRequest) (_ []trust.KeyInfo, err error) {
+// Rotation replaces the cluster's secret on all nodes in three steps: Add, Use and Drop.
+type Rotation struct {
+	keys     *trust.Keys
+	table    *placement.Table
+	nodes    *peers.Set
+	proposer *Proposer
+	invites  *Invites
+	leaseID  func() wire.LeaseID
+
+	pending atomic.Pointer[trust.KeyID] // set while an Add is incomplete
+}
+
+func (r *Rotation) handle(_ context.Context, _ nodeport.Peer, req keysRequest) (_ []trust.KeyInfo, err error) {
 	switch {
 	case req.Add != "":
 		var secret trust.Secret
 		if secret, err = trust.ParseSecret(req.Add); err == nil {
-			_, err = n.keys.Add(secret)
+			_, err = r.keys.Add(secret)
 		}
 	case req.Use != "":
-		err = n.keys.Use(req.Use)
+		err = r.keys.Use(req.Use)
 	case req.Drop != "":
-		err = n.keys.Drop(req.Drop)
+		err = r.keys.Drop(req.Drop)
 	}
-	return n.keys.List(), err
+	return r.keys.List(), err
 }
 
-// broadcastKeys sends req to all nodes with a lease. It returns their secret IDs, keyed by node ID, even if some calls fail.
+// broadcast sends req to all nodes with a lease. It returns their secret IDs, keyed by node ID, even if some calls fail.
 // A peer whose call failed maps to nil.
-func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
-	if n.LeaseID() == 0 {
+func (r *Rotation) broadcast(ctx context.Context, req keysRequest) (map[string][]trust.KeyInfo, error) {
+	if r.leaseID() == 0 {
 		return nil, ErrNotMember
 	}
 	ctx, cancel := context.WithTimeout(ctx, keysTimeout)
 	defer cancel()
-	leases := n.table.Leases()
+	leases := r.table.Leases()
 	lists, errs := make([][]trust.KeyInfo, len(leases)), make([]error, len(leases))
 	var calls sync.WaitGroup
 	for i, lease := range leases {
-		calls.Go(func() {
-			if lease.Node == n.cfg.NodeID {
-				lists[i], errs[i] = n.handleKeys(ctx, n.selfPeer(), req)
-			} else {
-				lists[i], errs[i] = methodKeys.Call(ctx, n.client, lease.NodeAddr, lease.Node, req)
-			}
-		})
+		calls.Go(func() { lists[i], errs[i] = peers.Call(ctx, r.nodes, lease.ID, methodKeys, req) })
 	}
 	calls.Wait()
 	byNode := map[string][]trust.KeyInfo{}
@@ -76,9 +86,9 @@ func (n *Node) broadcastKeys(ctx context.Context, req keysRequest) (map[string][
 	return byNode, errors.Join(errs...)
 }
 
-// KeyStatus returns the state of every secret that any node has, ordered by ID.
-func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
-	byNode, err := n.broadcastKeys(ctx, keysRequest{})
+// Status returns the state of every secret that any node has, ordered by ID.
+func (r *Rotation) Status(ctx context.Context) (states []KeyState, _ error) {
+	byNode, err := r.broadcast(ctx, keysRequest{})
 	ids := map[trust.KeyID]bool{}
 	for _, list := range byNode {
 		for _, key := range list {
@@ -107,57 +117,57 @@ func (n *Node) KeyStatus(ctx context.Context) (states []KeyState, _ error) {
 	return states, nil
 }
 
-// KeyAdd adds a secret on all nodes and returns its ID. If secret is nil, KeyAdd generates one. After a failure, a retry
+// Add adds a secret on all nodes and returns its ID. If secret is nil, Add generates one. After a failure, a retry
 // with a nil secret resumes adding the same secret.
-func (n *Node) KeyAdd(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
-	if pending := n.pendingKey.Load(); pending != nil && secret == nil {
-		if s, ok := n.keys.Secret(*pending); ok {
+func (r *Rotation) Add(ctx context.Context, secret *trust.Secret) (trust.KeyID, error) {
+	if pending := r.pending.Load(); pending != nil && secret == nil {
+		if s, ok := r.keys.Secret(*pending); ok {
 			secret = &s
 		}
 	}
 	secret = cmp.Or(secret, new(trust.NewSecret()))
 	id := secret.ID()
-	n.pendingKey.Store(&id)
-	if _, err := n.broadcastKeys(ctx, keysRequest{Add: secret.Reveal()}); err != nil {
+	r.pending.Store(&id)
+	if _, err := r.broadcast(ctx, keysRequest{Add: secret.Reveal()}); err != nil {
 		return id, fmt.Errorf("add secret %s: %w", id, err)
 	}
-	n.pendingKey.Store(nil)
+	r.pending.Store(nil)
 	return id, nil
 }
 
-// KeyUse makes the secret with the given ID the primary secret on all nodes. It returns ErrRotationIncomplete if any node
+// Use makes the secret with the given ID the primary secret on all nodes. It returns ErrRotationIncomplete if any node
 // lacks the secret or is unreachable.
-func (n *Node) KeyUse(ctx context.Context, id trust.KeyID) error {
-	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Missing }, "do not have it")
+func (r *Rotation) Use(ctx context.Context, id trust.KeyID) error {
+	err := r.checkStep(ctx, id, func(k KeyState) []string { return k.Missing }, "do not have it")
 	if err == nil {
-		_, err = n.broadcastKeys(ctx, keysRequest{Use: id})
+		_, err = r.broadcast(ctx, keysRequest{Use: id})
 	}
 	return wrapf(err, "use secret %s", id)
 }
 
-// KeyDrop removes a secret from all nodes. It returns ErrRotationIncomplete if any node is unreachable or still encrypts
+// Drop removes a secret from all nodes. It returns ErrRotationIncomplete if any node is unreachable or still encrypts
 // with that secret.
 //
-// KeyDrop first cancels all invites, because a holder of the old secret may have read them. It also re-encrypts the table's
+// Drop first cancels all invites, because a holder of the old secret may have read them. It also re-encrypts the table's
 // records with the primary secret.
-func (n *Node) KeyDrop(ctx context.Context, id trust.KeyID) error {
-	err := n.checkKeyStep(ctx, id, func(k KeyState) []string { return k.Primary }, "still encrypt with it")
+func (r *Rotation) Drop(ctx context.Context, id trust.KeyID) error {
+	err := r.checkStep(ctx, id, func(k KeyState) []string { return k.Primary }, "still encrypt with it")
 	if err == nil {
-		err = n.cancelInvites(ctx)
+		err = r.invites.cancelAll(ctx)
 	}
 	if err == nil {
-		err = n.reencryptRecords(ctx, id)
+		err = r.proposer.reencryptRecords(ctx, id)
 	}
 	if err == nil {
-		_, err = n.broadcastKeys(ctx, keysRequest{Drop: id})
+		_, err = r.broadcast(ctx, keysRequest{Drop: id})
 	}
 	return wrapf(err, "drop secret %s", id)
 }
 
-// checkKeyStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. The
+// checkStep returns ErrRotationIncomplete if any node is unreachable or not ready for the next rotation step. The
 // blocking function lists the nodes that are not ready, and reason says why, as in "do not have it".
-func (n *Node) checkKeyStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
-	states, err := n.KeyStatus(ctx)
+func (r *Rotation) checkStep(ctx context.Context, id trust.KeyID, blocking func(KeyState) []string, reason string) error {
+	states, err := r.Status(ctx)
 	i := slices.IndexFunc(states, func(k KeyState) bool { return k.ID == id })
 	if i < 0 {
 		return cmp.Or(err, trust.ErrNoKey)

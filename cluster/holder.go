@@ -1,0 +1,91 @@
+package cluster
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// leaseHolder tracks the deadline of this node's lease, measured from when the last granted renewal was sent.
+type leaseHolder struct {
+	lease.Deadline
+	lease atomic.Pointer[placement.Lease] // nil until the lease is open
+
+	mu       sync.Mutex
+	resigned bool      // the holder ignores granted renewals
+	sentAt   time.Time // send time of the newest granted renewal
+	index    uint64    // the leader's table index at the newest granted renewal
+	failure  error     // why a renewal has failed that was sent after sentAt, or nil
+	extended condition
+}
+
+// leaseID returns 0 before the lease is open.
+func (h *leaseHolder) leaseID() wire.LeaseID {
+	if l := h.lease.Load(); l != nil {
+		return l.ID
+	}
+	return 0
+}
+
+// extend moves the deadline forward after a granted renewal. It never shortens the lease, because responses may arrive out
+// of order.
+func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if sent.After(h.sentAt) && !h.resigned {
+		h.Extend(sent, duration)
+		h.sentAt, h.index, h.failure = sent, index, nil
+		h.extended.broadcast()
+	}
+}
+
+func (h *leaseHolder) recordFailure(sent time.Time, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if sent.After(h.sentAt) {
+		h.failure = err
+	}
+}
+
+func (h *leaseHolder) lastFailure() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failure
+}
+
+func (h *leaseHolder) hasResigned() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.resigned
+}
+
+// waitForRenewal waits until a renewal sent after the given time is granted, and returns the leader's table index.
+func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (index uint64, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for err == nil && !h.sentAt.After(after) {
+		err = h.extended.wait(ctx, &h.mu)
+	}
+	return h.index, err
+}
+
+// resign ends the lease early, and returns the time that it had left.
+func (h *leaseHolder) resign() (left time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	left, h.resigned = h.Left(), true
+	h.End()
+	return left
+}
+
+// resume undoes resign. The lease is valid again after the next renewal.
+func (h *leaseHolder) resume() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.resigned = false
+}
