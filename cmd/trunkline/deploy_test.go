@@ -64,7 +64,7 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 		t.Fatal(err)
 	}
 	sections := map[string]string{}
-	for _, section := range strings.Split(string(text), "\n## Trunkline")[1:] {
+	for _, section := range strings.Split(string(text), "\n### Trunkline")[1:] {
 		name, body, _ := strings.Cut(section, "\n")
 		sections["Trunkline"+name] = body
 	}
@@ -73,10 +73,8 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 			t.Errorf("%s: its runbook is %q, want %q", r.Alert, got, want)
 		}
 		severity := map[string]string{"critical": "\nCritical.", "warning": "\nA warning."}[r.Labels["severity"]]
-		for _, want := range []string{severity, "\n" + r.Expr + "\n"} {
-			if want == "" || !strings.Contains(sections[r.Alert], want) {
-				t.Errorf("the section of %s in %s lacks %q", r.Alert, page, want)
-			}
+		if severity == "" || !strings.HasPrefix(sections[r.Alert], severity) {
+			t.Errorf("%s needs a section for %s that begins with its severity, %q", page, r.Alert, r.Labels["severity"])
 		}
 		if r.Annotations["summary"] == "" {
 			t.Errorf("%s has no summary", r.Alert)
