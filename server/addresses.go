@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/edge"
@@ -177,4 +179,26 @@ func preferredAddr(addrs []netip.Addr) netip.Addr {
 		return n
 	}
 	return slices.MinFunc(addrs, func(a, b netip.Addr) int { return rank(a.Unmap()) - rank(b.Unmap()) }).Unmap()
+}
+
+// regionURL returns the client URL for the node's region. In order of preference, the host comes from --public-url,
+// --dns-zone, --public-addr or nodeAddr.
+func (s *Config) regionURL(secure bool, nodeAddr, port string) string {
+	if s.PublicURL != "" {
+		u, _ := url.Parse(s.PublicURL) // validated by Check
+		if strings.EqualFold(u.Hostname(), s.zone()) {
+			u.Host = s.Region + "." + u.Host // the zone apex may resolve to any region
+		}
+		return u.String()
+	}
+	host, _, _ := net.SplitHostPort(nodeAddr)
+	if s.DNSZone != "" {
+		host = s.Region + "." + s.zone()
+	} else if len(s.PublicAddr) > 0 {
+		host = s.PublicAddr[0]
+	}
+	if secure {
+		return "https://" + net.JoinHostPort(host, port)
+	}
+	return "http://" + net.JoinHostPort(host, port)
 }

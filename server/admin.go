@@ -19,7 +19,9 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/dev"
 	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -99,9 +101,9 @@ func (n *node) adminEndpoints() map[string]admin.Endpoint {
 		// This handler is in admin_profile.go.
 		"PUT /v1/cluster/profile": n.requireJoined(n.setProfile),
 
-		// These handlers are in dev_bots.go.
-		"POST /v1/dev/backends/{id}/stop": n.requireBots(n.stopBotBackend),
-		"POST /v1/dev/links/{a}/{b}/cut":  n.requireBots(n.cutLink),
+		// These handlers are in package dev.
+		"POST /v1/dev/backends/{id}/stop": n.requireBots((*dev.Node).StopBackend),
+		"POST /v1/dev/links/{a}/{b}/cut":  n.requireBots((*dev.Node).CutLink),
 	}
 }
 
@@ -154,7 +156,7 @@ func (n *node) checkClusterReady() error {
 		return errors.New(cmp.Or(n.cluster.WaitingFor(), "the node's table is not up to date yet"))
 	}
 	if _, held := n.cluster.LeaseUntil(); !held {
-		return errNoLease
+		return mesh.ErrNoLease
 	}
 	return nil
 }
@@ -163,7 +165,7 @@ func (n *node) getStatus(*http.Request) (any, error) {
 	table := n.cluster.Table()
 	out := admin.Status{
 		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Version: n.proc.Version,
-		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.isDraining(),
+		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.mark.IsSet(),
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()),
@@ -174,7 +176,7 @@ func (n *node) getStatus(*http.Request) (any, error) {
 	if n.joined.Load() != nil {
 		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), n.router.Sessions()
 	}
-	for _, c := range n.certificates() {
+	for _, c := range n.certs.Certificates() {
 		out.Certificates = append(out.Certificates, admin.Certificate(c))
 	}
 	for _, a := range table.Apps() {
@@ -254,4 +256,13 @@ func emptyIfNil[T any](list []T) []T {
 		return []T{}
 	}
 	return list
+}
+
+func (n *node) requireBots(endpoint func(*dev.Node, *http.Request) (any, error)) admin.Endpoint {
+	if d, ok := n.hooks.(*dev.Node); ok && d.HasBots() {
+		return n.requireJoined(func(r *http.Request) (any, error) { return endpoint(d, r) })
+	}
+	return func(*http.Request) (any, error) {
+		return nil, admin.NotFound.Errorf("simulate a fault: this node has no bots; run 'trunkline dev --bots 20'")
+	}
 }

@@ -94,7 +94,7 @@ func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
-	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
+	extra := admin.NodeStatus{Draining: n.mark.IsSet(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
 	if n.joined.Load() != nil {
 		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), n.links()
 	}
@@ -136,13 +136,7 @@ func (n *node) leave(r *http.Request) (any, error) {
 	// Finish leaving the cluster even if the operator disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), membershipTimeout)
 	defer cancel()
-	cancelDrain := n.drainForLeave(ctx)
-	err := n.cluster.Leave(ctx)
-	if n.cluster.Left() {
-		n.leaveOnce.Do(func() { close(n.left) })
-	} else {
-		cancelDrain()
-	}
+	err := n.leaveCluster(ctx)
 	return admin.RemovedNode{NodeID: n.cfg.NodeID}, apiError(err)
 }
 

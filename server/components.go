@@ -45,6 +45,13 @@ func (s *components) start(ctx context.Context, name string, run func(ctx contex
 	}()
 }
 
+// startEach starts one component for each socket.
+func startEach[Socket any](ctx context.Context, s *components, name string, list []Socket, serve func(context.Context, Socket) error) {
+	for _, socket := range list {
+		s.start(ctx, name, func(ctx context.Context) error { return serve(ctx, socket) })
+	}
+}
+
 // stop stops the components in reverse start order and returns their errors. It stops waiting when ctx is done.
 func (s *components) stop(ctx context.Context) error {
 	var all []error

@@ -71,7 +71,7 @@ func (n *node) getViewer(r *http.Request) (any, error) {
 	}
 	if caller.App == "" {
 		viewer.Role = admin.RoleOperator
-		viewer.DevActions = n.hasBots()
+		viewer.DevActions = n.dev != nil && n.dev.HasBots()
 	}
 	for _, id := range ids {
 		app, _ := n.cluster.Table().App(id)

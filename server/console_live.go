@@ -87,7 +87,7 @@ func (n *node) observe(ctx context.Context, app string, watched bool) (state liv
 	}
 	members := n.cluster.Members()
 	var reports map[string]liveReport
-	if watched || len(members) == 1 || n.dev != nil && len(members) <= len(n.dev.nodes) {
+	if watched || len(members) == 1 || n.dev != nil && len(members) <= n.dev.Size() {
 		reports, state.Counters = map[string]liveReport{}, map[string]live.Counters{}
 		for _, report := range append(queryPeers[liveReport](ctx, n, methodLive, req), n.reportLive(ctx, req)) {
 			reports[report.Node], state.Counters[report.Node] = report, report.Counters

@@ -10,16 +10,16 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
-	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/server/bots"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/dev"
 )
 
 // DevSecret is the well-known secret of the app that [Dev] creates.
-const DevSecret = "dev-secret"
+const DevSecret = dev.Secret
+
+const maxBots = 1000
 
 // DevConfig holds the settings of `trunkline dev`.
 type DevConfig struct {
@@ -132,48 +132,30 @@ func (c *DevConfig) certificateHosts() []string {
 	return out
 }
 
-// devNode holds the state that only development nodes have.
-type devNode struct {
-	// All nodes of the process share these values.
-	nodes    []Config
-	keys     *trust.Keys // nil for a single node
-	bots     *bots.Group // nil without --bots
-	linkCuts *linkCuts
-
-	rtt        func(ip string) time.Duration // simulated round-trip time; nil without --rtt
-	started    chan bots.Node                // receives the node's addresses when the node is up
-	httpsError string                        // error from binding httpsPort, shown in the banner
+// newDevNode binds the port that only a development node has, and returns the node's hooks.
+func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
+	s := r.cfg
+	banner := dev.Banner{Version: r.proc.Version, CAFile: r.caFile, DataDir: s.DataDir, TLS: s.TLS, DNSZone: s.DNSZone, InsecureUDP: s.InsecureUDP}
+	banner.HTTPSError = listenHTTPS(s, b, dev.HTTPSPort)
+	banner.Addrs = b.addresses()
+	local, _ := machineAddrs() // on error, the banner just has no address for other devices
+	if remote := dialableAddr(b.addr("client"), local); remote != b.addr("client") {
+		banner.RemoteAddr = remote
+	}
+	return r.dev.NewNode(dev.Config{Name: s.NodeID, Banner: banner, Stdout: r.proc.Stdout, Warnings: warnings})
 }
 
-// httpsPort is the client port that is hard-coded in the Hathora SDKs.
-const httpsPort = "443"
-
 // listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind
-// error is not fatal, and is shown in the banner.
-func (d *devNode) listenHTTPS(s *Config, b sockets, port string) {
+// error is not fatal, so listenHTTPS returns only its text for the banner.
+func listenHTTPS(s *Config, b sockets, port string) (failure string) {
 	host, given, _ := net.SplitHostPort(s.ClientAddr) // validated by Check
 	if given != "8080" || s.TLS == "off" {
-		return
+		return ""
 	}
 	l := s.listenFlags()[0]
 	l.addr = net.JoinHostPort(host, port)
-	if err := b.listen(l, s.BindAddr); err != nil {
-		for cause := err; cause != nil; cause = errors.Unwrap(cause) {
-			d.httpsError = cause.Error() // the innermost error is the shortest
-		}
+	for cause := b.listen(l, s.BindAddr); cause != nil; cause = errors.Unwrap(cause) {
+		failure = cause.Error() // the innermost error is the shortest
 	}
-}
-
-// createDevApps creates the dev app and, with --bots, the bots' app. It leaves existing apps unchanged.
-func (n *node) createDevApps(ctx context.Context) error {
-	create := func(secret placement.Secret, settings placement.AppSettings) error {
-		if err := n.cluster.PutApp(ctx, secret.Hash, secret, settings); !errors.Is(err, placement.ErrAppExists) {
-			return err
-		}
-		return nil
-	}
-	if err := create(placement.SecretOf(DevSecret), placement.AppSettings{}); err != nil || !n.hasBots() {
-		return err
-	}
-	return create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"})
+	return failure
 }

@@ -11,27 +11,16 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/server/bots"
+	"github.com/trunkline-edge/trunkline/server/dev"
 )
 
 const (
 	maxDevNodes = 9
 	logLevelOff = slog.LevelError + 1
 )
-
-// roundTrips maps a pair of regions, in alphabetical order, to the round-trip time that --rtt simulates between them.
-var roundTrips = map[[2]string]time.Duration{
-	{"eu", "us"}: 80 * time.Millisecond,
-	{"ap", "us"}: 150 * time.Millisecond,
-	{"ap", "eu"}: 220 * time.Millisecond,
-}
-
-func roundTrip(a, b string) time.Duration { return roundTrips[[2]string{min(a, b), max(a, b)}] }
 
 func (c *DevConfig) checkNodes() error {
 	for _, region := range c.RTT {
@@ -95,37 +84,25 @@ func (c *DevConfig) nodeConfigs() []Config {
 	return out
 }
 
-func (c *DevConfig) newDevNodes(configs []Config) []*devNode {
-	shared := devNode{nodes: configs, linkCuts: &linkCuts{pairs: map[[2]string]*linkCut{}}}
-	if c.Nodes > 1 {
-		shared.keys = trust.NewKeys("dev")
-	}
-	if c.Bots > 0 {
-		shared.bots = bots.New(c.Bots, c.Nodes)
-	}
-	var nodes []*devNode
-	regionByIP := map[string]string{}
-	for _, cfg := range configs {
-		node := shared
-		node.started = make(chan bots.Node, 1)
-		if len(c.RTT) > 0 {
-			regionByIP[cfg.BindAddr[0]] = cfg.Region
-			node.rtt = func(ip string) time.Duration { return roundTrip(cfg.Region, regionByIP[ip]) }
+func (c *DevConfig) newCluster(configs []Config) *dev.Cluster {
+	members := make([]dev.Member, len(configs))
+	for i, cfg := range configs {
+		if members[i] = (dev.Member{Name: cfg.NodeID, Region: cfg.Region}); c.Nodes > 1 {
+			members[i].IP = cfg.BindAddr[0]
 		}
-		nodes = append(nodes, &node)
 	}
-	return nodes
+	return dev.NewCluster(members, c.Bots, len(c.RTT) > 0)
 }
 
 // runNodes runs the bots and all nodes in this process. Each node gets a copy of base. If one node fails, the other nodes stop.
 func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	configs := c.nodeConfigs()
-	nodes := c.newDevNodes(configs)
+	base.dev = c.newCluster(configs)
 	g, nodesCtx := errgroup.WithContext(ctx)
 	var signals []chan os.Signal
-	for i, node := range nodes {
+	for i := range configs {
 		r, stop := base, make(chan os.Signal, 2)
-		r.cfg, r.dev, r.proc.Stop = &configs[i], node, stop
+		r.cfg, r.proc.Stop = &configs[i], stop
 		if i > 0 {
 			r.proc.Stdout = io.Discard // only the first node prints the banner
 		}
@@ -137,7 +114,7 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 	botsCtx, stopBots := context.WithCancel(nodesCtx)
 	defer stopBots()
 	if c.Bots > 0 {
-		botsRunning.Go(func() { runBots(botsCtx, nodes[0].bots, nodes, base.log) })
+		botsRunning.Go(func() { base.dev.RunBots(botsCtx, base.log) })
 	}
 	done := make(chan error, 1)
 	go func() { done <- g.Wait() }()

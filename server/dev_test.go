@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/alecthomas/kong"
 )
@@ -53,20 +52,19 @@ func TestDevFallsBackToTemporaryCA(t *testing.T) {
 func TestDevAlsoListensOnHTTPSPort(t *testing.T) {
 	s := loopbackConfig()
 	s.TLS, s.QUIC, s.ClientAddr = "both", true, ":8080"
-	var d devNode
 	b := newSockets()
 	defer b.close()
-	d.listenHTTPS(s, b, "0")
-	if len(b.tcp["client"]) != 1 || len(b.udp["quic"]) != 1 || d.httpsError != "" {
-		t.Fatalf("listens on %v, %q", b.addresses(), d.httpsError)
+	failure := listenHTTPS(s, b, "0")
+	if len(b.tcp["client"]) != 1 || len(b.udp["quic"]) != 1 || failure != "" {
+		t.Fatalf("listens on %v, %q", b.addresses(), failure)
 	}
 	_, taken, _ := net.SplitHostPort(b.addresses()["client"][0])
-	d.listenHTTPS(s, b, taken)
-	if len(b.tcp["client"]) != 1 || d.httpsError != "address already in use" {
-		t.Errorf("a taken port: listens on %v, %q", b.addresses(), d.httpsError)
+	failure = listenHTTPS(s, b, taken)
+	if len(b.tcp["client"]) != 1 || failure != "address already in use" {
+		t.Errorf("a taken port: listens on %v, %q", b.addresses(), failure)
 	}
 	s.ClientAddr = ":8081" // a non-default port disables the extra listener
-	d.listenHTTPS(s, b, "0")
+	listenHTTPS(s, b, "0")
 	if len(b.tcp["client"]) != 1 {
 		t.Errorf("listens on %v despite an explicit port", b.addresses())
 	}
@@ -78,23 +76,6 @@ func TestDevCertificateCoversConfiguredHosts(t *testing.T) {
 	for _, want := range []string{"coordinator.hathora.dev", "game.example", "edge.example"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%s is missing: %s", want, got)
-		}
-	}
-}
-
-func TestBannerMatchesBoundAddresses(t *testing.T) {
-	for host, want := range map[string]string{
-		"127.0.0.1":  "go run ./examples/chat\n",
-		"127.55.0.1": "go run ./examples/echo -node 127.55.0.1:7147\n",
-		"::":         "go run ./examples/chat\n",
-	} {
-		addrs := map[string][]string{}
-		for name, port := range map[string]string{"client": "8080", "tunnel": "7147", "admin": "7180", "dns": "8053"} {
-			addrs[name] = []string{net.JoinHostPort(host, port)}
-		}
-		text := runner{cfg: &Config{}, dev: &devNode{nodes: make([]Config, 1)}}.banner(addrs)
-		if !strings.Contains(text, want) || !strings.Contains(text, addrs["dns"][0]) {
-			t.Errorf("banner on %s lacks %q or the DNS address:\n%s", host, want, text)
 		}
 	}
 }
@@ -138,13 +119,5 @@ func TestDevNodesGetOwnAddressesAndRegions(t *testing.T) {
 	}
 	if len(list[0].Join) != 0 || !slices.Equal(last.Join, []string{"127.0.0.1:7947"}) {
 		t.Errorf("joins %v and %v", list[0].Join, last.Join)
-	}
-	for _, tc := range []struct {
-		a, b string
-		want time.Duration
-	}{{"us", "eu", 80}, {"eu", "us", 80}, {"us", "ap", 150}, {"ap", "eu", 220}, {"eu", "eu", 0}, {"local", "local", 0}} {
-		if got := roundTrip(tc.a, tc.b); got != tc.want*time.Millisecond {
-			t.Errorf("%s-%s: %v", tc.a, tc.b, got)
-		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func (s *Config) checkOTLP() error {
@@ -50,10 +49,7 @@ func (n *node) initExport() error {
 	header, err := s.readOTLPHeader()
 	n.otlp = otlp.New(otlp.Config{
 		Endpoint: endpoint, Header: header, NodeID: s.NodeID, Region: s.Region, Version: n.proc.Version, Gather: n.admin.Gather, Log: n.log,
-		IsListed: func(app string) bool { // events arrive under the table's lock, which n.isListed would need
-			id, _ := wire.ParseAppID(app)
-			return n.cluster.Table().IsListed(id)
-		},
+		IsListed: listedByHex(n.cluster.Table()),
 	})
 	return err
 }

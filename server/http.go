@@ -1,9 +1,7 @@
 package server
 
 import (
-	"bufio"
 	"context"
-	"crypto/tls"
 	"io"
 	"log/slog"
 	"net"
@@ -13,7 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/connlimit"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
 const (
@@ -25,10 +23,10 @@ const (
 )
 
 // serveShortRequests serves one HTTP request per connection until ctx is canceled.
-func (n *node) serveShortRequests(ctx context.Context, ln net.Listener, h http.Handler, maxConns int) error {
+func serveShortRequests(ctx context.Context, ln net.Listener, h http.Handler, maxConns int, log *slog.Logger) error {
 	server := &http.Server{
 		Handler: h, ReadTimeout: shortRequestTimeout, WriteTimeout: shortRequestTimeout, MaxHeaderBytes: 12 << 10,
-		ErrorLog: slog.NewLogLogger(n.log.Handler(), slog.LevelDebug),
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	server.SetKeepAlivesEnabled(false)
 	stop := context.AfterFunc(ctx, func() { _ = server.Close() })
@@ -40,7 +38,7 @@ func (n *node) serveShortRequests(ctx context.Context, ln net.Listener, h http.H
 }
 
 // serveWhileJoining responds to health checks on the client port until stop is called. The listeners then stay open, so that
-// n.client can take them over. Calling stop more than once is safe.
+// the client server can take them over. Calling stop more than once is safe.
 func (n *node) serveWhileJoining(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -48,10 +46,10 @@ func (n *node) serveWhileJoining(ctx context.Context) (stop func()) {
 		tcp := ln.(*net.TCPListener)
 		ln = borrowedListener{tcp}
 		if n.tls != nil {
-			ln = tlsListener{ln, n.tls, func(net.Addr) bool { return n.cfg.TLS != "on" }}
+			ln = certs.NewListener(ln, n.tls, func(net.Addr) bool { return n.cfg.TLS != "on" })
 		}
 		wg.Go(func() {
-			if err := n.serveShortRequests(ctx, ln, http.HandlerFunc(respondJoining), maxJoiningConns); err != nil {
+			if err := serveShortRequests(ctx, ln, http.HandlerFunc(respondJoining), maxJoiningConns, n.log); err != nil {
 				n.log.Warn("cannot serve health checks until the node has joined", "err", err)
 			}
 			_ = tcp.SetDeadline(time.Time{})
@@ -86,55 +84,13 @@ func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) 
 func (n *node) adminListeners() []net.Listener {
 	isLoopback := func(addr net.Addr) bool { return addr.Network() == "unix" || addr.(*net.TCPAddr).IP.IsLoopback() }
 	list := slices.Clone(n.sockets.tcp["admin"])
-	if n.tls != nil && slices.ContainsFunc(list, func(ln net.Listener) bool { return !isLoopback(ln.Addr()) }) {
-		for i := range list {
-			list[i] = tlsListener{list[i], n.tls, isLoopback}
-		}
-	} else if n.dev != nil {
-		for i := range list {
-			list[i] = devAdminListener{list[i], n.warnOfWrongPort}
+	secure := n.tls != nil && slices.ContainsFunc(list, func(ln net.Listener) bool { return !isLoopback(ln.Addr()) })
+	for i, ln := range list {
+		if secure {
+			list[i] = certs.NewListener(ln, n.tls, isLoopback)
+		} else {
+			list[i] = n.hooks.PlainAdminListener(ln)
 		}
 	}
 	return list
 }
-
-// tlsListener accepts TLS connections, and also plain connections from addresses that allowPlain approves.
-type tlsListener struct {
-	net.Listener
-	config     *tls.Config
-	allowPlain func(remote net.Addr) bool
-}
-
-func (l tlsListener) Accept() (net.Conn, error) {
-	c, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	if !l.allowPlain(c.RemoteAddr()) {
-		return tls.Server(c, l.config), nil
-	}
-	return optionalTLSConn{c, sync.OnceValue(func() net.Conn {
-		buffered := bufferedConn{c, bufio.NewReader(c)}
-		if first, err := buffered.r.Peek(1); err == nil && pipe.IsTLS(first[0]) {
-			return tls.Server(buffered, l.config)
-		}
-		return buffered
-	})}, nil
-}
-
-// optionalTLSConn detects whether the client uses TLS. Detection waits until the first Read or Write, so that a silent
-// client cannot block Accept.
-type optionalTLSConn struct {
-	net.Conn
-	detect func() net.Conn
-}
-
-func (c optionalTLSConn) Read(b []byte) (int, error)  { return c.detect().Read(b) }
-func (c optionalTLSConn) Write(b []byte) (int, error) { return c.detect().Write(b) }
-
-type bufferedConn struct {
-	net.Conn
-	r *bufio.Reader
-}
-
-func (c bufferedConn) Read(b []byte) (int, error) { return c.r.Read(b) }

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 )
 
@@ -256,6 +257,19 @@ func (b sockets) addresses() map[string][]string {
 		}
 	}
 	return out
+}
+
+// announced returns the listeners that SDKs may dial.
+func (b sockets) announced() (listeners gossip.Listeners) {
+	for i, name := range [len(listeners)]string{"tunnel", "client", "tcp"} {
+		for _, ln := range b.tcp[name] {
+			addr, err := netip.ParseAddrPort(ln.Addr().String())
+			if err == nil && addr.Addr().Zone() == "" && (!listeners[i].IsValid() || listeners[i].Addr().IsLoopback() && !addr.Addr().IsLoopback()) {
+				listeners[i] = addr
+			}
+		}
+	}
+	return listeners
 }
 
 // boundNetwork gives package cluster the gossip and node sockets that listenAll has bound. It returns each socket only

@@ -5,7 +5,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
-	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
 // collectMetrics emits the metrics of all components. Each metric needs a help text in admin/help.go.
@@ -13,7 +12,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	n.cluster.Collect(emit)
 	n.logins.Collect(emit)
 	n.collectCertificates(emit)
-	emit("draining", gauge(n.isDraining()))
+	emit("draining", gauge(n.mark.IsSet()))
 	emit("clock_offset_seconds", n.cluster.Clock().Offset.Seconds())
 	if free, size, err := osfile.Space(n.cfg.DataDir); err == nil { // fails without a data directory
 		emit("data_dir_free_bytes", float64(free))
@@ -28,7 +27,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	used, cuts := n.memory.Used()
 	emit("buffer_bytes", float64(used))
 	emit("buffer_cuts_total", float64(cuts))
-	for _, part := range []interface{ Collect(admin.Emit) }{n.tokens, n.providers, n.router, n.client, n.endpoints, n.tunnels, n.rtts} {
+	for _, part := range []interface{ Collect(admin.Emit) }{n.tokens, n.providers, n.router, n.client, n.endpoints, n.tunnels, n.regions.RTTs} {
 		part.Collect(emit)
 	}
 	if n.udp != nil {
@@ -50,16 +49,16 @@ func (n *node) collectMetrics(emit admin.Emit) {
 }
 
 func (n *node) collectCertificates(emit admin.Emit) {
-	if files, ok := n.cert.(certs.Files); ok {
-		files.Collect(emit)
+	if n.certs.Files != nil {
+		n.certs.Files.Collect(emit)
 	}
-	if n.acme != nil {
-		n.acme.Collect(emit)
+	if n.certs.ACME != nil {
+		n.certs.ACME.Collect(emit)
 	}
 	// The expiry metric is labeled with each certificate's first domain name. If several certificates share that name,
 	// report the earliest expiry.
 	first, missing := map[string]time.Time{}, 0.0
-	for _, c := range n.certificates() {
+	for _, c := range n.certs.Certificates() {
 		missing += gauge(c.Expires.IsZero())
 		if at, known := first[c.Names[0]]; !c.Expires.IsZero() && (!known || c.Expires.Before(at)) {
 			first[c.Names[0]] = c.Expires

@@ -59,7 +59,7 @@ func startNode(t *testing.T) (*node, *admin.Client) {
 func TestDrainingNodeIsNotReady(t *testing.T) {
 	n, _ := startNode(t)
 	for _, draining := range []bool{false, true} {
-		n.updateMark(func(m *drainMark) { m.byOperator = draining })
+		n.mark.SetByOperator(draining)
 		r := httptest.NewRequest("GET", "/readyz?verbose", nil)
 		r.Host = "localhost"
 		w := httptest.NewRecorder()
@@ -68,7 +68,7 @@ func TestDrainingNodeIsNotReady(t *testing.T) {
 			t.Errorf("admin port, draining %v: %d %s", draining, w.Code, w.Body)
 		}
 		w = httptest.NewRecorder()
-		n.endpoints.ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
+		n.joined.Load().endpoints.ServeHTTP(w, httptest.NewRequest("GET", "/readyz", nil))
 		if want := map[bool]int{false: 200, true: 503}[draining]; w.Code != want {
 			t.Errorf("clients' port, draining %v: %d %s", draining, w.Code, w.Body)
 		}

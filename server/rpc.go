@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"slices"
 	"sync"
 	"time"
@@ -13,14 +12,13 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var (
 	methodProbe    = rpc.Raw{Name: "probe"}
-	methodRTTs     = rpc.Raw{Name: "rtts", Bulk: true}
 	methodLive     = rpc.Raw{Name: "live", Bulk: true}
-	methodLogins   = rpc.Raw{Name: "logins", Bulk: true}
 	methodLobbies  = rpc.Raw{Name: "lobbies", Bulk: true}
 	methodAdmin    = rpc.Raw{Name: "admin", Bulk: true}
 	methodSessions = rpc.Raw{Name: "sessions", Bulk: true}
@@ -33,18 +31,11 @@ var (
 // rpcHandlers returns the handlers for the RPCs that package cluster does not serve itself.
 func (n *node) rpcHandlers() []rpc.Handler {
 	return []rpc.Handler{
-		methodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+		mesh.MethodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			return n.logins.ServePoll(ctx, body)
-		}),
-		methodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
-			if n.joined.Load() == nil {
-				return nil, errStarting
-			}
-			return n.spread.Serve(from.NodeID, body)
 		}),
 		methodDemand.Handler(scaler{n}.serveReport),
 		methodAdmin.Handler(n.handleAdmin),
-		methodUsage.Handler(n.handleUsage),
 		methodLive.Handler(jsonHandler(n, n.reportLive)),
 		methodProbe.Handler(jsonHandler(n, n.handleProbe)),
 		methodLobbies.Handler(jsonHandler(n, n.handleLobbies)),
@@ -58,8 +49,6 @@ func (n *node) rpcHandlers() []rpc.Handler {
 		methodMove.Handler(jsonHandler(n, n.moveLocalRoom)),
 		methodHandover.Handler(jsonHandler(n, n.acceptHandover)),
 		methodArrival.Handler(jsonHandler(n, n.awaitArrival)),
-		methodDrain.Handler(jsonHandler(n, n.drainStep)),
-		methodRTTs.Handler(n.handleRTTs),
 	}
 }
 
@@ -75,41 +64,6 @@ func jsonHandler[Request, Response any](n *node, handle func(context.Context, Re
 		}
 		return json.Marshal(handle(ctx, req))
 	}
-}
-
-// serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done.
-func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
-	if n.joined.Load() == nil {
-		return // the peer will dial again
-	}
-	cut := n.linkCutSignal(from)
-	select {
-	case <-cut:
-		return
-	default:
-	}
-	c := &notifyingConn{Conn: conn, closed: make(chan struct{})}
-	n.router.ServeLink(ctx, c, from)
-	select {
-	case <-c.closed:
-	case <-cut:
-	case <-ctx.Done():
-	}
-}
-
-// notifyingConn lets serveLink wait until the router closes the connection.
-type notifyingConn struct {
-	net.Conn
-	once   sync.Once
-	closed chan struct{}
-}
-
-// NetConn returns the underlying connection.
-func (c *notifyingConn) NetConn() net.Conn { return c.Conn }
-
-func (c *notifyingConn) Close() error {
-	c.once.Do(func() { close(c.closed) })
-	return c.Conn.Close()
 }
 
 type probeRequest struct {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/dev"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -65,7 +66,7 @@ type runner struct {
 	log    *slog.Logger
 	cert   certs.Source // certificate files or the dev CA, if any
 	caFile string       // path of the dev CA, if it is in use
-	dev    *devNode     // nil for a production node
+	dev    *dev.Cluster // nil for a production node
 }
 
 func newRunner(cfg *Config, proc Process) (runner, error) {
@@ -86,8 +87,8 @@ func (r runner) run(ctx context.Context) error {
 		if err != nil {
 			return false, err
 		}
-		n.updateMark(func(m *drainMark) { m.byOperator = drained })
-		defer n.updateMark(func(m *drainMark) { drained = m.byOperator })
+		n.mark.SetByOperator(drained)
+		defer func() { drained = n.mark.ByOperator() }()
 		return n.runOnce(ctx)
 	})
 }
@@ -191,10 +192,7 @@ func (n *node) shutdownOrForce(ctx context.Context) error {
 
 // reload rereads the certificate files, admin token, location database and log level. Other settings require a restart.
 func (n *node) reload() {
-	var failed []error
-	if files, ok := n.cert.(certs.Files); ok {
-		failed = append(failed, files.Reload())
-	}
+	failed := []error{n.certs.Files.Reload()}
 	if file := n.cfg.AdminTokenFile; file != "" {
 		token, err := ReadSecret("--admin-token-file", file)
 		if err == nil {

@@ -2,8 +2,10 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
 	"os"
 
+	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
@@ -11,34 +13,31 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-func (n *node) initQUIC() (err error) {
-	if len(n.sockets.udp["quic"]) == 0 {
-		return nil
-	}
+// newQUICPort returns a port that passes QUIC and WebTransport clients to clients.
+func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *tls.Config) (*quicport.Port, error) {
 	// Disable the quic-go warning about small UDP buffers, because quic-go prints it without using the node's logger. See
 	// docs/operations/sizing.md for the buffer settings.
 	if err := os.Setenv("QUIC_GO_DISABLE_RECEIVE_BUFFER_WARNING", "true"); err != nil {
-		return err
+		return nil, err
 	}
 	cfg := quicport.Default()
-	cfg.TokenKey, cfg.ResetKey = n.cluster.Secrets().QUICKeys()
-	cfg.Node = n.cfg.NodeID
+	cfg.TokenKey, cfg.ResetKey = keys.QUICKeys()
+	cfg.Node = node
 	browsers := webtransport.New(cfg.Window, func(ctx context.Context, s *quicport.Stream, app wire.AppID) {
-		n.serveStream(ctx, s, client.StreamInfo{Transport: "webtransport", App: app, Send: s.SendDatagram})
+		serveQUICStream(ctx, clients, s, client.StreamInfo{Transport: "webtransport", App: app, Send: s.SendDatagram})
 	})
-	n.quic, err = quicport.New(cfg, quicport.Deps{
-		TLS: n.quicTLS, OnPanic: n.client.LogPanic,
+	return quicport.New(cfg, quicport.Deps{
+		TLS: config, OnPanic: clients.LogPanic,
 		ServeNative: func(ctx context.Context, s *quicport.Stream) {
-			n.serveStream(ctx, s, client.StreamInfo{Transport: "quic", Send: s.SendDatagram})
+			serveQUICStream(ctx, clients, s, client.StreamInfo{Transport: "quic", Send: s.SendDatagram})
 		},
 		Handlers: map[string]quicport.Handler{webtransport.ALPN: browsers.Serve},
 	})
-	return err
 }
 
-// serveStream serves a QUIC or WebTransport client and forwards its datagrams until the connection closes.
-func (n *node) serveStream(ctx context.Context, s *quicport.Stream, info client.StreamInfo) {
-	receive := n.client.ServeStream(ctx, s, info)
+// serveQUICStream serves a QUIC or WebTransport client and forwards its datagrams until the connection closes.
+func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.Stream, info client.StreamInfo) {
+	receive := clients.ServeStream(ctx, s, info)
 	if receive == nil {
 		return
 	}
@@ -51,22 +50,16 @@ func (n *node) serveStream(ctx context.Context, s *quicport.Stream, info client.
 	}
 }
 
-func (n *node) initUDP() (err error) {
-	if len(n.sockets.udp["udp"]) == 0 {
-		return nil
+// newUDPPort returns a port that passes UDP clients to clients. It uses config unless plain is set.
+func newUDPPort(clients *client.Server, plain bool, config *tls.Config) (*udpport.Port, error) {
+	cfg := udpport.Default()
+	deps := udpport.Deps{OnPanic: clients.LogPanic, ServeNative: func(ctx context.Context, s *udpport.Stream) {
+		if receive := clients.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram}); receive != nil {
+			s.OnDatagram(receive)
+		}
+	}}
+	if cfg.Plain = plain; !plain {
+		deps.Certificate = config.GetCertificate
 	}
-	cfg, deps := udpport.Default(), udpport.Deps{ServeNative: n.serveUDP, OnPanic: n.client.LogPanic}
-	if cfg.Plain = n.cfg.InsecureUDP; cfg.Plain {
-		n.log.Warn("UDP traffic is not encrypted because --insecure-udp is set", "addresses", n.sockets.addresses()["udp"])
-	} else {
-		deps.Certificate = n.tls.GetCertificate
-	}
-	n.udp, err = udpport.New(cfg, deps)
-	return err
-}
-
-func (n *node) serveUDP(ctx context.Context, s *udpport.Stream) {
-	if receive := n.client.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram}); receive != nil {
-		s.OnDatagram(receive)
-	}
+	return udpport.New(cfg, deps)
 }

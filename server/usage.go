@@ -9,68 +9,42 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var methodUsage = rpc.Raw{Name: "usage", Bulk: true}
-
 var errUsageOff = errors.New("this node runs with --usage off, so it has no usage and no events; restart it with --usage on")
 
 // startUsage starts the recorder before the components that feed it, so that it stops after them.
-func (n *node) startUsage() (err error) {
+func (n *node) startUsage(p *dataPlane) (err error) {
 	s := n.cfg
 	if s.Usage == "off" {
 		return nil
 	}
 	cfg := usage.Config{
 		MaxBytes: int64(s.UsageSize), Node: s.NodeID, Region: s.Region, Key: n.cluster.MACKey(), Now: time.Now, Log: n.log,
-		Backends: n.usageBackends, Peers: n.usagePeers, Spread: n.spread, IsListed: n.cluster.Table().IsListed,
+		Backends: n.usageBackends, Spread: n.spread, IsListed: n.cluster.Table().IsListed,
+		Peers: func() []usage.Peer { return mesh.UsagePeers(n.cluster) },
 	}
 	if s.DataDir != "" {
 		cfg.Path = filepath.Join(s.DataDir, "usage.db")
 	}
-	if n.usage, err = usage.Open(cfg); err == nil {
-		n.components.start(context.Background(), "usage", n.usage.Run)
+	if p.usage, err = usage.Open(cfg); err == nil {
+		n.components.start(context.Background(), "usage", p.usage.Run)
 	}
 	return err
 }
 
-func (n *node) handleUsage(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
-	switch {
-	case n.joined.Load() == nil:
-		return nil, errStarting
-	case n.usage == nil:
-		return nil, errUsageOff
-	}
-	return n.usage.Serve(ctx, body)
-}
-
-func (n *node) usagePeers() (peers []usage.Peer) {
-	for name, lease := range latestLeases(n.cluster.Table()) {
-		if name == n.cfg.NodeID {
-			continue
-		}
-		peers = append(peers, usage.Peer{Node: name, Region: lease.Region, Polled: isPolled(lease), Call: func(ctx context.Context, request []byte) ([]byte, error) {
-			if _, held := n.cluster.LeaseUntil(); !held { // waiting for unreachable peers would delay the rejoin
-				return nil, errNoLease
-			}
-			return n.cluster.Call(ctx, lease.ID, methodUsage, request)
-		}})
-	}
-	return peers
-}
-
 func (n *node) usageBackends() (backends []usage.Backend) {
-	if n.joined.Load() == nil {
+	p := n.joined.Load()
+	if p == nil {
 		return nil
 	}
 	for _, b := range n.cluster.Table().AllBackends() {
-		a := n.router.Attachment(b.ID)
+		a := p.router.Attachment(b.ID)
 		backends = append(backends, usage.Backend{
 			App: b.App, Name: b.BackendName, Sessions: a.Sessions, Attached: a.Connected, Rooms: b.Rows, Queued: a.Queued, RTT: a.RTT,
 		})

@@ -1,10 +1,10 @@
-// Package certs provides a node's TLS certificates from files, an ACME server or the dev CA. [ServerConfig] combines them
+// Package certs provides a node's TLS certificates from files, an ACME server or the dev CA. A [Set] combines them
 // into the TLS configuration that all listeners share.
 //
 // If a certificate file becomes invalid, the last valid certificate stays in use. Clients cannot trigger ACME orders by
 // requesting unknown names.
 //
-// The caller runs [Reloader.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates. A request that
+// The caller runs [Set.Run] and [ACME.Run]. ACME.Run owns the goroutines that order certificates. A request that
 // certmagic has started may still be in flight when ACME.Run returns.
 package certs
 

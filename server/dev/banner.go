@@ -1,66 +1,69 @@
-package server
+package dev
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"strings"
 	"text/template"
 
-	"github.com/trunkline-edge/trunkline/server/bots"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// finishDevStartup prints the banner and lets the bots connect.
-func (n *node) finishDevStartup() {
-	_, _ = io.WriteString(n.proc.Stdout, n.banner(n.sockets.addresses()))
-	addrs := bots.Node{ClientAddr: localAddr(n.sockets.addr("client")), TunnelAddr: localAddr(n.sockets.addr("tunnel")), TLS: n.tls != nil}
-	select {
-	case n.dev.started <- addrs:
-	default: // the node has restarted within the process
-	}
+// HTTPSPort is the client port that is hard-coded in the Hathora SDKs.
+const HTTPSPort = "443"
+
+// Banner holds the facts that a node prints at startup.
+type Banner struct {
+	Addrs      map[string][]string // the bound addresses, by socket name
+	RemoteAddr string              // the client address for other devices, if the port is bound on all interfaces
+	HTTPSError string              // why HTTPSPort could not be bound
+
+	Version, CAFile       string
+	DataDir, TLS, DNSZone string // the values of these flags
+	InsecureUDP           bool
 }
 
-// banner returns the text that `trunkline dev` prints at startup: the console's URL, the addresses, the dev app and example commands.
-func (r runner) banner(addrs map[string][]string) string {
+// text returns the console's URL, the addresses, the dev app and example commands.
+func (b Banner) text(members []Member, hasBots bool) string {
+	addrs := b.Addrs
 	nodes, storage, udp := "one node", "everything in memory", "DTLS"
-	if len(r.dev.nodes) > 1 {
-		nodes = fmt.Sprintf("%d nodes", len(r.dev.nodes))
+	if len(members) > 1 {
+		nodes = fmt.Sprintf("%d nodes", len(members))
 	}
-	if r.cfg.DataDir != "" {
-		storage = "data in " + r.cfg.DataDir
+	if b.DataDir != "" {
+		storage = "data in " + b.DataDir
 	}
-	if r.cfg.InsecureUDP {
+	if b.InsecureUDP {
 		udp = "not encrypted"
 	}
 	var out strings.Builder
 	fmt.Fprintf(&out, "Open %s\n\n", consoleURL(addrs["admin"][0]))
-	fmt.Fprintf(&out, "Trunkline %s is up: %s, %s.\n\n", r.proc.Version, nodes, storage)
+	fmt.Fprintf(&out, "Trunkline %s is up: %s, %s.\n\n", b.Version, nodes, storage)
 	line := func(name, description string, addrs ...string) {
 		if len(addrs) > 0 {
 			fmt.Fprintf(&out, "  %-8s %-40s %s\n", name, strings.Join(addrs, " "), description)
 		}
 	}
-	line("clients", clientProtocols[r.cfg.TLS], addrs["client"]...)
-	if local, err := machineAddrs(); err == nil && localAddr(addrs["client"][0]) != addrs["client"][0] {
-		line("", "for other devices", dialableAddr(addrs["client"][0], local))
+	line("clients", clientProtocols[b.TLS], addrs["client"]...)
+	if b.RemoteAddr != "" {
+		line("", "for other devices", b.RemoteAddr)
 	}
-	if r.dev.httpsError != "" {
-		line("", "cannot listen on port "+httpsPort+" for Hathora SDKs: "+r.dev.httpsError, "")
+	if b.HTTPSError != "" {
+		line("", "cannot listen on port "+HTTPSPort+" for Hathora SDKs: "+b.HTTPSError, "")
 	}
 	line("quic", "QUIC and WebTransport (UDP)", addrs["quic"]...)
 	line("tunnels", "backends", addrs["tunnel"]...)
 	line("tcp", "TCP clients", addrs["tcp"]...)
 	line("udp", "UDP clients ("+udp+")", addrs["udp"]...)
-	line("dns", "name server for "+r.cfg.DNSZone, addrs["dns"]...)
+	line("dns", "name server for "+b.DNSZone, addrs["dns"]...)
 	line("admin", "console, metrics, health, JSON API", addrs["admin"]...)
-	for _, other := range r.dev.nodes[1:] {
-		line(other.NodeID, "region "+other.Region, other.BindAddr...)
+	for _, other := range members[1:] {
+		line(other.Name, "region "+other.Region, other.IP)
 	}
 	_ = bannerExamples.Execute(&out, map[string]any{ // writing to memory cannot fail
-		"App": wire.AppIDOf(DevSecret).String(), "Secret": DevSecret, "CA": r.caFile, "TLS": r.cfg.TLS,
+		"App": wire.AppIDOf(Secret).String(), "Secret": Secret, "CA": b.CAFile, "TLS": b.TLS,
 		"Client": localAddr(addrs["client"][0]), "Host": hostOf(localAddr(addrs["client"][0])),
-		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0], "Bots": r.dev.bots != nil,
+		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0], "Bots": hasBots,
 	})
 	return out.String()
 }
@@ -104,7 +107,8 @@ Ctrl-C stops it. Press it twice to skip the drain.
 `))
 
 func consoleURL(adminAddr string) string {
-	return "http://" + net.JoinHostPort(hostOf(localAddr(adminAddr)), portOf(adminAddr))
+	_, port, _ := net.SplitHostPort(adminAddr)
+	return "http://" + net.JoinHostPort(hostOf(localAddr(adminAddr)), port)
 }
 
 // localAddr replaces a wildcard host, such as 0.0.0.0, with localhost.

@@ -1,4 +1,4 @@
-package server
+package drain
 
 import (
 	"testing"
@@ -25,8 +25,8 @@ func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
 		"no majority":         {&cluster.Dropout{Reached: reached}, decision{ready: true, reachedOwner: true}},
 		"a peer is renewed":   {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, decision{}},
 	} {
-		d := departure{standing: fixedStanding{dropout: test.dropout}}
-		if got := (decision{d.checkReady() == nil, d.AdmitsTunnel(), d.AdmitsClient(1), d.AdmitsClient(2)}); got != test.want {
+		d := Departure{standing: fixedStanding{dropout: test.dropout}}
+		if got := (decision{d.CheckReady() == nil, d.AdmitsTunnel(), d.AdmitsClient(1), d.AdmitsClient(2)}); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}

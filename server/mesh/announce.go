@@ -1,4 +1,4 @@
-package server
+package mesh
 
 import (
 	"context"
@@ -7,44 +7,25 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/gossip"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 )
 
 // announceInterval is the time between two updates of the nodes that SDKs learn.
 const announceInterval = 250 * time.Millisecond
 
-// announced returns the listeners that SDKs may dial.
-func (b sockets) announced() (listeners gossip.Listeners) {
-	for i, name := range [len(listeners)]string{"tunnel", "client", "tcp"} {
-		for _, ln := range b.tcp[name] {
-			addr, err := netip.ParseAddrPort(ln.Addr().String())
-			if err == nil && addr.Addr().Zone() == "" && (!listeners[i].IsValid() || listeners[i].Addr().IsLoopback() && !addr.Addr().IsLoopback()) {
-				listeners[i] = addr
-			}
-		}
-	}
-	return listeners
-}
-
-// announcer keeps the directory current from which SDKs learn the nodes.
-type announcer struct {
-	cluster   *cluster.Node
-	directory *nodelist.Directory
-}
-
-func (a announcer) run(ctx context.Context) error {
+// Announce keeps the directory current from which SDKs learn the nodes, until ctx ends.
+func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Directory) error {
 	for tick := time.Tick(announceInterval); ; {
 		var nodes []nodelist.Node
-		for _, m := range a.cluster.Members() {
+		for _, m := range c.Members() {
 			// A node without a lease may return, but its address may also have a new owner by then.
-			if self := m.Lease == a.cluster.LeaseID(); m.Lease != 0 && (self || !m.Revoked && m.Status != "left") {
+			if self := m.Lease == c.LeaseID(); m.Lease != 0 && (self || !m.Revoked && m.Status != "left") {
 				nodes = append(nodes, nodelist.Node{Addrs: dialableListeners(m), Self: self, Ready: m.Status == "live" && !m.Draining && !m.WrongClock, RTT: m.RTT})
 			}
 		}
 		// A node that leaves gives up its lease first. Its SDKs then need the last list.
 		if slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return n.Self }) {
-			a.directory.Set(nodes)
+			directory.Set(nodes)
 		}
 		select {
 		case <-ctx.Done():

@@ -1,4 +1,4 @@
-package server
+package drain
 
 import (
 	"context"
@@ -23,13 +23,13 @@ const (
 
 var errDroppedOut = errors.New("the node misses its lease renewals, and other nodes do not; check its disk, and that it can reach the leader")
 
-// departure sends backends and SDK clients to other nodes while this node has dropped out of its cluster, so that they are
+// Departure sends backends and SDK clients to other nodes while this node has dropped out of its cluster, so that they are
 // gone before its lease ends. It only asks and refuses. A tunnel moves by an ordinary registration, so all fencing rules apply.
 //
 // If a peer is known to be renewed, everyone is asked to leave. Otherwise the cluster may have no quorum, and no node may be
 // better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
 // node first.
-type departure struct {
+type Departure struct {
 	standing standing
 	log      *slog.Logger
 }
@@ -41,27 +41,33 @@ type standing interface {
 	Run(ctx context.Context, onDropout func())
 }
 
+// NewDeparture returns the departure of a node that has joined its cluster.
+func NewDeparture(c *cluster.Node, log *slog.Logger) Departure {
+	return Departure{cluster.NewStanding(c), log}
+}
+
 // AdmitsClient implements edge.Gate.
-func (d departure) AdmitsClient(ownerNode wire.LeaseID) bool {
+func (d Departure) AdmitsClient(ownerNode wire.LeaseID) bool {
 	out := d.standing.Dropout()
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
 }
 
 // AdmitsTunnel implements edge.Gate.
-func (d departure) AdmitsTunnel() bool { return d.standing.Dropout() == nil }
+func (d Departure) AdmitsTunnel() bool { return d.standing.Dropout() == nil }
 
 // HearsLeader implements edge.Gate.
-func (d departure) HearsLeader() bool { return d.standing.HearsLeader() }
+func (d Departure) HearsLeader() bool { return d.standing.HearsLeader() }
 
-// checkReady fails only if another node is ready. Otherwise load balancers could be left with no node.
-func (d departure) checkReady() error {
+// CheckReady fails only if another node is ready. Otherwise load balancers could be left with no node.
+func (d Departure) CheckReady() error {
 	if out := d.standing.Dropout(); out != nil && out.PeerIsRenewed {
 		return errDroppedOut
 	}
 	return nil
 }
 
-func (d departure) run(ctx context.Context, router *edge.Router, clients *client.Server) error {
+// Run asks backends and clients to leave during each dropout, until ctx ends.
+func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client.Server) error {
 	droppedOut := make(chan struct{}, 1)
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -84,7 +90,7 @@ func (d departure) run(ctx context.Context, router *edge.Router, clients *client
 }
 
 // askToLeave returns when the dropout has ended.
-func (d departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
+func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
 	out := d.standing.Dropout()
 	if out == nil {
 		return

@@ -1,0 +1,71 @@
+package certs
+
+import (
+	"context"
+	"crypto/tls"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+// Set holds all certificates of a node.
+type Set struct {
+	Config *tls.Config // shared by all listeners; nil if the node has no certificate
+	Files  Files       // nil without certificate files
+	ACME   *ACME       // nil without domains
+
+	devCA   *DevCA
+	tickets Tickets
+}
+
+// NewSet combines source and acme, which may both be nil.
+func NewSet(source Source, acme *ACME) *Set {
+	s := &Set{ACME: acme}
+	s.Files, _ = source.(Files)
+	s.devCA, _ = source.(*DevCA)
+	if source != nil || acme != nil {
+		s.Config = ServerConfig(source, acme)
+		s.tickets.Configure(s.Config)
+	}
+	return s
+}
+
+// Certificates describes the certificates from files and from ACME.
+func (s *Set) Certificates() []Info {
+	if s.ACME == nil {
+		return s.Files.Certificates()
+	}
+	return append(s.Files.Certificates(), s.ACME.Certificates()...)
+}
+
+// DevHash returns the hash that browsers need to trust the dev certificate. It returns "" for other certificates.
+func (s *Set) DevHash() (string, error) {
+	if s.devCA == nil {
+		return "", nil
+	}
+	return s.devCA.Hash()
+}
+
+// TicketSource supplies the session ticket keys of a cluster.
+type TicketSource interface {
+	TicketKeys() [][32]byte
+	// Changed returns a channel that is closed at the next change of the keys.
+	Changed() <-chan struct{}
+}
+
+// Run reloads the certificate files and updates the session ticket keys when they change, until ctx ends.
+func (s *Set) Run(ctx context.Context, keys TicketSource) error {
+	var files errgroup.Group
+	for _, file := range s.Files {
+		files.Go(func() error { return file.Run(ctx, time.Tick(PollInterval)) })
+	}
+	for {
+		changed := keys.Changed()
+		s.tickets.SetKeys(keys.TicketKeys())
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return files.Wait()
+		}
+	}
+}

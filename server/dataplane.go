@@ -1,0 +1,201 @@
+package server
+
+import (
+	"context"
+	"crypto/ed25519"
+	"log/slog"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/quicport"
+	"github.com/trunkline-edge/trunkline/edge/udpport"
+	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/drain"
+	"github.com/trunkline-edge/trunkline/server/mesh"
+	"github.com/trunkline-edge/trunkline/server/scaling"
+	"github.com/trunkline-edge/trunkline/server/usage"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// dataPlane holds the components that need the node lease and an up-to-date table, and so exist only after the join.
+type dataPlane struct {
+	keyID     string
+	publicKey ed25519.PublicKey
+	apps      apps.Policy
+	tokens    *auth.Tokens
+	providers *auth.Providers
+	memory    *pipe.Budget
+	directory nodelist.Directory
+	regions   *mesh.Regions
+	departure drain.Departure
+	tunnels   *tunnel.Counters
+	router    *edge.Router
+	endpoints *api.API
+	client    *client.Server
+	drain     *drain.Drainer
+	scaling   *scaling.Signal
+	usage     *usage.Recorder // nil with --usage off
+	quic      *quicport.Port  // nil if disabled
+	udp       *udpport.Port   // nil if disabled
+	dns       *dns.Server     // nil if disabled
+}
+
+// initAfterJoin creates the data plane, and publishes it in n.joined.
+func (n *node) initAfterJoin() (*dataPlane, error) {
+	s := n.cfg
+	n.history.CaughtUp()
+	n.warnOfIgnoredProfile()
+	p := n.dataPlane
+	p.apps = apps.Policy{Table: n.cluster.Table(), Open: s.Apps == "open", DefaultMaxMessage: int(s.MaxMessage)}
+	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, n.log)
+	p.regions = mesh.NewRegions(mesh.RegionsConfig{
+		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
+		ClientURL: s.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client"))),
+	})
+	for _, step := range []func(*dataPlane) error{n.startUsage, n.initTokens, n.initRouter, n.initClients, n.initUDPPorts, n.initDNS} {
+		if err := step(p); err != nil {
+			return nil, err
+		}
+	}
+	p.scaling = scaler{n}.newSignal()
+	p.drain = drain.New(drain.Deps{
+		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, AnyNodeIsReady: p.regions.AnyNodeIsReady,
+	})
+	n.cluster.Nodes().Serve(p.rpcHandlers(n.spread)...)
+	n.joined.Store(p)
+	return p, nil
+}
+
+// rpcHandlers returns the handlers for the calls that fail with errStarting before the join.
+func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
+	return []rpc.Handler{
+		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
+			return topics.Serve(from.NodeID, body)
+		}),
+		mesh.MethodUsage.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+			if p.usage == nil {
+				return nil, errUsageOff
+			}
+			return p.usage.Serve(ctx, body)
+		}),
+		mesh.MethodRTTs.Handler(p.regions.ServeProbe),
+		drain.Method.Answer(p.drain.Step),
+	}
+}
+
+func (n *node) initRouter(p *dataPlane) (err error) {
+	s := n.cfg
+	cfg := edge.Default()
+	cfg.Region, cfg.OpenApps = s.Region, s.Apps == "open"
+	cfg.BackendWait, cfg.Hold = s.BackendWait.Duration(), s.Hold.Duration()
+	cfg.Grace, cfg.LegacyGrace = s.Grace.Duration(), s.LegacyGrace.Duration()
+	cfg.TunnelStall, cfg.FollowAfter = s.TunnelStall.Duration(), s.FollowAfter.Duration()
+	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
+	tunnels := tunnel.Default()
+	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: p.memory}
+	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
+	deps.Follow, deps.Gate = n.followPlayers, p.departure
+	if p.usage != nil {
+		deps.OnHold = n.recordHold
+	}
+	n.hooks.ConfigureRouter(&cfg, &deps)
+	p.router, err = edge.New(cfg, deps)
+	return err
+}
+
+func (n *node) onAttached(id wire.BackendID) {
+	if backend, ok := n.cluster.Table().Backend(id); ok {
+		if err := apps.CheckLogin(backend.Login); err != nil {
+			app := backend.App.String()
+			n.warnings.Log(slog.LevelWarn, "login "+app, "ignoring a backend's invalid login settings; see docs/build/logins.md", "app", app, "err", err)
+		}
+	}
+	n.recordAttachment(id)
+}
+
+// initClients creates the public HTTP API and the server for client connections, which both verify tokens alike.
+func (n *node) initClients(p *dataPlane) (err error) {
+	s, isListed := n.cfg, n.cluster.Table().IsListed
+	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
+	public := api.Deps{
+		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps, Rooms: api.WithPeerLobbies(p.router, n.peerLobbies),
+		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
+		Keys: func() map[string]ed25519.PublicKey { return publicKeys(n.cluster) },
+	}
+	if len(n.sockets.udp["quic"]) > 0 {
+		public.WebTransport = n.certs.DevHash
+	}
+	n.hooks.ConfigureAPI(&apiConfig, &public)
+	if p.endpoints, err = api.New(apiConfig, public); err != nil {
+		return err
+	}
+	cfg := s.clientConfig()
+	cfg.PathPrefix = p.endpoints.PathPrefix()
+	deps := client.Deps{
+		Router: p.router.ForClients(), Auth: tokenVerifier{public.Tokens, n.checkClusterReady}, Policy: p.apps.Limits, Handler: p.endpoints,
+		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
+	}
+	if p.usage != nil {
+		deps.Recorder = sessionRecorder{n}
+	}
+	n.hooks.ConfigureClients(&cfg, &deps)
+	p.client, err = client.New(cfg, deps)
+	return err
+}
+
+func (s *Config) clientConfig() client.Config {
+	cfg := client.Default()
+	cfg.PlainHTTP, cfg.URLTokens = s.TLS != "on", s.URLTokens
+	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
+	cfg.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check
+	cfg.ProxyHTTP, cfg.ProxyTCP = s.ProxyProtocol == "all", s.ProxyProtocol != "none"
+	cfg.ConnsPerIP, cfg.ConnsPerApp = s.LimitConnsPerIP, s.LimitConnsPerApp.resolve(descriptorLimit())
+	if cfg.ConnsPerApp > 0 {
+		cfg.UnlistedConns = max(cfg.ConnsPerApp, ConnLimit(halfOfDescriptors).resolve(descriptorLimit()))
+	}
+	cfg.MessagesPerSecond, cfg.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
+	return cfg
+}
+
+func (n *node) initUDPPorts(p *dataPlane) (err error) {
+	if len(n.sockets.udp["quic"]) > 0 { // a dev node has a certificate for QUIC even with --tls off
+		p.quic, err = newQUICPort(p.client, n.cfg.NodeID, n.cluster.Secrets(), n.certs.Config)
+	}
+	if err != nil || len(n.sockets.udp["udp"]) == 0 {
+		return err
+	}
+	if n.cfg.InsecureUDP {
+		n.log.Warn("UDP traffic is not encrypted because --insecure-udp is set", "addresses", n.sockets.addresses()["udp"])
+	}
+	p.udp, err = newUDPPort(p.client, n.cfg.InsecureUDP, n.tls)
+	return err
+}
+
+func (n *node) initDNS(p *dataPlane) (err error) {
+	s := n.cfg
+	if s.DNSZone == "" {
+		return nil
+	}
+	cfg := dns.Config{
+		Zone: s.DNSZone, Node: s.NodeID, Nodes: p.regions.Nodes, Learned: p.regions.RTTs, Locations: s.locations,
+		Secret: n.cluster.MACKey(), Log: n.log, Now: time.Now,
+	}
+	if cfg.Overrides, cfg.NameServers, err = s.parseDNSFlags(); err != nil {
+		return err
+	}
+	cfg.Challenges = func(name string) []string { return certs.Challenges(n.cluster, name) }
+	p.dns, err = dns.New(cfg)
+	return err
+}

@@ -1,0 +1,102 @@
+package dev
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/netsim"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/bots"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Config describes one start of a node.
+type Config struct {
+	Name     string
+	Banner   Banner
+	Stdout   io.Writer // receives the banner
+	Warnings *loglimit.Logger
+}
+
+// Node turns one start of a node into a development node.
+type Node struct {
+	*Cluster
+	cfg     Config
+	cluster *cluster.Node // set by ClusterOpened
+}
+
+// NewNode returns the hooks for a start of the member cfg.Name.
+func (c *Cluster) NewNode(cfg Config) *Node { return &Node{Cluster: c, cfg: cfg} }
+
+// addr returns an address at which a program on this machine reaches the named listener.
+func (n *Node) addr(name string) string { return localAddr(n.cfg.Banner.Addrs[name][0]) }
+
+// ConfigureCluster gives all nodes the same keys, and adds the simulated latency and faults.
+func (n *Node) ConfigureCluster(cfg *cluster.Config) {
+	if cfg.Keys == nil {
+		cfg.Keys = n.keys
+	}
+	if self := n.members[n.index(n.cfg.Name)]; n.delayed {
+		rtt := func(ip string) time.Duration { return roundTrip(self.Region, n.regionAt(ip)) }
+		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: net.ParseIP(self.IP)}, RTT: rtt}
+	}
+	if n.HasBots() {
+		cfg.Link = n.untilCut(cfg.Link)
+	}
+}
+
+// ClusterOpened must be called before c runs.
+func (n *Node) ClusterOpened(c *cluster.Node) { n.cluster = c }
+
+// ConfigureRouter lets a backend stay in a debugger, and adds the warnings about backends.
+func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
+	cfg.ExemptLoopback, cfg.WaitForDebugger = true, true
+	deps.Tunnel.LegacyIdle, deps.Tunnel.OnWrongPort = 24*time.Hour, n.warnOfWrongPort
+	onAttached := deps.OnAttached
+	deps.OnAttached = func(id wire.BackendID) {
+		onAttached(id)
+		n.warnOfMistypedSecret(id)
+	}
+}
+
+// ConfigureAPI exempts this machine from the limits, and adds the warnings about tokens.
+func (n *Node) ConfigureAPI(cfg *api.Config, deps *api.Deps) {
+	cfg.ExemptLoopback, deps.Tokens = true, warningTokens{deps.Tokens, n}
+}
+
+// ConfigureClients exempts this machine from the limits, and helps a user who has chosen the wrong port.
+func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
+	cfg.ExemptLoopback, deps.OnWrongPort, deps.Handler = true, n.warnOfWrongPort, redirectBrowsers(deps.Handler, consoleURL(n.addr("admin")))
+}
+
+// Joined creates the dev app and, with bots, their app. It leaves existing apps unchanged.
+func (n *Node) Joined(ctx context.Context) error {
+	create := func(secret placement.Secret, settings placement.AppSettings) error {
+		if err := n.cluster.PutApp(ctx, secret.Hash, secret, settings); err != nil && !errors.Is(err, placement.ErrAppExists) {
+			return fmt.Errorf("create dev app: %w", err)
+		}
+		return nil
+	}
+	if err := create(placement.SecretOf(Secret), placement.AppSettings{}); err != nil || !n.HasBots() {
+		return err
+	}
+	return create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"})
+}
+
+// Up prints the banner and lets the bots connect.
+func (n *Node) Up() {
+	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.HasBots()))
+	select {
+	case n.started[n.index(n.cfg.Name)] <- bots.Node{ClientAddr: n.addr("client"), TunnelAddr: n.addr("tunnel"), TLS: n.cfg.Banner.TLS != "off"}:
+	default: // the node has restarted within the process
+	}
+}

@@ -1,0 +1,185 @@
+// Package drain sends a node's clients and backends to other nodes.
+//
+// A [Drainer] empties the node for 'trunkline drain', for 'trunkline leave' and for the shutdown. All three set the node's [Mark],
+// and redirect the clients before the tunnels. A [Departure] does the same unasked, while the node misses its lease renewals.
+//
+// The caller runs [Departure.Run]. Every function waits for the goroutines that it starts.
+package drain
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// TransferTimeout is how long a draining or stopping node tries to transfer leadership.
+	TransferTimeout = 3 * time.Second
+	// redirectTimeout is how long a step waits for a tunnel to leave. It exceeds a backend's timeout for one dead address.
+	redirectTimeout = 5 * time.Second
+	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. It waits shutdownTunnelWait at most.
+	shutdownTunnelGap  = 20 * time.Millisecond
+	shutdownTunnelWait = 2 * time.Second
+	// leaveClientWait is how long a leaving node keeps its lease for SDK clients that have not moved yet.
+	leaveClientWait = time.Second
+)
+
+var errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel another node's drain")
+
+// Method calls [Drainer.Step] on a node.
+var Method = rpc.Method[admin.NodeDrainRequest, Response]{Name: "drain", Bulk: true}
+
+// Response is the state of a drain after a step, or the reason why the node refused the step.
+type Response struct {
+	admin.NodeDrain
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// Deps holds the parts of the node that a [Drainer] uses.
+type Deps struct {
+	Node    string
+	Mark    *Mark
+	Cluster *cluster.Node
+	Router  *edge.Router
+	Clients *client.Server
+	Log     *slog.Logger
+	// AnyNodeIsReady answers from gossip, so that a shutdown waits for no call.
+	AnyNodeIsReady func() bool
+}
+
+// Drainer empties a node that has joined its cluster. It is safe for concurrent use.
+type Drainer struct{ Deps }
+
+// New returns a drainer. From now on, the router and the other nodes follow the mark.
+func New(deps Deps) *Drainer {
+	deps.Mark.update(func() {
+		deps.Mark.publish = func(draining bool) {
+			deps.Router.SetDraining(draining)
+			deps.Cluster.AnnounceDraining(draining)
+		}
+	})
+	return &Drainer{deps}
+}
+
+// ForShutdown sends all clients and backends to other nodes, within timeout.
+func (d *Drainer) ForShutdown(ctx context.Context, timeout time.Duration) {
+	defer d.Router.Drain()
+	if _, held := d.Cluster.LeaseUntil(); !held { // the node passes no messages, so waiting would only extend the clients' pause
+		_ = d.Clients.Redirect(ctx, math.MaxInt, 0, true) // cannot fail without a spread
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
+	if err := d.Clients.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
+		d.Log.Warn("failed to drain clients", "err", err)
+	}
+	// Drain backends last, so that they keep serving the clients that have not moved yet.
+	if d.AnyNodeIsReady() {
+		d.redirectTunnels(ctx)
+	}
+}
+
+// redirectTunnels overlaps its waits, so that a backend without another address delays no other backend.
+func (d *Drainer) redirectTunnels(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, shutdownTunnelWait)
+	defer cancel()
+	var redirects sync.WaitGroup
+	defer redirects.Wait()
+	backends := d.Router.AttachedBackends()
+	for _, b := range backends {
+		redirects.Go(func() { d.Router.RedirectTunnel(ctx, b.ID, false) })
+		select {
+		case <-time.After(min(shutdownTunnelGap, shutdownTunnelWait/time.Duration(2*len(backends)))):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// ForLeave asks the SDKs to move while the node still has its lease, so that they keep their sessions. It does nothing if no other
+// node is ready. The returned function cancels the drain.
+func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
+	if !d.hasReadyPeer(ctx) {
+		return func() {}
+	}
+	d.Mark.SetByOperator(true)
+	deadline := time.Now().Add(leaveClientWait)
+	_ = d.Clients.Redirect(ctx, math.MaxInt, 0, false) // cannot fail without a spread
+	for left, _ := d.Clients.Clients(); left > 0 && time.Now().Before(deadline); left, _ = d.Clients.Clients() {
+		time.Sleep(leaveClientWait / 50)
+	}
+	d.redirectTunnels(ctx)
+	return func() { d.Mark.SetByOperator(false) }
+}
+
+// Step does one step of an operator's drain. The command line paces the drain, with one request per step.
+func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response {
+	switch {
+	case errors.Is(d.Mark.Reason(), errStopping):
+		return Response{Refusal: errStopping.Error() + "; wait until it has restarted"}
+	case !req.Cancel && !d.Mark.IsSet() && !d.hasReadyPeer(ctx):
+		return Response{Refusal: errLastNode.Error()}
+	case req.DryRun:
+		return d.describe()
+	}
+	if d.Mark.SetByOperator(!req.Cancel) == req.Cancel {
+		d.Log.Info("an operator changed the node's draining mark", "draining", !req.Cancel)
+	}
+	if !req.Cancel {
+		d.redirectSome(ctx, req)
+	}
+	return d.describe()
+}
+
+// hasReadyPeer asks the other nodes, because gossip may not show a drain that has just begun.
+func (d *Drainer) hasReadyPeer(ctx context.Context) bool {
+	return slices.ContainsFunc(d.Cluster.Status(ctx), func(st cluster.NodeStatus) bool {
+		var other admin.NodeStatus
+		_ = json.Unmarshal(st.Extra, &other) // a node that reports no mark has none
+		return st.Node != d.Node && st.LeaseLeft > 0 && !other.Draining
+	})
+}
+
+func (d *Drainer) redirectSome(ctx context.Context, req admin.NodeDrainRequest) {
+	transferCtx, cancel := context.WithTimeout(ctx, TransferTimeout)
+	defer cancel()
+	if err := d.Cluster.TransferLeadership(transferCtx); err != nil {
+		d.Log.Warn("failed to transfer leadership", "err", err)
+	}
+	if req.Clients > 0 {
+		count, others := d.Clients.Clients()
+		if req.Force {
+			count += others
+		}
+		count = min(count, req.Clients)
+		_ = d.Clients.Redirect(ctx, count, time.Second*time.Duration(count)/time.Duration(req.Clients), req.Force) // fails only if ctx ends
+	} else if req.Backend != 0 {
+		ctx, cancel := context.WithTimeout(ctx, redirectTimeout)
+		defer cancel()
+		d.Router.RedirectTunnel(ctx, wire.BackendID(req.Backend), req.Force)
+	}
+}
+
+func (d *Drainer) describe() Response {
+	leader, _ := d.Cluster.Leader()
+	out := admin.NodeDrain{NodeID: d.Node, Draining: d.Mark.IsSet(), Leader: leader == d.Node, Tunnels: []admin.NodeTunnel{}}
+	out.SDKClients, out.OtherClients = d.Clients.Clients()
+	for _, b := range d.Router.AttachedBackends() {
+		entry, _ := d.Cluster.Table().Backend(b.ID)
+		out.Tunnels = append(out.Tunnels, admin.NodeTunnel{Backend: uint64(b.ID), BackendName: entry.BackendName, App: entry.App.String(), CanRedirect: b.CanRedirect})
+	}
+	return Response{NodeDrain: out}
+}

@@ -1,0 +1,60 @@
+package drain
+
+import (
+	"errors"
+	"sync"
+)
+
+var (
+	errStopping = errors.New("the node is stopping")
+	errDrained  = errors.New("the node is draining; restart it, or use 'trunkline drain NODE --cancel'")
+)
+
+// Mark holds the reasons for which a node is draining. It may be set before the node has a [Drainer]. It is safe for concurrent
+// use, and the zero value is ready to use.
+type Mark struct {
+	mu                   sync.Mutex
+	byOperator, stopping bool
+	publish              func(draining bool) // nil without a Drainer
+}
+
+// Reason returns nil unless the node is draining.
+func (m *Mark) Reason() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case m.stopping:
+		return errStopping
+	case m.byOperator:
+		return errDrained
+	}
+	return nil
+}
+
+// IsSet reports whether the node is draining.
+func (m *Mark) IsSet() bool { return m.Reason() != nil }
+
+// SetByOperator sets or cancels an operator's drain, and returns the previous state.
+func (m *Mark) SetByOperator(draining bool) (was bool) {
+	m.update(func() { was, m.byOperator = m.byOperator, draining })
+	return was
+}
+
+// ByOperator reports whether an operator has drained the node.
+func (m *Mark) ByOperator() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.byOperator
+}
+
+// SetStopping marks the node for the rest of its life.
+func (m *Mark) SetStopping() { m.update(func() { m.stopping = true }) }
+
+// update publishes under the lock, so that the last change is also the last one published.
+func (m *Mark) update(change func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if change(); m.publish != nil {
+		m.publish(m.byOperator || m.stopping)
+	}
+}

@@ -1,0 +1,40 @@
+package server
+
+import (
+	"context"
+	"net"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/client"
+)
+
+// hooks are the points at which a development node differs from a production node, in the order of their calls. The
+// implementations are [dev.Node] and production.
+type hooks interface {
+	ConfigureCluster(*cluster.Config)
+	ClusterOpened(*cluster.Node)
+	PlainAdminListener(net.Listener) net.Listener
+	ConfigureRouter(*edge.Config, *edge.Deps)
+	ConfigureAPI(*api.Config, *api.Deps)
+	ConfigureClients(*client.Config, *client.Deps)
+	Joined(context.Context) error
+	Up()
+}
+
+type production struct{ cfg *Config }
+
+func (p production) ConfigureCluster(cfg *cluster.Config) {
+	for _, warning := range p.cfg.describePrivate("--public-addr", cfg.IPv4, cfg.IPv6) {
+		cfg.Log.Warn(warning)
+	}
+}
+
+func (production) ClusterOpened(*cluster.Node)                     {}
+func (production) PlainAdminListener(ln net.Listener) net.Listener { return ln }
+func (production) ConfigureRouter(*edge.Config, *edge.Deps)        {}
+func (production) ConfigureAPI(*api.Config, *api.Deps)             {}
+func (production) ConfigureClients(*client.Config, *client.Deps)   {}
+func (production) Joined(context.Context) error                    { return nil }
+func (production) Up()                                             {}

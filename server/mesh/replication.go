@@ -1,0 +1,139 @@
+// Package mesh keeps a node informed about the other nodes, for everything that is not in the table.
+//
+// [Replicate] and [UsagePeers] name the peers with which the node shares logins, usage and round trips. [Regions] knows which
+// nodes can take clients, for DNS and region discovery. [Announce] lists the nodes for the SDKs. All of it may be stale, so
+// nothing here decides who owns a room.
+//
+// The caller runs Replicate, Announce and [Regions.Run]. Each waits for the goroutines that it starts.
+package mesh
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/auth/logins"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/usage"
+)
+
+// The bodies of these methods are encoded by the packages that serve them.
+var (
+	MethodSpread = rpc.Raw{Name: "spread", Bulk: true}
+	MethodLogins = rpc.Raw{Name: "logins", Bulk: true}
+	MethodUsage  = rpc.Raw{Name: "usage", Bulk: true}
+	MethodRTTs   = rpc.Raw{Name: "rtts", Bulk: true}
+)
+
+// ErrNoLease means that this node's lease is not held.
+var ErrNoLease = errors.New("the node has no lease; check that it can reach the leader")
+
+// pushLevel is the feature level from which a node pushes its records with MethodSpread.
+const pushLevel = 3
+
+// peer is the newest start of another node.
+type peer struct {
+	placement.Lease
+	set *peers.Set
+	// polled marks a node below pushLevel. It and its peers fetch each other's records with MethodLogins, MethodUsage and MethodRTTs.
+	polled bool
+}
+
+// otherNodes returns the peers, sorted by name.
+func otherNodes(c *cluster.Node) (list []peer) {
+	self := c.Lease().Node
+	for name, lease := range c.Nodes().Leases() {
+		if name != self {
+			list = append(list, peer{lease, c.Nodes(), lease.Level < pushLevel})
+		}
+	}
+	slices.SortFunc(list, func(a, b peer) int { return strings.Compare(a.Node, b.Node) })
+	return list
+}
+
+func (p peer) push(ctx context.Context, request []byte) ([]byte, error) {
+	return peers.Call(ctx, p.set, p.ID, MethodSpread, request)
+}
+
+// pollLogins looks up the lease for each call, because the login store keeps following a name when its node restarts.
+func (p peer) pollLogins(ctx context.Context, request []byte) ([]byte, error) {
+	response, err := peers.Call(ctx, p.set, p.set.Leases()[p.Node].ID, MethodLogins, request)
+	if errors.Is(err, nodeport.ErrJoining) {
+		return nil, logins.ErrPeerJoining
+	}
+	return response, err
+}
+
+// UsagePeers returns the other nodes for [usage.Config].
+func UsagePeers(c *cluster.Node) (list []usage.Peer) {
+	for _, p := range otherNodes(c) {
+		list = append(list, usage.Peer{Node: p.Node, Region: p.Region, Polled: p.polled, Call: func(ctx context.Context, request []byte) ([]byte, error) {
+			if _, held := c.LeaseUntil(); !held { // waiting for unreachable peers would delay the rejoin
+				return nil, ErrNoLease
+			}
+			return peers.Call(ctx, p.set, p.ID, MethodUsage, request)
+		}})
+	}
+	return list
+}
+
+// Replicate tells topics and store who their peers are, until ctx ends.
+func Replicate(ctx context.Context, c *cluster.Node, topics *spread.Node, store *logins.Store) error {
+	changed := make(chan struct{}, 1)
+	var following sync.WaitGroup
+	defer following.Wait()
+	following.Go(func() {
+		_ = store.Follow(ctx, func() (polled []logins.Peer, _ <-chan struct{}) { // returns no error
+			for _, p := range otherNodes(c) {
+				if p.polled {
+					polled = append(polled, logins.Peer{Name: p.Node, Poll: p.pollLogins})
+				}
+			}
+			return polled, changed
+		})
+	})
+	watchLeases(ctx, c.Table(), func() {
+		var pushing []spread.Peer
+		for _, p := range otherNodes(c) {
+			if !p.polled {
+				pushing = append(pushing, spread.Peer{Name: p.Node, Region: p.Region, Start: uint64(p.ID), Call: p.push})
+			}
+		}
+		topics.SetPeers(uint64(c.LeaseID()), pushing)
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})
+	return nil
+}
+
+// watchLeases calls changed at once, and after each change of the node leases, until ctx ends.
+func watchLeases(ctx context.Context, table *placement.Table, changed func()) {
+	const pause = 100 * time.Millisecond // bounds the wake-ups in a busy cluster
+	var changes []placement.Change
+	for index, first := uint64(0), true; ctx.Err() == nil; first = false {
+		next, latest := table.Changed(), table.Index()
+		complete := false
+		if !first {
+			changes, complete = table.Changes(index, changes[:0])
+		}
+		if index = latest; !complete || slices.ContainsFunc(changes, func(c placement.Change) bool { return c.Kind == placement.NodesChanged }) {
+			changed()
+		}
+		sleep.For(ctx, pause)
+		select {
+		case <-next:
+		case <-ctx.Done():
+		}
+	}
+}

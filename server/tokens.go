@@ -1,0 +1,94 @@
+package server
+
+import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// initTokens sets up tokens and login providers. It generates a new signing key on each start, and keeps the private key
+// only in memory.
+func (n *node) initTokens(p *dataPlane) error {
+	public, private, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return fmt.Errorf("generate signing key: %w", err)
+	}
+	mac := n.cluster.MACKey()
+	p.publicKey, p.keyID = public, auth.KeyID(n.cfg.NodeID, uint64(n.cluster.Lease().Boot))
+	// Derive the issuer name from a cluster secret, so that the name is stable across restarts and unique to the cluster.
+	issuer := sha256.Sum256(append([]byte("trunkline issuer "), mac[:]...))
+	p.tokens, err = auth.NewTokens(auth.Config{
+		Issuer: "trunkline-" + hex.EncodeToString(issuer[:8]), KeyID: p.keyID, Private: private,
+		TTL: n.cfg.TokenTTL.Duration(), Clock: time.Now, Public: n.cluster.Key, AppKeys: p.apps.TokenKeys,
+	})
+	if err != nil {
+		return err
+	}
+	isListed := listedByHex(n.cluster.Table())
+	p.providers, err = auth.NewProviders(auth.ProvidersConfig{
+		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log, IsListed: isListed,
+		OnRejected: func(app, method string, why *auth.Rejection) {
+			kind := "ID token " + why.Claim
+			if isListed(app) { // anyone can make up unlisted apps, so they share one limit
+				kind += " " + app + " " + method
+			}
+			n.warnings.Log(slog.LevelWarn, kind, "rejected an ID token; see docs/build/logins.md", "app", app, "login", method, "claim", why.Claim, "reason", why.Reason)
+		},
+	})
+	return err
+}
+
+// publicKeys returns the public keys that verify user tokens, indexed by key ID. The JWKS endpoint publishes them.
+func publicKeys(c *cluster.Node) map[string]ed25519.PublicKey {
+	out := make(map[string]ed25519.PublicKey)
+	for _, k := range c.Keys() {
+		out[k.ID] = ed25519.PublicKey(k.Public[:])
+	}
+	return out
+}
+
+// tokenVerifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
+type tokenVerifier struct {
+	tokens            api.Tokens
+	checkClusterReady func() error
+}
+
+func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
+	got, err := v.tokens.Verify(token)
+	if errors.Is(err, auth.RefusedKey) && v.checkClusterReady() != nil {
+		return client.Claims{}, client.ErrKeysOutdated
+	}
+	if err != nil {
+		return client.Claims{}, explainRejectedToken(err)
+	}
+	app, err := wire.ParseAppID(got.App)
+	if err != nil {
+		return client.Claims{}, fmt.Errorf("parse token audience: %w", err)
+	}
+	return client.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires}, nil
+}
+
+// explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share
+// one text, so that the text does not reveal which apps exist.
+func explainRejectedToken(err error) error {
+	switch {
+	case errors.Is(err, auth.RefusedTime):
+		return client.TokenError("The token has expired, is not valid yet or lasts too long; get a new token, and check the issuer's clock")
+	case errors.Is(err, auth.RefusedKey), errors.Is(err, auth.RefusedSignature):
+		return client.TokenError("The token is signed with an unknown key; log in again, or issue the token with this app's secret")
+	case errors.Is(err, auth.RefusedClaims):
+		return client.TokenError("A claim of the token is missing or too long; check aud, exp, sub (255 bytes), name (256), room (64) and data (1024)")
+	}
+	return err
+}
