@@ -31,12 +31,12 @@ var (
 // Export returns up to 700 identities written after cursor, oldest first, and the next cursor. If cursor is nil or comes from
 // another store, Export starts at the oldest identity. The batch is nil if nothing has changed.
 func (s *Store) Export(cursor []byte) (batch, next []byte, err error) {
-	storeID := s.storage.storeID()
+	storeID := s.file.id
 	var seq uint64
 	if len(cursor) == cursorLength && [16]byte(cursor[:16]) == storeID {
 		seq = binary.BigEndian.Uint64(cursor[16:])
 	}
-	records, reached, err := s.storage.changesSince(seq, maxExportRecords)
+	records, reached, err := s.file.changesSince(seq, maxExportRecords)
 	if err != nil {
 		return nil, nil, fmt.Errorf("export logins: %w", err)
 	}
@@ -93,7 +93,7 @@ func (s *Store) merge(batches ...batch) (changed int, err error) {
 	for i := range batches {
 		batches[i].records = slices.DeleteFunc(batches[i].records, skips)
 	}
-	if changed, err = s.storage.write(batches...); err != nil {
+	if changed, err = s.file.write(batches...); err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
 	s.imported.Add(uint64(changed))

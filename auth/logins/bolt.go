@@ -50,16 +50,19 @@ const (
 	// maxFileSize is the maximum size of the file in bytes, excluding free pages. Nickname logins need no credentials, so
 	// without a limit any client could fill the disk. At the limit, the least recently changed identities are evicted.
 	maxFileSize = 4 << 30
+	// maxTemporarySize replaces maxFileSize for a temporary file, whose directory may be in memory.
+	maxTemporarySize = 256 << 20
 )
 
 var errCorrupt = errors.New("login store is corrupt")
 
-// boltStorage stores records in a bbolt file.
-type boltStorage struct {
-	path    string
-	db      *bbolt.DB
-	id      [16]byte
-	maxSize int64 // file size limit in bytes
+// boltFile stores records in a bbolt file.
+type boltFile struct {
+	path      string
+	db        *bbolt.DB
+	id        [16]byte // random; sequence numbers are valid only within one store
+	temporary bool
+	maxSize   int64 // file size limit in bytes
 
 	isListed func(app [32]byte) bool // may be nil
 	// listedBefore is the key in bucketChanges before which eviction has left only listed apps. Write transactions guard it.
@@ -69,8 +72,18 @@ type boltStorage struct {
 	evicted atomic.Uint64
 }
 
-func openBolt(path string) (*boltStorage, error) {
-	b := &boltStorage{path: path, maxSize: maxFileSize}
+// openBolt opens or creates a file. For an empty path, it creates a temporary one.
+func openBolt(path string) (*boltFile, error) {
+	b := &boltFile{path: path, maxSize: maxFileSize}
+	if path == "" {
+		f, err := os.CreateTemp("", "trunkline-logins-")
+		if err != nil {
+			return nil, fmt.Errorf("create login file: %w; check TMPDIR, or set --data-dir", err)
+		}
+		_ = f.Close()
+		b.path, b.temporary, b.maxSize = f.Name(), true, maxTemporarySize
+		defer b.removeIfTemporary() // so that a crash leaves nothing behind
+	}
 	err := b.open()
 	if err == nil {
 		if err = b.update(b.initBuckets); err != nil {
@@ -78,15 +91,17 @@ func openBolt(path string) (*boltStorage, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("open login store %q: %w", path, err)
+		return nil, fmt.Errorf("open login store %q: %w", b.path, err)
 	}
 	return b, nil
 }
 
-func (b *boltStorage) open() (err error) {
+func (b *boltFile) open() (err error) {
 	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
 	b.db, err = bbolt.Open(b.path, 0o600, &bbolt.Options{
 		Timeout:      time.Second,
+		NoSync:       b.temporary,
+		NoGrowSync:   b.temporary,
 		FreelistType: bbolt.FreelistMapType,
 		OpenFile:     func(name string, flag int, _ os.FileMode) (*os.File, error) { return osfile.OpenPrivate(name, flag) },
 	})
@@ -96,7 +111,7 @@ func (b *boltStorage) open() (err error) {
 	return err
 }
 
-func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
+func (b *boltFile) initBuckets(tx *bbolt.Tx) error {
 	meta, err := tx.CreateBucketIfNotExists(bucketMeta)
 	if err != nil {
 		return err
@@ -122,7 +137,7 @@ func (b *boltStorage) initBuckets(tx *bbolt.Tx) error {
 	return meta.Put(keyVersion, fileVersion)
 }
 
-func (b *boltStorage) update(f func(*bbolt.Tx) error) (err error) {
+func (b *boltFile) update(f func(*bbolt.Tx) error) (err error) {
 	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
 	return b.db.Update(func(tx *bbolt.Tx) error {
 		b.used.Store(tx.Size() - int64(b.db.Stats().FreePageN)*int64(b.db.Info().PageSize))
@@ -130,7 +145,7 @@ func (b *boltStorage) update(f func(*bbolt.Tx) error) (err error) {
 	})
 }
 
-func (b *boltStorage) view(f func(*bbolt.Tx) error) (err error) {
+func (b *boltFile) view(f func(*bbolt.Tx) error) (err error) {
 	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
 	return b.db.View(f)
 }
@@ -139,18 +154,29 @@ func (b *boltStorage) view(f func(*bbolt.Tx) error) (err error) {
 // an empty store and copies the identities from its peers.
 //
 // It must be deferred. onFault is the [debug.SetPanicOnFault] setting to restore.
-func (b *boltStorage) recoverCorrupt(onFault bool, err *error) {
+func (b *boltFile) recoverCorrupt(onFault bool, err *error) {
 	debug.SetPanicOnFault(onFault)
-	if p := recover(); p != nil {
+	if p := recover(); p != nil && b.temporary {
+		*err = fmt.Errorf("%w: %s; restart the node to create a new store", errCorrupt, panics.Text(p))
+	} else if p != nil {
 		aside := b.path + ".damaged"
 		*err = errors.Join(fmt.Errorf("%w: %s; moved the file to %s; restart the node to create a new store", errCorrupt, panics.Text(p), aside), os.Rename(b.path, aside))
 	}
 }
 
-func (b *boltStorage) storeID() [16]byte { return b.id }
-func (b *boltStorage) close() error      { return b.db.Close() }
+func (b *boltFile) close() error {
+	defer b.removeIfTemporary() // Windows does not remove an open file
+	return b.db.Close()
+}
 
-func (b *boltStorage) cursor(peer string) (cursor []byte) {
+func (b *boltFile) removeIfTemporary() {
+	if b.temporary {
+		_ = os.Remove(b.path)
+	}
+}
+
+// cursor returns the position up to which the peer's changes have been imported, or nil if no position is saved.
+func (b *boltFile) cursor(peer string) (cursor []byte) {
 	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		cursor = bytes.Clone(tx.Bucket(bucketPeers).Get([]byte(peer)))
 		return nil
@@ -158,7 +184,7 @@ func (b *boltStorage) cursor(peer string) (cursor []byte) {
 	return cursor
 }
 
-func (b *boltStorage) saveCursor(peer string, cursor []byte) error {
+func (b *boltFile) saveCursor(peer string, cursor []byte) error {
 	return b.update(func(tx *bbolt.Tx) error {
 		peers := tx.Bucket(bucketPeers)
 		if peers.Get([]byte(peer)) == nil && peers.Stats().KeyN >= maxSavedCursors {
@@ -181,6 +207,12 @@ func encodeValue(r *record, seq uint64) []byte {
 	return append(v, r.name...)
 }
 
+// sequencedRecord is a record with the sequence number of its last change.
+type sequencedRecord struct {
+	record
+	seq uint64
+}
+
 // decodeValue decodes an entry of the logins bucket. It copies from k and v, which are valid only during the transaction.
 func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	if len(k) <= 32 || len(v) < 17 || len(v) < 17+int(v[16]) {
@@ -194,7 +226,8 @@ func decodeValue(k, v []byte) (p sequencedRecord, ok bool) {
 	return p, true
 }
 
-func (b *boltStorage) write(batches ...batch) (changed int, err error) {
+// write merges the batches that it has not seen, keeping the newer record for each key. It returns the number of changed records.
+func (b *boltFile) write(batches ...batch) (changed int, err error) {
 	err = b.update(func(tx *bbolt.Tx) error {
 		x, changes := boltIndex{tx}, tx.Bucket(bucketChanges)
 		for _, next := range batches {
@@ -219,49 +252,7 @@ func (b *boltStorage) write(batches ...batch) (changed int, err error) {
 	return changed, err
 }
 
-// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit. It removes
-// those of listed apps only if unlisted apps have none.
-func (b *boltStorage) evictOldest(tx *bbolt.Tx, count int) error {
-	if b.used.Load() < b.maxSize {
-		return nil
-	}
-	var old []sequencedRecord
-	if b.isListed != nil {
-		old, b.listedBefore = findOldest(tx, b.listedBefore, count, b.isListed)
-	}
-	if len(old) == 0 {
-		old, _ = findOldest(tx, nil, count, func([32]byte) bool { return false })
-	}
-	for i := range old {
-		if err := deleteLogin(tx, &old[i]); err != nil {
-			return fmt.Errorf("evict old logins: %w", err)
-		}
-	}
-	tx.OnCommit(func() { b.evicted.Add(uint64(len(old))) })
-	return nil
-}
-
-func (b *boltStorage) fill() fill {
-	return fill{float64(b.used.Load()) / float64(b.maxSize), b.evicted.Load()}
-}
-
-// findOldest returns up to count identities in the order of their changes, and the last key of bucketChanges that it has read.
-// It starts at the key from, and leaves out the apps for which skip returns true.
-func findOldest(tx *bbolt.Tx, from []byte, count int, skip func(app [32]byte) bool) (old []sequencedRecord, last []byte) {
-	logins, c := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges).Cursor()
-	last = from
-	for k, name := c.Seek(from); k != nil && len(old) < count; k, name = c.Next() {
-		if last = k; len(name) < 32 || skip([32]byte(name)) {
-			continue
-		}
-		if p, ok := decodeValue(name, logins.Get(name)); ok {
-			old = append(old, p)
-		}
-	}
-	return old, bytes.Clone(last)
-}
-
-func (b *boltStorage) put(tx *bbolt.Tx, r *record) error {
+func (b *boltFile) put(tx *bbolt.Tx, r *record) error {
 	logins, changes := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges)
 	k := r.bytes()
 	if old, ok := decodeValue(k, logins.Get(k)); ok {
@@ -285,7 +276,7 @@ func (b *boltStorage) put(tx *bbolt.Tx, r *record) error {
 	return logins.Put(k, encodeValue(r, seq))
 }
 
-func (b *boltStorage) get(k key) (r record, ok bool) {
+func (b *boltFile) get(k key) (r record, ok bool) {
 	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		name := k.bytes()
 		var p sequencedRecord
@@ -296,7 +287,9 @@ func (b *boltStorage) get(k key) (r record, ok bool) {
 	return r, ok
 }
 
-func (b *boltStorage) appsWithUser(id string) (apps [][32]byte) {
+// appsWithUser returns the apps that have a user with this ID, and ignores tombstones. It stops at two, which is enough to
+// detect an ambiguous ID.
+func (b *boltFile) appsWithUser(id string) (apps [][32]byte) {
 	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
 		prefix := ownerKey(id, nil)
 		c := tx.Bucket(bucketOwners).Cursor()
@@ -312,7 +305,8 @@ func (b *boltStorage) appsWithUser(id string) (apps [][32]byte) {
 	return apps
 }
 
-func (b *boltStorage) changesSince(seq uint64, max int) (out []record, reached uint64, err error) {
+// changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
+func (b *boltFile) changesSince(seq uint64, max int) (out []record, reached uint64, err error) {
 	reached = seq
 	err = b.view(func(tx *bbolt.Tx) error {
 		logins := tx.Bucket(bucketLogins)
@@ -328,8 +322,8 @@ func (b *boltStorage) changesSince(seq uint64, max int) (out []record, reached u
 	return out, reached, err
 }
 
-// removeExpired uses short transactions, to avoid blocking writes.
-func (b *boltStorage) removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error) {
+// removeExpired also removes the segments that have become empty. It uses short transactions, to avoid blocking writes.
+func (b *boltFile) removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error) {
 	var from []byte
 	for done := false; !done; {
 		if ctx.Err() != nil {

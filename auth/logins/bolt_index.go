@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/spread"
 )
 
-// boltIndex implements index with the buckets segments and origins.
+// boltIndex is one transaction's view of the buckets segments and origins.
 type boltIndex struct{ *bbolt.Tx }
 
 func numbers(values ...uint64) (b []byte) {
@@ -32,7 +32,7 @@ func decodeSegment(k, v []byte) segment {
 	return segment{numberAt(k, 0), numberAt(k, 1), numberAt(v, 0), numberAt(v, 1)}
 }
 
-func (b *boltStorage) read(f func(index)) error {
+func (b *boltFile) read(f func(boltIndex)) error {
 	return b.view(func(tx *bbolt.Tx) error {
 		f(boltIndex{tx})
 		return nil
@@ -51,6 +51,7 @@ func (x boltIndex) vector() spread.Vector {
 	return v
 }
 
+// next returns an origin's first segment after seq.
 func (x boltIndex) next(origin, seq uint64) (segment, bool) {
 	s := decodeSegment(x.Bucket(bucketSegments).Cursor().Seek(numbers(origin, seq+1)))
 	return s, s.origin == origin && s.seq > seq
@@ -97,7 +98,7 @@ func (x boltIndex) adoptUnindexed(storeID [16]byte) error {
 }
 
 // removeEmptySegments keeps the last segment of each origin, which passes the origin's number on to other stores.
-func (b *boltStorage) removeEmptySegments(ctx context.Context) (err error) {
+func (b *boltFile) removeEmptySegments(ctx context.Context) (err error) {
 	for from := []byte{}; from != nil && err == nil && ctx.Err() == nil; {
 		err = b.update(func(tx *bbolt.Tx) error {
 			x, segments, changes := boltIndex{tx}, tx.Bucket(bucketSegments), tx.Bucket(bucketChanges).Cursor()

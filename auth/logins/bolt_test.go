@@ -2,6 +2,7 @@ package logins
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -23,6 +24,7 @@ func TestFileIsBounded(t *testing.T) {
 	defer b.close()
 	b.maxSize = 1 << 20
 	records := make([]record, 100)
+	var oldest key
 	for round := range 100 {
 		for i := range records {
 			sum := sha256.Sum256(fmt.Append(nil, round, i))
@@ -34,6 +36,10 @@ func TestFileIsBounded(t *testing.T) {
 		if _, ok := b.get(records[0].key); !ok {
 			t.Fatal("a new login is not kept")
 		}
+		oldest = cmp.Or(oldest, records[0].key)
+	}
+	if _, ok := b.get(oldest); ok {
+		t.Error("the oldest login is still there")
 	}
 	_ = b.db.View(func(tx *bbolt.Tx) error {
 		kept := tx.Bucket(bucketLogins).Stats().KeyN
@@ -42,6 +48,19 @@ func TestFileIsBounded(t *testing.T) {
 		}
 		return nil
 	})
+}
+
+func TestTemporaryFileIsBoundedAndRemoved(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	s := open(t, "", newClock())
+	if s.file.maxSize != maxTemporarySize || !s.file.db.NoSync || filepath.Dir(s.file.path) != dir {
+		t.Errorf("%s has the limit %d and NoSync %v", s.file.path, s.file.maxSize, s.file.db.NoSync)
+	}
+	check(t, s.Close())
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
 }
 
 func TestUnlistedAppsDoNotEvictTheLoginsOfListedOnes(t *testing.T) {

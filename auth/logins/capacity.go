@@ -1,11 +1,17 @@
 package logins
 
-import "time"
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"go.etcd.io/bbolt"
+)
 
 // warnAtShare is the share of its limit from which a store warns. The alert TrunklineLoginStoreFilling uses the same value.
 const warnAtShare = 0.8
 
-// fill describes how full a storage is.
+// fill describes how full the file is.
 type fill struct {
 	share   float64 // of the limit
 	evicted uint64  // identities that were removed to make room
@@ -13,7 +19,7 @@ type fill struct {
 
 // warnIfFull logs at most once an hour, and again at the first eviction.
 func (s *Store) warnIfFull() {
-	f := s.storage.fill()
+	f := s.file.fill()
 	if f.share < warnAtShare && f.evicted == 0 {
 		return
 	}
@@ -30,4 +36,46 @@ func (s *Store) warnIfFull() {
 	case due && f.share >= warnAtShare:
 		s.cfg.Log.Warn("the login store is nearly full and will drop its oldest logins; lower --nickname-retention or --login-retention", "percent", int(100*f.share))
 	}
+}
+
+// evictOldest removes up to count of the least recently changed identities if the file has reached its size limit. It removes
+// those of listed apps only if unlisted apps have none.
+func (b *boltFile) evictOldest(tx *bbolt.Tx, count int) error {
+	if b.used.Load() < b.maxSize {
+		return nil
+	}
+	var old []sequencedRecord
+	if b.isListed != nil {
+		old, b.listedBefore = findOldest(tx, b.listedBefore, count, b.isListed)
+	}
+	if len(old) == 0 {
+		old, _ = findOldest(tx, nil, count, func([32]byte) bool { return false })
+	}
+	for i := range old {
+		if err := deleteLogin(tx, &old[i]); err != nil {
+			return fmt.Errorf("evict old logins: %w", err)
+		}
+	}
+	tx.OnCommit(func() { b.evicted.Add(uint64(len(old))) })
+	return nil
+}
+
+func (b *boltFile) fill() fill {
+	return fill{float64(b.used.Load()) / float64(b.maxSize), b.evicted.Load()}
+}
+
+// findOldest returns up to count identities in the order of their changes, and the last key of bucketChanges that it has read.
+// It starts at the key from, and leaves out the apps for which skip returns true.
+func findOldest(tx *bbolt.Tx, from []byte, count int, skip func(app [32]byte) bool) (old []sequencedRecord, last []byte) {
+	logins, c := tx.Bucket(bucketLogins), tx.Bucket(bucketChanges).Cursor()
+	last = from
+	for k, name := c.Seek(from); k != nil && len(old) < count; k, name = c.Next() {
+		if last = k; len(name) < 32 || skip([32]byte(name)) {
+			continue
+		}
+		if p, ok := decodeValue(name, logins.Get(name)); ok {
+			old = append(old, p)
+		}
+	}
+	return old, bytes.Clone(last)
 }

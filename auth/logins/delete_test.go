@@ -30,54 +30,48 @@ func hasUser(s *Store, id string) bool {
 }
 
 func TestDeletedLoginDoesNotReturnByReplication(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock, ahead := newClock(), newClock()
-		s, peer := open(t, path, clock), open(t, "", ahead)
-		ahead.add(time.Hour)
-		for round := range 2 { // the user logs in again after the first deletion
-			ahead.add(time.Minute)
-			put(t, peer, appA, "ann", "bob")
-			mustFlush(t, peer)
-			if copyAll(t, peer, s); !hasUser(s, "ann") {
-				t.Fatalf("round %d: the login is missing", round)
-			}
-			mustDelete(t, s, appA, "ann")
-			copyAll(t, peer, s)
-			copyAll(t, s, peer)
-			if hasUser(s, "ann") || hasUser(peer, "ann") || !hasUser(s, "bob") {
-				t.Errorf("round %d: a store has the deleted user, or lacks the other user", round)
-			}
+	clock, ahead := newClock(), newClock()
+	s, peer := open(t, "", clock), open(t, "", ahead)
+	ahead.add(time.Hour)
+	for round := range 2 { // the user logs in again after the first deletion
+		ahead.add(time.Minute)
+		put(t, peer, appA, "ann", "bob")
+		mustFlush(t, peer)
+		if copyAll(t, peer, s); !hasUser(s, "ann") {
+			t.Fatalf("round %d: the login is missing", round)
 		}
-	})
+		mustDelete(t, s, appA, "ann")
+		copyAll(t, peer, s)
+		copyAll(t, s, peer)
+		if hasUser(s, "ann") || hasUser(peer, "ann") || !hasUser(s, "bob") {
+			t.Errorf("round %d: a store has the deleted user, or lacks the other user", round)
+		}
+	}
 }
 
 func TestDeleteCoversLoginsThatAreNotWrittenYet(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		s, peer := open(t, path, clock), open(t, "", clock)
-		put(t, s, appA, "ann")
-		if mustDelete(t, s, appA, "ann"); hasUser(s, "ann") {
-			t.Error("the queued login is still visible")
-		}
-		clock.add(time.Minute)
-		put(t, peer, appA, "ann")
-		mustFlush(t, peer)
-		clock.add(time.Minute)
-		mustDelete(t, s, appA, "ann")
-		if copyAll(t, peer, s); hasUser(s, "ann") {
-			t.Error("a login between two deletions has survived")
-		}
-	})
+	clock := newClock()
+	s, peer := open(t, "", clock), open(t, "", clock)
+	put(t, s, appA, "ann")
+	if mustDelete(t, s, appA, "ann"); hasUser(s, "ann") {
+		t.Error("the queued login is still visible")
+	}
+	clock.add(time.Minute)
+	put(t, peer, appA, "ann")
+	mustFlush(t, peer)
+	clock.add(time.Minute)
+	mustDelete(t, s, appA, "ann")
+	if copyAll(t, peer, s); hasUser(s, "ann") {
+		t.Error("a login between two deletions has survived")
+	}
 }
 
 func TestDeleteHidesNoUserOfAnotherApp(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		s := open(t, path, newClock())
-		put(t, s, appB, "ann")
-		mustFlush(t, s)
-		mustDelete(t, s, appA, "ann")
-		if _, ok := s.Find("ann"); !ok {
-			t.Error("the tombstone has made the ID ambiguous")
-		}
-	})
+	s := open(t, "", newClock())
+	put(t, s, appB, "ann")
+	mustFlush(t, s)
+	mustDelete(t, s, appA, "ann")
+	if _, ok := s.Find("ann"); !ok {
+		t.Error("the tombstone has made the ID ambiguous")
+	}
 }

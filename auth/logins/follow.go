@@ -125,7 +125,7 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 
 func (s *Store) follow(ctx context.Context, p Peer) {
 	failing := false
-	cursor := s.storage.cursor(p.Name)
+	cursor := s.file.cursor(p.Name)
 	for ctx.Err() == nil {
 		next, err := s.pollOnce(ctx, p, cursor)
 		switch {
@@ -167,7 +167,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 		binary.BigEndian.Uint64(cursor[16:]) == binary.BigEndian.Uint64(next[16:]) {
 		return next, nil
 	}
-	if err := s.storage.saveCursor(p.Name, next); err != nil {
+	if err := s.file.saveCursor(p.Name, next); err != nil {
 		return nil, fmt.Errorf("save login cursor for %s: %w", p.Name, err)
 	}
 	return next, nil

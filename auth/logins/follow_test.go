@@ -76,24 +76,22 @@ func awaitLogin(t *testing.T, s *Store, id string) {
 }
 
 func TestALoginIsFoundAtEveryNode(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		a, b, c := open(t, "", clock), open(t, path, clock), open(t, "", clock)
-		put(t, a, appA, "before")
-		mustFlush(t, a)
-		stopA := startFollowing(t, a, newPeerList(peer("b", b), peer("c", c)))
-		startFollowing(t, b, newPeerList(peer("a", a), peer("c", c)))
-		startFollowing(t, c, newPeerList(peer("a", a), peer("b", b)))
-		awaitLogin(t, b, "before")
-		awaitLogin(t, c, "before")
-		put(t, a, appA, "later")
-		mustFlush(t, a)
-		awaitLogin(t, c, "later")
-		stopA()
-		put(t, b, appA, "without a")
-		mustFlush(t, b)
-		awaitLogin(t, c, "without a")
-	})
+	clock := newClock()
+	a, b, c := open(t, "", clock), open(t, "", clock), open(t, "", clock)
+	put(t, a, appA, "before")
+	mustFlush(t, a)
+	stopA := startFollowing(t, a, newPeerList(peer("b", b), peer("c", c)))
+	startFollowing(t, b, newPeerList(peer("a", a), peer("c", c)))
+	startFollowing(t, c, newPeerList(peer("a", a), peer("b", b)))
+	awaitLogin(t, b, "before")
+	awaitLogin(t, c, "before")
+	put(t, a, appA, "later")
+	mustFlush(t, a)
+	awaitLogin(t, c, "later")
+	stopA()
+	put(t, b, appA, "without a")
+	mustFlush(t, b)
+	awaitLogin(t, c, "without a")
 }
 
 func TestLoginReplicatesAfterItsOriginIsGone(t *testing.T) {
@@ -212,7 +210,7 @@ func TestJoiningPeerCausesNoWarning(t *testing.T) {
 func TestFollowAdvancesWhenNoMoreCursorsCanBeSaved(t *testing.T) {
 	s, origin := open(t, "", newClock()), open(t, "", newClock())
 	for i := range maxSavedCursors {
-		if err := s.storage.saveCursor(fmt.Sprint(i), nil); err != nil {
+		if err := s.file.saveCursor(fmt.Sprint(i), nil); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -29,15 +29,6 @@ func (b batch) segment(seen, from, to uint64) (s segment, needed bool) {
 	return segment{b.origin, cmp.Or(b.seq, seen+1), from, to}, b.seq != 0 || to > from
 }
 
-// index is an unchanging view of a storage's segments.
-type index interface {
-	seen(origin uint64) uint64
-	vector() spread.Vector
-	// next returns an origin's first segment after seq.
-	next(origin, seq uint64) (segment, bool)
-	records(segment) []record
-}
-
 // replica implements [spread.Log]. The data of a page is the sender's Unix time in milliseconds (8), and a series of these entries:
 //
 //	origin (8) | sequence number (8) | length (4) | records, in the format of [Store.Export]
@@ -53,19 +44,19 @@ const (
 func (r replica) Origin() uint64 { return r.origin }
 
 func (r replica) Seen(origin uint64) (seq uint64) {
-	_ = r.storage.read(func(x index) { seq = x.seen(origin) }) // fails only if the file is closed or corrupt
+	_ = r.file.read(func(x boltIndex) { seq = x.seen(origin) }) // fails only if the file is closed or corrupt
 	return seq
 }
 
 func (r replica) Vector() (v spread.Vector, err error) {
-	err = r.storage.read(func(x index) { v = x.vector() })
+	err = r.file.read(func(x boltIndex) { v = x.vector() })
 	return v, err
 }
 
 // Read returns the segments in the order in which this store has written them. Two origins can have the same record, and only
 // the earlier segment holds it. In this order, a peer that continues at another store has missed no such record.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
-	err = r.storage.read(func(x index) {
+	err = r.file.read(func(x boltIndex) {
 		origins, heads := spread.Vector{r.origin: 0}, map[uint64]segment{}
 		if all {
 			origins = x.vector()

@@ -51,23 +51,21 @@ func putMany(t *testing.T, s *Store, count int) {
 }
 
 func TestLoginsAndDeletionsAreCopiedOnceThroughAnyStore(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		a, b, c := open(t, "", clock), open(t, path, clock), open(t, "", clock)
-		putMany(t, a, maxExportRecords+5)
-		pull(t, b, a, maxExportRecords+5)
-		pull(t, a, b, 0)
-		mustDelete(t, b, appA, "1")
-		pull(t, c, b, maxExportRecords+5)
-		pull(t, c, a, 0)
-		pull(t, a, c, 1)
-		if hasUser(a, "1") || hasUser(c, "1") || !hasUser(c, "2") {
-			t.Error("a store has the deleted user, or lacks another one")
-		}
-		if page, _ := (replica{b}).Read(nil, false); strings.Count(string(page.Data), batchMagic) != 1 || page.Last != 1 {
-			t.Errorf("a push has more than the store's own deletion: %q", page.Data)
-		}
-	})
+	clock := newClock()
+	a, b, c := open(t, "", clock), open(t, "", clock), open(t, "", clock)
+	putMany(t, a, maxExportRecords+5)
+	pull(t, b, a, maxExportRecords+5)
+	pull(t, a, b, 0)
+	mustDelete(t, b, appA, "1")
+	pull(t, c, b, maxExportRecords+5)
+	pull(t, c, a, 0)
+	pull(t, a, c, 1)
+	if hasUser(a, "1") || hasUser(c, "1") || !hasUser(c, "2") {
+		t.Error("a store has the deleted user, or lacks another one")
+	}
+	if page, _ := (replica{b}).Read(nil, false); strings.Count(string(page.Data), batchMagic) != 1 || page.Last != 1 {
+		t.Errorf("a push has more than the store's own deletion: %q", page.Data)
+	}
 }
 
 func TestWrongClockLosesNoLoginOrDeletion(t *testing.T) {
@@ -101,7 +99,7 @@ func TestWrongClockLosesNoLoginOrDeletion(t *testing.T) {
 
 // downgrade closes a store, and leaves its file as release 0.2.0 would have written it.
 func downgrade(t *testing.T, s *Store) {
-	check(t, s.storage.(*boltStorage).update(func(tx *bbolt.Tx) error {
+	check(t, s.file.update(func(tx *bbolt.Tx) error {
 		return errors.Join(tx.DeleteBucket(bucketSegments), tx.DeleteBucket(bucketOrigins))
 	}))
 	check(t, s.Close())
@@ -136,64 +134,54 @@ func TestUpgradeCopiesNoLoginAgain(t *testing.T) {
 }
 
 func TestSweepRemovesEmptySegments(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		s := open(t, path, clock)
-		for _, id := range []string{"kept", "replaced", "replaced", "replaced"} {
-			clock.add(lastSeenInterval)
-			put(t, s, appA, id)
-			mustFlush(t, s)
-		}
-		check(t, s.removeExpired(t.Context()))
-		if page, _ := (replica{s}).Read(nil, true); strings.Count(string(page.Data), batchMagic) != 2 || page.Last != 4 {
-			t.Errorf("want the first and the last segment, got %q", page.Data)
-		}
-	})
+	clock := newClock()
+	s := open(t, "", clock)
+	for _, id := range []string{"kept", "replaced", "replaced", "replaced"} {
+		clock.add(lastSeenInterval)
+		put(t, s, appA, id)
+		mustFlush(t, s)
+	}
+	check(t, s.removeExpired(t.Context()))
+	if page, _ := (replica{s}).Read(nil, true); strings.Count(string(page.Data), batchMagic) != 2 || page.Last != 4 {
+		t.Errorf("want the first and the last segment, got %q", page.Data)
+	}
 }
 
 func TestNicknamesExpireSooner(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		s, other := open(t, path, clock), open(t, "", clock)
-		s.cfg.NicknameRetention = 2 * time.Hour
-		for _, to := range []*Store{s, other} {
-			to.Put(appA, auth.Identity{Type: auth.TypeNickname, ID: "nick", Name: "Nick"})
-			put(t, to, appA, "account")
-			mustFlush(t, to)
-		}
-		if clock.add(time.Hour); !hasUser(s, "nick") {
-			t.Error("the nickname has expired too early")
-		}
-		clock.add(2 * time.Hour)
-		check(t, s.removeExpired(t.Context()))
-		pull(t, s, other, 2)
-		if hasUser(s, "nick") || !hasUser(s, "account") || s.removed.Load() != 1 || s.imported.Load() != 0 {
-			t.Errorf("only the nickname must be gone: %v", collect(s))
-		}
-	})
+	clock := newClock()
+	s, other := open(t, "", clock), open(t, "", clock)
+	s.cfg.NicknameRetention = 2 * time.Hour
+	for _, to := range []*Store{s, other} {
+		to.Put(appA, auth.Identity{Type: auth.TypeNickname, ID: "nick", Name: "Nick"})
+		put(t, to, appA, "account")
+		mustFlush(t, to)
+	}
+	if clock.add(time.Hour); !hasUser(s, "nick") {
+		t.Error("the nickname has expired too early")
+	}
+	clock.add(2 * time.Hour)
+	check(t, s.removeExpired(t.Context()))
+	pull(t, s, other, 2)
+	if hasUser(s, "nick") || !hasUser(s, "account") || s.removed.Load() != 1 || s.imported.Load() != 0 {
+		t.Errorf("only the nickname must be gone: %v", collect(s))
+	}
 }
 
 func TestFullStoreWarnsBeforeItEvicts(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		var log strings.Builder
-		s := open(t, path, newClock())
-		s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
-		if b, ok := s.storage.(*boltStorage); ok {
-			b.maxSize, b.db.NoSync = 512<<10, true
-		} else {
-			s.storage = newMemory(500)
+	var log strings.Builder
+	s := open(t, "", newClock())
+	s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	s.file.maxSize = 512 << 10
+	warned := false
+	for i := 0; collect(s)["login_store_evicted_total"] == 0; i++ {
+		warned = strings.Contains(log.String(), "nearly full") && collect(s)["login_store_used_ratio"] >= warnAtShare
+		if put(t, s, appA, fmt.Sprint(i)); i%20 == 0 {
+			mustFlush(t, s)
 		}
-		warned := false
-		for i := 0; collect(s)["login_store_evicted_total"] == 0; i++ {
-			warned = strings.Contains(log.String(), "nearly full") && collect(s)["login_store_used_ratio"] >= warnAtShare
-			if put(t, s, appA, fmt.Sprint(i)); i%20 == 0 {
-				mustFlush(t, s)
-			}
-		}
-		if !warned || strings.Count(log.String(), "\n") != 2 || !strings.Contains(log.String(), "is full") {
-			t.Errorf("want a warning, and then an error; got:\n%s", &log)
-		}
-	})
+	}
+	if !warned || strings.Count(log.String(), "\n") != 2 || !strings.Contains(log.String(), "is full") {
+		t.Errorf("want a warning, and then an error; got:\n%s", &log)
+	}
 }
 
 func FuzzWritePage(f *testing.F) {

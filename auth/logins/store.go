@@ -79,35 +79,23 @@ func (r *record) newerThan(old *record) bool {
 	return r.kind+"\x00"+r.name > old.kind+"\x00"+old.name
 }
 
-// storage holds the records that a Store has written. It is implemented by memoryStorage and boltStorage.
-type storage interface {
-	// write merges the batches that it has not seen, keeping the newer record for each key. It returns the number of changed records.
-	write(batches ...batch) (changed int, err error)
-	read(func(index)) error
-	fill() fill
-	get(k key) (record, bool)
-	// appsWithUser returns the apps that have a user with this ID, and ignores tombstones. It stops at two, which is
-	// enough to detect an ambiguous ID.
-	appsWithUser(id string) [][32]byte
-	// changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
-	changesSince(seq uint64, max int) ([]record, uint64, error)
-	// removeExpired removes the expired records, and the segments that have become empty.
-	removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error)
-	// storeID returns the store's random ID. Sequence numbers are valid only within one store.
-	storeID() [16]byte
-	// cursor returns the position up to which the peer's changes have been imported, or nil if no position is saved.
-	cursor(peer string) []byte
-	saveCursor(peer string, cursor []byte) error
-	close() error
+// shouldOverwrite reports whether r should replace old. If only the login time differs, the record is rewritten at most once
+// a day, to save writes. A tombstone is always rewritten, to cover the logins since the previous one.
+func shouldOverwrite(old, r *record) bool {
+	if !r.newerThan(old) {
+		return false
+	}
+	same := old.kind == r.kind && old.name == r.name
+	return !same || r.deleted() || time.Duration(r.lastSeen-old.lastSeen)*time.Millisecond >= lastSeenInterval
 }
 
 // Store holds the identities of all apps. It is safe for concurrent use.
 type Store struct {
-	cfg     Config
-	storage storage
-	wake    chan struct{} // signals that identities are queued
-	origin  uint64        // random for each start
-	topic   *spread.Topic
+	cfg    Config
+	file   *boltFile
+	wake   chan struct{} // signals that identities are queued
+	origin uint64        // random for each start
+	topic  *spread.Topic
 
 	mu      sync.Mutex
 	queued  queue // identities that Run has yet to write
@@ -121,7 +109,7 @@ type Store struct {
 	written, refused, failed, removed, imported, pollFailures atomic.Uint64
 }
 
-// Open opens or creates the store at path. An empty path keeps the store in memory.
+// Open opens or creates the store at path. With an empty path, the store lasts only until it is closed.
 func Open(path string, cfg Config) (*Store, error) {
 	if cfg.Retention == 0 {
 		cfg.Retention = DefaultRetention
@@ -136,16 +124,12 @@ func Open(path string, cfg Config) (*Store, error) {
 	case cfg.Log == nil:
 		return nil, errors.New("open login store: Config.Log is required")
 	}
-	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), origin: rand.Uint64(), queued: newQueue(), writing: newQueue()}
-	if path == "" {
-		s.storage = newMemory(maxMemoryLogins)
-	} else {
-		back, err := openBolt(path)
-		if err != nil {
-			return nil, err
-		}
-		s.storage, back.isListed = back, cfg.IsListed
+	file, err := openBolt(path)
+	if err != nil {
+		return nil, err
 	}
+	file.isListed = cfg.IsListed
+	s := &Store{cfg: cfg, file: file, wake: make(chan struct{}, 1), origin: rand.Uint64(), queued: newQueue(), writing: newQueue()}
 	s.topic = cfg.Spread.Add("logins", replica{s})
 	return s, nil
 }
@@ -165,10 +149,7 @@ func (s *Store) Put(app string, id auth.Identity) bool {
 		s.refused.Add(1)
 		return false
 	}
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
+	s.wakeWriter()
 	return true
 }
 
@@ -209,7 +190,7 @@ func (s *Store) newest(k key) (record, bool) {
 	closed := s.closed
 	s.mu.Unlock()
 	if !ok && !closed {
-		r, ok = s.storage.get(k)
+		r, ok = s.file.get(k)
 	}
 	return r, ok
 }
@@ -226,7 +207,7 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 	if closed {
 		return auth.Identity{}, false
 	}
-	owners = append(owners, s.storage.appsWithUser(id)...)
+	owners = append(owners, s.file.appsWithUser(id)...)
 	if len(owners) == 0 {
 		return auth.Identity{}, false
 	}
@@ -320,7 +301,7 @@ func (s *Store) writeOwn(records []record) (changed int, err error) {
 	for part := range slices.Chunk(records, maxExportRecords) {
 		batches = append(batches, batch{origin: s.origin, records: part})
 	}
-	if changed, err = s.storage.write(batches...); err == nil && changed > 0 {
+	if changed, err = s.file.write(batches...); err == nil && changed > 0 {
 		s.topic.Publish()
 		s.notifyChange()
 		s.warnIfFull()
@@ -331,7 +312,7 @@ func (s *Store) writeOwn(records []record) (changed int, err error) {
 // removeExpired deletes the identities that have exceeded their retention. It returns an error only if the file is
 // corrupt, and logs other errors.
 func (s *Store) removeExpired(ctx context.Context) error {
-	n, err := s.storage.removeExpired(ctx, s.expiry())
+	n, err := s.file.removeExpired(ctx, s.expiry())
 	s.removed.Add(uint64(n))
 	s.warnIfFull()
 	if errors.Is(err, errCorrupt) {
@@ -352,7 +333,7 @@ func (s *Store) Close() error {
 	if was {
 		return nil
 	}
-	return s.storage.close()
+	return s.file.close()
 }
 
 // Collect emits the store's counters.
@@ -367,7 +348,7 @@ func (s *Store) Collect(emit func(name string, value float64, labels ...string))
 	emit("login_store_removed_total", float64(s.removed.Load()))
 	emit("login_store_imported_total", float64(s.imported.Load()))
 	emit("login_store_asks_failed_total", float64(s.pollFailures.Load()+s.topic.Failures()))
-	f := s.storage.fill()
+	f := s.file.fill()
 	emit("login_store_used_ratio", f.share)
 	emit("login_store_evicted_total", float64(f.evicted))
 }

@@ -52,11 +52,6 @@ func open(t *testing.T, path string, clock *testClock) *Store {
 	return s
 }
 
-func forEachStorage(t *testing.T, test func(t *testing.T, path string)) {
-	t.Run("memory", func(t *testing.T) { test(t, "") })
-	t.Run("file", func(t *testing.T) { test(t, filepath.Join(t.TempDir(), "logins")) })
-}
-
 func testIdentity(id string) auth.Identity {
 	return auth.Identity{Type: auth.TypeGoogle, ID: id, Name: "Ann " + id, Email: "ann@example.org"}
 }
@@ -82,43 +77,41 @@ func mustFlush(t *testing.T, s *Store) {
 }
 
 func TestPutGetFind(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		s := open(t, path, newClock())
-		put(t, s, appA, "1", "both")
-		put(t, s, appB, "both")
-		check := func(when string) {
-			t.Helper()
-			if got, ok := s.Get(appA, "1"); !ok || got != storedIdentity("1") {
-				t.Errorf("%s: get %+v, %v", when, got, ok)
-			}
-			if _, ok := s.Get(appB, "1"); ok {
-				t.Errorf("%s: another app's user was found", when)
-			}
-			if got, ok := s.Find("1"); !ok || got != storedIdentity("1") {
-				t.Errorf("%s: find %+v, %v", when, got, ok)
-			}
-			if _, ok := s.Find("both"); ok {
-				t.Errorf("%s: an id of two apps was found", when)
-			}
-			for _, id := range []string{"", "2", "bot", "both\x00", strings.Repeat("x", 256)} {
-				if _, ok := s.Find(id); ok {
-					t.Errorf("%s: %q was found", when, id)
-				}
+	s := open(t, "", newClock())
+	put(t, s, appA, "1", "both")
+	put(t, s, appB, "both")
+	check := func(when string) {
+		t.Helper()
+		if got, ok := s.Get(appA, "1"); !ok || got != storedIdentity("1") {
+			t.Errorf("%s: get %+v, %v", when, got, ok)
+		}
+		if _, ok := s.Get(appB, "1"); ok {
+			t.Errorf("%s: another app's user was found", when)
+		}
+		if got, ok := s.Find("1"); !ok || got != storedIdentity("1") {
+			t.Errorf("%s: find %+v, %v", when, got, ok)
+		}
+		if _, ok := s.Find("both"); ok {
+			t.Errorf("%s: an id of two apps was found", when)
+		}
+		for _, id := range []string{"", "2", "bot", "both\x00", strings.Repeat("x", 256)} {
+			if _, ok := s.Find(id); ok {
+				t.Errorf("%s: %q was found", when, id)
 			}
 		}
-		check("queued")
-		mustFlush(t, s)
-		check("written")
-		put(t, s, appB, "1") // the ID is now queued for appB and already written for appA
-		if _, ok := s.Find("1"); ok {
-			t.Error("an id of two apps was found, one of them queued")
-		}
-		put(t, s, appA, "both")
-		check2, ok := s.Get(appA, "both")
-		if !ok || check2 != storedIdentity("both") {
-			t.Errorf("queued again: %+v, %v", check2, ok)
-		}
-	})
+	}
+	check("queued")
+	mustFlush(t, s)
+	check("written")
+	put(t, s, appB, "1") // the ID is now queued for appB and already written for appA
+	if _, ok := s.Find("1"); ok {
+		t.Error("an id of two apps was found, one of them queued")
+	}
+	put(t, s, appA, "both")
+	check2, ok := s.Get(appA, "both")
+	if !ok || check2 != storedIdentity("both") {
+		t.Errorf("queued again: %+v, %v", check2, ok)
+	}
 }
 
 func TestPutRefuses(t *testing.T) {
@@ -273,23 +266,6 @@ func TestRunWritesAndSweeps(t *testing.T) {
 	})
 }
 
-type failingStorage struct {
-	storage
-	left int
-}
-
-func (f *failingStorage) write(r ...batch) (int, error) {
-	if f.left > 0 {
-		f.left--
-		return 0, os.ErrPermission
-	}
-	return f.storage.write(r...)
-}
-
-func (f *failingStorage) removeExpired(context.Context, func(*record) bool) (int, error) {
-	return 0, os.ErrPermission
-}
-
 func TestRunSurvivesDiskErrors(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
@@ -297,7 +273,9 @@ func TestRunSurvivesDiskErrors(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.storage = &failingStorage{s.storage, 2}
+		working, broken := s.file.db, open(t, "", newClock())
+		check(t, broken.Close())
+		s.file.db = broken.file.db // every transaction fails
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error, 1)
 		go func() { done <- s.Run(ctx) }()
@@ -309,7 +287,14 @@ func TestRunSurvivesDiskErrors(t *testing.T) {
 				t.Errorf("%s was lost", id)
 			}
 		}
-		time.Sleep(3 * writeRetryDelay)
+		time.Sleep(writeRetryDelay)
+		if got := collect(s); got["login_store_write_failures_total"] != 2 {
+			t.Fatalf("counted %v", got)
+		}
+		s.mu.Lock()
+		s.file.db = working
+		s.mu.Unlock()
+		time.Sleep(2 * writeRetryDelay)
 		got := collect(s)
 		if got["login_store_written_total"] != 2 || got["login_store_write_failures_total"] != 2 || got["login_store_queued"] != 0 {
 			t.Errorf("counted %v", got)
@@ -325,171 +310,161 @@ func TestRunSurvivesDiskErrors(t *testing.T) {
 }
 
 func TestSweep(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		s := open(t, path, clock)
-		for i := range sweepBatch + 10 { // forces the sweep to use two transactions
-			put(t, s, appA, fmt.Sprintf("old-%d", i))
+	clock := newClock()
+	s := open(t, "", clock)
+	for i := range sweepBatch + 10 { // forces the sweep to use two transactions
+		put(t, s, appA, fmt.Sprintf("old-%d", i))
+	}
+	put(t, s, appB, "old-1")
+	mustFlush(t, s)
+	clock.add(DefaultRetention / 2)
+	put(t, s, appA, "new", "old-1")
+	mustFlush(t, s)
+	clock.add(DefaultRetention/2 + time.Hour)
+	if _, ok := s.Get(appA, "old-2"); ok {
+		t.Error("found after its time, before the sweep")
+	}
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	s.removeExpired(ended)
+	if n := s.removed.Load(); n != 0 {
+		t.Errorf("%d removed after the end", n)
+	}
+	s.removeExpired(context.Background())
+	if n := s.removed.Load(); n != sweepBatch+10 {
+		t.Errorf("%d removed", n)
+	}
+	for _, id := range []string{"new", "old-1"} { // only one app still has old-1, so Find succeeds
+		if _, ok := s.Find(id); !ok {
+			t.Errorf("%s is gone", id)
 		}
-		put(t, s, appB, "old-1")
-		mustFlush(t, s)
-		clock.add(DefaultRetention / 2)
-		put(t, s, appA, "new", "old-1")
-		mustFlush(t, s)
-		clock.add(DefaultRetention/2 + time.Hour)
-		if _, ok := s.Get(appA, "old-2"); ok {
-			t.Error("found after its time, before the sweep")
-		}
-		ended, cancel := context.WithCancel(context.Background())
-		cancel()
-		if path != "" {
-			s.removeExpired(ended)
-			if n := s.removed.Load(); n != 0 {
-				t.Errorf("%d removed after the end", n)
-			}
-		}
-		s.removeExpired(context.Background())
-		if n := s.removed.Load(); n != sweepBatch+10 {
-			t.Errorf("%d removed", n)
-		}
-		for _, id := range []string{"new", "old-1"} { // only one app still has old-1, so Find succeeds
-			if _, ok := s.Find(id); !ok {
-				t.Errorf("%s is gone", id)
-			}
-		}
-		s.removeExpired(context.Background())
-		if n := s.removed.Load(); n != sweepBatch+10 {
-			t.Errorf("%d removed by a second sweep", n)
-		}
-	})
+	}
+	s.removeExpired(context.Background())
+	if n := s.removed.Load(); n != sweepBatch+10 {
+		t.Errorf("%d removed by a second sweep", n)
+	}
 }
 
 func TestLastSeenIsUpdatedDaily(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		s := open(t, path, clock)
-		seq := func() uint64 {
-			t.Helper()
-			mustFlush(t, s)
-			records, reached, err := s.storage.changesSince(0, 10)
-			if err != nil || len(records) != 1 {
-				t.Fatalf("%d records, %v", len(records), err)
-			}
-			return reached
+	clock := newClock()
+	s := open(t, "", clock)
+	seq := func() uint64 {
+		t.Helper()
+		mustFlush(t, s)
+		records, reached, err := s.file.changesSince(0, 10)
+		if err != nil || len(records) != 1 {
+			t.Fatalf("%d records, %v", len(records), err)
 		}
-		put(t, s, appA, "1")
-		first := seq()
-		clock.add(time.Hour)
-		put(t, s, appA, "1")
-		if seq() != first {
-			t.Error("written again within the day")
-		}
-		s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
-		renamed := seq()
-		if got, _ := s.Get(appA, "1"); renamed == first || got.Name != "Bea" {
-			t.Errorf("a new name was not written: %+v", got)
-		}
-		clock.add(25 * time.Hour)
-		s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
-		if seq() == renamed {
-			t.Error("not written again after a day")
-		}
-	})
+		return reached
+	}
+	put(t, s, appA, "1")
+	first := seq()
+	clock.add(time.Hour)
+	put(t, s, appA, "1")
+	if seq() != first {
+		t.Error("written again within the day")
+	}
+	s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
+	renamed := seq()
+	if got, _ := s.Get(appA, "1"); renamed == first || got.Name != "Bea" {
+		t.Errorf("a new name was not written: %+v", got)
+	}
+	clock.add(25 * time.Hour)
+	s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
+	if seq() == renamed {
+		t.Error("not written again after a day")
+	}
 }
 
 func TestExportImport(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		from := open(t, path, clock)
-		to := open(t, "", clock)
-		copyAll := func(from, to *Store, cursor []byte) (next []byte, changed int) {
-			t.Helper()
-			for {
-				batch, n, err := from.Export(cursor)
-				if err != nil {
-					t.Fatal(err)
-				}
-				cursor = n
-				if batch == nil {
-					return cursor, changed
-				}
-				c, err := to.Import(batch, n)
-				if err != nil {
-					t.Fatal(err)
-				}
-				changed += c
+	clock := newClock()
+	from := open(t, "", clock)
+	to := open(t, "", clock)
+	copyAll := func(from, to *Store, cursor []byte) (next []byte, changed int) {
+		t.Helper()
+		for {
+			batch, n, err := from.Export(cursor)
+			if err != nil {
+				t.Fatal(err)
 			}
+			cursor = n
+			if batch == nil {
+				return cursor, changed
+			}
+			c, err := to.Import(batch, n)
+			if err != nil {
+				t.Fatal(err)
+			}
+			changed += c
 		}
-		cursor, n := copyAll(from, to, nil)
-		if n != 0 || len(cursor) != cursorLength {
-			t.Errorf("an empty store gives %d, cursor %x", n, cursor)
-		}
-		for i := range 2*maxExportRecords + 5 {
-			put(t, from, appA, fmt.Sprint(i))
-		}
-		mustFlush(t, from)
-		cursor, n = copyAll(from, to, cursor)
-		if n != 2*maxExportRecords+5 {
-			t.Errorf("the first copy replicated %d logins", n)
-		}
-		if got, ok := to.Find("7"); !ok || got != storedIdentity("7") {
-			t.Errorf("found %+v, %v", got, ok)
-		}
-		if _, n := copyAll(from, to, nil); n != 0 {
-			t.Errorf("%d changed by the same batches again", n)
-		}
-		// Copying back changes nothing, so replication between two stores terminates.
-		if _, n := copyAll(to, from, nil); n != 0 {
-			t.Errorf("%d changed at the source", n)
-		}
-		clock.add(48 * time.Hour)
-		put(t, from, appA, "7")
-		mustFlush(t, from)
-		next, n := copyAll(from, to, cursor)
-		if n != 1 {
-			t.Errorf("replicated %d logins after one change", n)
-		}
-		if _, n := copyAll(from, to, next); n != 0 {
-			t.Errorf("replicated %d logins without a change", n)
-		}
-		// Export starts at the oldest identity if the cursor comes from another store.
-		batch, _, err := from.Export(binary.BigEndian.AppendUint64(bytes.Repeat([]byte{9}, 16), 1<<40))
-		if err != nil || batch == nil {
-			t.Errorf("with another store's cursor: %d bytes, %v", len(batch), err)
-		}
-	})
+	}
+	cursor, n := copyAll(from, to, nil)
+	if n != 0 || len(cursor) != cursorLength {
+		t.Errorf("an empty store gives %d, cursor %x", n, cursor)
+	}
+	for i := range 2*maxExportRecords + 5 {
+		put(t, from, appA, fmt.Sprint(i))
+	}
+	mustFlush(t, from)
+	cursor, n = copyAll(from, to, cursor)
+	if n != 2*maxExportRecords+5 {
+		t.Errorf("the first copy replicated %d logins", n)
+	}
+	if got, ok := to.Find("7"); !ok || got != storedIdentity("7") {
+		t.Errorf("found %+v, %v", got, ok)
+	}
+	if _, n := copyAll(from, to, nil); n != 0 {
+		t.Errorf("%d changed by the same batches again", n)
+	}
+	// Copying back changes nothing, so replication between two stores terminates.
+	if _, n := copyAll(to, from, nil); n != 0 {
+		t.Errorf("%d changed at the source", n)
+	}
+	clock.add(48 * time.Hour)
+	put(t, from, appA, "7")
+	mustFlush(t, from)
+	next, n := copyAll(from, to, cursor)
+	if n != 1 {
+		t.Errorf("replicated %d logins after one change", n)
+	}
+	if _, n := copyAll(from, to, next); n != 0 {
+		t.Errorf("replicated %d logins without a change", n)
+	}
+	// Export starts at the oldest identity if the cursor comes from another store.
+	batch, _, err := from.Export(binary.BigEndian.AppendUint64(bytes.Repeat([]byte{9}, 16), 1<<40))
+	if err != nil || batch == nil {
+		t.Errorf("with another store's cursor: %d bytes, %v", len(batch), err)
+	}
 }
 
 func TestImportMerges(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		clock := newClock()
-		now := clock.now.UnixMilli()
-		s := open(t, path, clock)
-		k, _ := keyOf(appA, "1")
-		day := lastSeenInterval.Milliseconds()
-		for _, step := range []struct {
-			name    string
-			seen    int64
-			changed int
-			want    string
-		}{
-			{"a", now - 5*day, 1, "a"},
-			{"older", now - 6*day, 0, "a"},
-			{"b", now - 5*day, 1, "b"}, // a tie is broken by name
-			{"a", now - 5*day, 0, "b"},
-			{"c", now, 1, "c"},
-			{"ahead", now + day/2, 1, "ahead"},
-			{"far ahead", now + 2*day, 0, "ahead"},
-			{"ancient", now - DefaultRetention.Milliseconds() - 1, 0, "ahead"},
-		} {
-			r := record{key: k, kind: "google", name: step.name, lastSeen: step.seen}
-			n, err := s.Import(encodeBatch(appendRecord(nil, &r)), nil)
-			got, _ := s.Get(appA, "1")
-			if err != nil || n != step.changed || got.Name != step.want {
-				t.Errorf("%s: %d changed, %v, name %q, want %q", step.name, n, err, got.Name, step.want)
-			}
+	clock := newClock()
+	now := clock.now.UnixMilli()
+	s := open(t, "", clock)
+	k, _ := keyOf(appA, "1")
+	day := lastSeenInterval.Milliseconds()
+	for _, step := range []struct {
+		name    string
+		seen    int64
+		changed int
+		want    string
+	}{
+		{"a", now - 5*day, 1, "a"},
+		{"older", now - 6*day, 0, "a"},
+		{"b", now - 5*day, 1, "b"}, // a tie is broken by name
+		{"a", now - 5*day, 0, "b"},
+		{"c", now, 1, "c"},
+		{"ahead", now + day/2, 1, "ahead"},
+		{"far ahead", now + 2*day, 0, "ahead"},
+		{"ancient", now - DefaultRetention.Milliseconds() - 1, 0, "ahead"},
+	} {
+		r := record{key: k, kind: "google", name: step.name, lastSeen: step.seen}
+		n, err := s.Import(encodeBatch(appendRecord(nil, &r)), nil)
+		got, _ := s.Get(appA, "1")
+		if err != nil || n != step.changed || got.Name != step.want {
+			t.Errorf("%s: %d changed, %v, name %q, want %q", step.name, n, err, got.Name, step.want)
 		}
-	})
+	}
 }
 
 // encodeBatch prepends the batch header and checksum to encoded records.
@@ -528,24 +503,6 @@ func TestImportRefuses(t *testing.T) {
 	}
 }
 
-func TestMemoryIsBounded(t *testing.T) {
-	m := newMemory(100)
-	for i := range 250 {
-		if n, err := m.write(batch{records: []record{{key: key{id: fmt.Sprint(i)}}}}); n != 1 || err != nil {
-			t.Fatal(n, err)
-		}
-	}
-	if n := len(m.byKey); n != 100 || m.order.Len() != 100 || len(m.byID) != 100 {
-		t.Errorf("%d logins, %d in order, %d ids", n, m.order.Len(), len(m.byID))
-	}
-	if _, ok := m.get(key{id: "149"}); ok {
-		t.Error("an old one is still there")
-	}
-	if _, ok := m.get(key{id: "150"}); !ok {
-		t.Error("a young one is gone")
-	}
-}
-
 func TestCorruptEntriesAreSkipped(t *testing.T) {
 	for _, c := range []struct{ k, v []byte }{
 		{make([]byte, 32), make([]byte, 20)},
@@ -559,31 +516,29 @@ func TestCorruptEntriesAreSkipped(t *testing.T) {
 }
 
 func TestConcurrentUse(t *testing.T) {
-	forEachStorage(t, func(t *testing.T, path string) {
-		s := open(t, path, newClock())
-		ctx, cancel := context.WithCancel(context.Background())
-		done := make(chan error, 1)
-		go func() { done <- s.Run(ctx) }()
-		var wg sync.WaitGroup
-		for w := range 4 {
-			wg.Go(func() {
-				for i := range 500 {
-					id := fmt.Sprintf("%d-%d", w, i)
-					if !s.Put(appA, testIdentity(id)) {
-						t.Errorf("%s was not accepted", id)
-						return
-					}
-					if got, ok := s.Find(id); !ok || got != storedIdentity(id) {
-						t.Errorf("%s right after it was put: %+v, %v", id, got, ok)
-						return
-					}
+	s := open(t, "", newClock())
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- s.Run(ctx) }()
+	var wg sync.WaitGroup
+	for w := range 4 {
+		wg.Go(func() {
+			for i := range 500 {
+				id := fmt.Sprintf("%d-%d", w, i)
+				if !s.Put(appA, testIdentity(id)) {
+					t.Errorf("%s was not accepted", id)
+					return
 				}
-			})
-		}
-		wg.Wait()
-		cancel()
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
-	})
+				if got, ok := s.Find(id); !ok || got != storedIdentity(id) {
+					t.Errorf("%s right after it was put: %+v, %v", id, got, ok)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	cancel()
+	if err := <-done; err != nil {
+		t.Error(err)
+	}
 }
