@@ -1,7 +1,19 @@
-// Package trunkline reports the module's version. The server is in cmd/trunkline, and the library for backends and clients
-// is in package sdk.
+// Package trunkline is the root of the Trunkline module, an edge coordinator for stateful backends. The program is in
+// cmd/trunkline.
 //
-// The package starts no goroutines.
+// These packages are an API for users. A program that is written against them works with every later release.
+//
+//   - [github.com/trunkline-edge/trunkline/sdk] writes backends and clients. Most programs need nothing else.
+//   - [github.com/trunkline-edge/trunkline/sdk/store] keeps the state of rooms.
+//   - [github.com/trunkline-edge/trunkline/wire] has the IDs, codes and frames of the native protocol.
+//   - [github.com/trunkline-edge/trunkline/wire/hathora] has the frames of Hathora's protocol.
+//   - [github.com/trunkline-edge/trunkline/admin] has the client and the JSON types of the admin API.
+//   - [github.com/trunkline-edge/trunkline/agent] connects an existing game server, as 'trunkline agent' does.
+//   - [github.com/trunkline-edge/trunkline/server] runs a node inside another program.
+//
+// All other packages are parts of the node and may change in any release. That includes the other subfolders of these packages.
+//
+// This package only reports the module's version, and starts no goroutines.
 package trunkline
 
 import (
