@@ -49,9 +49,12 @@ func TestPauseAndReasonOfEachChangeOfBackend(t *testing.T) {
 			withMove(t, func(t *testing.T, m *moveFixture) {
 				var seen fakeOut
 				first := m.row().Epoch
-				m.clients.r.env.OnPause = func(_ wire.AppID, _ wire.RoomID, epoch wire.Epoch, pause time.Duration) {
-					if seen.record(fmt.Sprint("pause ", pause)); epoch != first {
-						t.Errorf("the pause follows epoch %d, want %d", epoch, first)
+				m.clients.r.rooms.OnHold = func(h Hold) {
+					if !h.EpochEnded {
+						return
+					}
+					if seen.record(fmt.Sprint("pause ", h.Until.Sub(h.Since))); h.Epoch != first {
+						t.Errorf("the pause follows epoch %d, want %d", h.Epoch, first)
 					}
 				}
 				m.clients.r.env.Table.Observe(func(e placement.Event) {
@@ -99,11 +102,27 @@ func TestHoldIsReportedAtItsStartAndEndAndNeverForAMessage(t *testing.T) {
 	})
 }
 
+func TestMetricsCountTheTimeWithoutABackendButNotTheLoading(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(plainJoin, "ann")
+		ann.send("one")
+		m.accept(0)
+		m.nodes[0].breakTunnel(m.backends[0])
+		time.Sleep(Default().Grace + time.Minute/10)
+		ann.send("two")
+		m.accept(1)
+		stats := &m.clients.r.env.Stats
+		if holds, total := stats.Holds.Load(), time.Duration(stats.HoldTotal.Load()); holds != 1 || total > Default().Grace {
+			t.Errorf("counted %d holds of %v in all, want one within the grace period", holds, total)
+		}
+	})
+}
+
 func TestHoldThatTimesOutIsReported(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		var seen fakeOut
 		m.clients.r.rooms.OnHold = func(h Hold) {
-			if !h.Until.IsZero() {
+			if !h.Until.IsZero() && len(h.Sessions) > 0 {
 				seen.record(fmt.Sprint(len(h.Sessions), " waited ", h.Until.Sub(h.Since).Truncate(10*time.Second), " for epoch ", h.Next))
 			}
 		}
@@ -120,7 +139,7 @@ func TestHoldEndsIfTheNextBackendRejectsTheSession(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		var seen fakeOut
 		m.clients.r.rooms.OnHold = func(h Hold) {
-			if !h.Until.IsZero() {
+			if !h.Until.IsZero() && len(h.Sessions) > 0 {
 				seen.record(fmt.Sprint("waited ", h.Until.Sub(h.Since), " for epoch ", h.Next))
 			}
 		}

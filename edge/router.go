@@ -59,8 +59,7 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
-	// OnPause, if set, is called with the time for which a room's sessions on this node waited after an epoch had ended. It
-	// runs under the room's lock, and must not block.
+	// OnPause, if set, is called for each Hold whose epoch has ended.
 	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
 	// It must not block.
@@ -100,13 +99,23 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Tunnel, e.Memory, e.BackendChanged = deps.Tunnel, deps.Memory, r.changed.add
 	e.Lease, e.Tunnel.BackendLease = deps.Lease, cfg.BackendLease()
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
-	e.OnPause, e.Gate = deps.OnPause, cmp.Or(deps.Gate, e.Gate)
+	e.Gate = cmp.Or(deps.Gate, e.Gate)
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)
 		return ok
 	})
 	r.rooms = room.NewRegistry(e, routeSelector{r})
-	r.rooms.OnHold = deps.OnHold
+	r.rooms.OnHold = func(h Hold) {
+		if h.Regained {
+			e.Stats.ObserveHold(h.Unreachable)
+		}
+		if h.EpochEnded && deps.OnPause != nil {
+			deps.OnPause(h.App, h.Room, h.Epoch, h.Until.Sub(h.Since))
+		}
+		if deps.OnHold != nil {
+			deps.OnHold(h)
+		}
+	}
 	r.owner = owner.New(e, r.rooms)
 
 	peers := bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe, Links: link.Default()}

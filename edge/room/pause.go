@@ -7,7 +7,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Hold describes the start or the end of a wait for a room's backend.
+// Hold describes the start or the end of a wait for a room's backend. A session that leaves during the wait has its own end.
 type Hold struct {
 	App      wire.AppID
 	Room     wire.RoomID
@@ -16,6 +16,12 @@ type Hold struct {
 	Epoch    wire.Epoch // served the sessions until Since
 	Until    time.Time  // zero at the start
 	Next     wire.Epoch // serves the sessions from Until, and may equal Epoch; 0 if the sessions have ended instead
+
+	// The fields below are set only at the end of the whole room's wait, which may have no sessions left.
+
+	EpochEnded  bool          // the room has left Epoch
+	Regained    bool          // the room had no reachable backend, and has found one while it had sessions
+	Unreachable time.Duration // the part of the wait until then
 }
 
 // pause measures how long a room's sessions wait between two backends. Unlike Room.heldSince, it also covers moves on command,
@@ -24,10 +30,12 @@ type pause struct {
 	epoch wire.Epoch // the last epoch that served the sessions, or 0
 	since time.Time  // zero while the sessions are served
 	held  bool       // Registry.OnHold has reported the start
+
+	regained    bool // as in Hold
+	unreachable time.Duration
 }
 
-// measurePause runs after every Update. It reports a pause once the sessions are served again or have all left, unless the room
-// has stayed on its backend.
+// measurePause runs after every Update. A pause ends once the sessions are served again or have all left.
 func (r *Room) measurePause() {
 	p, empty := &r.pause, len(r.sessions) == 0
 	if !empty && !r.isServed(r.sessions[0]) {
@@ -36,17 +44,12 @@ func (r *Room) measurePause() {
 		}
 		if !p.held && p.epoch != 0 && (r.sessions[0].everAccepted || !r.row.Native) { // a new session only waits for its join
 			p.held = true
-			r.reportHold(time.Time{})
+			r.report(Hold{Next: r.row.Epoch}, r.markHeld(true)...)
 		}
 		return
 	}
-	if p.held && !empty {
-		r.reportHold(time.Now())
-	}
-	if p.epoch != 0 && !p.since.IsZero() && r.env.OnPause != nil {
-		if row := r.registry.Row(r.Key); !row.Placed() || row.Epoch != p.epoch {
-			r.env.OnPause(r.App, r.ID, p.epoch, time.Since(p.since))
-		}
+	if p.regained || p.epoch != 0 && !p.since.IsZero() {
+		r.reportEnd()
 	}
 	*p = pause{}
 	if !empty {
@@ -54,23 +57,35 @@ func (r *Room) measurePause() {
 	}
 }
 
-// reportHold reports the end of a hold, or its start if until is zero. It omits sessions that joined during the hold.
-func (r *Room) reportHold(until time.Time) {
-	if r.registry.OnHold == nil {
-		return
+// reportEnd omits the sessions that have joined during the pause.
+func (r *Room) reportEnd() {
+	p, row := &r.pause, r.registry.Row(r.Key)
+	end := Hold{Until: time.Now(), Next: r.row.Epoch, Regained: p.regained, Unreachable: p.unreachable}
+	end.EpochEnded = p.epoch != 0 && !p.since.IsZero() && (!row.Placed() || row.Epoch != p.epoch)
+	if p.held || end.EpochEnded || end.Regained {
+		r.report(end, r.markHeld(false)...)
 	}
-	var clients []client.Out
-	for _, s := range r.sessions {
-		if s.held || until.IsZero() {
-			s.held, clients = until.IsZero(), append(clients, s.out)
-		}
-	}
-	r.callOnHold(until, r.row.Epoch, clients...)
 }
 
-func (r *Room) callOnHold(until time.Time, next wire.Epoch, clients ...client.Out) {
-	hold := Hold{App: r.App, Room: r.ID, Since: r.pause.since, Epoch: r.pause.epoch, Until: until, Next: next}
-	r.AfterUnlock(func() { // Info makes a system call
+// markHeld sets Session.held for all sessions, and returns the clients for which it has changed.
+func (r *Room) markHeld(held bool) (changed []client.Out) {
+	for _, s := range r.sessions {
+		if s.held != held {
+			s.held, changed = held, append(changed, s.out)
+		}
+	}
+	return changed
+}
+
+// callOnHold reports the end of the wait for one session that leaves the room.
+func (r *Room) callOnHold(until time.Time, next wire.Epoch, out client.Out) {
+	r.report(Hold{Until: until, Next: next}, out)
+}
+
+// report completes hold, and passes it on after the room is unlocked, because Info makes a system call.
+func (r *Room) report(hold Hold, clients ...client.Out) {
+	hold.App, hold.Room, hold.Since, hold.Epoch = r.App, r.ID, r.pause.since, r.pause.epoch
+	r.AfterUnlock(func() {
 		for _, out := range clients {
 			hold.Sessions = append(hold.Sessions, out.Info())
 		}

@@ -211,7 +211,8 @@ func (r *Room) expireHold() {
 
 func (r *Room) endHold() {
 	if len(r.sessions) > 0 {
-		r.env.Stats.ObserveHold(time.Since(r.heldSince))
+		r.pause.regained = true
+		r.pause.unreachable += time.Since(r.heldSince)
 	}
 	r.heldSince = time.Time{}
 }

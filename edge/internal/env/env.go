@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -38,8 +37,6 @@ type Env struct {
 	Stopping atomic.Bool
 	// BackendChanged asks the router to reconcile a backend's tunnel, flow and rooms with the table. It does not block.
 	BackendChanged func(wire.AppID, wire.BackendID)
-	// OnPause is edge.Deps.OnPause, and may be nil.
-	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
 
 	logged loglimit.Limiter
 
