@@ -61,10 +61,6 @@ type channel struct {
 	next    uint64      // sequence number of the client's next message
 	ready   atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
 	closed  bool
-
-	// unreportedGap is set if messages to the client may have been lost between the two nodes. A backend without
-	// wire.FeatureResume cannot detect such a loss, so this node must notify the client.
-	unreportedGap bool
 }
 
 // Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
@@ -222,11 +218,7 @@ func (out *Outbound) Resume(number uint32) {
 
 func (c *channel) resume() {
 	c.ready.Store(true)
-	c.session.Resume()
-	if c.unreportedGap {
-		c.unreportedGap = false
-		c.session.SuspectGap()
-	}
+	c.session.ChannelReady()
 }
 
 // updateChannel calls change inside Room.Update, unless the channel has closed.
@@ -267,10 +259,7 @@ func (out *Outbound) Gap(number uint32) {
 
 // Sequence passes the backend's count to a session.
 func (out *Outbound) Sequence(number uint32, next, first uint64) {
-	out.updateChannel(number, func(c *channel) {
-		c.unreportedGap = false
-		c.session.Sequence(next, first)
-	})
+	out.updateChannel(number, func(c *channel) { c.session.Sequence(next, first) })
 }
 
 // CloseSession disconnects a client that the owner node has removed.

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -53,8 +54,8 @@ type remoteSession struct {
 	info     tunnel.Session
 	joined   bool
 	accepted bool
-	numbered bool // the backend has sent a Sequence frame
-	ackIndex int  // index of the session's latest entry in pendingFlush.acks
+	toClient delivery.Numbering // Numbered once the backend has sent a Sequence frame
+	ackIndex int                // index of the session's latest entry in pendingFlush.acks
 }
 
 // Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
@@ -222,7 +223,7 @@ func (rr *remoteRoom) close() {
 
 // lostCode returns the close code for a session that has lost its flow. If possible, the backend lets the client resume.
 func (s *remoteSession) lostCode() wire.Code {
-	if s.numbered {
+	if s.toClient == delivery.Numbered {
 		return wire.CodeAbnormal
 	}
 	return wire.CodeGoingAway
@@ -303,7 +304,7 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 
 // Mute implements owner.Client.
 func (s *remoteSession) Mute() {
-	s.numbered = true
+	s.toClient = delivery.Numbered
 	s.setAccepted(false)
 	s.parent.uplink.Mute(s.channel)
 	s.parent.in.flushSoon()
@@ -323,7 +324,7 @@ func (s *remoteSession) Pause() {
 func (s *remoteSession) mayBeNumbered() bool {
 	in := s.parent.in
 	entry, _ := in.env.LiveBackend(in.target.Backend)
-	return s.numbered || entry.Native && in.env.Table.Level() >= placement.ResumeLevel
+	return s.toClient == delivery.Numbered || entry.Native && in.env.Table.Level() >= placement.ResumeLevel
 }
 
 // Resume implements owner.Client.
@@ -347,7 +348,7 @@ func (s *remoteSession) Gap() {
 
 // Sequence implements owner.Client.
 func (s *remoteSession) Sequence(next, first uint64) {
-	s.numbered = true
+	s.toClient = delivery.Numbered
 	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -266,8 +267,8 @@ func (rt *route) Stale(row room.Row) bool {
 func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	out := rt.out
 	c := &channel{route: rt, session: s, next: s.Info.Next}
-	if old, ok := previous.(*channel); ok && old.route.out.node == out.node {
-		c.unreportedGap = old.unreportedGap // only for the same owner node; after a move, the backend reports the gap
+	if old, ok := previous.(*channel); !ok || old.route.out.node != out.node {
+		s.OwnerChanged()
 	}
 	c.number = out.channels.Add(c)
 	rt.channels[c] = struct{}{}
@@ -283,12 +284,14 @@ func (rt *route) Close() {
 	rt.closed.Store(true)
 	for c := range rt.channels {
 		out.channels.Remove(c.number)
+		var loss delivery.Loss
 		if c.ready.Swap(false) || out.state.Load() == flowBroken { // a broken flow may also have lost messages to a paused session
-			c.unreportedGap = true
+			loss |= delivery.InTransit
 		}
-		// The backend reports only recent losses. An unreachable peer may have lost older messages, so this node reports the
-		// gap.
-		c.session.RouteLost(out.peerUnreachable.Load())
+		if out.peerUnreachable.Load() { // the backend reports only recent losses, and such a peer may have lost older messages
+			loss |= delivery.Unreachable
+		}
+		c.session.RouteLost(loss)
 	}
 	if rt.rejected || len(rt.channels) > 0 {
 		rt.downlink.End()

@@ -2,6 +2,7 @@ package owner
 
 import (
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -48,14 +49,12 @@ type Member struct {
 	sender *sender // nil for a native backend
 	serial uint64  // orders members by creation
 
-	state          memberState
-	announced      bool // the member was open on this or an earlier tunnel
-	awaitingResend bool // the client was asked to resend, and its first resent message has not arrived yet
-	progress       room.Progress
+	state     memberState
+	announced bool // the member was open on this or an earlier tunnel
+	toBackend delivery.ToBackend
 
-	lastSuspect uint64 // messages up to this sequence number are suspect
-	turn        *turn  // nil until a suspect message has waited on the current tunnel
-	isolation   room.Isolation
+	turn      *turn // nil until a suspect message has waited on the current tunnel
+	isolation room.Isolation
 }
 
 // memberKey identifies a session. The ConnID alone is ambiguous, because a peer can relay a leave notification for another
@@ -71,7 +70,7 @@ func (m *Member) key() memberKey { return memberKey{m.info.Conn, m.info.Client} 
 // tunnel.
 func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 	m := &Member{info: info, client: c, serial: o.lastMember.Add(1)}
-	m.progress.Start(info.Next)
+	m.toBackend.Start(info.Next)
 	return m
 }
 
@@ -121,11 +120,12 @@ func (m *Member) open(sendFrame bool) {
 		}
 	}
 	m.announced, m.state = true, memberLoading
-	m.info.Gen, m.info.Next = h.tunnel.Gen, m.progress.Sent+1
+	m.info.Gen, m.info.Next = h.tunnel.Gen, m.toBackend.Next()
 	if h.backend.Native {
 		m.info.Channel = h.tunnel.channels.Add(m)
 		if m.info.Resumed {
-			m.lastSuspect, m.turn = h.owner.rooms.Crashes.LastSuspect(h.room.App, m.info), nil
+			m.toBackend.Suspect(h.owner.rooms.Crashes.LastSuspect(h.room.App, m.info))
+			m.turn = nil
 		}
 	}
 	if h.load == nil || !m.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
@@ -147,9 +147,8 @@ func (m *Member) open(sendFrame bool) {
 func (m *Member) reportLosses() {
 	if !m.host.backend.Native {
 		m.client.Gap()
-	} else if first, count := m.progress.Unacked(); count > 0 {
-		m.progress.Sent, m.awaitingResend = first-1, true
-		m.client.ResendToBackend(first)
+	} else if d := m.toBackend.Retry(); d.Action == delivery.Resend {
+		m.client.ResendToBackend(d.From)
 	}
 }
 
@@ -163,7 +162,7 @@ func (m *Member) pause() {
 	if h.backend.Native && m.state == memberOpen {
 		h.tunnel.channels.Remove(m.info.Channel)
 		if m.info.Conn.Node == h.owner.env.Node { // each node counts its own clients
-			_, count := m.progress.Unacked()
+			_, count := m.toBackend.InFlight()
 			h.owner.env.Stats.Unacked.Add(count)
 		}
 	}
@@ -189,7 +188,7 @@ func (m *Member) Close(code wire.Code) {
 		accounts.LeaveLater(h.room, p, m.info)
 	case accounts.Leave(p, m.info, h.tunnel.Attachment):
 		h.noteFrame()
-		h.downlink.Close(m.info, m.progress.Sent+1, code)
+		h.downlink.Close(m.info, m.toBackend.Next(), code)
 		h.room.FlushLater(h.downlink.Conn)
 	}
 }

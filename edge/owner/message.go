@@ -2,6 +2,7 @@ package owner
 
 import (
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -33,13 +34,13 @@ func (m *Member) Downlink() *room.Downlink {
 // ShouldDrop reports whether the caller must drop message seq, either because the member is closed or because the client
 // will resend the message.
 func (m *Member) ShouldDrop(seq uint64) bool {
-	return m.state == memberClosed || m.state == memberOpen && m.awaitingResend && seq != m.progress.Sent+1
+	return m.state == memberClosed || m.state == memberOpen && m.toBackend.Offer(seq) == delivery.Skip
 }
 
 // Send implements room.Channel.
 func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
-		if m.progress.Sent, m.awaitingResend = seq, false; m.sender.isDuplicate(seq) {
+		if m.toBackend.Sent(seq); m.sender.isDuplicate(seq) {
 			return
 		}
 	}
@@ -65,8 +66,12 @@ func (m *Member) Repeat(first uint64) {
 
 // Acked forwards the backend's acknowledgement to a client.
 func (t *Tunnel) Acked(channel uint32, seq uint64) {
-	if m := t.channels.Get(channel); m != nil && seq > 0 && seq >= m.progress.Acked.Load() {
-		if m.progress.Acked.Swap(seq) < seq {
+	m := t.channels.Get(channel)
+	if m == nil {
+		return
+	}
+	if action, isNew := m.toBackend.Acked(seq); action == delivery.Send {
+		if isNew {
 			m.isolation.End()
 		}
 		m.client.Acked(&t.batch, seq)

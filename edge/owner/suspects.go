@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 )
 
 // This file is the owner node's part in finding a message that stops every backend. edge/room/crashes.go has the rules.
@@ -17,8 +18,8 @@ const (
 
 // inFlight returns the member's unacknowledged messages. The range is empty if First exceeds Last.
 func (m *Member) inFlight() room.InFlight {
-	first, _ := m.progress.Unacked()
-	return room.InFlight{Sender: room.SenderOf(m.info), Epoch: m.host.epoch, First: first, Last: m.progress.Sent}
+	first, _ := m.toBackend.InFlight()
+	return room.InFlight{Sender: room.SenderOf(m.info), Epoch: m.host.epoch, First: first, Last: m.toBackend.Next() - 1}
 }
 
 // merge combines the ranges of two sessions of one client. An old that is zero or from another epoch has no effect.
@@ -31,7 +32,7 @@ func merge(old, f room.InFlight) room.InFlight {
 
 // noteDeparture keeps the unacknowledged messages of a member that closes, because its client may resend them.
 func (m *Member) noteDeparture() {
-	if _, count := m.progress.Unacked(); count > 0 {
+	if _, count := m.toBackend.InFlight(); count > 0 {
 		f, departed := m.inFlight(), &m.host.backend.departed
 		departed.Add(f.Sender, merge(departed.Take(f.Sender), f), departedTTL)
 	}
@@ -72,7 +73,7 @@ type turn struct {
 // AwaitTurn returns nil if a peer's message may be sent now. Otherwise the message is suspect, and the caller must call AwaitTurn
 // again when the channel is closed. Each node isolates only its own clients, so the owner node isolates them from each other.
 func (m *Member) AwaitTurn(seq uint64) <-chan struct{} {
-	if seq > m.lastSuspect || m.Downlink() == nil {
+	if m.toBackend.Offer(seq) != delivery.Isolate || m.Downlink() == nil {
 		return nil
 	}
 	if m.turn == nil || m.turn.seq != seq {

@@ -55,11 +55,14 @@ func (s *Session) consumeHello(message []byte) bool {
 // room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
 func (s *Session) leftAgentCleanly(previous Row) bool {
 	_, live := s.room.env.LiveBackend(previous.Backend)
-	return !s.gapOnReopen && (live || s.room.gracefulShutdown && s.agentMode() != 0)
+	return !s.toClient.WasUnreachable() && (live || s.room.gracefulShutdown && s.agentMode() != 0)
 }
 
 // isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
-func (s *Session) isUntouched() bool { return s.progress.Acked.Load() == 0 && s.delivered.Load() == 0 }
+func (s *Session) isUntouched() bool {
+	first, _ := s.toBackend.InFlight()
+	return first == 1 && s.toClient.Delivered() == 0
+}
 
 // closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
 // A hold would only let them send messages that no server receives.

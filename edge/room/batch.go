@@ -74,7 +74,7 @@ func (b *Batch) TryFlush() bool {
 	clear(b.outputs)
 	b.outputs, b.hasLargeBroadcast = b.outputs[:0], false
 	for _, s := range b.acksDue {
-		s.Received(s.delivered.Load())
+		s.Received(s.toClient.Delivered())
 	}
 	clear(b.acksDue)
 	b.acksDue = b.acksDue[:0]

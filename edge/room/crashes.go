@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -135,8 +136,8 @@ func (l *CrashLog) judge(app wire.AppID, s *tunnel.Session, unreported []crash) 
 // noteCrash records the end of the backend in previous, unless its owner node has reported it. That node may have died too, or
 // may run an older version.
 func (s *Session) noteCrash(previous Row) {
-	if first, count := s.progress.Unacked(); count > 0 && !s.room.registry.Crashes.hasReport(previous.Backend) {
-		s.unreported = withCrash(s.unreported, crash{InFlight{Epoch: previous.Epoch, First: first, Last: s.progress.Sent}, previous.Backend})
+	if first, count := s.toBackend.InFlight(); count > 0 && !s.room.registry.Crashes.hasReport(previous.Backend) {
+		s.unreported = withCrash(s.unreported, crash{InFlight{Epoch: previous.Epoch, First: first, Last: s.toBackend.Next() - 1}, previous.Backend})
 	}
 }
 
@@ -144,20 +145,11 @@ func (s *Session) noteCrash(previous Row) {
 func (s *Session) applyCrashes() {
 	r := s.room
 	lastSuspect, drop := r.registry.Crashes.judge(r.App, &s.Info, s.unreported)
-	s.lastSuspect = lastSuspect
-	first, _ := s.progress.Unacked()
-	if drop < first {
-		return
-	}
-	s.progress.Acked.Store(drop)
-	s.out.Lost(first, drop+1) // starts before drop if the client has missed acknowledgements
-	r.FlushLater(s.out)
-	if !s.usesSDK {
-		s.closeUndelivered()
-	} else if s.progress.Sent < drop { // the client has reconnected, and is about to resend the message
-		s.ResendToBackend(drop + 1)
-	}
-	if r.env.MayLog("dropped", r.App.String()) {
+	s.toBackend.Suspect(lastSuspect)
+	loss, then := s.toBackend.Drop(drop, s.clientKind())
+	s.applyToBackend(loss)
+	s.applyToBackend(then)
+	if loss.Action == delivery.Gap && r.env.MayLog("dropped", r.App.String()) {
 		r.AfterUnlock(func() {
 			r.env.Log.Warn("dropping a message: three backends died while handling it", "app", r.App.String(), "room", r.ID.String())
 		})

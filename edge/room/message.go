@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -114,7 +115,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	case s.send(downlink, payload, a):
 		s.unflushed = downlink.Conn
 		if s.usesSDK && downlink.NoAcks {
-			s.ackDue = s.progress.Sent
+			s.ackDue = s.toBackend.Next() - 1
 		}
 		return true
 	}
@@ -124,19 +125,19 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 
 // send queues a message for the backend, unless the message must wait.
 func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
-	r := s.room
-	if downlink != nil && s.progress.Sent < s.lastSuspect && r.row.Native && a.awaitedIsolation != r.route.Isolation() {
+	r, seq := s.room, s.toBackend.Next()
+	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.Native && a.awaitedIsolation != r.route.Isolation() {
 		a.isolation, a.timeout = r.route.Isolation(), r.env.Config.Hold
 		return false
 	}
 	if !r.Admit(downlink, payload, a) {
 		return false
 	}
-	s.progress.Sent++
+	s.toBackend.Sent(seq)
 	if s.kept != nil && s.kept.finished == nil && r.row.Native { // keep the message before its acknowledgement can arrive
-		s.kept.add(s.progress.Sent, payload)
+		s.kept.add(seq, payload)
 	}
-	s.channel.Send(s.progress.Sent, payload, false)
+	s.channel.Send(seq, payload, false)
 	return true
 }
 
@@ -276,7 +277,15 @@ func (s *Session) Deliver(b *Batch, payload []byte, unreliable bool) {
 
 // deliver queues a message, by reference if shared is not nil.
 func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unreliable bool) {
-	if !unreliable && !s.countMessage() || s.agent != nil && s.consumeHello(payload) {
+	if !unreliable {
+		switch d := s.toClient.Message(); d.Action {
+		case delivery.Skip:
+			return
+		case delivery.Gap:
+			s.out.Gap(d.From, d.To)
+		}
+	}
+	if s.agent != nil && s.consumeHello(payload) {
 		return
 	}
 	if shared != nil {
@@ -284,20 +293,23 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unrelia
 	} else {
 		s.out.Deliver(payload, unreliable)
 	}
-	if !unreliable {
-		s.requestAckIfDue(b, len(payload))
+	switch {
+	case unreliable || !s.toClient.Queued(len(payload)):
+	case s.usesSDK:
+		s.out.RequestAck()
+	default:
+		b.acksDue = append(b.acksDue, s)
 	}
 	b.Add(&s.output)
 }
 
 // Acked forwards a backend's acknowledgement to the client. It does not require the room's lock.
 func (s *Session) Acked(b *Batch, seq uint64) {
-	previous := s.progress.Acked.Load()
-	if seq == 0 || seq < previous { // a repeated seq is forwarded, because a resent message must be acknowledged again
+	action, isNew := s.toBackend.Acked(seq)
+	if action == delivery.Skip {
 		return
 	}
-	s.progress.Acked.Store(seq)
-	if seq > previous {
+	if isNew {
 		s.isolation.End()
 	}
 	if s.kept != nil {

@@ -7,15 +7,15 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const (
-	minBackoff = 20 * time.Millisecond
-	maxBackoff = time.Second
-)
+// This file keeps a room's sessions connected to a backend. Its functions stand in the order of a failover: the room drops its
+// route, is placed again, opens a new route, reopens each session and resends the messages in flight.
 
 // reconcile takes one step toward making the room match the table and the backend's tunnel. Callers repeat it until it
 // returns false.
@@ -91,37 +91,6 @@ func (r *Room) backendEnded() bool {
 	return !live || r.gracefulShutdown
 }
 
-// tryOpenRoute opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.
-func (r *Room) tryOpenRoute(row Row) bool {
-	r.backingOff = row == r.row && time.Now().Before(r.retryAt)
-	if !row.Placed() || row.Pending || r.backingOff {
-		return false
-	}
-	if r.route = r.registry.backends.Route(r, row); r.route == nil {
-		return false
-	}
-	previous := r.row
-	r.row, r.stuckSince = row, time.Time{}
-	for _, s := range slices.Clone(r.sessions) {
-		if refusal := s.checkVersion(row); refusal != nil {
-			s.Close(refusal.Code, refusal.Reason)
-		} else {
-			s.reopen(previous)
-		}
-	}
-	return true
-}
-
-// BackOff delays the next attempt to open a route, with exponential backoff. A change of the room's row cancels the delay.
-func (r *Room) BackOff() {
-	if time.Since(r.retryAt) > maxBackoff {
-		r.backoff = minBackoff
-	} else {
-		r.backoff = min(2*r.backoff, maxBackoff)
-	}
-	r.retryAt = time.Now().Add(r.backoff)
-}
-
 func (r *Room) setSubscribed(on bool) {
 	r.subscribed, r.placeTried = on, false
 	if on {
@@ -184,55 +153,159 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 	return false, Refusal(wire.CodeInternal)
 }
 
-// holdStart returns the start of a new hold. A route to a peer stays ready while its backend is detached, so the sessions may
-// have waited long before that backend is gone. They still get one grace period, in which the room can be placed again.
-func (r *Room) holdStart() time.Time {
-	if r.route == nil && r.pause.held && r.backendEnded() {
-		return time.Now().Add(-min(time.Since(r.pause.since), max(r.env.Config.Hold-r.env.Config.Grace, 0)))
+// tryOpenRoute opens a route to the backend in row and moves the sessions to it. It returns false if no route is available yet.
+func (r *Room) tryOpenRoute(row Row) bool {
+	r.backingOff = row == r.row && time.Now().Before(r.retryAt)
+	if !row.Placed() || row.Pending || r.backingOff {
+		return false
 	}
-	return time.Now()
+	if r.route = r.registry.backends.Route(r, row); r.route == nil {
+		return false
+	}
+	previous := r.row
+	r.row, r.stuckSince = row, time.Time{}
+	for _, s := range slices.Clone(r.sessions) {
+		if refusal := s.checkVersion(row); refusal != nil {
+			s.Close(refusal.Code, refusal.Reason)
+		} else {
+			s.reopen(previous)
+		}
+	}
+	return true
 }
 
-func (r *Room) expireHold() {
-	r.env.Stats.HoldsExpired.Add(1)
-	if !r.env.Lease.Held() {
-		r.closeSessions(refusalNoLease)
+// reopen moves the session to the room's new route. previous is the table row for which the old route was opened.
+func (s *Session) reopen(previous Row) {
+	r, fate := s.room, delivery.Repeatable
+	moved := previous.Epoch != r.row.Epoch
+	if !previous.Native {
+		fate = delivery.Written
+	} else if moved && s.agent != nil && !s.leftAgentCleanly(previous) {
+		fate = delivery.Unrepeatable
+	}
+	if s.applyToBackend(s.toBackend.Settle(fate)); s.closeReason != nil {
 		return
 	}
-	r.registry.NoteRejection(r.App)
-	if r.env.MayLog("hold", r.App.String()) {
-		r.AfterUnlock(func() {
-			r.env.Log.Warn("disconnecting clients: no backend was reachable within --hold; check 'trunkline backends' for absent or draining backends",
-				"app", r.App.String(), "hold", r.env.Config.Hold)
-		})
+	if moved && !r.gracefulShutdown {
+		if _, live := r.env.LiveBackend(previous.Backend); !live { // a live backend has released the room, and has not crashed
+			s.noteCrash(previous)
+		}
 	}
-	r.closeSessions(Refusal(wire.CodeNoBackend))
+	if s.applyCrashes(); s.closeReason == nil {
+		s.applyToBackend(s.toBackend.Retry())
+	}
+	if s.applyToClient(s.toClient.Reopen(r.row.backendKind(), moved)); s.closeReason != nil {
+		return
+	}
+	s.Info.Resumed = !(moved && s.agent != nil && s.isUntouched())
+	if old := s.channel; moved {
+		old.Close(wire.CodeGoingAway)
+		s.open(nil)
+	} else {
+		s.open(old)
+		old.Discard()
+	}
 }
 
-func (r *Room) endHold() {
-	if len(r.sessions) > 0 {
-		r.pause.regained = true
-		r.pause.unreachable += time.Since(r.heldSince)
+func (s *Session) open(previous Channel) {
+	s.Info.Epoch, s.Info.Next = s.room.row.Epoch, s.toBackend.Next()
+	s.accepted = false
+	if s.agent != nil {
+		s.meetAgent()
 	}
-	r.heldSince = time.Time{}
+	s.channel = s.room.route.Open(s, previous)
+	if s.backendVersion != "" {
+		s.room.recordRequiredVersion()
+	}
+	env.Wake(s.wake)
 }
 
-// resetTimer schedules an Update for when the backoff or Config.Hold expires, whichever comes first.
-func (r *Room) resetTimer() {
-	if r.timer != nil {
-		r.timer.Stop()
-		r.timer = nil
+// applyToBackend carries out a decision about the client's messages.
+func (s *Session) applyToBackend(d delivery.Decision) {
+	switch {
+	case d.Action == delivery.Resend && s.usesSDK:
+		s.out.Repeat(d.From)
+		s.room.FlushLater(s.out)
+	case d.Action == delivery.Resend:
+		s.startResend(d.From)
+	case d.Action == delivery.Gap:
+		s.out.Lost(d.From, d.To)
+		s.room.FlushLater(s.out)
+	case d.Action == delivery.Close:
+		s.closeUndelivered()
 	}
-	var next time.Time
-	if !r.heldSince.IsZero() {
-		next = r.heldSince.Add(r.env.Config.Hold)
+}
+
+// applyToClient carries out a decision about the backend's messages.
+func (s *Session) applyToClient(d delivery.Decision) {
+	switch d.Action {
+	case delivery.Resend:
+		s.channel.Repeat(d.From)
+		s.room.env.Stats.ResentToClients.Add(d.To - d.From)
+	case delivery.Gap:
+		s.out.Gap(d.From, d.To)
+		s.room.FlushLater(s.out)
+	case delivery.Close:
+		s.closeUndelivered()
 	}
-	if r.subscribed && r.backingOff && (next.IsZero() || r.retryAt.Before(next)) {
-		next = r.retryAt
+}
+
+func (s *Session) closeUndelivered() { s.Close(wire.CodeUndelivered, wire.CodeUndelivered.Reason()) }
+
+// startResend resends the kept messages in the background, starting at first. It closes the session if one of them is missing.
+func (s *Session) startResend(first uint64) {
+	k, ok := s.kept, false
+	if k.queue, ok = k.copyFrom(first); !ok {
+		s.closeUndelivered()
+		return
 	}
-	if !next.IsZero() {
-		r.timer = time.AfterFunc(time.Until(next), func() {
-			r.env.Go(func(context.Context) { r.Update(nil) })
-		})
+	s.room.env.Stats.ResentToBackends.Add(uint64(len(k.queue)))
+	if k.finished != nil {
+		return
 	}
+	k.finished = make(chan struct{})
+	if s.wake != nil {
+		close(s.wake) // a blocked reader now waits for k.finished, which leaves the next channel to resend
+		s.wake = nil
+	}
+	s.room.env.Go(s.resend)
+}
+
+// resend sends the queued messages to the backend, with the same backpressure as Down.
+func (s *Session) resend(ctx context.Context) {
+	for a := new(Attempt); ctx.Err() == nil; {
+		conn, finished := s.resendNext(a)
+		switch {
+		case finished:
+			return
+		case conn != nil:
+			conn.Flush()
+			*a = Attempt{}
+		case a.Refusal != nil:
+			s.room.Update(func() { s.close(a.Refusal) })
+		default:
+			s.waitToRetry(a, false)
+		}
+	}
+}
+
+// resendNext makes one attempt to send the first queued message. After a send, it returns the connection to flush.
+func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
+	s.room.Lock()
+	defer s.room.Unlock()
+	k := s.kept
+	if len(k.queue) == 0 || s.closeReason != nil {
+		close(k.finished)
+		k.queue, k.finished = nil, nil
+		return nil, true
+	}
+	downlink := s.channel.Downlink()
+	if a.Space = s.room.permit.Expired(); a.Space != nil || !s.send(downlink, k.queue[0], a) {
+		s.prepareWait(a)
+		return nil, false
+	}
+	if k.queue = k.queue[1:]; downlink.NoAcks {
+		k.dropThrough(s.toBackend.Next() - 1)
+	}
+	return downlink.Conn, false
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -37,8 +38,12 @@ type Session struct {
 	wake         chan struct{}   // wakes the client's reader; nil until the reader first waits
 	index        int             // position in Room.sessions
 	next         *Session        // the same user's next session
-	delivery
-	numbering
+
+	toBackend  delivery.ToBackend
+	toClient   delivery.ToClient
+	kept       *keptMessages // nil for an SDK client
+	unreported []crash       // the crashes that are missing from Registry.Crashes
+	isolation  Isolation
 
 	// Only the goroutine that reads from the client uses these fields.
 	unflushed    Flusher   // the connection that the next Flush must write to
@@ -109,9 +114,12 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	if q.Client == (wire.ClientID{}) {
 		_, _ = rand.Read(s.Info.Client[:]) // never fails
 	}
-	s.progress.Start(q.Next)
-	s.delivered.Store(q.Seen)
-	s.mayResend = q.Resumes || !q.Resumed
+	numbering := delivery.Unnumbered
+	if q.Resumed && !q.Resumes {
+		numbering = delivery.Uncounted
+	}
+	s.toBackend.Start(q.Next)
+	s.toClient.Start(s.clientKind(), q.Seen, numbering)
 	if !s.usesSDK {
 		s.kept = &keptMessages{out: q.Out}
 	}
@@ -181,9 +189,7 @@ func (r *Room) admitNext(row Row) {
 	if s.Info.Resumed && s.usesSDK {
 		s.applyCrashes()
 	}
-	if s.Info.Resumed && s.mayResend {
-		s.SuspectGap()
-	}
+	s.applyToClient(s.toClient.Open(r.row.backendKind(), s.Info.Resumed))
 	s.open(nil)
 }
 
@@ -195,25 +201,10 @@ func (r *Room) rejectJoins(why *client.Refusal) {
 	r.joining = nil
 }
 
-func (s *Session) open(previous Channel) {
-	s.Info.Epoch, s.Info.Next = s.room.row.Epoch, s.progress.Sent+1
-	s.accepted = false
-	if s.agent != nil {
-		s.meetAgent()
-	}
-	s.channel = s.room.route.Open(s, previous)
-	if s.backendVersion != "" {
-		s.room.recordRequiredVersion()
-	}
-	env.Wake(s.wake)
-}
-
 // Accepted subscribes the session to the room's broadcasts. It is called once the backend has accepted the session.
 func (s *Session) Accepted(*Batch) {
-	s.accepted, s.everAccepted, s.joined = true, true, true
-	if s.mayHaveGap.Load() {
-		s.Gap()
-	}
+	s.accepted, s.everAccepted = true, true
+	s.applyToClient(s.toClient.Accepted())
 }
 
 // Pause is called when the session loses its tunnel or route.

@@ -8,7 +8,7 @@ var pauseMutants = []mutant{
 	{"a backend that returns has not crashed", "edge/room/crashes.go", "l.env.LiveBackend(c.backend); live", "l.env.LiveBackend(c.backend); live && false", "edge", "IsNoCrash"},
 	{"all nodes count a message's crashes", "edge/owner/suspects.go", "t.owner.Remote.AnnounceInFlight(b.App, b.id, report)", "", "edge", "StopsThreeAtMost"},
 	{"a closed session's messages stay in flight", "edge/owner/member.go", "m.noteDeparture()", "", "edge", "StopsThreeAtMost"},
-	{"the owner node isolates the messages of all nodes", "edge/owner/suspects.go", "seq > m.lastSuspect", "seq > 0", "edge", "StopsThreeAtMost"},
+	{"the owner node isolates the messages of all nodes", "edge/owner/suspects.go", "m.toBackend.Offer(seq) != delivery.Isolate", "m.toBackend.Offer(seq) != delivery.None", "edge", "StopsThreeAtMost"},
 	{"a draining backend is no replacement", "edge/owner/silence.go", " || c.Draining", "", "edge", "CannotRunThem"},
 	{"a replacement has the required version", "edge/owner/silence.go", "c.Version != version", "false", "edge", "RequireItsVersion"},
 	{"rooms that end with their backend have no replacement", "edge/owner/silence.go", "!b.owner.roomsEnd(b.App)", "true", "edge", "WouldEndWithIt"},

@@ -2,7 +2,6 @@ package room
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"sync"
 
@@ -10,7 +9,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
-// This file keeps the messages of a client without an SDK, and resends them to the backend. resume.go has the other direction.
+// This file keeps the messages of a client without an SDK, so that the node can resend them to the backend.
 
 const (
 	// MaxKept is the number of unacknowledged bytes that the node keeps for one client. It keeps one larger message too.
@@ -89,64 +88,6 @@ func (k *keptMessages) copyFrom(seq uint64) (messages [][]byte, ok bool) {
 		messages, rest = append(messages, rest[lengthSize:end]), rest[end:]
 	}
 	return messages[seq-k.first:], true
-}
-
-// startResend resends the kept messages in the background, starting at first. It closes the session if one of them is missing.
-func (s *Session) startResend(first uint64) {
-	k, ok := s.kept, false
-	if k.queue, ok = k.copyFrom(first); !ok {
-		s.closeUndelivered()
-		return
-	}
-	s.room.env.Stats.ResentToBackends.Add(uint64(len(k.queue)))
-	if k.finished != nil {
-		return
-	}
-	k.finished = make(chan struct{})
-	if s.wake != nil {
-		close(s.wake) // a blocked reader now waits for k.finished, which leaves the next channel to resend
-		s.wake = nil
-	}
-	s.room.env.Go(s.resend)
-}
-
-// resend sends the queued messages to the backend, with the same backpressure as Down.
-func (s *Session) resend(ctx context.Context) {
-	for a := new(Attempt); ctx.Err() == nil; {
-		conn, finished := s.resendNext(a)
-		switch {
-		case finished:
-			return
-		case conn != nil:
-			conn.Flush()
-			*a = Attempt{}
-		case a.Refusal != nil:
-			s.room.Update(func() { s.close(a.Refusal) })
-		default:
-			s.waitToRetry(a, false)
-		}
-	}
-}
-
-// resendNext makes one attempt to send the first queued message. After a send, it returns the connection to flush.
-func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
-	s.room.Lock()
-	defer s.room.Unlock()
-	k := s.kept
-	if len(k.queue) == 0 || s.closeReason != nil {
-		close(k.finished)
-		k.queue, k.finished = nil, nil
-		return nil, true
-	}
-	downlink := s.channel.Downlink()
-	if a.Space = s.room.permit.Expired(); a.Space != nil || !s.send(downlink, k.queue[0], a) {
-		s.prepareWait(a)
-		return nil, false
-	}
-	if k.queue = k.queue[1:]; downlink.NoAcks {
-		k.dropThrough(s.progress.Sent)
-	}
-	return downlink.Conn, false
 }
 
 // awaitResend blocks while the node resends the client's messages. The caller must not hold the room's lock.
