@@ -48,9 +48,4 @@ func appendEscape(dst []byte, u uint16) []byte {
 }
 
 // truncateForLog keeps untrusted text from flooding the log.
-func truncateForLog(s string) string {
-	if len(s) > 256 {
-		return s[:256]
-	}
-	return s
-}
+func truncateForLog(s string) string { return s[:min(len(s), 256)] }

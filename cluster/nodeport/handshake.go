@@ -24,6 +24,25 @@ var ErrInvitesUnavailable = errors.New("the two nodes have no secret in common; 
 // forge it.
 var ErrJoining = errors.New("node is still joining")
 
+// codedRejections holds the errors that a dialer can recognize, by their value of hello.Reason. The keys are part of the protocol.
+var codedRejections = map[string]error{
+	"node is still joining": ErrJoining,
+	"the two nodes have no secret in common; the peer must rejoin its cluster before it can verify invites": ErrInvitesUnavailable,
+}
+
+// reasonFor returns hello.Reason for a rejection. A dialer that has proved no secret learns only a code.
+func reasonFor(err error, proved bool) string {
+	for code, target := range codedRejections {
+		if errors.Is(err, target) {
+			return code
+		}
+	}
+	if !proved {
+		return ""
+	}
+	return fmt.Sprintf("%.256s", err)
+}
+
 const maxHello = 4 << 10
 
 // hello is the first message in each direction: a big-endian u16 length, followed by JSON. The dialer sends first.
@@ -32,7 +51,7 @@ type hello struct {
 	Kind     Kind          `json:"kind,omitzero"`
 	Proofs   []trust.Proof `json:"proofs,omitzero"`
 	Rejected bool          `json:"rejected,omitzero"`
-	Reason   string        `json:"reason,omitzero"` // cause of a rejection; unauthenticated dialers see only ErrInvitesUnavailable and ErrJoining
+	Reason   string        `json:"reason,omitzero"` // cause of a rejection: see reasonFor
 }
 
 func writeHello(w io.Writer, h hello) error {
@@ -95,10 +114,8 @@ func (p *Port) handshakeOutbound(c *Conn, nodeID string, kind Kind) error {
 		return fmt.Errorf("read hello: %w", err)
 	case reply.Rejected && reply.Reason == "":
 		return ErrNoSharedSecret
-	case reply.Rejected && reply.Reason == ErrJoining.Error():
-		return ErrJoining
-	case reply.Rejected && reply.Reason == ErrInvitesUnavailable.Error():
-		return ErrInvitesUnavailable
+	case reply.Rejected && codedRejections[reply.Reason] != nil:
+		return codedRejections[reply.Reason]
 	case reply.Rejected:
 		return fmt.Errorf("rejected by peer: %.256s", reply.Reason)
 	case nodeID != "" && reply.NodeID != nodeID:
@@ -138,11 +155,7 @@ func (p *Port) handshakeInbound(c *Conn) error {
 		c.peer.Secret, reply.Proofs = secret.ID(), []trust.Proof{secret.Prove(s.acceptorChallenge)}
 	}
 	if err := p.authorize(c); err != nil {
-		reply = hello{Rejected: true}
-		if proved || errors.Is(err, ErrInvitesUnavailable) || errors.Is(err, ErrJoining) {
-			reply.Reason = fmt.Sprintf("%.256s", err)
-		}
-		_ = writeHello(conn, reply)
+		_ = writeHello(conn, hello{Rejected: true, Reason: reasonFor(err, proved)})
 		return err
 	}
 	if err := writeHello(conn, reply); err != nil {

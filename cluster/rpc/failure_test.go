@@ -1,0 +1,70 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+)
+
+var (
+	errFull = errors.New("the room is full")
+	move    = Method[string, struct{}]{Name: "move", Failures: map[Code]error{"full": errFull}}
+	// oldMove is the same method as version 0.2.0 sends and serves it.
+	oldMove = Method[string, string]{Name: "move"}
+)
+
+func TestFailureKeepsItsTextAndCode(t *testing.T) {
+	results := map[string]error{
+		"done": nil, "coded": fmt.Errorf("backend 7: %w", errFull), "plain": errors.New("no"),
+		"quoted": fmt.Errorf("room %q is gone", errFull.Error()), "nested": ErrUnknownMethod,
+	}
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, move.Action(func(_ context.Context, name string) error { return results[name] }))
+		for name, want := range results {
+			_, err := move.Call(t.Context(), f.client, "addr", "b", name)
+			if fmt.Sprint(err) != fmt.Sprint(want) || errors.Is(err, errFull) != (name == "coded") || errors.Is(err, ErrUnknownMethod) {
+				t.Errorf("%s: got %#v, want %v", name, err, want)
+			}
+			text, err := oldMove.Call(t.Context(), f.client, "addr", "b", name)
+			if err != nil || want == nil && text != "" || want != nil && text != want.Error() {
+				t.Errorf("%s: an old caller gets %q, %v", name, text, err)
+			}
+		}
+		if _, failed := f.client.Counts(); failed != 0 {
+			t.Errorf("%d answered calls count as failed", failed)
+		}
+	})
+}
+
+func TestFailureOfAnOldNodeIsRecognizedByItsText(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, oldMove.Answer(func(_ context.Context, text string) string { return text }))
+		for text, isFull := range map[string]bool{"": false, "no": false, "backend 7: the room is full": true} {
+			_, err := move.Call(t.Context(), f.client, "addr", "b", text)
+			if (err == nil) != (text == "") || err != nil && err.Error() != text || errors.Is(err, errFull) != isFull {
+				t.Errorf("%q: got %#v", text, err)
+			}
+		}
+	})
+}
+
+func TestMethodsCanBeAddedLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, server := newFixture(t), NewServer(slog.New(slog.DiscardHandler))
+		f.serve = server.Serve
+		server.ExpectMore(errors.New("starting"))
+		if err := f.call(echo, nil); fmt.Sprint(err) != "call echo on node b: starting" || errors.Is(err, ErrUnknownMethod) {
+			t.Errorf("before Add: %v", err)
+		}
+		server.Add(echo.Handler(echoBody))
+		if err := f.call(echo, nil); err != nil {
+			t.Errorf("after Add: %v", err)
+		}
+		if err := f.call(hang, nil); !errors.Is(err, ErrUnknownMethod) {
+			t.Errorf("a method that was not added: %v", err)
+		}
+	})
+}
