@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -103,7 +102,7 @@ func (l *Leader) commitBatch(proposals []*proposal) ([]response, error) {
 	if !l.isLeader() || l.replica().Term() != term {
 		return nil, ErrNoLeader
 	}
-	b := &batch{candidates: map[wire.AppID][]placement.Candidate{}}
+	b := &batch{candidates: map[wire.AppID]Candidates{}}
 	responses := make([]response, len(proposals))
 	for i, p := range proposals {
 		resp := &responses[i]
@@ -156,7 +155,10 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		resp.Status = statusTooManyRooms
 		return
 	}
-	resp.Backend = l.chooseBackend(b, p.App, placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint, Version: p.Version})
+	if _, ok := b.candidates[p.App]; !ok { // rooms placed earlier in the batch count toward each backend's load
+		b.candidates[p.App] = l.node.Candidates(p.App)
+	}
+	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint, Version: p.Version})
 	var cmd placement.Command
 	switch {
 	case resp.Backend == 0:
@@ -170,27 +172,6 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		cmd = &placement.Create{App: p.App, Room: p.Room, Backend: resp.Backend, Mode: placement.TentativeRow}
 	}
 	b.add(resp, placement.Request{}, proposalOverhead, cmd)
-}
-
-// chooseBackend returns a backend of app, or 0 if none is available. Rooms placed earlier in the same batch count toward
-// each backend's load.
-func (l *Leader) chooseBackend(b *batch, app wire.AppID, in placement.Inputs) wire.BackendID {
-	candidates, ok := b.candidates[app]
-	if !ok {
-		candidates = l.table.Candidates(app, nil)
-		for i := range candidates {
-			candidates[i].ReportedLoad, _, _ = l.node.Load(candidates[i].ID)
-		}
-		b.candidates[app] = candidates
-	}
-	in.Candidates, in.Random = candidates, rand.Uint64()
-	id, err := placement.Choose(in)
-	if err != nil {
-		return 0
-	}
-	chosen := slices.IndexFunc(candidates, func(c placement.Candidate) bool { return c.ID == id })
-	candidates[chosen].Pending++
-	return id
 }
 
 // writeBatch commits the entries of a batch and fills in its responses.
@@ -254,7 +235,7 @@ type batch struct {
 	// plain and withRequests are the entries being filled. A placement.Request applies to all later commands in its entry,
 	// so commands without a Request need a separate entry.
 	plain, withRequests *batchEntry
-	candidates          map[wire.AppID][]placement.Candidate
+	candidates          map[wire.AppID]Candidates
 }
 
 type batchEntry struct {

@@ -47,7 +47,7 @@ type Leader struct {
 
 // leaderNode is the part of Node that a Leader uses.
 type leaderNode interface {
-	Load(wire.BackendID) (permille uint32, sessions uint64, ok bool)
+	Candidates(wire.AppID) Candidates
 	times() Times
 	state() *nodeState
 	preparePromotion() error

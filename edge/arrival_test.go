@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 
@@ -70,7 +71,7 @@ func TestSilentTargetFailsItsProbe(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		for _, responds := range []bool{false, true} {
 			m.backends[1].respondsToProbes = responds
-			if err := m.nodes[1].r.ProbeTarget(t.Context(), m.ids[1]); IsUnfitTarget(err) == responds {
+			if err := m.nodes[1].r.ProbeTarget(t.Context(), m.ids[1]); errors.Is(err, ErrTargetSilent) == responds {
 				t.Errorf("the probe of a target that responds (%v) returned %v", responds, err)
 			}
 		}

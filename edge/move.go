@@ -2,8 +2,6 @@ package edge
 
 import (
 	"context"
-	"fmt"
-	"strings"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -18,8 +16,14 @@ type (
 	FollowRequest = owner.FollowRequest
 )
 
-// ErrNoTarget is returned by Deps.Follow if the region has no backend for the room.
-var ErrNoTarget = owner.ErrNoTarget
+var (
+	// ErrNoTarget is returned by Deps.Follow if the region has no backend for the room.
+	ErrNoTarget = owner.ErrNoTarget
+	// ErrOtherStore means that the target of a move has another store or none.
+	ErrOtherStore = owner.ErrOtherStore
+	// ErrTargetSilent means that the target of a move has not replied to a heartbeat.
+	ErrTargetSilent = owner.ErrTargetSilent
+)
 
 // MoveRoom moves a room away from a backend of this node. handOver must call AcceptHandover on the target's owner node.
 func (r *Router) MoveRoom(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) error {
@@ -55,11 +59,4 @@ func (r *Router) collectMoves(emit func(name string, value float64, labels ...st
 	}
 	r.env.Stats.MovesDone.Collect(withResult("moved"), "edge_moves_total", "cause")
 	r.env.Stats.MovesFailed.Collect(withResult("failed"), "edge_moves_total", "cause")
-}
-
-// IsUnfitTarget reports whether a move has failed because the target has another store or is silent. It compares text, because
-// the error may come from another node.
-func IsUnfitTarget(err error) bool {
-	text := fmt.Sprint(err)
-	return strings.Contains(text, owner.ErrOtherStore.Error()) || strings.Contains(text, owner.ErrTargetSilent.Error())
 }

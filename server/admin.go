@@ -3,107 +3,23 @@ package server
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
+	"encoding/json"
 	"errors"
-	"io"
+	"net"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
-	"time"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/edge/apps"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// adminEndpoints returns the handlers of the admin API, keyed by [http.ServeMux] pattern. The client side is [admin.Client].
-func (n *node) adminEndpoints() map[string]admin.Endpoint {
-	return map[string]admin.Endpoint{
-		"GET /v1/status":        n.getStatus,
-		"GET /v1/viewer":        n.requireJoined(n.getViewer),
-		"GET /v1/dns/{address}": n.requireJoined(n.explainDNS),
-
-		// These handlers are in admin_rooms.go.
-		"GET /v1/backends":     n.requireJoined(n.listBackends),
-		"GET /v1/rooms":        n.requireJoined(n.listRooms),
-		"GET /v1/rooms/{room}": n.requireJoined(n.findRoom),
-
-		// These handlers are in admin_sessions.go.
-		"GET /v1/rooms/{room}/sessions":         n.withRoom(n.listSessions),
-		"DELETE /v1/rooms/{room}/sessions/{id}": n.withRoom(n.disconnectSession),
-		"DELETE /v1/rooms/{room}":               n.withRoom(n.closeRoom),
-		"GET /v1/disconnects":                   n.requireJoined(n.listDisconnects),
-
-		// These handlers are in admin_usage.go.
-		"GET /v1/usage":  n.withUsage(n.getUsage),
-		"GET /v1/events": n.withUsage(n.listEvents),
-
-		// This handler is in admin_why.go.
-		"GET /v1/rooms/{room}/why": n.requireJoined(n.explainRoom),
-
-		// These handlers are in admin_moves.go.
-		"POST /v1/rooms/{room}/move": n.withRoom(n.moveRoom),
-		"POST /v1/drain":             n.requireJoined(n.drainBackend),
-
-		// This handler is in drain.go.
-		"POST /v1/members/{node}/drain": n.requireJoined(n.drainNode),
-
-		// These handlers are in admin_apps.go, admin_scaling.go and admin_shares.go.
-		"GET /v1/apps":                       n.requireJoined(n.listApps),
-		"POST /v1/apps":                      n.requireJoined(n.createApp),
-		"GET /v1/apps/{app}":                 n.withApp(n.getApp),
-		"PATCH /v1/apps/{app}":               n.withApp(n.setApp),
-		"DELETE /v1/apps/{app}":              n.withApp(n.deleteApp),
-		"POST /v1/apps/{app}/secrets":        n.withApp(n.addSecret),
-		"DELETE /v1/apps/{app}/secrets/{id}": n.withApp(n.removeSecret),
-		"POST /v1/apps/{app}/tokens":         n.withApp(n.mintToken),
-		"GET /v1/apps/{app}/scaling":         n.withApp(scaler{n}.get),
-		"POST /v1/apps/{app}/shares":         n.withApp(n.shareApp),
-		"DELETE /v1/apps/{app}/shares":       n.withApp(n.unshareApp),
-
-		// These handlers are in admin_users.go and admin_names.go.
-		"GET /v1/apps/{app}/users":    n.requireJoined(n.getOrFindUsers),
-		"DELETE /v1/apps/{app}/users": n.withUser(n.deleteUser),
-
-		// These handlers are in admin_bans.go.
-		"GET /v1/apps/{app}/bans":    n.withApp(n.listBans),
-		"POST /v1/apps/{app}/bans":   n.withApp(n.banUser),
-		"DELETE /v1/apps/{app}/bans": n.withApp(n.unbanUser),
-
-		// These handlers are in admin_webhooks.go.
-		"GET /v1/apps/{app}/webhook":       n.withApp(n.getWebhook),
-		"PUT /v1/apps/{app}/webhook":       n.withApp(n.setWebhook),
-		"DELETE /v1/apps/{app}/webhook":    n.withApp(n.removeWebhook),
-		"POST /v1/apps/{app}/webhook/test": n.withApp(n.testWebhook),
-
-		// These handlers are in admin_cluster.go.
-		"GET /v1/cluster":                n.clusterStatus,
-		"GET /v1/members":                n.listMembers,
-		"GET /v1/raft/peers":             n.listPeers,
-		"POST /v1/leave":                 n.leave,
-		"DELETE /v1/members/{node}":      removeNodeEndpoint(n.cluster.ForceRemove),
-		"POST /v1/members/{node}/revoke": removeNodeEndpoint(n.cluster.Revoke),
-		"POST /v1/invites":               n.createInvite,
-		"GET /v1/keys":                   n.listKeys,
-		"POST /v1/keys":                  n.addKey,
-		"POST /v1/keys/{id}/use":         withKey(n.useKey),
-		"DELETE /v1/keys/{id}":           withKey(n.dropKey),
-
-		// This handler is in admin_profile.go.
-		"PUT /v1/cluster/profile": n.requireJoined(n.setProfile),
-
-		// These handlers are in dev_bots.go.
-		"POST /v1/dev/backends/{id}/stop": n.requireBots(n.stopBotBackend),
-		"POST /v1/dev/links/{a}/{b}/cut":  n.requireBots(n.cutLink),
-	}
-}
 
 func (n *node) initAdmin() (err error) {
 	s := n.cfg
@@ -113,30 +29,48 @@ func (n *node) initAdmin() (err error) {
 			return err
 		}
 	}
-	files, err := readConsoleFiles()
-	if err != nil {
-		return err
+	parts := adminapi.Node{
+		Started: n.started, MaxVoters: s.MaxVoters, Cluster: n.cluster, Apps: s.appPolicy(n.cluster.Table()), History: n.history, Locations: s.locations,
+		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leave,
 	}
-	n.userDeletions = ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst)
-	n.live = live.NewHub(n.observe)
-	n.admin, err = admin.New(admin.Config{
-		Listeners: n.adminListeners(), Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof, Version: n.proc.Version, Log: n.log,
-		Endpoints: addDeprecated(n.adminEndpoints()), Checks: n.readinessChecks, Collect: n.collectMetrics, Snapshot: n.writeSnapshot, Forward: n.forwardAdmin,
-		AppRoutes: appRoutes, AppBySecret: n.appBySecret, IsListed: n.isListed, HasShare: n.hasShare, CookieKeys: n.cluster.Secrets().CookieKeys,
-		ConsoleFiles: files, ClientURL: n.playgroundURL, NextLive: n.nextLive, MetricsListeners: n.sockets.tcp["metrics"],
+	if n.dev != nil {
+		parts.Dev = &adminapi.Dev{Nodes: len(n.dev.nodes), Mint: func(id auth.Identity) (string, error) {
+			return sdk.IssueToken(DevSecret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: s.TokenTTL.Duration()})
+		}}
+	}
+	if n.hasBots() {
+		parts.Dev.StopBackend, parts.Dev.CutLink = n.stopBotBackend, n.cutLink
+	}
+	n.api, err = adminapi.New(parts, admin.Config{
+		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof,
+		Version: n.proc.Version, Log: n.log, Checks: n.readinessChecks, Collect: n.collectMetrics, ClientURL: n.playgroundURL,
 	})
+	if err == nil {
+		n.admin = n.api.Port
+	}
 	return err
 }
 
-// requireJoined wraps an endpoint so that it fails until the node has joined. Before the join, the node's table may be stale or
-// empty.
-func (n *node) requireJoined(endpoint admin.Endpoint) admin.Endpoint {
-	return func(r *http.Request) (any, error) {
-		if n.joined.Load() == nil {
-			return nil, admin.Unavailable.Errorf("%v; retry or use another node", errStarting)
-		}
-		return endpoint(r)
+// serveJoined opens the admin routes and the calls between nodes that need the data plane.
+func (n *node) serveJoined(p *dataPlane) {
+	calls := slices.Concat(p.mover.Handlers(), routerHandlers(p.router), []rpc.Handler{
+		adminapi.MethodDrain.Answer(n.drainStep), p.scaling.Handler(),
+	})
+	n.api.Join(adminapi.Services{
+		Router: p.router, Client: p.client, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
+		Scaling: p.scaling, Usage: p.usage, DNS: p.dns,
+	}, calls...)
+}
+
+func (n *node) leave(ctx context.Context) error {
+	cancelDrain := n.drainForLeave(ctx)
+	err := n.cluster.Leave(ctx)
+	if n.cluster.Left() {
+		n.leaveOnce.Do(func() { close(n.left) })
+	} else {
+		cancelDrain()
 	}
+	return err
 }
 
 func (n *node) readinessChecks() []admin.Check {
@@ -159,7 +93,7 @@ func (n *node) checkClusterReady() error {
 	return nil
 }
 
-func (n *node) getStatus(*http.Request) (any, error) {
+func (n *node) status() admin.Status {
 	table := n.cluster.Table()
 	out := admin.Status{
 		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Version: n.proc.Version,
@@ -181,77 +115,57 @@ func (n *node) getStatus(*http.Request) (any, error) {
 		out.Apps++
 		out.Rooms += a.Rooms
 	}
-	return out, nil
+	return out
 }
 
-func (n *node) explainDNS(r *http.Request) (any, error) {
-	addr, err := netip.ParseAddr(r.PathValue("address"))
-	switch {
-	case err != nil || addr.Zone() != "":
-		return nil, admin.BadRequest.Errorf("invalid IP address %.64q; use an address such as 203.0.113.7", r.PathValue("address"))
-	case n.dns == nil:
-		return nil, admin.NotFound.Errorf("node %s serves no zone; start it with --dns-zone or use another node", n.cfg.NodeID)
+// extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
+func (n *node) extraStatus() json.RawMessage {
+	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
+	if n.joined.Load() != nil {
+		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), adminapi.Links(n.cluster, n.router)
 	}
-	return admin.DNSRoute(n.dns.Explain(addr.Unmap())), nil
+	text, _ := json.Marshal(extra) // encoding a NodeStatus cannot fail
+	return text
 }
 
-const forwardTimeout = 5 * time.Second
+// longestSyncMillis returns the value of admin.NodeStatus.SyncMillis.
+func longestSyncMillis(c *cluster.Node) (millis float64) {
+	c.Collect(func(name string, seconds float64, _ ...string) {
+		if name == "raft_sync_longest_seconds" {
+			millis = seconds * 1000
+		}
+	})
+	return millis
+}
 
-func (n *node) forwardAdmin(ctx context.Context, node, path string) (status int, body []byte, err error) {
-	lease, ok := latestLeases(n.cluster.Table())[node]
-	if !ok {
-		return 0, nil, admin.NotFound.Errorf("no live node is named %.64q; see 'trunkline members'", node)
+// playgroundURL returns the URL at which the browser that sent r can reach the client port.
+func (n *node) playgroundURL(r *http.Request) string {
+	if n.cfg.PublicURL != "" {
+		return strings.TrimSuffix(n.cfg.PublicURL, "/")
 	}
-	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
-	defer cancel()
-	response, err := n.cluster.Call(ctx, lease.ID, methodAdmin, []byte(path))
-	if err != nil || len(response) < 2 {
-		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v; check the node with 'trunkline members'", node, cmp.Or(err, io.ErrUnexpectedEOF))
+	listener, _ := netip.ParseAddrPort(n.sockets.addr("client")) // a bound address is always valid
+	scheme, host, port := "http://", (&url.URL{Host: r.Host}).Hostname(), portOf(n.sockets.addr("client"))
+	if host == "::1" {
+		host = "localhost" // a content security policy cannot name an IPv6 address
 	}
-	return int(binary.BigEndian.Uint16(response)), response[2:], nil
-}
-
-// handleAdmin serves a forwarded admin request. The response is a two-byte HTTP status followed by the body.
-func (n *node) handleAdmin(ctx context.Context, _ nodeport.Peer, path []byte) ([]byte, error) {
-	status, body := n.admin.ServeForwarded(ctx, string(path))
-	return append(binary.BigEndian.AppendUint16(nil, uint16(status)), body...), nil
-}
-
-// apiError converts err to an admin API error, and appends a suggested next step to most known errors. It uses the code
-// [admin.Refused] for unrecognized errors.
-func apiError(err error) error {
-	is := func(target error) bool { return errors.Is(err, target) }
-	switch {
-	case err == nil:
-		return nil
-	case is(placement.ErrNoApp):
-		return admin.NotFound.Errorf("app not found; see 'trunkline apps list'")
-	case is(placement.ErrAppExists):
-		return admin.Exists.Errorf("app already exists; change it with 'trunkline apps set' or 'trunkline apps secret add'")
-	case is(apps.ErrInUse):
-		return admin.Exists.Errorf("%v", err)
-	case is(cluster.ErrNoNode):
-		return admin.NotFound.Errorf("%v; see 'trunkline members'", err)
-	case is(trust.ErrNoKey):
-		return admin.NotFound.Errorf("%v; see 'trunkline key status'", err)
-	case is(cluster.ErrRotationIncomplete):
-		return admin.NotYet.Errorf("%v; see 'trunkline key status'", err)
-	case slices.ContainsFunc(retryableErrors, is):
-		return admin.Unavailable.Errorf("%v; check 'trunkline status', and see docs/operations/lost-quorum.md if there is no leader", err)
+	onLoopback := host == "localhost" || net.ParseIP(host).IsLoopback()
+	if n.cfg.TLS == "on" || n.cfg.TLS == "both" && !onLoopback {
+		scheme = "https://"
 	}
-	return admin.Refused.Errorf("%v", err)
-}
-
-// retryableErrors mean that a request never reached the cluster or that its outcome is unknown, so a retry may succeed.
-var retryableErrors = []error{
-	context.DeadlineExceeded, context.Canceled, rpc.ErrNotSent, rpc.ErrUnknown,
-	placement.ErrStopped, placement.ErrUnknown, cluster.ErrNoLeader, cluster.ErrNotMember,
-}
-
-// emptyIfNil ensures that an empty list is encoded as [] instead of null.
-func emptyIfNil[T any](list []T) []T {
-	if list == nil {
-		return []T{}
+	switch ip := listener.Addr(); {
+	case !onLoopback:
+	case scheme == "https://" && len(n.cfg.ACMEDomain) > 0:
+		host = strings.Replace(n.cfg.ACMEDomain[0], "*", n.cfg.Region, 1)
+	case ip.Is4() && !ip.IsUnspecified() && ip.String() != "127.0.0.1":
+		host = ip.String()
 	}
-	return list
+	return scheme + net.JoinHostPort(host, port)
+}
+
+// warnOfIgnoredProfile compares --profile with the cluster's. An empty Config.Profile means that the flag is not set.
+func (n *node) warnOfIgnoredProfile() {
+	if flag, chosen := n.cfg.Profile, adminapi.ProfileNames[cluster.ProfileOf(n.cluster).Chosen()]; flag != "" && flag != chosen {
+		n.log.Warn("--profile " + flag + " has no effect, because the cluster has the profile " + chosen +
+			"; run 'trunkline profile set " + flag + "', or remove the flag")
+	}
 }

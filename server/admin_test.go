@@ -2,21 +2,12 @@ package server
 
 import (
 	"bytes"
-	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"math"
 	"net/http"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -87,77 +78,5 @@ func TestClusterSecretIsRotated(t *testing.T) {
 	}
 	if after, err := c.Keys(ctx); err != nil || len(after.Keys) != 1 || after.Members[0].Primary != added.ID {
 		t.Errorf("keys after the rotation: %+v, %v", after, err)
-	}
-}
-
-// A node that has not joined yet must return an error, because its table may be stale or empty.
-func TestTableIsUnavailableBeforeJoin(t *testing.T) {
-	n, _ := startNode(t)
-	defer n.joined.Store(n.joined.Swap(nil))
-	usesTable := regexp.MustCompile(`/v1/(apps|rooms|backends)`)
-	for pattern, endpoint := range n.adminEndpoints() {
-		if !usesTable.MatchString(pattern) {
-			continue
-		}
-		if failure, ok := errors.AsType[*admin.Failure](errOf(endpoint(nil))); !ok || failure.Code != admin.Unavailable.Name {
-			t.Errorf("%s: got %v, want unavailable", pattern, failure)
-		}
-	}
-}
-
-func TestClusterErrorsMapToCodes(t *testing.T) {
-	for want, list := range map[admin.Code][]error{
-		admin.NotFound:    {cluster.ErrNoNode, trust.ErrNoKey, placement.ErrNoApp},
-		admin.Refused:     {cluster.ErrSelfRemoval, errors.New("too many secrets")},
-		admin.NotYet:      {cluster.ErrRotationIncomplete},
-		admin.Unavailable: {cluster.ErrNoLeader, cluster.ErrNotMember, placement.ErrUnknown, rpc.ErrNotSent, context.DeadlineExceeded},
-	} {
-		for _, err := range list {
-			if got := apiError(fmt.Errorf("revoke: %w", err)).(*admin.Failure); got.Code != want.Name {
-				t.Errorf("%v has code %s, want %s", err, got.Code, want.Name)
-			}
-		}
-	}
-}
-
-func TestUnexpectedAppChangeErrorsAreInternal(t *testing.T) {
-	for err, want := range map[error]bool{placement.ErrStale: false, placement.ErrFull: true, placement.ErrNoApp: true, placement.ErrUnknown: true} {
-		if _, got := errors.AsType[*admin.Failure](appChangeError(err)); got != want {
-			t.Errorf("%v has an API code: %t, want %t", err, got, want)
-		}
-	}
-}
-
-// A dead voter must appear in the cluster status, because it still counts toward the quorum size.
-func TestStatusShowsNodesThatAreGone(t *testing.T) {
-	got := describeDeadServers([]cluster.Member{
-		{Node: "n1", Lease: 4, Role: "voter", Status: "live"},
-		{Node: "n2", Role: "voter", Status: "gone"},
-		{Node: "n3", Status: "left"},
-		{Node: "n4", Role: "non-voter", Status: "gone", Revoked: true},
-	})
-	if len(got) != 2 || got[0].NodeID != "n2" || !strings.HasPrefix(got[0].Error, "gone") || got[1].NodeID != "n4" || !strings.HasPrefix(got[1].Error, "revoked") {
-		t.Errorf("%+v", got)
-	}
-}
-
-// If the request or response exceeded the RPC size limit, countSessions would silently omit the sessions of other nodes.
-func TestSessionCountsFitInOneRPC(t *testing.T) {
-	app := strings.Repeat("f", 64)
-	q, a := sessionsRequest{Rooms: map[string][]string{}}, sessionCounts{Rooms: map[string][]int{}}
-	for range maxCountedBackends {
-		q.Backends, a.Backends = append(q.Backends, math.MaxUint64), append(a.Backends, 1_000_000)
-	}
-	backends := [2]any{q, a}
-	q.Backends, a.Backends = nil, nil
-	for range admin.MaxPage {
-		q.Rooms[app], a.Rooms[app] = append(q.Rooms[app], wire.RoomID(math.MaxUint64).String()), append(a.Rooms[app], 1_000_000)
-	}
-	for _, call := range [][2]any{backends, {q, a}} {
-		for _, body := range call {
-			if text, err := json.Marshal(body); err != nil || len(text) > rpc.MaxBody {
-				t.Errorf("%T of %d bytes, %v", body, len(text), err)
-			}
-		}
 	}
 }

@@ -9,10 +9,14 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// Nodes of all versions read these records, so the test spells out their name.
+const webhookRecords = "webhooks"
 
 var anyWebhook = admin.WebhookRequest{URL: "http://127.0.0.1:1/canary-token"}
 
@@ -29,7 +33,7 @@ func TestWebhookEndsWithItsApp(t *testing.T) {
 	}
 	create()
 	harness.Check(t, n.cluster.DeleteApp(ctx, appA)) // an interrupted deletion
-	if len(n.readWebhooks()) > 0 {
+	if len(adminapi.Webhooks(n.cluster)) > 0 {
 		t.Error("a deleted app has a webhook")
 	}
 	create()
@@ -49,7 +53,7 @@ func TestWebhooksOfAClusterAreLimited(t *testing.T) {
 			if err := n.cluster.PutApp(ctx, secret.Hash, secret, placement.AppSettings{}); err != nil || i == 0 {
 				return err
 			}
-			return n.cluster.PutRecord(ctx, webhookRecord(wire.AppID(secret.Hash).String()), []byte("{}"))
+			return n.cluster.PutRecord(ctx, webhookRecords+"/"+wire.AppID(secret.Hash).String(), []byte("{}"))
 		})
 	}
 	harness.Check(t, creating.Wait())

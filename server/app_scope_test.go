@@ -17,6 +17,28 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
+// appRoutes repeats the rows that accept an app's secret, so that no route opens to apps by mistake.
+var appRoutes = []string{
+	"GET /v1/viewer",
+	"GET /v1/backends",
+	"GET /v1/rooms",
+	"GET /v1/rooms/{room}",
+	"DELETE /v1/rooms/{room}",
+	"GET /v1/rooms/{room}/why",
+	"GET /v1/rooms/{room}/sessions",
+	"DELETE /v1/rooms/{room}/sessions/{id}",
+	"GET /v1/disconnects",
+	"GET /v1/usage",
+	"GET /v1/events",
+	"POST /v1/apps/{app}/tokens",
+	"GET /v1/apps/{app}/scaling",
+	"GET /v1/apps/{app}/bans",
+	"POST /v1/apps/{app}/bans",
+	"DELETE /v1/apps/{app}/bans",
+	"GET /v1/apps/{app}/users",
+	"DELETE /v1/apps/{app}/users",
+}
+
 func createApp(t *testing.T, c *admin.Client, name string) harness.App {
 	app := harness.NewApp(name)
 	harness.Check(t, errOf(c.CreateApp(t.Context(), admin.CreateAppRequest{Secret: app.Secret, Settings: admin.Settings{Name: name}})))
@@ -211,6 +233,7 @@ func checkReads(t *testing.T, n *node, request string, header http.Header, v vic
 }
 
 func TestShareLinksAreBounded(t *testing.T) {
+	const shareRecords, maxShares = "shares", 256
 	n, c := startNode(t)
 	app, ctx := createApp(t, c, "game"), t.Context()
 	share := func(seconds int64) error {

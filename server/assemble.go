@@ -28,8 +28,11 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/server/moves"
+	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -68,14 +71,19 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 
 // initAfterJoin creates the components that need the node lease and an up-to-date table.
 func (n *node) initAfterJoin() error {
-	n.apps = apps.Policy{Table: n.cluster.Table(), Open: n.cfg.Apps == "open", DefaultMaxMessage: int(n.cfg.MaxMessage)}
+	n.apps = n.cfg.appPolicy(n.cluster.Table())
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
 	err := runSteps(n.startUsage, n.initTokens, n.initEdge, n.initQUIC, n.initUDP, n.initDNS)
 	if err == nil {
 		n.joined.Store(n.dataPlane)
+		n.serveJoined(n.dataPlane)
 	}
 	return err
+}
+
+func (s *Config) appPolicy(table *placement.Table) apps.Policy {
+	return apps.Policy{Table: table, Open: s.Apps == "open", DefaultMaxMessage: int(s.MaxMessage)}
 }
 
 func runSteps(steps ...func() error) error {
@@ -129,6 +137,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		own := net.ParseIP(s.BindAddr[0])
 		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: own}, RTT: n.dev.rtt}
 	}
+	cfg.Starting = errStarting
 	cfg.Handlers, cfg.Link, cfg.ExtraStatus = n.rpcHandlers(), n.serveLink, n.extraStatus
 	cfg.DetachBackends = func(ctx context.Context, left time.Duration) {
 		if n.joined.Load() != nil {
@@ -178,11 +187,12 @@ func (n *node) initTokens() error {
 	if err != nil {
 		return err
 	}
+	isListed := func(app string) bool { return adminapi.IsListed(n.cluster.Table(), app) }
 	n.providers, err = auth.NewProviders(auth.ProvidersConfig{
-		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log, IsListed: n.isListed,
+		MACKey: mac, AllowHosts: n.cfg.IssuerHosts, Clock: time.Now, Log: n.log, IsListed: isListed,
 		OnRejected: func(app, method string, why *auth.Rejection) {
 			kind := "ID token " + why.Claim
-			if n.isListed(app) { // anyone can make up unlisted apps, so they share one limit
+			if isListed(app) { // anyone can make up unlisted apps, so they share one limit
 				kind += " " + app + " " + method
 			}
 			n.warnings.Log(slog.LevelWarn, kind, "rejected an ID token; see docs/build/logins.md", "app", app, "login", method, "claim", why.Claim, "reason", why.Reason)
@@ -208,10 +218,12 @@ func (n *node) initEdge() (err error) {
 	tunnels.Log, tunnels.Counters, tunnels.OnWrongPort = n.log, n.tunnels, n.warnOfWrongPort
 	tunnels.Nodes = &n.directory
 	n.memory = pipe.NewBudget(s.bufferMemory())
-	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: n.memory}
+	calls := routerCalls{nodes: n.cluster.Nodes()}
+	n.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: calls.probeBackend, Memory: n.memory}
 	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
 	n.departure = departure{cluster.NewStanding(n.cluster), n.log}
-	deps.Follow, deps.Gate = n.followPlayers, n.departure
+	deps.Follow, deps.Gate = n.mover.Follow, n.departure
 	var recorder client.Recorder
 	if n.usage != nil {
 		deps.OnHold, recorder = n.recordHold, sessionRecorder{n}
@@ -220,9 +232,10 @@ func (n *node) initEdge() (err error) {
 	if err != nil {
 		return err
 	}
-	n.scaling = scaler{n}.newSignal()
+	n.mover.Router = n.router
+	n.scaling = scaling.New(s.NodeID, n.cluster, n.router.Demand)
 	public := api.Deps{
-		Tokens: n.clientTokens(), Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, n.peerLobbies),
+		Tokens: n.clientTokens(), Providers: n.providers, Logins: n.logins, Apps: n.apps, Rooms: api.WithPeerLobbies(n.router, calls.peerLobbies),
 		Keys: n.publicKeys, Ready: n.checkReady, Regions: n.regions, Clock: time.Now, Log: n.log, Memory: n.memory,
 		IsListed: n.cluster.Table().IsListed,
 	}

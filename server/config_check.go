@@ -17,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/usage"
 )
@@ -30,10 +31,7 @@ const (
 	maxACMEName = 90
 )
 
-var (
-	nodeNamePattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
-	hostNamePattern = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
-)
+var hostNamePattern = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
 
 // Check validates the settings that [Serve] and [Dev] share. It also defaults NodeID to the host name and BufferMemory to
 // its share of the memory, and puts NodeID, Region and ACMEDomain in lower case.
@@ -64,9 +62,9 @@ func (s *Config) checkNames() error {
 	}
 	s.NodeID, s.Region = strings.ToLower(usertext.Trim(s.NodeID)), strings.ToLower(usertext.Trim(s.Region))
 	switch {
-	case !nodeNamePattern.MatchString(s.NodeID):
+	case !adminapi.NodeName.MatchString(s.NodeID):
 		return fmt.Errorf("invalid --node-id %q: use 1 to 64 letters, digits, dots and dashes, starting and ending with a letter or digit", s.NodeID)
-	case !nodeNamePattern.MatchString(s.Region):
+	case !adminapi.NodeName.MatchString(s.Region):
 		return fmt.Errorf("invalid --region %q: use 1 to 64 letters, digits, dots and dashes, starting and ending with a letter or digit", s.Region)
 	}
 	return nil

@@ -40,15 +40,6 @@ func runBots(ctx context.Context, group *bots.Group, nodes []*devNode, log *slog
 
 func (n *node) hasBots() bool { return n.dev != nil && n.dev.bots != nil }
 
-func (n *node) requireBots(endpoint admin.Endpoint) admin.Endpoint {
-	if n.hasBots() {
-		return n.requireJoined(endpoint)
-	}
-	return func(*http.Request) (any, error) {
-		return nil, admin.NotFound.Errorf("simulate a fault: this node has no bots; run 'trunkline dev --bots 20'")
-	}
-}
-
 func (n *node) stopBotBackend(r *http.Request) (any, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	backend, found := n.cluster.Table().Backend(wire.BackendID(id))

@@ -1,21 +1,17 @@
 package server
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"math"
-	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/dns"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,16 +21,12 @@ import (
 const (
 	// redirectTimeout is how long a step waits for a tunnel to leave. It exceeds a backend's timeout for one dead address.
 	redirectTimeout = 5 * time.Second
-	// drainStepTimeout exceeds the sum of a step's timeouts.
-	drainStepTimeout = 15 * time.Second
 	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. It waits shutdownTunnelWait at most.
 	shutdownTunnelGap  = 20 * time.Millisecond
 	shutdownTunnelWait = 2 * time.Second
 )
 
 var (
-	methodDrain = rpc.Raw{Name: "drain", Bulk: true}
-
 	errStopping = errors.New("the node is stopping")
 	errDrained  = errors.New("the node is draining; restart it, or use 'trunkline drain NODE --cancel'")
 	errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel another node's drain")
@@ -110,46 +102,12 @@ func (n *node) redirectTunnels(ctx context.Context) {
 	}
 }
 
-// drainResponse is the result of methodDrain.
-type drainResponse struct {
-	admin.NodeDrain
-	Refusal string `json:"refusal,omitempty"`
-}
-
-// drainNode passes one step of a drain to the named node.
-func (n *node) drainNode(r *http.Request) (any, error) {
-	var req admin.NodeDrainRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout)
-	defer cancel()
-	var response drainResponse
-	name := strings.ToLower(r.PathValue("node"))
-	switch lease, found := latestLeases(n.cluster.Table())[name]; {
-	case !found:
-		return nil, admin.NotFound.Errorf("no live node is named %.64q; see 'trunkline members'", name)
-	case name == n.cfg.NodeID:
-		response = n.drainStep(ctx, req)
-	default:
-		request, _ := json.Marshal(req) // cannot fail for these field types
-		body, err := n.cluster.Call(ctx, lease.ID, methodDrain, request)
-		if err = cmp.Or(err, json.Unmarshal(body, &response)); err != nil {
-			return nil, admin.Unreachable.Errorf("drain node %s: %v; run 'trunkline members' to check that the node is live and newer than 0.1.0", name, err)
-		}
-	}
-	if response.Refusal != "" {
-		return nil, admin.Refused.Errorf("drain node %s: %s", name, response.Refusal)
-	}
-	return response.NodeDrain, nil
-}
-
-func (n *node) drainStep(ctx context.Context, req admin.NodeDrainRequest) drainResponse {
+func (n *node) drainStep(ctx context.Context, req admin.NodeDrainRequest) adminapi.DrainResponse {
 	switch {
 	case errors.Is(n.mark.reason(), errStopping):
-		return drainResponse{Refusal: errStopping.Error() + "; wait until it has restarted"}
+		return adminapi.DrainResponse{Refusal: errStopping.Error() + "; wait until it has restarted"}
 	case !req.Cancel && !n.isDraining() && !n.hasReadyPeer(ctx):
-		return drainResponse{Refusal: errLastNode.Error()}
+		return adminapi.DrainResponse{Refusal: errLastNode.Error()}
 	case req.DryRun:
 		return n.describeDrain()
 	}
@@ -168,7 +126,7 @@ func (n *node) drainStep(ctx context.Context, req admin.NodeDrainRequest) drainR
 // hasReadyPeer asks the other nodes, because gossip may not show a drain that has just begun.
 func (n *node) hasReadyPeer(ctx context.Context) bool {
 	return slices.ContainsFunc(n.cluster.Status(ctx), func(st cluster.NodeStatus) bool {
-		other := describeNode(st)
+		other := adminapi.DescribeNode(st)
 		return other.NodeID != n.cfg.NodeID && other.LeaseHeld && !other.Draining
 	})
 }
@@ -193,7 +151,7 @@ func (n *node) redirectSome(ctx context.Context, req admin.NodeDrainRequest) {
 	}
 }
 
-func (n *node) describeDrain() drainResponse {
+func (n *node) describeDrain() adminapi.DrainResponse {
 	leader, _ := n.cluster.Leader()
 	d := admin.NodeDrain{NodeID: n.cfg.NodeID, Draining: n.isDraining(), Leader: leader == n.cfg.NodeID, Tunnels: []admin.NodeTunnel{}}
 	d.SDKClients, d.OtherClients = n.client.Clients()
@@ -201,5 +159,5 @@ func (n *node) describeDrain() drainResponse {
 		entry, _ := n.cluster.Table().Backend(b.ID)
 		d.Tunnels = append(d.Tunnels, admin.NodeTunnel{Backend: uint64(b.ID), BackendName: entry.BackendName, App: entry.App.String(), CanRedirect: b.CanRedirect})
 	}
-	return drainResponse{NodeDrain: d}
+	return adminapi.DrainResponse{NodeDrain: d}
 }

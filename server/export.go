@@ -7,9 +7,9 @@ import (
 	"net/url"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func (s *Config) checkOTLP() error {
@@ -42,7 +42,7 @@ func (s *Config) readOTLPHeader() (http.Header, error) {
 // initExport creates the components that push events and metrics to other systems.
 func (n *node) initExport() error {
 	s := n.cfg
-	n.webhooks = webhook.New(webhook.Config{NodeID: s.NodeID, Hooks: n.readWebhooks, Log: n.log})
+	n.webhooks = webhook.New(webhook.Config{NodeID: s.NodeID, Hooks: func() map[string]webhook.Hook { return adminapi.Webhooks(n.cluster) }, Log: n.log})
 	if s.OTLPEndpoint == "" {
 		return nil
 	}
@@ -50,10 +50,7 @@ func (n *node) initExport() error {
 	header, err := s.readOTLPHeader()
 	n.otlp = otlp.New(otlp.Config{
 		Endpoint: endpoint, Header: header, NodeID: s.NodeID, Region: s.Region, Version: n.proc.Version, Gather: n.admin.Gather, Log: n.log,
-		IsListed: func(app string) bool { // events arrive under the table's lock, which n.isListed would need
-			id, _ := wire.ParseAppID(app)
-			return n.cluster.Table().IsListed(id)
-		},
+		IsListed: func(app string) bool { return adminapi.IsListed(n.cluster.Table(), app) },
 	})
 	return err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 )
 
@@ -42,7 +43,9 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	}
 	n.collectLinks(emit)
 	// Metrics per app come last, so that the limit on series never omits those of the node.
-	scaler{n}.collect(emit)
+	if n.checkClusterReady() == nil { // an autoscaler must not act on a stale table
+		n.scaling.Collect(emit)
+	}
 	n.webhooks.Collect(emit)
 	if n.usage != nil {
 		n.usage.Collect(emit)
@@ -73,7 +76,7 @@ func (n *node) collectCertificates(emit admin.Emit) {
 
 func (n *node) collectLinks(emit admin.Emit) {
 	seen := make(map[string]bool)
-	for _, l := range n.links() {
+	for _, l := range adminapi.Links(n.cluster, n.router) {
 		if seen[l.Peer] {
 			continue // a restarted peer briefly has two leases
 		}

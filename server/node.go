@@ -26,17 +26,16 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/server/live"
+	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/tunnel"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -47,7 +46,7 @@ const (
 )
 
 var (
-	errStarting   = errors.New("the node is starting")
+	errStarting   = adminapi.ErrStarting
 	errNoLease    = errors.New("the node has no lease; check that it can reach the leader")
 	errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
 )
@@ -72,11 +71,10 @@ type node struct {
 	logins  *logins.Store
 	spread  *spread.Node
 	admin   *admin.Server
-	live    *live.Hub
+	api     *adminapi.API
 
-	webhooks      *webhook.Sender
-	otlp          *otlp.Exporter // nil without --otlp-endpoint
-	userDeletions *ratelimit.Buckets[wire.AppID]
+	webhooks *webhook.Sender
+	otlp     *otlp.Exporter // nil without --otlp-endpoint
 
 	// joined is nil until initAfterJoin has succeeded. Code that can run earlier must load it, and not use the embedded field.
 	joined atomic.Pointer[dataPlane]
@@ -91,6 +89,7 @@ type dataPlane struct {
 	tokens      *auth.Tokens
 	providers   *auth.Providers
 	router      *edge.Router
+	mover       *moves.Mover
 	departure   departure
 	scaling     *scaling.Signal
 	tunnels     *tunnel.Counters
@@ -167,9 +166,9 @@ func (n *node) start(ctx context.Context) error {
 	run.start(ctx, "session tickets", n.syncTicketKeys)
 	run.start(ctx, "announcements", announcer{n.cluster, &n.directory}.run)
 	run.start(ctx, "router", n.router.Run)
-	run.start(ctx, "evacuation", evacuator{n}.run)
+	run.start(ctx, "evacuation", n.mover.Evacuate)
 	run.start(ctx, "scaling", n.scaling.Run)
-	run.start(ctx, "console", n.live.Run)
+	run.start(ctx, "console", n.api.Live.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	for _, ln := range n.sockets.tcp["tunnel"] {
 		run.start(ctx, "tunnels", func(ctx context.Context) error { return n.router.ServeTunnels(ctx, ln, n.tls) })

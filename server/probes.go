@@ -47,7 +47,7 @@ func (p prober) run(ctx context.Context) error {
 func (p prober) probeAll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, dns.ProbeInterval)
 	defer cancel()
-	leases, nameServer := latestLeases(p.cluster.Table()), p.dns != nil
+	leases, nameServer := p.cluster.Nodes().Leases(), p.dns != nil
 	var peers []dns.Peer
 	for name, l := range leases {
 		if name == p.cfg.NodeID {

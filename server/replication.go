@@ -56,12 +56,12 @@ func (r replication) run(ctx context.Context) error {
 }
 
 func (r replication) peers() (pushing []spread.Peer, polled []logins.Peer) {
-	for name, lease := range latestLeases(r.cluster.Table()) {
+	for name, lease := range r.cluster.Nodes().Leases() {
 		switch {
 		case name == r.cluster.Lease().Node:
 		case isPolled(lease):
 			polled = append(polled, logins.Peer{Name: name, Poll: func(ctx context.Context, request []byte) ([]byte, error) {
-				response, err := r.cluster.Call(ctx, latestLeases(r.cluster.Table())[name].ID, methodLogins, request)
+				response, err := r.cluster.Call(ctx, r.cluster.Nodes().Leases()[name].ID, methodLogins, request)
 				if errors.Is(err, nodeport.ErrJoining) {
 					return nil, logins.ErrPeerJoining
 				}

@@ -3,7 +3,6 @@ package server
 import (
 	"cmp"
 	"context"
-	"errors"
 	"path/filepath"
 	"strconv"
 	"time"
@@ -13,13 +12,14 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var methodUsage = rpc.Raw{Name: "usage", Bulk: true}
 
-var errUsageOff = errors.New("this node runs with --usage off, so it has no usage and no events; restart it with --usage on")
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // startUsage starts the recorder before the components that feed it, so that it stops after them.
 func (n *node) startUsage() (err error) {
@@ -45,13 +45,13 @@ func (n *node) handleUsage(ctx context.Context, _ nodeport.Peer, body []byte) ([
 	case n.joined.Load() == nil:
 		return nil, errStarting
 	case n.usage == nil:
-		return nil, errUsageOff
+		return nil, adminapi.ErrUsageOff
 	}
 	return n.usage.Serve(ctx, body)
 }
 
 func (n *node) usagePeers() (peers []usage.Peer) {
-	for name, lease := range latestLeases(n.cluster.Table()) {
+	for name, lease := range n.cluster.Nodes().Leases() {
 		if name == n.cfg.NodeID {
 			continue
 		}
@@ -123,7 +123,7 @@ func (n *node) recordHold(h edge.Hold) {
 }
 
 func (n *node) sessionEvent(kind string, at time.Time, info client.SessionInfo) admin.Event {
-	s := n.describeSession(info)
+	s := adminapi.DescribeSession(n.cfg.NodeID, info)
 	e := admin.Event{
 		Time: at, Kind: kind, User: s.User, Name: s.Name, SessionID: s.SessionID, Transport: s.Transport, Room: s.Room, RoomName: s.RoomName,
 		Backend: n.backendOf(info), NodeID: s.NodeID, Region: n.cfg.Region, RTTMillis: s.RTTMillis,
@@ -137,7 +137,8 @@ func (n *node) sessionEvent(kind string, at time.Time, info client.SessionInfo) 
 // backendOf returns the name of the backend that has a session's room, or "".
 func (n *node) backendOf(s client.SessionInfo) string {
 	table := n.cluster.Table()
-	row, _ := table.Lookup(s.App, roomID(s.App, s.Room))
+	id, _ := wire.RoomOf(s.App, s.Room)
+	row, _ := table.Lookup(s.App, id)
 	backend, _ := table.Backend(row.Backend)
 	return backend.BackendName
 }

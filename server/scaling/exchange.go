@@ -2,8 +2,6 @@ package scaling
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
 	"maps"
 	"sync"
 	"time"
@@ -58,15 +56,6 @@ func (l *ledger) add(r report) demands {
 	return total
 }
 
-// ServeReport handles the request of another node's Config.CallLeader.
-func (s *Signal) ServeReport(body []byte) ([]byte, error) {
-	var r report
-	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("decode demand report: %w", err)
-	}
-	return json.Marshal(s.ledger.add(r))
-}
-
 // Run reports this node's demand to the leader, while there is any, until ctx ends.
 func (s *Signal) Run(ctx context.Context) error {
 	for tick := time.Tick(reportInterval); ; {
@@ -99,19 +88,11 @@ func (s *Signal) clusterDemand(ctx context.Context) (_ demands, partial bool) {
 	return total, false
 }
 
-func (s *Signal) send(ctx context.Context, r report) (total demands, err error) {
+func (s *Signal) send(ctx context.Context, r report) (demands, error) {
 	if s.cfg.IsLeader() {
 		return s.ledger.add(r), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	body, err := json.Marshal(r)
-	if err != nil {
-		return nil, err
-	}
-	if body, err = s.cfg.CallLeader(ctx, body); err != nil {
-		return nil, err
-	}
-	err = json.Unmarshal(body, &total)
-	return total, err
+	return s.cfg.CallLeader(ctx, r)
 }

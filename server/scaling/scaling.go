@@ -17,8 +17,8 @@ import (
 // maxUnlisted limits the unlisted apps in the metrics, because anyone can make them up.
 const maxUnlisted = 100
 
-// Config connects a Signal to its node. All fields are required.
-type Config struct {
+// config connects a Signal to its node. All fields are required.
+type config struct {
 	Node string
 	// Apps returns all apps.
 	Apps func() []placement.App
@@ -27,18 +27,17 @@ type Config struct {
 	// Demand returns what waits for a backend on this node.
 	Demand   func() map[wire.AppID]edge.Demand
 	IsLeader func() bool
-	// CallLeader calls [Signal.ServeReport] on the leader.
-	CallLeader func(ctx context.Context, body []byte) ([]byte, error)
+	// CallLeader adds a report to the leader's ledger.
+	CallLeader func(context.Context, report) (demands, error)
 }
 
 // Signal computes the signals of all apps. It is safe for concurrent use.
 type Signal struct {
-	cfg    Config
+	cfg    config
 	ledger ledger
 }
 
-// New returns a Signal. Other nodes learn this node's demand while [Signal.Run] runs.
-func New(cfg Config) *Signal {
+func newSignal(cfg config) *Signal {
 	return &Signal{cfg: cfg, ledger: ledger{reports: make(map[string]report)}}
 }
 

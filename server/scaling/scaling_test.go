@@ -67,7 +67,7 @@ type testCluster struct {
 func startCluster(t *testing.T, size int) *testCluster {
 	c := &testCluster{waiting: make([]atomic.Int64, size)}
 	for i := range size {
-		c.nodes = append(c.nodes, New(Config{
+		c.nodes = append(c.nodes, newSignal(config{
 			Node:     fmt.Sprint("n", i),
 			Apps:     func() []placement.App { return []placement.App{{ID: app, Listed: true}} },
 			Backends: func(wire.AppID) []placement.Candidate { return nil },
@@ -78,10 +78,10 @@ func startCluster(t *testing.T, size int) *testCluster {
 				}
 				return nil
 			},
-			CallLeader: func(_ context.Context, body []byte) ([]byte, error) {
+			CallLeader: func(_ context.Context, r report) (demands, error) {
 				c.calls.Add(1)
 				if leader := c.leader.Load(); leader >= 0 {
-					return c.nodes[leader].ServeReport(body)
+					return c.nodes[leader].ledger.add(r), nil
 				}
 				return nil, errors.New("no leader")
 			},

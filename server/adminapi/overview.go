@@ -1,4 +1,4 @@
-package server
+package adminapi
 
 import (
 	"cmp"
@@ -9,14 +9,30 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+var methodLive = rpc.Method[liveRequest, liveReport]{Name: "live", Bulk: true}
+
 // maxScannedRows limits the search for rooms without sessions, which runs every second.
 const maxScannedRows = 5000
+
+// overview collects the state of all nodes for the console's stream.
+type overview struct {
+	node       string
+	started    time.Time
+	cluster    *cluster.Node
+	router     *edge.Router
+	describe   describer
+	locations  *dns.Locations // nil without --geo-db
+	localNodes int            // the number of nodes in this process
+}
 
 // liveRequest asks a node for its part of the console's overview.
 type liveRequest struct {
@@ -36,17 +52,17 @@ type liveReport struct {
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
 }
 
-func (n *node) reportLive(_ context.Context, req liveRequest) liveReport {
-	messages, joins := n.router.Traffic()
-	report := liveReport{Node: n.cfg.NodeID, Sessions: n.router.Sessions()}
-	report.Counters = live.Counters{Uptime: time.Since(n.started), Messages: messages, Joins: joins, Leaves: joins - int64(report.Sessions)}
+func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
+	messages, joins := h.router.Traffic()
+	report := liveReport{Node: h.node, Sessions: h.router.Sessions()}
+	report.Counters = live.Counters{Uptime: time.Since(h.started), Messages: messages, Joins: joins, Leaves: joins - int64(report.Sessions)}
 	if req.App == nil {
-		report.Links = n.links()
+		report.Links = Links(h.cluster, h.router)
 	}
 	if req.TotalsOnly {
 		return report
 	}
-	rooms := n.router.OccupiedRooms(req.App)
+	rooms := h.router.OccupiedRooms(req.App)
 	report.Sessions = 0
 	for _, room := range rooms {
 		report.Sessions += room.Sessions
@@ -54,7 +70,7 @@ func (n *node) reportLive(_ context.Context, req liveRequest) liveReport {
 	report.Rooms = fullestRooms(rooms)
 	report.BackendSessions, report.TunnelRTTMillis = map[wire.BackendID]int{}, map[wire.BackendID]float64{}
 	for _, id := range req.Backends {
-		attachment := n.router.Attachment(id)
+		attachment := h.router.Attachment(id)
 		report.BackendSessions[id], report.TunnelRTTMillis[id] = attachment.Sessions, millis(attachment.RTT)
 	}
 	return report
@@ -66,8 +82,8 @@ func fullestRooms(rooms []edge.OccupiedRoom) []edge.OccupiedRoom {
 }
 
 // observe implements [live.Observer]. Without a viewer, it queries other nodes only if they run in this process.
-func (n *node) observe(ctx context.Context, app string, watched bool) (state live.State) {
-	table, req := n.cluster.Table(), liveRequest{TotalsOnly: !watched}
+func (h *overview) observe(ctx context.Context, app string, watched bool) (state live.State) {
+	table, req := h.cluster.Table(), liveRequest{TotalsOnly: !watched}
 	var backends []placement.Backend
 	if app == "" {
 		backends, state.TotalRooms = table.AllBackends(), table.Stats().Rows
@@ -85,24 +101,27 @@ func (n *node) observe(ctx context.Context, app string, watched bool) (state liv
 	for _, b := range backends {
 		req.Backends = append(req.Backends, b.ID)
 	}
-	members := n.cluster.Members()
+	members := h.cluster.Members()
 	var reports map[string]liveReport
-	if watched || len(members) == 1 || n.dev != nil && len(members) <= len(n.dev.nodes) {
+	if watched || len(members) <= h.localNodes {
 		reports, state.Counters = map[string]liveReport{}, map[string]live.Counters{}
-		for _, report := range append(queryPeers[liveReport](ctx, n, methodLive, req), n.reportLive(ctx, req)) {
+		ctx, cancel := context.WithTimeout(ctx, queryTimeout)
+		defer cancel()
+		responses, _ := peers.CallAll(ctx, h.cluster.Nodes(), methodLive, req)
+		for _, report := range responses {
 			reports[report.Node], state.Counters[report.Node] = report, report.Counters
 		}
 	}
-	state.Nodes, state.Links = n.liveNodes(members, reports), liveLinks(reports)
+	state.Nodes, state.Links = h.liveNodes(members, reports), liveLinks(reports)
 	if watched {
-		state.Backends, state.Rooms = n.liveBackends(backends, reports), n.liveRooms(req.App, reports)
+		state.Backends, state.Rooms = h.liveBackends(backends, reports), h.liveRooms(req.App, reports)
 	}
 	return state
 }
 
 // liveNodes relies on gossip to detect silent nodes if reports is nil.
-func (n *node) liveNodes(members []cluster.Member, reports map[string]liveReport) []admin.LiveNode {
-	leader, _ := n.cluster.Leader()
+func (h *overview) liveNodes(members []cluster.Member, reports map[string]liveReport) []admin.LiveNode {
+	leader, _ := h.cluster.Leader()
 	nodes := make(map[string]admin.LiveNode) // a restarted node briefly has two leases, and the newer lease comes last
 	for _, m := range members {
 		report, responded := reports[m.Node]
@@ -118,16 +137,16 @@ func (n *node) liveNodes(members []cluster.Member, reports map[string]liveReport
 			node.Status = admin.NodeSilent
 		}
 		if reports != nil {
-			node.Position = n.positionOf(m)
+			node.Position = h.positionOf(m)
 		}
 		nodes[m.Node] = node
 	}
 	return emptyIfNil(slices.SortedFunc(maps.Values(nodes), func(a, b admin.LiveNode) int { return cmp.Compare(a.NodeID, b.NodeID) }))
 }
 
-func (n *node) positionOf(m cluster.Member) *admin.Position {
-	if addr := cmp.Or(m.IPv4, m.IPv6); n.cfg.locations != nil && addr.IsValid() {
-		if latitude, longitude, ok := n.cfg.locations.Position(addr); ok {
+func (h *overview) positionOf(m cluster.Member) *admin.Position {
+	if addr := cmp.Or(m.IPv4, m.IPv6); h.locations != nil && addr.IsValid() {
+		if latitude, longitude, ok := h.locations.Position(addr); ok {
 			return &admin.Position{Latitude: latitude, Longitude: longitude}
 		}
 	}
@@ -152,10 +171,10 @@ func liveLinks(reports map[string]liveReport) []admin.LiveLink {
 	return links
 }
 
-func (n *node) liveBackends(backends []placement.Backend, reports map[string]liveReport) []admin.Backend {
+func (h *overview) liveBackends(backends []placement.Backend, reports map[string]liveReport) []admin.Backend {
 	out := make([]admin.Backend, len(backends))
 	for i, b := range backends {
-		out[i] = n.describeBackend(b)
+		out[i] = h.describe.backend(b)
 		out[i].RTTMillis = reports[out[i].NodeID].TunnelRTTMillis[b.ID]
 		for _, report := range reports {
 			out[i].Sessions += report.BackendSessions[b.ID]
@@ -165,12 +184,12 @@ func (n *node) liveBackends(backends []placement.Backend, reports map[string]liv
 }
 
 // liveRooms returns the fullest rooms. It sorts them by ID, so that a room keeps its place on the page.
-func (n *node) liveRooms(app *wire.AppID, reports map[string]liveReport) []admin.Room {
+func (h *overview) liveRooms(app *wire.AppID, reports map[string]liveReport) []admin.Room {
 	type roomKey struct {
 		app wire.AppID
 		id  wire.RoomID
 	}
-	table, merged, scanned := n.cluster.Table(), make(map[roomKey]edge.OccupiedRoom), 0
+	table, merged, scanned := h.cluster.Table(), make(map[roomKey]edge.OccupiedRoom), 0
 	for row := range table.All() {
 		if app == nil || row.App == *app {
 			merged[roomKey{row.App, row.Room}] = edge.OccupiedRoom{App: row.App, ID: row.Room}
@@ -189,7 +208,7 @@ func (n *node) liveRooms(app *wire.AppID, reports map[string]liveReport) []admin
 	out := []admin.Room{}
 	for _, room := range fullestRooms(slices.Collect(maps.Values(merged))) {
 		if row, ok := table.Lookup(room.App, room.ID); ok {
-			described := n.describeRoom(room.App, room.ID, row)
+			described := h.describe.room(room.App, room.ID, row)
 			described.Name, described.Sessions = room.Name, room.Sessions
 			out = append(out, described)
 		}

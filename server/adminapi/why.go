@@ -1,7 +1,6 @@
-package server
+package adminapi
 
 import (
-	"cmp"
 	"context"
 	"math"
 	"net/http"
@@ -10,12 +9,23 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
-var methodRoomReport = rpc.Raw{Name: "room-report", Bulk: true}
+var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
+
+// whyHandler explains a room: its former backends, and the path of each session.
+type whyHandler struct {
+	node     string
+	cluster  *cluster.Node
+	router   *edge.Router
+	history  *history.History
+	find     *finder
+	describe describer
+}
 
 // roomReport holds one node's history and round-trip times for a room. An unmeasured time is 0.
 type roomReport struct {
@@ -27,8 +37,8 @@ type roomReport struct {
 	TunnelRTT          time.Duration // set only by the owner node
 }
 
-func (n *node) explainRoom(r *http.Request) (any, error) {
-	f, err := n.findRoomWithHistory(r)
+func (h *whyHandler) explain(r *http.Request) (any, error) {
+	f, err := h.find.findRoomWithHistory(r)
 	if err != nil {
 		return nil, err
 	}
@@ -36,17 +46,17 @@ func (n *node) explainRoom(r *http.Request) (any, error) {
 	var withoutSessions []string
 	var listing sync.WaitGroup
 	listing.Go(func() {
-		lists, withoutSessions = callAllNodes(r.Context(), n, methodListSessions, n.listLocalSessions, f)
+		lists, withoutSessions = askAll(r.Context(), h.cluster.Nodes(), methodListSessions, f)
 	})
-	reports, withoutReport := callAllNodes(r.Context(), n, methodRoomReport, n.reportRoom, f)
+	reports, withoutReport := askAll(r.Context(), h.cluster.Nodes(), methodRoomReport, f)
 	listing.Wait()
 
 	id := roomID(f.App, f.Room)
 	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
-	if row, ok := n.cluster.Table().Lookup(f.App, id); ok {
-		out.Room = n.describeRoom(f.App, id, row)
+	if row, ok := h.cluster.Table().Lookup(f.App, id); ok {
+		out.Room = h.describe.room(f.App, id, row)
 	}
-	histories := []admin.RoomHistory{n.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
+	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
 	byNode := map[string]roomReport{}
 	for _, report := range reports {
 		histories, byNode[report.Node] = append(histories, report.History), report
@@ -63,40 +73,16 @@ func (n *node) explainRoom(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// findRoomWithHistory is like withRoom, but also finds a room that has left the table.
-func (n *node) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
-	f, filterErr := n.parseSessionFilter(r)
-	apps, appErr := n.selectedApps(r)
-	if err := cmp.Or(filterErr, appErr); err != nil {
-		return f, err
-	}
-	if len(apps) > 1 { // with one app, the history of another node is enough
-		apps = slices.DeleteFunc(apps, func(app wire.AppID) bool { return len(n.history.Room(app, roomID(app, f.Room)).Assignments) == 0 })
-	}
-	switch {
-	case len(apps) == 0:
-		return f, roomWithoutHistory(f.Room)
-	case len(apps) > 1:
-		return f, admin.BadRequest.Errorf("%d apps have or had a room %q; select an app with --app or the 'app' parameter", len(apps), f.Room)
-	}
-	f.App = apps[0]
-	return f, nil
-}
-
-func roomWithoutHistory(name string) error {
-	return admin.NotFound.Errorf("room %q not found in the table or the history; see 'trunkline rooms', or select its app with --app", name)
-}
-
-func (n *node) reportRoom(_ context.Context, f sessionFilter) roomReport {
+func (h *whyHandler) reportRoom(_ context.Context, f sessionFilter) roomReport {
 	id := roomID(f.App, f.Room)
-	report := roomReport{Node: n.cfg.NodeID, History: n.history.Room(f.App, id)}
-	row, ok := n.cluster.Table().Lookup(f.App, id)
+	report := roomReport{Node: h.node, History: h.history.Room(f.App, id)}
+	row, ok := h.cluster.Table().Lookup(f.App, id)
 	if !ok || row.Free {
 		return report
 	}
-	report.TunnelRTT = n.router.Attachment(row.Backend).RTT
-	report.Relay, _ = n.cluster.Relay(row.Node)
-	for _, m := range n.cluster.Members() {
+	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
+	report.Relay, _ = h.cluster.Relay(row.Node)
+	for _, m := range h.cluster.Members() {
 		if m.Lease == row.Node {
 			report.OwnerRTT = m.RTT
 		} else if m.Node == report.Relay {
@@ -124,8 +110,6 @@ func pathOf(s admin.Session, room admin.Room, reports map[string]roomReport) adm
 	path.TotalRTTMillis = sumIfMeasured(s.RTTMillis, path.LinkRTTMillis, path.TunnelRTTMillis)
 	return path
 }
-
-func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // sumIfMeasured adds round trips in milliseconds. It returns 0 if one of them is 0.
 func sumIfMeasured(hops ...float64) (sum float64) {

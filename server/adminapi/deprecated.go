@@ -1,4 +1,4 @@
-package server
+package adminapi
 
 import (
 	"bytes"
@@ -8,25 +8,17 @@ import (
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/oldjson"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// addDeprecated adds the routes and the JSON fields of release 06d001e9 to the endpoints of the admin API.
-func addDeprecated(endpoints map[string]admin.Endpoint) map[string]admin.Endpoint {
-	endpoints["GET /v1/instances"] = encodeWith(oldjson.Common.Replace, endpoints["GET /v1/backends"])
-	endpoints["GET /v1/states"] = encodeWith(oldjson.Common.Replace, endpoints["GET /v1/rooms"])
-	endpoints["GET /v1/states/{state}"] = encodeWith(oldjson.Common.Replace, findState(endpoints["GET /v1/rooms/{room}"]))
+// This file keeps the routes and the JSON fields of release 06d001e9.
 
-	endpoints["POST /v1/apps"] = createWithMaxStates(endpoints["POST /v1/apps"])
-	endpoints["PATCH /v1/apps/{app}"] = changeWithMaxStates(endpoints["PATCH /v1/apps/{app}"])
-	for _, route := range []string{"GET /v1/status", "GET /v1/cluster", "GET /v1/apps", "POST /v1/apps", "GET /v1/apps/{app}", "PATCH /v1/apps/{app}"} {
-		endpoints[route] = encodeWith(oldjson.Common.Add, endpoints[route])
-	}
-	endpoints["GET /v1/members"] = encodeWith(oldjson.Member.Add, endpoints["GET /v1/members"])
-	return endpoints
-}
+// oldRoute serves a former route, with the former names of its fields.
+func oldRoute(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Replace, next) }
+
+// withOldFields adds the former names of the fields to a response.
+func withOldFields(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Add, next) }
 
 func encodeWith(encoding func(any) json.Marshaler, next admin.Endpoint) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
@@ -97,14 +89,4 @@ func callWithBody(next admin.Endpoint, r *http.Request, body any) (any, error) {
 	r.Header.Set("Content-Type", "application/json")
 	r.Body, r.ContentLength = io.NopCloser(&text), int64(text.Len())
 	return next(r)
-}
-
-// longestSyncMillis returns the value of admin.NodeStatus.SyncMillis.
-func longestSyncMillis(c *cluster.Node) (millis float64) {
-	c.Collect(func(name string, seconds float64, _ ...string) {
-		if name == "raft_sync_longest_seconds" {
-			millis = seconds * 1000
-		}
-	})
-	return millis
 }

@@ -1,0 +1,187 @@
+package adminapi
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/usage"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// appHandler serves the apps, their settings and their secrets.
+type appHandler struct {
+	cluster *cluster.Node
+	policy  apps.Policy
+	usage   *usage.Recorder // nil with --usage off
+}
+
+// IsListed reports whether an operator has created the app.
+func IsListed(table *placement.Table, app string) bool {
+	id, err := wire.ParseAppID(app)
+	return err == nil && table.IsListed(id)
+}
+
+func (h *appHandler) list(*http.Request) (any, error) {
+	list := []admin.App{}
+	for _, a := range h.cluster.Table().Apps() {
+		list = append(list, describeApp(a))
+	}
+	return admin.AppList{Apps: list}, nil
+}
+
+func (h *appHandler) get(_ *http.Request, id wire.AppID) (any, error) {
+	a, ok := h.cluster.Table().App(id)
+	if !ok {
+		return nil, apiError(placement.ErrNoApp)
+	}
+	return describeApp(a), nil
+}
+
+func describeApp(a placement.App) admin.App {
+	out := admin.App{ID: a.ID.String(), Listed: a.Listed, Secrets: []string{}, Settings: apiSettings(a.Settings)}
+	for _, s := range a.Secrets {
+		out.Secrets = append(out.Secrets, hex.EncodeToString(s.Hash[:]))
+	}
+	return out
+}
+
+func apiSettings(s placement.AppSettings) admin.Settings {
+	out := admin.Settings{
+		Name: s.Name, MaxRooms: int(s.MaxRooms), MaxMessage: int(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
+	}
+	if s.ServeWithoutQuorum {
+		out.WithoutQuorum = admin.WithoutQuorumServe
+	}
+	return out
+}
+
+func tableSettings(s admin.Settings) placement.AppSettings {
+	if string(s.PinnedLogin) == "null" {
+		s.PinnedLogin = nil
+	}
+	return placement.AppSettings{
+		Name: s.Name, MaxRooms: uint64(s.MaxRooms), MaxMessage: uint32(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend, ServeWithoutQuorum: s.WithoutQuorum == admin.WithoutQuorumServe,
+	}
+}
+
+func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
+	if s.FollowPlayers && h.cluster.Table().Level() < placement.FollowLevel {
+		return fmt.Errorf("--follow-players needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.FollowLevel)
+	}
+	if s.RoomsEndWithBackend && h.cluster.Table().Level() < placement.OptionsLevel {
+		return fmt.Errorf("--rooms-end-with-backend needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.OptionsLevel)
+	}
+	switch s.WithoutQuorum {
+	case "", admin.WithoutQuorumPause:
+	case admin.WithoutQuorumServe:
+		if h.cluster.Table().Level() < placement.OptionsLevel {
+			return fmt.Errorf("--without-quorum serve needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.OptionsLevel)
+		}
+	default:
+		return fmt.Errorf("invalid withoutQuorum %.64q: must be %q or %q", s.WithoutQuorum, admin.WithoutQuorumPause, admin.WithoutQuorumServe)
+	}
+	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), h.policy.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
+}
+
+// secretOrGenerated returns given, or a new secret if given is empty. generated is set only for a new secret, so that
+// responses never echo the operator's input.
+func secretOrGenerated(given string) (secret, generated string) {
+	if given == "" {
+		generated = string(wire.NewSecret())
+	}
+	return cmp.Or(given, generated), generated
+}
+
+func (h *appHandler) create(r *http.Request) (any, error) {
+	var req admin.CreateAppRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	text, generated := secretOrGenerated(req.Secret)
+	id, err := parseHexID("app ID", cmp.Or(req.AppID, wire.AppIDOf(text).String()))
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(h.policy.CheckSecret(id, wire.Secret(text), req.AllowWeakSecret), h.checkSettings(id, req.Settings)); err != nil {
+		return nil, apiError(err)
+	}
+	secret, settings := placement.SecretOf(text), tableSettings(req.Settings)
+	// The ID may belong to an app that a backend created implicitly in open mode. To protect that app's backends, require
+	// the secret from which the ID is derived.
+	if _, ok := h.cluster.Table().App(id); ok && id != secret.Hash {
+		return nil, apiError(placement.ErrAppExists)
+	}
+	if err := deleteUnusedWebhooks(r.Context(), h.cluster); err != nil {
+		return nil, appChangeError(err)
+	}
+	err = h.cluster.PutApp(r.Context(), id, secret, settings)
+	app := describeApp(placement.App{ID: id, Listed: true, Secrets: []placement.Secret{secret}, Settings: settings})
+	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, appChangeError(err)
+}
+
+func (h *appHandler) set(r *http.Request, id wire.AppID) (any, error) {
+	var change admin.SettingsChange
+	if err := admin.Decode(r, &change); err != nil {
+		return nil, err
+	}
+	if err := h.checkSettings(id, change.Apply(admin.Settings{})); err != nil {
+		return nil, apiError(err)
+	}
+	err := h.cluster.SetApp(r.Context(), id, func(s *placement.AppSettings) { *s = tableSettings(change.Apply(apiSettings(*s))) })
+	if err != nil {
+		return nil, appChangeError(err)
+	}
+	return h.get(r, id)
+}
+
+func (h *appHandler) remove(r *http.Request, id wire.AppID) (any, error) {
+	if _, err := endShares(r.Context(), h.cluster, id); err != nil { // a later app with the same ID must not inherit the links
+		return nil, err
+	}
+	if err := h.cluster.DeleteApp(r.Context(), id); err != nil {
+		return nil, appChangeError(err)
+	}
+	var err error
+	if h.usage != nil {
+		err = h.usage.DeleteApp(id)
+	}
+	return nil, cmp.Or(err, appChangeError(deleteUnusedWebhooks(r.Context(), h.cluster)))
+}
+
+func (h *appHandler) addSecret(r *http.Request, id wire.AppID) (any, error) {
+	var req admin.AddSecretRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	text, generated := secretOrGenerated(req.Secret)
+	if err := h.policy.CheckSecret(id, wire.Secret(text), req.AllowWeakSecret); err != nil {
+		return nil, apiError(err)
+	}
+	err := h.cluster.AddSecret(r.Context(), id, placement.SecretOf(text))
+	added := admin.AppSecret{AppID: id.String(), Secret: generated, Fingerprint: wire.AppIDOf(text).String()}
+	return admin.Created{Result: added}, appChangeError(err)
+}
+
+func (h *appHandler) removeSecret(r *http.Request, id wire.AppID) (any, error) {
+	fingerprint, err := parseHexID("fingerprint", r.PathValue("id"))
+	if err != nil {
+		return nil, err
+	}
+	switch a, ok := h.cluster.Table().App(id); {
+	case !ok:
+		return nil, apiError(placement.ErrNoApp)
+	case !a.HasSecret(fingerprint):
+		return nil, admin.NotFound.Errorf("secret %s not found; see 'trunkline apps list --json'", fingerprint)
+	case len(a.Secrets) == 1:
+		return nil, admin.Refused.Errorf("cannot remove the app's last secret; add another one first, or delete the app")
+	}
+	return nil, appChangeError(h.cluster.RemoveSecret(r.Context(), id, fingerprint))
+}

@@ -1,0 +1,108 @@
+package adminapi
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// describer turns the table's entries into the API's types, and adds what this node's router knows.
+type describer struct {
+	node    string
+	cluster *cluster.Node
+	router  *edge.Router
+}
+
+func (h *describer) backend(b placement.Backend) admin.Backend {
+	at := h.router.Attachment(b.ID)
+	load, _, _ := h.cluster.Load(b.ID)
+	if load >= wire.LoadDegraded {
+		load = 1000
+	}
+	kind := "legacy"
+	if b.Native {
+		kind = "native"
+	}
+	lease, held := h.cluster.Table().Lease(b.Node)
+	return admin.Backend{
+		ID: uint64(b.ID), App: b.App.String(), BackendName: b.BackendName, Kind: kind, Region: b.Region, Capacity: b.Capacity,
+		NodeID: lease.Node, LeaseID: uint64(b.Node), Gen: uint32(b.Gen), Draining: b.Draining, Rooms: b.Rows,
+		Load: load, Connected: at.Connected, Elsewhere: held && lease.Node != h.node,
+		Remote: at.Remote, Version: cmp.Or(b.Version, at.Version), RTTMillis: millis(at.RTT), Queued: at.Queued,
+	}
+}
+
+func (h *describer) room(app wire.AppID, id wire.RoomID, row placement.Row) admin.Room {
+	out := admin.Room{
+		App: app.String(), Room: id.String(), Status: "firm", Backend: uint64(row.Backend), Epoch: uint64(row.Epoch),
+		Tainted: row.Taint, Name: h.router.RoomName(app, id),
+	}
+	switch {
+	case row.Free:
+		out.Status = "free"
+	case row.Pending:
+		out.Status = "pending"
+	case row.Tentative:
+		out.Status = "tentative"
+	}
+	if b, ok := h.cluster.Table().Backend(row.Backend); ok {
+		out.BackendName = b.BackendName
+		if !b.Gone {
+			lease, _ := h.cluster.Table().Lease(b.Node)
+			out.NodeID, out.Region = lease.Node, b.Region
+		}
+	}
+	return out
+}
+
+// Links describes the router's links to other nodes.
+func Links(c *cluster.Node, router *edge.Router) []admin.Link {
+	var out []admin.Link
+	for _, p := range router.Peers() {
+		s, ok := c.Table().Lease(p.Lease)
+		if !ok {
+			continue // the peer's lease has expired
+		}
+		l := admin.Link{Peer: s.Node, Connected: p.Connected == p.Links, Unacked: p.Unacked, Breaks: p.Breaks, Since: p.Since}
+		if l.Connected {
+			l.Via, l.Since = c.Relay(p.Lease)
+		}
+		out = append(out, l)
+	}
+	return out
+}
+
+// DescribeSession describes a session of the named node.
+func DescribeSession(node string, s client.SessionInfo) admin.Session {
+	out := admin.Session{
+		User: s.User, Name: s.Name, NodeID: node, Transport: s.Transport, RTTMillis: millis(s.RTT),
+		SessionID: strconv.FormatUint(s.ID, 36), JoinedAt: s.JoinedAt.UTC(),
+	}
+	if !s.App.IsZero() {
+		out.App = s.App.String()
+		if s.Room != "" {
+			out.Room = roomID(s.App, s.Room).String()
+		}
+	}
+	if s.Room != out.Room {
+		out.RoomName = s.Room
+	}
+	return out
+}
+
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+
+// emptyIfNil ensures that an empty list is encoded as [] instead of null.
+func emptyIfNil[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}

@@ -1,0 +1,91 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/trust"
+)
+
+// keyHandler rotates the cluster's secret.
+type keyHandler struct {
+	node    string
+	cluster *cluster.Node
+}
+
+func (h *keyHandler) list(r *http.Request) (any, error) {
+	states, err := h.cluster.KeyStatus(r.Context())
+	if err != nil {
+		return nil, apiError(err)
+	}
+	out := admin.KeyList{Cluster: h.cluster.Table().Cluster().Name, Keys: []admin.Key{}, Members: []admin.KeyMember{}}
+	members := make(map[string]*admin.KeyMember)
+	member := func(name string) *admin.KeyMember {
+		if members[name] == nil {
+			members[name] = &admin.KeyMember{NodeID: name, Keys: []string{}}
+		}
+		return members[name]
+	}
+	for _, k := range states {
+		id := string(k.ID)
+		out.Keys = append(out.Keys, admin.Key{ID: id, Primary: slices.Contains(k.Primary, h.node), Missing: emptyIfNil(k.Missing)})
+		for _, name := range k.Has {
+			member(name).Keys = append(member(name).Keys, id)
+		}
+		for _, name := range k.Primary {
+			member(name).Primary = id
+		}
+		for _, name := range k.Silent {
+			member(name).Error = "no response"
+		}
+	}
+	for _, m := range members {
+		out.Members = append(out.Members, *m)
+	}
+	slices.SortFunc(out.Members, func(a, b admin.KeyMember) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	return out, nil
+}
+
+func (h *keyHandler) add(r *http.Request) (any, error) {
+	var req admin.AddKeyRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	var secret *trust.Secret
+	if req.Secret != "" {
+		s, err := trust.ParseSecret(req.Secret)
+		if err != nil {
+			return nil, apiError(err)
+		}
+		secret = &s
+	}
+	id, err := h.cluster.KeyAdd(r.Context(), secret)
+	return admin.Created{Result: admin.KeyID{ID: string(id)}}, apiError(err)
+}
+
+var keyIDPattern = regexp.MustCompile(`^[[:graph:]]{1,64}$`)
+
+// withKey wraps an endpoint that takes the ID of a cluster secret. The wrapper reads and validates the {id} path parameter.
+func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		id := strings.ToLower(r.PathValue("id"))
+		if !keyIDPattern.MatchString(id) {
+			return nil, admin.BadRequest.Errorf("invalid cluster secret ID; see 'trunkline key status'")
+		}
+		return endpoint(r.Context(), trust.KeyID(id))
+	}
+}
+
+func (h *keyHandler) use(ctx context.Context, id trust.KeyID) (any, error) {
+	return admin.KeyID{ID: string(id)}, apiError(h.cluster.KeyUse(ctx, id))
+}
+
+func (h *keyHandler) drop(ctx context.Context, id trust.KeyID) (any, error) {
+	return nil, apiError(h.cluster.KeyDrop(ctx, id))
+}

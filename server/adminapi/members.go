@@ -1,0 +1,116 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+)
+
+// membershipTimeout is the time limit for a membership change, including the wait for a leader.
+const membershipTimeout = 30 * time.Second
+
+// drainStepTimeout exceeds the sum of a step's timeouts.
+const drainStepTimeout = 15 * time.Second
+
+// MethodDrain runs one step of a drain on a node.
+var MethodDrain = rpc.Method[admin.NodeDrainRequest, DrainResponse]{Name: "drain", Bulk: true}
+
+// DrainResponse is the result of MethodDrain.
+type DrainResponse struct {
+	admin.NodeDrain
+	Refusal string `json:"refusal,omitempty"`
+}
+
+// NodeName matches the valid names of nodes.
+var NodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
+
+// memberHandler lists, invites, drains and removes nodes.
+type memberHandler struct {
+	node         string
+	cluster      *cluster.Node
+	leaveCluster func(context.Context) error
+}
+
+func (h *memberHandler) list(*http.Request) (any, error) {
+	leader, _ := h.cluster.Leader()
+	var out []admin.Member
+	for _, m := range h.cluster.Members() {
+		a := admin.Member{
+			NodeID: m.Node, Number: m.Number, Boot: m.Boot, LeaseID: uint64(m.Lease), Region: m.Region, NodeAddr: m.NodeAddr, GossipAddr: m.GossipAddr,
+			Version: m.Version, Status: m.Status, Role: m.Role, Leader: m.Node == leader, Draining: m.Draining, LeaseMillis: -1, Lag: m.Lag,
+		}
+		if m.LeaseLeft >= 0 {
+			a.LeaseMillis = m.LeaseLeft.Milliseconds()
+		}
+		if m.Revoked {
+			a.Status = "revoked"
+		}
+		out = append(out, a)
+	}
+	slices.SortStableFunc(out, func(a, b admin.Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	return admin.MemberList{Members: emptyIfNil(out)}, nil
+}
+
+func (h *memberHandler) invite(r *http.Request) (any, error) {
+	var req admin.InviteRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	invite, expires, err := h.cluster.Invite(r.Context(), time.Duration(req.TTLSeconds)*time.Second)
+	if err != nil {
+		return nil, apiError(err)
+	}
+	return admin.Created{Result: admin.Invite{Invite: invite.Reveal(), Expires: expires.UTC().Truncate(time.Second)}}, nil
+}
+
+func (h *memberHandler) leave(r *http.Request) (any, error) {
+	// Finish leaving the cluster even if the operator disconnects.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), membershipTimeout)
+	defer cancel()
+	return admin.RemovedNode{NodeID: h.node}, apiError(h.leaveCluster(ctx))
+}
+
+// removeNode returns an endpoint that calls remove with the {node} path parameter.
+func removeNode(remove func(ctx context.Context, node string) error) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		name := strings.ToLower(r.PathValue("node"))
+		if !NodeName.MatchString(name) {
+			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see 'trunkline members'", name)
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), membershipTimeout)
+		defer cancel()
+		return admin.RemovedNode{NodeID: name}, apiError(remove(ctx, name))
+	}
+}
+
+// drain passes one step of a drain to the named node.
+func (h *memberHandler) drain(r *http.Request) (any, error) {
+	var req admin.NodeDrainRequest
+	if err := admin.Decode(r, &req); err != nil {
+		return nil, err
+	}
+	name := strings.ToLower(r.PathValue("node"))
+	lease, err := leaseOf(h.cluster.Nodes(), name)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout)
+	defer cancel()
+	response, err := peers.Call(ctx, h.cluster.Nodes(), lease, MethodDrain, req)
+	switch {
+	case err != nil:
+		return nil, admin.Unreachable.Errorf("drain node %s: %v; run 'trunkline members' to check that the node is live and newer than 0.1.0", name, err)
+	case response.Refusal != "":
+		return nil, admin.Refused.Errorf("drain node %s: %s", name, response.Refusal)
+	}
+	return response.NodeDrain, nil
+}

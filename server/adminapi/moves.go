@@ -1,0 +1,156 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/moves"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// moveHandler moves rooms and drains backends.
+type moveHandler struct {
+	cluster  *cluster.Node
+	mover    *moves.Mover
+	find     *finder
+	describe describer
+}
+
+func (h *moveHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
+	var req admin.MoveRequest
+	if err := cmp.Or(admin.Decode(r, &req), h.checkLevel()); err != nil {
+		return nil, err
+	}
+	if req.Cause = cmp.Or(req.Cause, "move"); !slices.Contains([]string{"move", "drain", "rebalance"}, req.Cause) {
+		return nil, admin.BadRequest.Errorf("invalid cause %.64q: must be move, drain or rebalance", req.Cause)
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), moves.Timeout)
+	defer cancel()
+	if err := h.cluster.Barrier(r.Context()); err != nil { // without a leader, the room would pause in vain
+		return nil, admin.Unavailable.Errorf("move room %q: %v; check 'trunkline status'", f.Room, err)
+	}
+	table, id, start := h.cluster.Table(), roomID(f.App, f.Room), time.Now()
+	row, _ := table.Lookup(f.App, id)
+	from, found := table.Backend(row.Backend)
+	switch {
+	case !found || row.Free:
+		return nil, admin.Refused.Errorf("move room %q: the room has no backend; its next client causes a new placement", f.Room)
+	case row.Pending || row.Tentative:
+		return nil, admin.NotYet.Errorf("move room %q: its backend has not accepted the room yet; retry later", f.Room)
+	case req.From != 0 && req.From != uint64(from.ID):
+		return nil, admin.Refused.Errorf("move room %q: the room is on backend %d, not %d; see 'trunkline where'", f.Room, from.ID, req.From)
+	}
+	to, err := h.findTarget(from, row, req.To)
+	if err != nil {
+		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
+	}
+	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
+	q.App, q.ID = f.App, id
+	err = h.mover.Move(ctx, from.ID, q)
+	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
+		if to, _ = h.mover.ChooseTarget(from, row, tried...); to.ID == 0 {
+			break
+		}
+		q.To = to.ID
+		err = h.mover.Move(ctx, from.ID, q)
+	}
+	if err != nil {
+		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)
+	}
+	err = h.mover.AwaitArrival(ctx, q)
+	took := time.Since(start)
+	_ = h.cluster.Barrier(ctx) // lets the next request see the move; a failure only leaves this node's table behind
+	if err != nil {
+		return nil, admin.Unavailable.Errorf("move room %q: the room has left backend %q, but %v; see the log of backend %q and 'trunkline rooms why'",
+			f.Room, from.BackendName, err, to.BackendName)
+	}
+	return admin.Move{
+		App: f.App.String(), Room: id.String(), From: uint64(from.ID), FromName: from.BackendName, To: uint64(to.ID), ToName: to.BackendName,
+		Millis: millis(took),
+	}, nil
+}
+
+func (h *moveHandler) checkLevel() error {
+	if h.cluster.Table().Level() < placement.TransferLevel {
+		return admin.NotYet.Errorf("moves need feature level %d; upgrade all nodes, and see 'trunkline status'", placement.TransferLevel)
+	}
+	return nil
+}
+
+// findTarget checks the backend that the operator has named. Without a name, it chooses a backend.
+func (h *moveHandler) findTarget(from placement.Backend, row placement.Row, name string) (to placement.Backend, err error) {
+	if name == "" {
+		return h.mover.ChooseTarget(from, row)
+	}
+	switch to, err = findBackend(h.cluster.Table().Backends(from.App), name); {
+	case err != nil:
+	case to.ID == from.ID:
+		err = fmt.Errorf("the room is already on backend %q; choose another backend", name)
+	case to.Draining:
+		err = fmt.Errorf("backend %q is draining; choose another backend, or use 'trunkline drain --cancel'", name)
+	case row.VersionRequired && to.Version != row.Version:
+		err = fmt.Errorf("the room's clients require version %q, but backend %q has %q; choose another backend", row.Version, name, to.Version)
+	case !to.Native && to.BackendName == row.Taint:
+		err = fmt.Errorf("backend %q may have a stale copy of the room; choose another backend", name)
+	}
+	return to, err
+}
+
+// findBackend returns the live backend with the given ID, or else the only one with the given name.
+func findBackend(list []placement.Backend, text string) (placement.Backend, error) {
+	var named []placement.Backend
+	for _, b := range list {
+		switch {
+		case b.Gone:
+		case strconv.FormatUint(uint64(b.ID), 10) == text:
+			return b, nil
+		case b.BackendName == text:
+			named = append(named, b)
+		}
+	}
+	switch len(named) {
+	case 0:
+		return placement.Backend{}, admin.NotFound.Errorf("backend %.64q not found; see 'trunkline backends'", text)
+	case 1:
+		return named[0], nil
+	}
+	return placement.Backend{}, admin.BadRequest.Errorf("%d backends are named %.64q; use an ID from 'trunkline backends'", len(named), text)
+}
+
+func (h *moveHandler) drainBackend(r *http.Request) (any, error) {
+	var req admin.DrainRequest
+	apps, err := h.find.selectedApps(r)
+	if err := cmp.Or(err, admin.Decode(r, &req), h.checkLevel()); err != nil {
+		return nil, err
+	}
+	var list []placement.Backend
+	for _, app := range apps {
+		list = append(list, h.cluster.Table().Backends(app)...)
+	}
+	backend, err := findBackend(list, req.Backend)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := h.mover.ChooseTarget(backend, placement.Row{}); err != nil && !req.Cancel {
+		return nil, admin.Refused.Errorf("drain backend %q: %v", req.Backend, err)
+	}
+	if !req.DryRun {
+		backend.Draining = !req.Cancel
+		err = h.cluster.SetDraining(r.Context(), backend.ID, backend.Draining)
+	}
+	return h.describe.backend(backend), apiError(err)
+}
+
+func isUnfitTarget(err error) bool {
+	return errors.Is(err, edge.ErrOtherStore) || errors.Is(err, edge.ErrTargetSilent)
+}

@@ -1,0 +1,96 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// queryTimeout leaves time for a new connection to a distant region.
+	queryTimeout = 2 * time.Second
+	// callTimeout is how long a request waits for a node before it reports the node as unresponsive.
+	callTimeout = 5 * time.Second
+)
+
+// methodForward takes a path. Its response is a two-byte HTTP status followed by the body.
+var methodForward = rpc.Raw{Name: "admin", Bulk: true}
+
+// askAll is peers.CallAll within callTimeout.
+func askAll[Req, Resp any](ctx context.Context, nodes *peers.Set, m rpc.Method[Req, Resp], req Req) (_ []Resp, unresponsive []string) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return peers.CallAll(ctx, nodes, m, req)
+}
+
+func leaseOf(nodes *peers.Set, name string) (wire.LeaseID, error) {
+	lease, ok := nodes.Leases()[name]
+	if !ok {
+		return 0, admin.NotFound.Errorf("no live node is named %.64q; see 'trunkline members'", name)
+	}
+	return lease.ID, nil
+}
+
+// forwarder passes a read request to the node that its ?node= parameter names.
+type forwarder struct{ nodes *peers.Set }
+
+func (f forwarder) forward(ctx context.Context, node, path string) (status int, body []byte, err error) {
+	lease, err := leaseOf(f.nodes, node)
+	if err != nil {
+		return 0, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	response, err := peers.Call(ctx, f.nodes, lease, methodForward, []byte(path))
+	if err != nil || len(response) < 2 {
+		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v; check the node with 'trunkline members'", node, cmp.Or(err, io.ErrUnexpectedEOF))
+	}
+	return int(binary.BigEndian.Uint16(response)), response[2:], nil
+}
+
+// ForwardHandler serves the requests that other nodes forward, also before the join. It takes a function, because the cluster
+// needs the handler before the admin port exists.
+func ForwardHandler(port func() *admin.Server) rpc.Handler {
+	return methodForward.Answer(func(ctx context.Context, path []byte) []byte {
+		status, body := port().ServeForwarded(ctx, string(path))
+		return append(binary.BigEndian.AppendUint16(nil, uint16(status)), body...)
+	})
+}
+
+// partialList holds the first items of a list, and the length of the whole list.
+type partialList[T any] struct {
+	Items []T
+	Total int
+}
+
+// truncateForRPC sorts items and keeps at most limit of them. It keeps fewer if their JSON would exceed the size of an RPC.
+func truncateForRPC[T any](items []T, limit int, compare func(a, b T) int) partialList[T] {
+	const envelopeBytes = 1 << 10
+	slices.SortFunc(items, compare)
+	size := envelopeBytes
+	for i, item := range items {
+		encoded, _ := json.Marshal(item) // cannot fail, because items contain only strings, numbers and times
+		if size += len(encoded) + len(","); i >= limit || size > rpc.MaxBody {
+			return partialList[T]{items[:i], len(items)}
+		}
+	}
+	return partialList[T]{items, len(items)}
+}
+
+func mergeLists[T any](lists []partialList[T], limit int, compare func(a, b T) int) (items []T, total int) {
+	for _, list := range lists {
+		items = append(items, list.Items...)
+		total += list.Total
+	}
+	slices.SortFunc(items, compare)
+	return emptyIfNil(items[:min(len(items), limit)]), total
+}

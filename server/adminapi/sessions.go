@@ -1,0 +1,146 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var (
+	methodListSessions  = rpc.Method[sessionFilter, partialList[admin.Session]]{Name: "list-sessions", Bulk: true}
+	methodDisconnects   = rpc.Method[sessionFilter, partialList[admin.Disconnect]]{Name: "disconnects", Bulk: true}
+	methodCloseSessions = rpc.Method[closeRequest, int]{Name: "close-sessions", Bulk: true}
+)
+
+// sessionHandler lists and closes the sessions of all nodes, and lists their recent disconnects.
+type sessionHandler struct {
+	node   string
+	nodes  *peers.Set
+	router *edge.Router
+	client *client.Server
+	find   *finder
+	log    *slog.Logger
+}
+
+func oldestSessionFirst(a, b admin.Session) int {
+	return cmp.Or(a.JoinedAt.Compare(b.JoinedAt), cmp.Compare(a.SessionID, b.SessionID))
+}
+
+func newestDisconnectFirst(a, b admin.Disconnect) int { return b.Time.Compare(a.Time) }
+
+func (h *sessionHandler) list(r *http.Request, f sessionFilter) (any, error) {
+	lists, unresponsive := askAll(r.Context(), h.nodes, methodListSessions, f)
+	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
+	return admin.SessionList{Sessions: sessions, Total: total, Unresponsive: unresponsive}, nil
+}
+
+func (h *sessionHandler) listLocal(_ context.Context, f sessionFilter) partialList[admin.Session] {
+	var list []admin.Session
+	for _, s := range localSessions(h.router, f.App, f.Room) {
+		if f.matches(s) {
+			list = append(list, DescribeSession(h.node, s))
+		}
+	}
+	return truncateForRPC(list, f.Limit, oldestSessionFirst)
+}
+
+// localSessions returns the router's sessions in a room, or in all rooms of the app if room is empty.
+func localSessions(router *edge.Router, app wire.AppID, room string) (sessions []client.SessionInfo) {
+	if room != "" {
+		return router.ListSessions(app, roomID(app, room))
+	}
+	for _, occupied := range router.OccupiedRooms(&app) {
+		sessions = append(sessions, router.ListSessions(app, occupied.ID)...)
+	}
+	return sessions
+}
+
+func (h *sessionHandler) listDisconnects(r *http.Request) (any, error) {
+	f, err := h.find.parseSessionFilter(r)
+	if err != nil {
+		return nil, err
+	}
+	lists, unresponsive := askAll(r.Context(), h.nodes, methodDisconnects, f)
+	disconnects, total := mergeLists(lists, f.Limit, newestDisconnectFirst)
+	return admin.DisconnectList{Disconnects: disconnects, Total: total, Unresponsive: unresponsive}, nil
+}
+
+func (h *sessionHandler) listLocalDisconnects(_ context.Context, f sessionFilter) partialList[admin.Disconnect] {
+	var list []admin.Disconnect
+	for _, d := range h.client.Disconnects() {
+		if !f.matches(d.SessionInfo) {
+			continue
+		}
+		session := DescribeSession(h.node, d.SessionInfo)
+		if d.Rejected {
+			session.SessionID, session.JoinedAt = "", time.Time{}
+		}
+		list = append(list, admin.Disconnect{
+			Time: d.Time.UTC(), Session: session, Rejected: d.Rejected,
+			Code: uint16(d.Code), Reason: d.Reason, Fault: string(d.Fault), Advice: d.Advice,
+		})
+	}
+	return truncateForRPC(list, f.Limit, newestDisconnectFirst)
+}
+
+// closeRequest asks a node to close one session of a room, or all of the room's sessions.
+type closeRequest struct {
+	App       wire.AppID
+	Room      wire.RoomID
+	SessionID uint64
+	WholeRoom bool
+}
+
+func (h *sessionHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
+	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
+}
+
+func (h *sessionHandler) disconnect(r *http.Request, f sessionFilter) (any, error) {
+	text := r.PathValue("id")
+	id, err := strconv.ParseUint(text, 36, 64)
+	if err != nil {
+		return nil, admin.BadRequest.Errorf("invalid session ID %.64q; use an ID from 'trunkline sessions ROOM'", text)
+	}
+	result := h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), SessionID: id})
+	switch {
+	case result.Closed > 0:
+		return admin.ClosedSessions{Closed: result.Closed}, nil
+	case len(result.Unresponsive) > 0:
+		return nil, admin.Unreachable.Errorf("disconnect session %.64q: no response from %s; check 'trunkline members' and retry",
+			text, strings.Join(result.Unresponsive, ", "))
+	}
+	return nil, admin.NotFound.Errorf("session %.64q not found in room %q; use an ID from 'trunkline sessions ROOM'", text, f.Room)
+}
+
+func (h *sessionHandler) closeSessions(ctx context.Context, q closeRequest) admin.ClosedSessions {
+	counts, unresponsive := askAll(ctx, h.nodes, methodCloseSessions, q)
+	result := admin.ClosedSessions{Unresponsive: unresponsive}
+	for _, count := range counts {
+		result.Closed += count
+	}
+	if result.Closed > 0 {
+		h.log.Info("an operator closed sessions", "app", q.App.String(), "room", q.Room.String(), "sessions", result.Closed)
+	}
+	return result
+}
+
+func (h *sessionHandler) closeLocal(_ context.Context, q closeRequest) (closed int) {
+	if q.WholeRoom {
+		return h.router.CloseRoom(q.App, q.Room)
+	}
+	if h.router.DisconnectSession(q.App, q.Room, q.SessionID) {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,187 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/auth/logins"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/usage"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var methodForgetUser = rpc.Method[forgetRequest, forgetResponse]{Name: "forget-user", Bulk: true}
+
+// Each deletion writes to the disk of every node, so a node limits the deletions of each app.
+const (
+	deletionsPerSecond = 2
+	deletionBurst      = 100
+)
+
+// userHandler finds, exports and deletes what the cluster knows about a user.
+type userHandler struct {
+	node      string
+	cluster   *cluster.Node
+	policy    apps.Policy
+	providers *auth.Providers
+	logins    *logins.Store
+	router    *edge.Router
+	client    *client.Server
+	usage     *usage.Recorder // nil with --usage off
+	deletions *ratelimit.Buckets[wire.AppID]
+	log       *slog.Logger
+}
+
+type appUser struct {
+	App  wire.AppID
+	User string
+}
+
+func (h *userHandler) parseUser(r *http.Request, app wire.AppID) (appUser, error) {
+	user := r.URL.Query().Get("user")
+	if user == "" || len(user) > wire.MaxUser {
+		return appUser{}, admin.BadRequest.Errorf("invalid 'user' parameter: must be a user ID of 1 to %d bytes", wire.MaxUser)
+	}
+	if app.IsZero() || !h.policy.Allowed(app) { // the zero ID would match every app
+		return appUser{}, apiError(placement.ErrNoApp)
+	}
+	return appUser{app, user}, nil
+}
+
+// getOrFind serves the data of the user in ?user=, or the users that ?name= may mean.
+func (h *userHandler) getOrFind(r *http.Request, app wire.AppID) (any, error) {
+	if !r.URL.Query().Has("name") {
+		return h.get(r, app)
+	}
+	name := r.URL.Query().Get("name")
+	if name == "" || len(name) > wire.MaxUser || app.IsZero() { // the zero ID would match every app
+		return nil, admin.BadRequest.Errorf("invalid app or 'name' parameter: the name must have 1 to %d bytes", wire.MaxUser)
+	}
+	return h.find(r.Context(), app, name)
+}
+
+// find searches the sessions, disconnects and events for users with the text as their ID or display name. It also
+// searches the logins and bans for the ID.
+func (h *userHandler) find(ctx context.Context, app wire.AppID, text string) (admin.UserList, error) {
+	names := map[string]string{}
+	add := func(user, name string) { names[user] = cmp.Or(name, names[user]) }
+	f := sessionFilter{App: app, User: text, Limit: admin.MaxPage}
+	if h.usage != nil {
+		list, err := h.usage.Events(ctx, app, admin.EventQuery{User: text, From: time.Unix(0, 0), Limit: admin.MaxPage})
+		if err != nil {
+			return admin.UserList{}, err
+		}
+		for _, e := range list.Events {
+			add(e.User, e.Name)
+		}
+	}
+	disconnects, _ := askAll(ctx, h.cluster.Nodes(), methodDisconnects, f)
+	for _, list := range disconnects {
+		for _, d := range list.Items {
+			add(d.User, d.Name)
+		}
+	}
+	sessions, _ := askAll(ctx, h.cluster.Nodes(), methodListSessions, f)
+	for _, list := range sessions {
+		for _, s := range list.Items {
+			add(s.User, s.Name)
+		}
+	}
+	if identity, _, ok := h.logins.LastLogin(app.String(), text); ok || banOf(h.cluster.Table(), appUser{app, text}) != nil {
+		add(text, identity.Name)
+	}
+	found := admin.UserList{Users: []admin.User{}}
+	for _, id := range slices.Sorted(maps.Keys(names)) {
+		found.Users = append(found.Users, admin.User{ID: id, Name: names[id]})
+	}
+	return found, nil
+}
+
+func (h *userHandler) get(r *http.Request, app wire.AppID) (any, error) {
+	u, err := h.parseUser(r, app)
+	if err != nil {
+		return nil, err
+	}
+	data := admin.UserData{App: u.App.String(), Ban: banOf(h.cluster.Table(), u)}
+	if identity, at, ok := h.logins.LastLogin(data.App, u.User); ok {
+		data.Login = &admin.Login{Type: identity.Type, Name: identity.Name, Time: at.UTC()}
+	}
+	lists, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodDisconnects, sessionFilter{App: u.App, User: u.User, Limit: admin.MaxPage})
+	for i := range lists { // the filter also matches display names
+		lists[i].Items = slices.DeleteFunc(lists[i].Items, func(d admin.Disconnect) bool { return d.User != u.User })
+	}
+	data.Disconnects, _ = mergeLists(lists, admin.MaxPage, newestDisconnectFirst)
+	data.Unresponsive = unresponsive
+	return data, nil
+}
+
+func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
+	u, err := h.parseUser(r, app)
+	if err != nil {
+		return nil, err
+	}
+	if !h.deletions.Allow(u.App, time.Now()) {
+		return nil, admin.TooMany.Errorf("delete user: the app exceeds %d deletions per second; retry in a second", deletionsPerSecond)
+	}
+	// The login store and the usage data replicate their deletions, also to nodes that are down.
+	if _, anonymous := h.providers.LookupAnonymous(u.User, auth.Separator); !anonymous {
+		if err := h.logins.Delete(u.App.String(), u.User); err != nil {
+			return nil, err
+		}
+	}
+	if h.usage != nil {
+		if err := h.usage.DeleteUser(u.App, u.User); err != nil {
+			return nil, err
+		}
+	}
+	responses, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodForgetUser, forgetRequest{u, h.usage == nil})
+	result := admin.DeletedUser{App: u.App.String(), Ban: banOf(h.cluster.Table(), u), Unresponsive: unresponsive}
+	for _, response := range responses {
+		if response.Error != "" {
+			return nil, admin.Unavailable.Errorf("delete user: %s; check that node's disk, and retry", response.Error)
+		}
+		result.OpenSessions += response.OpenSessions
+	}
+	h.log.Info("deleted the data of a user", "app", result.App)
+	return result, nil
+}
+
+type forgetRequest struct {
+	appUser
+	Usage bool // whether to delete the usage data too, because the calling node runs with --usage off
+}
+
+type forgetResponse struct {
+	OpenSessions int
+	Error        string
+}
+
+// forget removes the user's disconnects from this node's memory.
+func (h *userHandler) forget(_ context.Context, req forgetRequest) (response forgetResponse) {
+	h.client.ForgetDisconnects(req.App, req.User)
+	if req.Usage && h.usage != nil {
+		if err := h.usage.DeleteUser(req.App, req.User); err != nil {
+			response.Error = fmt.Sprintf("node %s: %v", h.node, err)
+		}
+	}
+	for _, s := range localSessions(h.router, req.App, "") {
+		if s.User == req.User {
+			response.OpenSessions++
+		}
+	}
+	return response
+}

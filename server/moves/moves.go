@@ -1,0 +1,133 @@
+// Package moves moves rooms between backends: on an operator's command, towards their players, and off a failed backend.
+//
+// The owner node of a room's backend runs the move, and hands the room over to the owner node of the target. Package edge/owner
+// has the steps on each node. [Mover.Evacuate] owns the only goroutines.
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// Timeout exceeds the sum of the owner node's timeouts.
+	Timeout         = 45 * time.Second
+	handoverTimeout = 3 * time.Second
+)
+
+// unfitTarget lists the failures after which a move to another backend may succeed.
+var unfitTarget = map[rpc.Code]error{"other-store": edge.ErrOtherStore, "target-silent": edge.ErrTargetSilent}
+
+var (
+	methodMove     = rpc.Method[edge.MoveRequest, struct{}]{Name: "move", Bulk: true, Failures: unfitTarget}
+	methodHandover = rpc.Method[edge.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
+	methodArrival  = rpc.Method[edge.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
+)
+
+// Mover moves rooms. The router needs [Mover.Follow] when it is created, so Router may be set later, but before the router runs.
+type Mover struct {
+	Cluster *cluster.Node
+	Router  *edge.Router
+	Log     *slog.Logger
+}
+
+// Handlers returns this node's part in the moves that any node starts.
+func (m *Mover) Handlers() []rpc.Handler {
+	return []rpc.Handler{methodMove.Action(m.moveLocal), methodHandover.Action(m.acceptHandover), methodArrival.Action(m.awaitLocalArrival)}
+}
+
+// Move makes the owner node of the backend from move a room. If it fails with [edge.ErrOtherStore] or [edge.ErrTargetSilent],
+// another target may succeed.
+func (m *Mover) Move(ctx context.Context, from wire.BackendID, q edge.MoveRequest) error {
+	return peers.CallOwner(ctx, m.Cluster.Nodes(), from, methodMove, q)
+}
+
+// AwaitArrival waits until the target of a finished Move has loaded the room.
+func (m *Mover) AwaitArrival(ctx context.Context, q edge.MoveRequest) error {
+	err := peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodArrival, q)
+	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
+		return nil
+	}
+	return err
+}
+
+// ChooseTarget chooses the next backend for the room with the given row.
+func (m *Mover) ChooseTarget(from placement.Backend, row placement.Row, except ...wire.BackendID) (placement.Backend, error) {
+	in := placement.Inputs{Region: from.Region, Taint: row.Taint}
+	if row.VersionRequired {
+		in.Version = row.Version
+	}
+	others := slices.DeleteFunc(m.Cluster.Candidates(from.App), func(c placement.Candidate) bool {
+		return c.ID == from.ID || slices.Contains(except, c.ID)
+	})
+	switch to, found := m.Cluster.Table().Backend(others.Choose(in)); {
+	case found:
+		return to, nil
+	case in.Version != "":
+		return to, fmt.Errorf("no other backend with the required version %q can take rooms; start such a backend", in.Version)
+	default:
+		return to, errors.New("no other backend of the app can take rooms; start another backend")
+	}
+}
+
+// Follow moves a room from a backend of this node to the region of its users.
+func (m *Mover) Follow(ctx context.Context, q edge.FollowRequest) error {
+	table := m.Cluster.Table()
+	row, _ := table.Lookup(q.App, q.ID)
+	// The target must be a native backend in that region, with the same version and spare capacity.
+	to := slices.DeleteFunc(m.Cluster.Candidates(q.App), func(c placement.Candidate) bool {
+		backend, _ := table.Backend(c.ID)
+		return c.Region != q.Region || c.Version != row.Version || !backend.Native || !c.HasCapacity()
+	}).Choose(placement.Inputs{})
+	if to == 0 {
+		return edge.ErrNoTarget
+	}
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if err := m.Cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
+		return err
+	}
+	return m.Router.MoveRoom(ctx, edge.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, m.handOver)
+}
+
+func (m *Mover) moveLocal(ctx context.Context, q edge.MoveRequest) error {
+	if err := m.Cluster.Table().WaitIndex(ctx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
+		return err
+	}
+	if err := m.Router.MoveRoom(ctx, q, m.handOver); err != nil {
+		return err
+	}
+	m.Log.Info("an operator moved a room", "app", q.App.String(), "room", q.ID.String(), "backend", uint64(q.To))
+	return nil
+}
+
+func (m *Mover) handOver(ctx context.Context, q edge.Handover) error {
+	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
+	defer cancel()
+	return peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodHandover, q)
+}
+
+func (m *Mover) acceptHandover(ctx context.Context, q edge.Handover) error {
+	if err := m.Router.AcceptHandover(q); err != nil || !q.Probe {
+		return err
+	}
+	return m.Router.ProbeTarget(ctx, q.To)
+}
+
+func (m *Mover) awaitLocalArrival(ctx context.Context, q edge.MoveRequest) error {
+	if err := m.Cluster.Table().WaitIndex(ctx, q.Epoch.Index()); err != nil {
+		return err
+	}
+	return m.Router.AwaitArrival(ctx, q)
+}

@@ -1,0 +1,54 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// lobbiesTimeout leaves time for a new connection to a distant region.
+const lobbiesTimeout = 2 * time.Second
+
+var (
+	methodProbe   = rpc.Method[probeRequest, bool]{Name: "probe"}
+	methodLobbies = rpc.Method[api.LobbyQuery, []api.Lobby]{Name: "lobbies", Bulk: true}
+)
+
+type probeRequest struct {
+	Backend wire.BackendID
+	Gen     wire.Gen
+}
+
+// routerCalls carries the questions of a router to the routers of other nodes, because package edge cannot import the cluster.
+type routerCalls struct{ nodes *peers.Set }
+
+// probeBackend asks the node with the given lease whether the backend's tunnel is alive.
+func (c routerCalls) probeBackend(ctx context.Context, at wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error) {
+	return peers.Call(ctx, c.nodes, at, methodProbe, probeRequest{backend, gen})
+}
+
+// peerLobbies returns the lobbies that were created on other nodes.
+func (c routerCalls) peerLobbies(q api.LobbyQuery) []api.Lobby {
+	ctx, cancel := context.WithTimeout(context.Background(), lobbiesTimeout)
+	defer cancel()
+	lists, _ := peers.CallOthers(ctx, c.nodes, methodLobbies, q)
+	return slices.Concat(lists...)
+}
+
+// routerHandlers answers the routerCalls of other nodes.
+func routerHandlers(router *edge.Router) []rpc.Handler {
+	encodedLobbies := rpc.Method[api.LobbyQuery, json.RawMessage]{Name: methodLobbies.Name} // EncodeLobbies limits the size
+	return []rpc.Handler{
+		methodProbe.Answer(func(ctx context.Context, q probeRequest) bool { return router.ProbeBackend(ctx, q.Backend, q.Gen) }),
+		encodedLobbies.Answer(func(_ context.Context, q api.LobbyQuery) json.RawMessage {
+			return api.EncodeLobbies(router.Lobbies(q.App, q.Region, api.MaxPeerLobbies))
+		}),
+	}
+}

@@ -1,0 +1,42 @@
+package scaling
+
+import (
+	"context"
+	"errors"
+
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var methodDemand = rpc.Method[report, demands]{Name: "demand", Bulk: true}
+
+// demandLevel is the feature level from which every node serves methodDemand.
+const demandLevel = 3
+
+// New returns the signal of the named node of c. Other nodes learn this node's demand while [Signal.Run] runs.
+func New(node string, c *cluster.Node, demand func() map[wire.AppID]edge.Demand) *Signal {
+	return newSignal(config{
+		Node: node, Apps: c.Table().Apps, Demand: demand, IsLeader: c.IsLeader,
+		Backends: func(app wire.AppID) []placement.Candidate { return c.Candidates(app) },
+		CallLeader: func(ctx context.Context, r report) (demands, error) {
+			if c.Table().Level() < demandLevel {
+				return nil, errors.ErrUnsupported
+			}
+			leader, _ := c.Leader()
+			lease, ok := c.Nodes().Leases()[leader]
+			if !ok {
+				return nil, cluster.ErrNoLeader
+			}
+			return peers.Call(ctx, c.Nodes(), lease.ID, methodDemand, r)
+		},
+	})
+}
+
+// Handler receives the reports of other nodes while this node leads.
+func (s *Signal) Handler() rpc.Handler {
+	return methodDemand.Answer(func(_ context.Context, r report) demands { return s.ledger.add(r) })
+}
