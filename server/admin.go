@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/server/dev"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
@@ -31,15 +33,15 @@ func (n *node) initAdmin() (err error) {
 	}
 	parts := adminapi.Node{
 		Started: n.started, MaxVoters: s.MaxVoters, Cluster: n.cluster, Apps: s.appPolicy(n.cluster.Table()), History: n.history, Locations: s.locations,
-		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leave,
+		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leaveCluster,
 	}
 	if n.dev != nil {
-		parts.Dev = &adminapi.Dev{Nodes: len(n.dev.nodes), Mint: func(id auth.Identity) (string, error) {
+		parts.Dev = &adminapi.Dev{Nodes: n.dev.Size(), Mint: func(id auth.Identity) (string, error) {
 			return sdk.IssueToken(DevSecret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: s.TokenTTL.Duration()})
 		}}
 	}
-	if n.hasBots() {
-		parts.Dev.StopBackend, parts.Dev.CutLink = n.stopBotBackend, n.cutLink
+	if faults, ok := n.hooks.(*dev.Node); ok && n.dev.HasBots() {
+		parts.Dev.StopBackend, parts.Dev.CutLink = faults.StopBackend, faults.CutLink
 	}
 	n.api, err = adminapi.New(parts, admin.Config{
 		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof,
@@ -51,26 +53,12 @@ func (n *node) initAdmin() (err error) {
 	return err
 }
 
-// serveJoined opens the admin routes and the calls between nodes that need the data plane.
-func (n *node) serveJoined(p *dataPlane) {
-	calls := slices.Concat(p.mover.Handlers(), routerHandlers(p.router), []rpc.Handler{
-		adminapi.MethodDrain.Answer(n.drainStep), p.scaling.Handler(),
-	})
-	n.api.Join(adminapi.Services{
+// adminServices returns the components that the admin API uses after the join.
+func (n *node) adminServices(p *dataPlane) adminapi.Services {
+	return adminapi.Services{
 		Router: p.router, Client: p.client, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
 		Scaling: p.scaling, Usage: p.usage, DNS: p.dns,
-	}, calls...)
-}
-
-func (n *node) leave(ctx context.Context) error {
-	cancelDrain := n.drainForLeave(ctx)
-	err := n.cluster.Leave(ctx)
-	if n.cluster.Left() {
-		n.leaveOnce.Do(func() { close(n.left) })
-	} else {
-		cancelDrain()
 	}
-	return err
 }
 
 func (n *node) readinessChecks() []admin.Check {
@@ -88,7 +76,7 @@ func (n *node) checkClusterReady() error {
 		return errors.New(cmp.Or(n.cluster.WaitingFor(), "the node's table is not up to date yet"))
 	}
 	if _, held := n.cluster.LeaseUntil(); !held {
-		return errNoLease
+		return mesh.ErrNoLease
 	}
 	return nil
 }
@@ -97,7 +85,7 @@ func (n *node) status() admin.Status {
 	table := n.cluster.Table()
 	out := admin.Status{
 		NodeID: n.cfg.NodeID, Region: n.cfg.Region, Version: n.proc.Version,
-		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.isDraining(),
+		StartedAt: n.started.Round(0), Ready: n.checkReady() == nil, Draining: n.mark.IsSet(),
 		AppsMode: n.cfg.Apps, PublicURL: n.cfg.PublicURL, TLS: n.cfg.TLS, CAFile: n.caFile,
 		Addresses: n.sockets.addresses(), TableIndex: table.Index(),
 		Backends: len(table.AllBackends()),
@@ -105,10 +93,10 @@ func (n *node) status() admin.Status {
 	if clock := n.cluster.Clock(); clock.Differs {
 		out.ClockAheadMillis = clock.Offset.Milliseconds()
 	}
-	if n.joined.Load() != nil {
-		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), n.router.Sessions()
+	if p := n.joined.Load(); p != nil {
+		out.LeaseID, out.Sessions = uint64(n.cluster.LeaseID()), p.router.Sessions()
 	}
-	for _, c := range n.certificates() {
+	for _, c := range n.certs.Certificates() {
 		out.Certificates = append(out.Certificates, admin.Certificate(c))
 	}
 	for _, a := range table.Apps() {
@@ -120,9 +108,9 @@ func (n *node) status() admin.Status {
 
 // extraStatus returns the status fields that package cluster cannot fill in itself, such as whether the node is draining.
 func (n *node) extraStatus() json.RawMessage {
-	extra := admin.NodeStatus{Draining: n.isDraining(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
-	if n.joined.Load() != nil {
-		extra.Sessions, extra.Tunnels, extra.Links = n.router.Sessions(), n.router.Tunnels(), adminapi.Links(n.cluster, n.router)
+	extra := admin.NodeStatus{Draining: n.mark.IsSet(), SyncMillis: longestSyncMillis(n.cluster), NeedsRestart: cluster.ProfileOf(n.cluster).NeedsRestart()}
+	if p := n.joined.Load(); p != nil {
+		extra.Sessions, extra.Tunnels, extra.Links = p.router.Sessions(), p.router.Tunnels(), adminapi.Links(n.cluster, p.router)
 	}
 	text, _ := json.Marshal(extra) // encoding a NodeStatus cannot fail
 	return text

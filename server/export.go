@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 )
@@ -50,7 +50,7 @@ func (n *node) initExport() error {
 	header, err := s.readOTLPHeader()
 	n.otlp = otlp.New(otlp.Config{
 		Endpoint: endpoint, Header: header, NodeID: s.NodeID, Region: s.Region, Version: n.proc.Version, Gather: n.admin.Gather, Log: n.log,
-		IsListed: func(app string) bool { return adminapi.IsListed(n.cluster.Table(), app) },
+		IsListed: listedByHex(n.cluster.Table()),
 	})
 	return err
 }

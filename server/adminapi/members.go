@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
@@ -20,15 +21,6 @@ const membershipTimeout = 30 * time.Second
 
 // drainStepTimeout exceeds the sum of a step's timeouts.
 const drainStepTimeout = 15 * time.Second
-
-// MethodDrain runs one step of a drain on a node.
-var MethodDrain = rpc.Method[admin.NodeDrainRequest, DrainResponse]{Name: "drain", Bulk: true}
-
-// DrainResponse is the result of MethodDrain.
-type DrainResponse struct {
-	admin.NodeDrain
-	Refusal string `json:"refusal,omitempty"`
-}
 
 // NodeName matches the valid names of nodes.
 var NodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
@@ -105,7 +97,7 @@ func (h *memberHandler) drain(r *http.Request) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout)
 	defer cancel()
-	response, err := peers.Call(ctx, h.cluster.Nodes(), lease, MethodDrain, req)
+	response, err := peers.Call(ctx, h.cluster.Nodes(), lease, drain.Method, req)
 	switch {
 	case err != nil:
 		return nil, admin.Unreachable.Errorf("drain node %s: %v; run 'trunkline members' to check that the node is live and newer than 0.1.0", name, err)
