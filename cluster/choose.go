@@ -11,11 +11,11 @@ import (
 // Candidates holds live backends of one app, with the loads that they have reported.
 type Candidates []placement.Candidate
 
-// Candidates returns all live backends of an app.
-func (n *Node) Candidates(app wire.AppID) Candidates {
-	list := n.table.Candidates(app, nil)
+// Candidates returns all live backends of an app, oldest first.
+func (c *Loads) Candidates(app wire.AppID) Candidates {
+	list := c.table.Candidates(app, nil)
 	for i := range list {
-		list[i].ReportedLoad, _, _ = n.Load(list[i].ID)
+		list[i].ReportedLoad, _, _ = c.Of(list[i].ID)
 	}
 	return list
 }

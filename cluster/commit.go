@@ -156,7 +156,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 		return
 	}
 	if _, ok := b.candidates[p.App]; !ok { // rooms placed earlier in the batch count toward each backend's load
-		b.candidates[p.App] = l.node.Candidates(p.App)
+		b.candidates[p.App] = l.loads.Candidates(p.App)
 	}
 	resp.Backend = b.candidates[p.App].Choose(placement.Inputs{Region: p.Region, Avoid: p.Avoid, Taint: row.Taint, Version: p.Version})
 	var cmd placement.Command

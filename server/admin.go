@@ -2,24 +2,21 @@ package server
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
 	"net/netip"
 	"net/url"
-	"slices"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/server/dev"
-	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/server/dev"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 

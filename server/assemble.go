@@ -6,19 +6,18 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/server/adminapi"
-	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 )
 
 // newNode binds the ports and creates the components that the node needs before it joins the cluster. It starts no

@@ -4,11 +4,9 @@ import (
 	"context"
 	"crypto/ed25519"
 	"log/slog"
+	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/server/adminapi"
-	"github.com/trunkline-edge/trunkline/server/moves"
-	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
@@ -22,9 +20,12 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/mesh"
+	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -44,7 +45,7 @@ type dataPlane struct {
 	departure drain.Departure
 	tunnels   *tunnel.Counters
 	router    *edge.Router
-	mover *moves.Mover
+	mover     *moves.Mover
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
@@ -95,7 +96,7 @@ func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 		}),
 		mesh.MethodRTTs.Handler(p.regions.ServeProbe),
 		drain.Method.Answer(p.drain.Step),
-p.scaling.Handler(),
+		p.scaling.Handler(),
 	})
 }
 
@@ -138,7 +139,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
 	public := api.Deps{
 		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,
-Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
+		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		Keys: func() map[string]ed25519.PublicKey { return publicKeys(n.cluster) },
 	}

@@ -3,9 +3,9 @@ package server
 import (
 	"time"
 
-	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
 // collectMetrics emits the metrics of all components. Each metric needs a help text in admin/help.go.

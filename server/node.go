@@ -11,21 +11,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // stopTimeout is how long shutdown waits for the components to stop after the drain.
@@ -55,10 +52,10 @@ type node struct {
 	logins  *logins.Store
 	spread  *spread.Node
 	admin   *admin.Server
-	api *adminapi.API
+	api     *adminapi.API
 
-	webhooks      *webhook.Sender
-	otlp          *otlp.Exporter // nil without --otlp-endpoint
+	webhooks *webhook.Sender
+	otlp     *otlp.Exporter // nil without --otlp-endpoint
 
 	// joined is nil until initAfterJoin has succeeded. Code that can run earlier must load it, and not use the embedded field.
 	joined atomic.Pointer[dataPlane]

@@ -120,7 +120,7 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 		find:    finder{table: c.Table(), history: node.History},
 		cluster: clusterHandler{node: id, cluster: c, maxVoters: node.MaxVoters},
 		members: memberHandler{node: id, cluster: c, leaveCluster: node.Leave},
-		keys:    keyHandler{node: id, cluster: c},
+		keys:    keyHandler{node: id, table: c.Table(), rotation: c.Rotation},
 		bans:    banHandler{cluster: c},
 		shares:  shareHandler{cluster: c, log: cfg.Log},
 	}

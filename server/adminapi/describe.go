@@ -22,7 +22,7 @@ type describer struct {
 
 func (h *describer) backend(b placement.Backend) admin.Backend {
 	at := h.router.Attachment(b.ID)
-	load, _, _ := h.cluster.Load(b.ID)
+	load, _, _ := h.cluster.Loads.Of(b.ID)
 	if load >= wire.LoadDegraded {
 		load = 1000
 	}
@@ -72,7 +72,7 @@ func Links(c *cluster.Node, router *edge.Router) []admin.Link {
 		}
 		l := admin.Link{Peer: s.Node, Connected: p.Connected == p.Links, Unacked: p.Unacked, Breaks: p.Breaks, Since: p.Since}
 		if l.Connected {
-			l.Via, l.Since = c.Relay(p.Lease)
+			l.Via, l.Since = c.Links.Relay(p.Lease)
 		}
 		out = append(out, l)
 	}

@@ -11,20 +11,22 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // keyHandler rotates the cluster's secret.
 type keyHandler struct {
-	node    string
-	cluster *cluster.Node
+	node     string
+	table    *placement.Table
+	rotation *cluster.Rotation
 }
 
 func (h *keyHandler) list(r *http.Request) (any, error) {
-	states, err := h.cluster.KeyStatus(r.Context())
+	states, err := h.rotation.Status(r.Context())
 	if err != nil {
 		return nil, apiError(err)
 	}
-	out := admin.KeyList{Cluster: h.cluster.Table().Cluster().Name, Keys: []admin.Key{}, Members: []admin.KeyMember{}}
+	out := admin.KeyList{Cluster: h.table.Cluster().Name, Keys: []admin.Key{}, Members: []admin.KeyMember{}}
 	members := make(map[string]*admin.KeyMember)
 	member := func(name string) *admin.KeyMember {
 		if members[name] == nil {
@@ -65,7 +67,7 @@ func (h *keyHandler) add(r *http.Request) (any, error) {
 		}
 		secret = &s
 	}
-	id, err := h.cluster.KeyAdd(r.Context(), secret)
+	id, err := h.rotation.Add(r.Context(), secret)
 	return admin.Created{Result: admin.KeyID{ID: string(id)}}, apiError(err)
 }
 
@@ -83,9 +85,9 @@ func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.End
 }
 
 func (h *keyHandler) use(ctx context.Context, id trust.KeyID) (any, error) {
-	return admin.KeyID{ID: string(id)}, apiError(h.cluster.KeyUse(ctx, id))
+	return admin.KeyID{ID: string(id)}, apiError(h.rotation.Use(ctx, id))
 }
 
 func (h *keyHandler) drop(ctx context.Context, id trust.KeyID) (any, error) {
-	return nil, apiError(h.cluster.KeyDrop(ctx, id))
+	return nil, apiError(h.rotation.Drop(ctx, id))
 }

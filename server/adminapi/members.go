@@ -9,11 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
-	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/server/drain"
 )
 
 // membershipTimeout is the time limit for a membership change, including the wait for a leader.
@@ -57,7 +56,7 @@ func (h *memberHandler) invite(r *http.Request) (any, error) {
 	if err := admin.Decode(r, &req); err != nil {
 		return nil, err
 	}
-	invite, expires, err := h.cluster.Invite(r.Context(), time.Duration(req.TTLSeconds)*time.Second)
+	invite, expires, err := h.cluster.Invites.Create(r.Context(), time.Duration(req.TTLSeconds)*time.Second)
 	if err != nil {
 		return nil, apiError(err)
 	}

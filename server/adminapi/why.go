@@ -81,7 +81,7 @@ func (h *whyHandler) reportRoom(_ context.Context, f sessionFilter) roomReport {
 		return report
 	}
 	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
-	report.Relay, _ = h.cluster.Relay(row.Node)
+	report.Relay, _ = h.cluster.Links.Relay(row.Node)
 	for _, m := range h.cluster.Members() {
 		if m.Lease == row.Node {
 			report.OwnerRTT = m.RTT

@@ -44,14 +44,14 @@ func (m *Mover) Evacuate(ctx context.Context) error {
 }
 
 func (m *Mover) load(id wire.BackendID) uint32 {
-	load, _, _ := m.Cluster.Load(id)
+	load, _, _ := m.Cluster.Loads.Of(id)
 	return load
 }
 
 func (m *Mover) evacuateBackend(ctx context.Context, id wire.BackendID) {
 	from, _ := m.Cluster.Table().Backend(id)
 	rooms := m.Router.HostedRooms(id)
-	hasTarget := slices.ContainsFunc(m.Cluster.Candidates(from.App), func(c placement.Candidate) bool {
+	hasTarget := slices.ContainsFunc(m.Cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
 		return !c.Draining && c.ReportedLoad < wire.LoadDegraded
 	})
 	// Without a leader, a move would pause the room and then fail.

@@ -68,7 +68,7 @@ func (m *Mover) ChooseTarget(from placement.Backend, row placement.Row, except .
 	if row.VersionRequired {
 		in.Version = row.Version
 	}
-	others := slices.DeleteFunc(m.Cluster.Candidates(from.App), func(c placement.Candidate) bool {
+	others := slices.DeleteFunc(m.Cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
 		return c.ID == from.ID || slices.Contains(except, c.ID)
 	})
 	switch to, found := m.Cluster.Table().Backend(others.Choose(in)); {
@@ -86,7 +86,7 @@ func (m *Mover) Follow(ctx context.Context, q edge.FollowRequest) error {
 	table := m.Cluster.Table()
 	row, _ := table.Lookup(q.App, q.ID)
 	// The target must be a native backend in that region, with the same version and spare capacity.
-	to := slices.DeleteFunc(m.Cluster.Candidates(q.App), func(c placement.Candidate) bool {
+	to := slices.DeleteFunc(m.Cluster.Loads.Candidates(q.App), func(c placement.Candidate) bool {
 		backend, _ := table.Backend(c.ID)
 		return c.Region != q.Region || c.Version != row.Version || !backend.Native || !c.HasCapacity()
 	}).Choose(placement.Inputs{})

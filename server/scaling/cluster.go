@@ -21,7 +21,7 @@ const demandLevel = 3
 func New(node string, c *cluster.Node, demand func() map[wire.AppID]edge.Demand) *Signal {
 	return newSignal(config{
 		Node: node, Apps: c.Table().Apps, Demand: demand, IsLeader: c.IsLeader,
-		Backends: func(app wire.AppID) []placement.Candidate { return c.Candidates(app) },
+		Backends: func(app wire.AppID) []placement.Candidate { return c.Loads.Candidates(app) },
 		CallLeader: func(ctx context.Context, r report) (demands, error) {
 			if c.Table().Level() < demandLevel {
 				return nil, errors.ErrUnsupported
