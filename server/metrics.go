@@ -43,7 +43,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	n.collectLinks(emit)
 	// Metrics per app come last, so that the limit on series never omits those of the node.
 	if n.checkClusterReady() == nil { // an autoscaler must not act on a stale table
-		p.scaling.Collect(emit)
+		n.scaling.Collect(emit)
 	}
 	n.webhooks.Collect(emit)
 	if n.usage != nil {
