@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
@@ -19,9 +20,12 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/mesh"
+	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -41,6 +45,7 @@ type dataPlane struct {
 	departure drain.Departure
 	tunnels   *tunnel.Counters
 	router    *edge.Router
+	mover     *moves.Mover
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
@@ -57,7 +62,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
 	p := n.dataPlane
-	p.apps = apps.Policy{Table: n.cluster.Table(), Open: s.Apps == "open", DefaultMaxMessage: int(s.MaxMessage)}
+	p.apps = s.appPolicy(n.cluster.Table())
 	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, n.log)
 	p.regions = mesh.NewRegions(mesh.RegionsConfig{
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
@@ -68,30 +73,31 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 			return nil, err
 		}
 	}
-	p.scaling = scaler{n}.newSignal()
+	p.scaling = scaling.New(s.NodeID, n.cluster, p.router.Demand)
 	p.drain = drain.New(drain.Deps{
 		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, AnyNodeIsReady: p.regions.AnyNodeIsReady,
 	})
-	n.cluster.Nodes().Serve(p.rpcHandlers(n.spread)...)
+	n.api.Join(n.adminServices(p), p.rpcHandlers(n.spread)...)
 	n.joined.Store(p)
 	return p, nil
 }
 
 // rpcHandlers returns the handlers for the calls that fail with errStarting before the join.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
-	return []rpc.Handler{
+	return slices.Concat(p.mover.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {
 			return topics.Serve(from.NodeID, body)
 		}),
 		mesh.MethodUsage.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			if p.usage == nil {
-				return nil, errUsageOff
+				return nil, adminapi.ErrUsageOff
 			}
 			return p.usage.Serve(ctx, body)
 		}),
 		mesh.MethodRTTs.Handler(p.regions.ServeProbe),
 		drain.Method.Answer(p.drain.Step),
-	}
+		p.scaling.Handler(),
+	})
 }
 
 func (n *node) initRouter(p *dataPlane) (err error) {
@@ -104,14 +110,16 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
 	tunnels := tunnel.Default()
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
-	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Probe: n.probeBackend, Memory: p.memory}
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
-	deps.Follow, deps.Gate = n.followPlayers, p.departure
+	p.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
+	deps.Follow, deps.Gate, deps.Probe = p.mover.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
 	if p.usage != nil {
 		deps.OnHold = n.recordHold
 	}
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
+	p.mover.Router = p.router
 	return err
 }
 
@@ -130,7 +138,8 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	s, isListed := n.cfg, n.cluster.Table().IsListed
 	apiConfig := api.Config{Listed: s.Apps == "listed", PublicURL: s.PublicURL, LoginsPerSecond: float64(s.LimitLoginsPerIP)}
 	public := api.Deps{
-		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps, Rooms: api.WithPeerLobbies(p.router, n.peerLobbies),
+		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,
+		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		Keys: func() map[string]ed25519.PublicKey { return publicKeys(n.cluster) },
 	}
@@ -153,6 +162,10 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	n.hooks.ConfigureClients(&cfg, &deps)
 	p.client, err = client.New(cfg, deps)
 	return err
+}
+
+func (s *Config) appPolicy(table *placement.Table) apps.Policy {
+	return apps.Policy{Table: table, Open: s.Apps == "open", DefaultMaxMessage: int(s.MaxMessage)}
 }
 
 func (s *Config) clientConfig() client.Config {
