@@ -52,15 +52,6 @@ func (c *Loads) report(id wire.BackendID, permille uint32, sessions uint64) {
 	c.local[id] = loadReport{permille, sessions, c.now()}
 }
 
-// Candidates returns the live backends of an app with their reported loads, oldest first.
-func (c *Loads) Candidates(app wire.AppID) []placement.Candidate {
-	list := c.table.Candidates(app, nil)
-	for i := range list {
-		list[i].ReportedLoad, _, _ = c.Of(list[i].ID)
-	}
-	return list
-}
-
 // Of returns a backend's last reported load and session count. ok is false if the report is missing or has expired.
 func (c *Loads) Of(id wire.BackendID) (permille uint32, sessions uint64, ok bool) {
 	c.mu.Lock()
