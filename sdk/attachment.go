@@ -101,9 +101,7 @@ func (att *attachment) expireSessions() {
 	all := att.b.roomsLocked()
 	att.b.mu.Unlock()
 	for _, r := range all {
-		if first, _ := r.push(event{kind: evExpireSessions, att: att}, nil); first {
-			r.startWorker()
-		}
+		r.post(event{kind: evExpireSessions, att: att})
 	}
 }
 
@@ -111,7 +109,9 @@ func (att *attachment) expireSessions() {
 // Flush.
 func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 	e.att = att
-	first, queued := r.push(e, payload)
+	r.mu.Lock()
+	first, queued := r.inbox.add(e, payload)
+	r.mu.Unlock()
 	if first {
 		att.dirty = append(att.dirty, r)
 	}
@@ -122,7 +122,7 @@ func (att *attachment) enqueue(r *Room, e event, payload []byte) (queued bool) {
 func (att *attachment) Flush() {
 	for i, r := range att.dirty {
 		att.dirty[i] = nil
-		r.startWorker()
+		att.b.startWorker(r)
 	}
 	att.dirty = att.dirty[:0]
 }
@@ -190,12 +190,8 @@ func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason [
 	r := in.session.room
 	delete(att.inputs, channel)
 	delete(r.channels, channel)
-	r.confirmClose(in.session, code)
-	in.session.recordEnding(code, reason)
-	if other := in.unlink(); other != nil {
-		r.rebindSession(in.session, att, channel, other)
-	}
-	if !in.session.sentData && r.skipSession(in.session, att, channel) {
+	in.session.channelClosed(in, code, reason)
+	if !in.session.sentData && in.session.skip(att, channel) {
 		return
 	}
 	if !att.enqueue(r, event{kind: evClose, session: in.session, channel: channel, mayResume: code == wire.CodeAbnormal}, nil) {

@@ -33,8 +33,10 @@ func (s *Session) State() *Room { return s.Room() }
 func (s *Session) Stream() wire.ClientID { return s.ClientID() }
 
 // showsJoining reports whether s is in its Join handler, and already counts as one of the room's sessions. A program with
-// NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds r.mu.
-func (r *Room) showsJoining(s *Session) bool { return s == r.joining && r.b.handlers.NewState == nil }
+// NewState expects that it does not, for example when it compares len(Sessions()) with a limit. The caller holds s.room.mu.
+func (s *Session) showsJoining() bool {
+	return s == s.room.joining && s.room.b.handlers.NewState == nil
+}
 
 // silentLog is the default log of a program that uses a deprecated field.
 var silentLog = slog.New(slog.DiscardHandler)

@@ -59,7 +59,7 @@ func (s *Session) handleWithheld(end *event) {
 	s.room.mu.Unlock()
 	if isNewest {
 		for _, m := range s.withheld {
-			s.room.handleMessage(&m.event, m.payload)
+			s.handleMessage(&m.event, m.payload)
 		}
 		s.withheld = nil
 	}

@@ -44,10 +44,10 @@ func TestRoomFreesMemoryAfterABacklog(t *testing.T) {
 	j.await(t, 2)
 	r := b.findRoom(2, 1)
 	for range 2 { // the room alternates between two buffers
-		err := r.Do(func() { // only the room's worker may read spareInbox
+		err := r.Do(func() { // only the room's worker may read the spare batch
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			if n := cap(r.inbox) + cap(r.spareInbox); n > 4*backlogThreshold {
+			if n := cap(r.inbox.events) + cap(r.inbox.spare.events); n > 4*backlogThreshold {
 				t.Errorf("the room has memory for %d events", n)
 			}
 		})

@@ -11,9 +11,7 @@ func (att *attachment) SaveRoom(id wire.RoomID, epoch wire.Epoch) {
 	if r != nil && att.b.handlers.Moving != nil {
 		att.b.wg.Go(func() {
 			att.b.handlers.Moving(r)
-			if first, _ := r.push(event{kind: evMove, att: att}, nil); first { // a stopped room has already left
-				r.startWorker()
-			}
+			r.post(event{kind: evMove, att: att}) // a stopped room has already left
 		})
 	} else if r == nil || !att.enqueue(r, event{kind: evMove}, nil) {
 		att.tun.Uplink(id, epoch).Release()
@@ -28,7 +26,7 @@ func (att *attachment) RoomHandled(id wire.RoomID, epoch wire.Epoch, h tunnel.Ha
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.recordEnded(&Session{client: clientKey{h.User, h.Client}, lastHandled: h.Seq})
+	r.ended.add(endedSession{client: clientKey{h.User, h.Client}, lastHandled: h.Seq})
 }
 
 // handleMove saves the room, reports each client's last handled message, and releases the room.
@@ -40,7 +38,7 @@ func (r *Room) handleMove(att *attachment) {
 	if err := r.saveForMove(); err != nil {
 		r.b.cfg.Log.Error("cannot save room "+r.id.String()+", so the room does not move", "err", err)
 		r.withUplink(att, tunnel.Uplink.SaveFailed)
-		if r.stored != nil && r.stored.abandoned { // the room could never commit again
+		if r.stored.isAbandoned() { // the room could never commit again
 			r.releaseAfterPanic()
 		}
 		return
@@ -54,7 +52,7 @@ func (r *Room) handleMove(att *attachment) {
 				up.Handled(tunnel.Handled{User: client.user, Client: client.id, Seq: seq})
 			}
 		}
-		for _, e := range r.ended { // oldest first, because the node keeps the end of a long list
+		for _, e := range r.ended.list { // oldest first, because the node keeps the end of a long list
 			if s := r.sessions[e.client]; s == nil || s.lastHandled < e.lastHandled {
 				report(e.client, e.lastHandled)
 			}
@@ -67,18 +65,12 @@ func (r *Room) handleMove(att *attachment) {
 }
 
 // saveForMove commits a stored room. Without a store it only calls Handlers.Save, which then stores the content itself.
-func (r *Room) saveForMove() error {
-	if r.stored != nil || r.b.handlers.Save == nil {
-		return r.save()
+func (r *Room) saveForMove() (err error) {
+	if r.stored != nil {
+		return r.stored.save()
 	}
-	return r.callHandler("Save", func() error {
-		_, err := r.b.handlers.Save(r)
-		return err
-	})
-}
-
-func (r *Room) isActiveOn(att *attachment) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.phase == phaseActive && r.att == att
+	if r.b.handlers.Save != nil {
+		_, err = r.callSave()
+	}
+	return err
 }

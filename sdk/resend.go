@@ -15,12 +15,12 @@ const (
 	maxChannels = 4
 )
 
-// keepLimit returns the size of each session's send buffer. The caller holds r.mu.
-func (r *Room) keepLimit() int {
-	if !r.uplinkAtt.tun.Resumes() { // the node would never acknowledge
+// keepLimit returns the size of each session's send buffer.
+func (att *attachment) keepLimit() int {
+	if !att.tun.Resumes() { // the node would never acknowledge
 		return 0
 	}
-	return r.b.cfg.Keep
+	return att.b.cfg.Keep
 }
 
 // openChannels returns the session's channels on the room's current tunnel. The caller holds s.room.mu.
@@ -34,7 +34,7 @@ func (s *Session) openChannels() []uint32 {
 // sendReliable keeps a copy of a message, and sends it on all channels of the session. Every node of the client then counts
 // the same messages. The caller holds s.room.mu.
 func (s *Session) sendReliable(data []byte) {
-	s.sent.add(data, s.room.keepLimit())
+	s.sent.add(data, s.room.uplinkAtt.keepLimit())
 	for _, channel := range s.openChannels() {
 		s.room.up.ToSession(channel, s.sent.last, data, false)
 	}
@@ -71,11 +71,10 @@ func (att *attachment) Repeat(channel uint32, seq uint64) {
 	}
 }
 
-// resend sends a session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
-func (r *Room) resend(e *event) {
-	s := e.session
-	_ = r.send(s, 0, false, func() { // fails only if the session has ended
-		if r.att == e.att {
+// resend sends the session's messages again on the event's channel. If the oldest ones were dropped, the node reports a gap.
+func (s *Session) resend(e *event) {
+	_ = s.room.send(s, 0, false, func() { // fails only if the session has ended
+		if s.room.att == e.att {
 			s.resendFrom(e.channel, e.seq)
 		}
 	})
@@ -93,15 +92,11 @@ func (s *Session) resendFrom(channel uint32, seq uint64) {
 }
 
 // awaitResume keeps a session without a channel for RejoinWait. The expiry event carries s.binds in its seq field, so a
-// session that has resumed since then stays. The caller holds r.mu.
-func (r *Room) awaitResume(s *Session) {
+// session that has resumed since then stays. The caller holds s.room.mu.
+func (s *Session) awaitResume() {
 	s.att, s.channels = nil, nil
-	binds := s.binds
-	time.AfterFunc(r.b.cfg.RejoinWait, func() {
-		if first, _ := r.push(event{kind: evExpireSession, session: s, seq: binds}, nil); first {
-			r.startWorker()
-		}
-	})
+	expiry := event{kind: evExpireSession, session: s, seq: s.binds}
+	time.AfterFunc(s.room.b.cfg.RejoinWait, func() { s.room.post(expiry) })
 }
 
 // pendingClose holds the last messages and the close code of a closed session, until a node confirms the close.
@@ -112,20 +107,24 @@ type pendingClose struct {
 	reason  string
 }
 
-// closeOnResume closes the session's client if it returns within RejoinWait. The caller holds r.mu.
-func (r *Room) closeOnResume(s *Session, code wire.Code, reason string) {
+// closeOnResume closes the session's client if it returns within RejoinWait. The caller holds s.room.mu.
+func (s *Session) closeOnResume(code wire.Code, reason string) {
+	r := s.room
 	if r.pendingCloses == nil {
 		r.pendingCloses = make(map[clientKey]*pendingClose)
 	}
 	r.pendingCloses[s.client], s.sent = &pendingClose{s, s.sent, code, reason}, sentMessages{}
-	time.AfterFunc(r.b.cfg.RejoinWait, func() { r.confirmClose(s, code) })
+	time.AfterFunc(r.b.cfg.RejoinWait, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		s.confirmClose(code)
+	})
 }
 
-// confirmClose drops the session's pending close, unless code shows that the client lost its connection first.
-func (r *Room) confirmClose(s *Session, code wire.Code) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if pending := r.pendingCloses[s.client]; pending != nil && pending.session == s && (code != wire.CodeAbnormal || code == pending.code) {
-		delete(r.pendingCloses, s.client)
+// confirmClose drops the session's pending close, unless code shows that the client lost its connection first. The caller
+// holds s.room.mu.
+func (s *Session) confirmClose(code wire.Code) {
+	if pending := s.room.pendingCloses[s.client]; pending != nil && pending.session == s && (code != wire.CodeAbnormal || code == pending.code) {
+		delete(s.room.pendingCloses, s.client)
 	}
 }

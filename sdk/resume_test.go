@@ -276,7 +276,7 @@ func TestSessionThatItsRoomHasForgottenGetsAGap(t *testing.T) {
 	h.Leave = func(r *Room, s *Session) {
 		r.mu.Lock()
 		for range maxEndedSessions { // push older sessions out of the room's history
-			r.recordEnded(&Session{})
+			r.ended.add(endedSession{})
 		}
 		r.mu.Unlock()
 		left <- s.User()

@@ -3,10 +3,7 @@ package sdk
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"log/slog"
-	"runtime/debug"
+	"maps"
 	"sync"
 	"time"
 
@@ -14,12 +11,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// phase is a stage in a room's lifecycle.
+// phase is a stage in a room's lifecycle. It only ever rises.
 type phase uint8
 
 const (
 	phaseLoading   phase = iota // NewRoom or Load has not returned yet
 	phaseActive                 // the room is running and survives a reconnect
+	phaseSaving                 // like phaseReleasing, but the worker notifies the node, after the room's last commit
 	phaseReleasing              // the node has not confirmed Release yet
 	phaseGone                   // the room was evicted, and only Gone may still run
 )
@@ -42,27 +40,21 @@ type Room struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 
-	mu             sync.Mutex
-	name           string // empty if only the ID is known
-	phase          phase
-	att            *attachment   // nil while detached
-	up             tunnel.Uplink // the room's uplink on uplinkAtt
-	uplinkAtt      *attachment   // the most recent non-nil att
-	sessions       map[clientKey]*Session
-	pendingCloses  map[clientKey]*pendingClose
-	ended          []endedSession // recently ended sessions, oldest first
-	endedTruncated bool           // recordEnded has discarded at least one old entry
-	joining        *Session       // set while the Join handler runs
-	inbox          []event
-	arena          []byte // payloads of the events in inbox
-	running        bool   // a worker is processing inbox or is about to start
-	stopped        bool   // the room accepts no more events
+	mu            sync.Mutex
+	name          string // empty if only the ID is known
+	phase         phase
+	att           *attachment   // nil while detached
+	up            tunnel.Uplink // the room's uplink on uplinkAtt
+	uplinkAtt     *attachment   // the most recent non-nil att
+	sessions      map[clientKey]*Session
+	pendingCloses map[clientKey]*pendingClose
+	ended         endedSessions
+	joining       *Session // set while the Join handler runs
+	inbox         inbox
 
 	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 
 	// Owned by the worker that runs the room's handlers.
-	spareInbox  []event
-	spareArena  []byte
 	pendingAcks []*Session
 	stored      *storedRoom // nil without a store; the pointer never changes
 }
@@ -73,7 +65,7 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 		att: att, up: att.tun.Uplink(id, epoch), uplinkAtt: att,
 	}
 	if b.cfg.Store != nil {
-		r.stored = &storedRoom{handled: make(map[clientKey]handledMessage)}
+		r.stored = &storedRoom{room: r, bucket: b.cfg.Store, id: id, epoch: epoch, log: b.cfg.Log, handled: make(map[clientKey]handledMessage)}
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
@@ -85,13 +77,25 @@ func (r *Room) ID() wire.RoomID { return r.id }
 // Name returns the name that clients use for the room, such as "Café №7". A stored room keeps its name. If no client has
 // used a name, Name returns the ID as a string. Code that admits users by the name must also check [Session.JoinedByID].
 func (r *Room) Name() string {
+	if name := r.givenName(); name != "" {
+		return name
+	}
+	return r.id.String()
+}
+
+func (r *Room) givenName() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.name == "" {
-		return r.id.String()
-	}
 	return r.name
 }
+
+// Epoch returns the number of this assignment of the room. A later backend of the room has a higher epoch, so a database can use
+// the epoch as a fencing token.
+func (r *Room) Epoch() wire.Epoch { return r.epoch }
+
+// Saved returns the content that Handlers.Save last committed to BackendConfig.Store, or nil if nothing is stored. Call Saved
+// only in Load or NewRoom.
+func (r *Room) Saved() []byte { return bytes.Clone(r.stored.content()) }
 
 // Context returns a context that is canceled when the room leaves this backend, before Handlers.Gone is called. A broken
 // tunnel does not cancel the context. If the room moves while the tunnel is down, the context is canceled when the backend
@@ -107,12 +111,8 @@ func (r *Room) Context() context.Context { return r.ctx }
 // [ErrGone].
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
-	first, queued := r.push(event{kind: evDo, do: f, done: done}, nil)
-	if !queued {
+	if !r.post(event{kind: evDo, do: f, done: done}) {
 		return ErrGone
-	}
-	if first {
-		r.startWorker()
 	}
 	return <-done
 }
@@ -123,7 +123,7 @@ func (r *Room) Sessions() []*Session {
 	defer r.mu.Unlock()
 	all := make([]*Session, 0, len(r.sessions))
 	for _, s := range r.sessions {
-		if s.joined || r.showsJoining(s) {
+		if s.joined || s.showsJoining() {
 			all = append(all, s)
 		}
 	}
@@ -154,7 +154,7 @@ func (r *Room) broadcast(except *Session, data []byte, unreliable bool) error {
 			}
 			return
 		}
-		shared, limit := bytes.Clone(data), r.keepLimit()
+		shared, limit := bytes.Clone(data), r.uplinkAtt.keepLimit()
 		for _, s := range r.sessions {
 			switch {
 			case s == except || !s.isPresent():
@@ -189,7 +189,7 @@ func (r *Room) sendToAll(except *Session, data []byte, unreliable bool) {
 
 // isPresent reports whether the session receives the room's messages. The caller holds s.room.mu.
 func (s *Session) isPresent() bool {
-	return (s.joined || s.room.showsJoining(s)) && !s.kicked && !s.left
+	return (s.joined || s.showsJoining()) && !s.kicked && !s.left
 }
 
 // SendUser sends a message to all of a user's sessions in the room.
@@ -234,18 +234,15 @@ func (r *Room) Release() error {
 	case r.att == nil:
 		return ErrDetached
 	}
-	r.phase = phaseReleasing
 	r.cancel()
 	if r.stored != nil {
-		r.inbox = append(r.inbox, event{kind: evRelease, att: r.att})
-		if !r.running {
-			r.running = true
-			r.startWorker()
-		}
+		r.phase = phaseSaving
+		r.postLocked(event{kind: evRelease, att: r.att})
 		return nil
 	}
+	r.phase = phaseReleasing
 	r.up.Release()
-	if !r.running {
+	if !r.inbox.running {
 		r.att.flushOutput(false)
 	}
 	return nil
@@ -261,7 +258,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 	for {
 		r.mu.Lock()
 		switch {
-		case r.phase == phaseGone, r.phase == phaseReleasing, to != nil && (to.left || to.kicked):
+		case r.phase > phaseActive, to != nil && (to.left || to.kicked):
 			r.mu.Unlock()
 			return ErrGone
 		case r.att == nil: // write only keeps the message
@@ -275,7 +272,7 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		}
 		if wait == nil {
 			write()
-			att, running := r.att, r.running
+			att, running := r.att, r.inbox.running
 			r.mu.Unlock()
 			if running {
 				att.scheduleFlush()
@@ -288,54 +285,6 @@ func (r *Room) send(to *Session, n int, unreliable bool, write func()) error {
 		r.mu.Unlock()
 		att.tun.Flush()
 		<-wait // also closed when the tunnel closes
-	}
-}
-
-// push adds e and a copy of payload to the inbox. If first is true, the room was idle and the caller must call startWorker.
-// queued is false if the room has stopped, or if it is overloaded and e is an unreliable message.
-func (r *Room) push(e event, payload []byte) (first, queued bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.stopped || e.kind == evUnreliable && (len(r.arena)+len(payload) > maxUnreliableBytes || len(r.inbox) >= backlogThreshold) {
-		return false, false
-	}
-	e.from = len(r.arena)
-	r.arena = append(r.arena, payload...)
-	e.to = len(r.arena)
-	r.trimInbox()
-	r.inbox = append(r.inbox, e)
-	first = !r.running
-	r.running = true
-	return first, true
-}
-
-// startWorker hands the room to a worker, which runs handlers until the inbox is empty.
-func (r *Room) startWorker() {
-	r.b.busyRooms.Add(1)
-	select {
-	case r.b.handoff <- r:
-	default:
-		r.b.wg.Go(func() { r.b.runWorker(r) })
-	}
-}
-
-const maxIdleWorkers = 64
-
-// runWorker drains r's inbox and then waits for another room. Reusing the goroutine avoids growing a new stack for each
-// room.
-func (b *Backend) runWorker(r *Room) {
-	for {
-		r.drainInbox()
-		if b.idleWorkers.Add(1) > maxIdleWorkers {
-			b.idleWorkers.Add(-1)
-			return
-		}
-		select {
-		case r = <-b.handoff:
-			b.idleWorkers.Add(-1)
-		case <-b.stopped:
-			return
-		}
 	}
 }
 
@@ -362,20 +311,14 @@ func (r *Room) suspend() (keep bool) {
 // evict ends the room on this backend. It discards the sessions and queues the call to Gone.
 func (r *Room) evict() {
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	if r.phase == phaseGone {
-		r.mu.Unlock()
 		return
 	}
-	initialized := r.phase != phaseLoading
-	r.phase = phaseGone
 	r.cancel()
-	r.att = nil
 	r.b.sessions.Add(-int64(len(r.sessions)))
-	r.sessions = nil
-	r.mu.Unlock()
-	if first, _ := r.push(event{kind: evGone, initialized: initialized}, nil); first {
-		r.startWorker()
-	}
+	r.postLocked(event{kind: evGone, initialized: r.phase != phaseLoading})
+	r.phase, r.att, r.sessions = phaseGone, nil, nil
 }
 
 // activate marks the room as active after NewRoom or Load has succeeded. It returns false if the tunnel closed or the room was
@@ -390,27 +333,31 @@ func (r *Room) activate(att *attachment) bool {
 	return true
 }
 
-// callHandler runs one of the application's handlers and returns its error. If the handler panics, callHandler logs the
-// stack trace and returns errPanic.
-func (r *Room) callHandler(name string, handler func() error) (err error) {
-	if r.stored != nil {
-		r.stored.dirty = true
-	}
-	defer func() {
-		if p := recover(); p != nil {
-			log := r.b.cfg.Log
-			if !log.Enabled(context.Background(), slog.LevelError) {
-				log = slog.Default() // report the panic even if the configured logger discards errors
-			}
-			// The default log handler preserves line breaks in the message, but escapes them in attributes.
-			log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", name, r.id, p, debug.Stack()))
-			err = errPanic
-			if r.stored != nil {
-				r.stored.abandoned = true
-			}
-		}
-	}()
-	return handler()
+func (r *Room) inPhase(p phase) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.phase == p
 }
 
-var errPanic = errors.New("handler panicked")
+func (r *Room) isActiveOn(att *attachment) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.phase == phaseActive && r.att == att
+}
+
+// withUplink calls write with the room's uplink if the room is still attached to att.
+func (r *Room) withUplink(att *attachment, write func(up tunnel.Uplink)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.att == att && att != nil {
+		write(r.up)
+		att.scheduleFlush()
+	}
+}
+
+// copySessions returns nil if the room is gone.
+func (r *Room) copySessions() map[clientKey]*Session {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return maps.Clone(r.sessions)
+}

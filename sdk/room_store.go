@@ -6,12 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
-	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -28,8 +28,25 @@ const (
 	maxEpochGap = 1 << 16
 )
 
-// storedRoom is the part of a room that exists only with BackendConfig.Store. The worker that runs the room's handlers owns it.
+// liveRoom is what a storedRoom needs from its Room.
+type liveRoom interface {
+	callSave() ([]byte, error)
+	givenName() string
+	copySessions() map[clientKey]*Session
+	inPhase(phase) bool
+	post(event) bool
+	releaseAfterPanic()
+}
+
+// storedRoom commits a room to BackendConfig.Store. The worker that runs the room's handlers owns it. Without a store it is nil,
+// and then admits every message and has nothing to commit.
 type storedRoom struct {
+	room   liveRoom
+	bucket store.Bucket
+	id     wire.RoomID
+	epoch  wire.Epoch
+	log    *slog.Logger
+
 	writer    *store.Writer // nil until the first commit of a room that the store does not have
 	committed store.State
 	handled   map[clientKey]handledMessage
@@ -50,194 +67,172 @@ var (
 	errEpochBehind = errors.New("the room needs a higher epoch")
 )
 
-// Epoch returns the number of this assignment of the room. A later backend of the room has a higher epoch, so a database can use
-// the epoch as a fencing token.
-func (r *Room) Epoch() wire.Epoch { return r.epoch }
+func (st *storedRoom) uncommitted() bool { return st != nil && st.dirty }
+func (st *storedRoom) isAbandoned() bool { return st != nil && st.abandoned }
 
-// Saved returns the content that Handlers.Save last committed to BackendConfig.Store, or nil if nothing is stored. Call Saved
-// only in Load or NewRoom.
-func (r *Room) Saved() []byte {
-	if r.stored == nil {
+func (st *storedRoom) content() []byte {
+	if st == nil {
 		return nil
 	}
-	return bytes.Clone(r.stored.committed.Content)
+	return st.committed.Content
 }
 
-// start runs NewRoom or Load. With a store, it first fences the room's earlier backends, and commits a new room afterwards.
-func (r *Room) start(name string, handler func() error) (err error) {
-	st := r.stored
+func (st *storedRoom) handlerRan(panicked bool) {
+	if st != nil {
+		st.dirty, st.abandoned = true, st.abandoned || panicked
+	}
+}
+
+// open fences the earlier backends of a room that the store has, and returns the stored name. Any client can make up a room,
+// so the store gets a folder only at the first commit.
+func (st *storedRoom) open(ctx context.Context, loading bool) (name string, err error) {
 	if st == nil {
-		return r.callHandler(name, handler)
+		return "", nil
 	}
-	err = r.restore()
-	if ahead, ok := errors.AsType[*store.EpochError](err); ok && name == "Load" && ahead.Stored-r.epoch <= maxEpochGap {
-		return errEpochBehind
-	}
-	if err == nil {
-		if err := r.callHandler(name, handler); err != nil || name == "Load" && st.committed.Content != nil {
-			return err
-		}
-		if err = r.save(); err == nil {
-			return nil
-		}
-		r.callGone()
-	}
-	r.b.cfg.Log.Error("cannot start a stored room", "room", r.id, "err", err)
-	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
-}
-
-// restore opens the room if the store has it. Any client can make up a room, so the store gets a folder only at the first commit.
-func (r *Room) restore() error {
-	ctx, cancel := context.WithTimeout(r.ctx, storeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	st := r.stored
-	exists, err := store.Exists(ctx, r.b.cfg.Store, r.id)
+	exists, err := store.Exists(ctx, st.bucket, st.id)
 	if exists {
-		st.writer, st.committed, err = store.Open(ctx, store.Checked{Bucket: r.b.cfg.Store}, r.id, r.epoch)
+		st.writer, st.committed, err = store.Open(ctx, store.Checked{Bucket: st.bucket}, st.id, st.epoch)
 	}
-	r.mu.Lock()
-	r.name = cmp.Or(st.committed.Name, r.name)
-	r.mu.Unlock()
+	if ahead, ok := errors.AsType[*store.EpochError](err); ok && loading && ahead.Stored-st.epoch <= maxEpochGap {
+		return "", errEpochBehind
+	} else if err != nil {
+		return "", st.failStart(err)
+	}
 	for _, m := range st.committed.Handled {
 		st.markHandled(clientKey{m.User, m.Client}, m.Seq)
 	}
 	st.restored = len(st.handled)
-	return err
+	return st.committed.Name, nil
 }
 
-// save calls Handlers.Save, and commits the content together with the numbers of the handled messages. It does nothing without
-// a store or without a change. Only the room's worker may call save.
-func (r *Room) save() error {
-	st := r.stored
-	switch {
-	case st == nil || !st.dirty:
+// failStart logs err, and returns the error for the room's clients.
+func (st *storedRoom) failStart(err error) error {
+	st.log.Error("cannot start a stored room", "room", st.id, "err", err)
+	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
+}
+
+// save calls Handlers.Save, and commits the content together with the numbers of the handled messages.
+func (st *storedRoom) save() error {
+	if !st.uncommitted() {
 		return nil
-	case st.abandoned:
+	} else if st.abandoned {
 		return errAbandoned
 	}
-	var content []byte
-	if err := r.callHandler("Save", func() (err error) { content, err = r.b.handlers.Save(r); return err }); err != nil {
+	content, err := st.room.callSave()
+	if err != nil {
 		return fmt.Errorf("call Save: %w", err)
 	}
-	err := r.commit(store.State{Content: bytes.Clone(content), Handled: r.handledMessages(), Failed: st.committed.Failed})
+	err = st.commit(store.State{Content: bytes.Clone(content), Handled: st.handledMessages(), Failed: st.committed.Failed})
 	st.dirty = err != nil
 	return err
 }
 
-func (r *Room) commit(state store.State) error {
+func (st *storedRoom) commit(state store.State) error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
-	if r.stored.writer == nil {
-		writer, found, err := store.Open(ctx, store.Checked{Bucket: r.b.cfg.Store}, r.id, r.epoch)
+	if st.writer == nil {
+		writer, found, err := store.Open(ctx, store.Checked{Bucket: st.bucket}, st.id, st.epoch)
 		if err != nil {
 			return err
 		} else if found.Content != nil {
 			return errors.New("another backend has stored the room while this one loaded it")
 		}
-		r.stored.writer = writer
+		st.writer = writer
 	}
-	r.mu.Lock()
-	state.Name = r.name
-	r.mu.Unlock()
-	err := r.stored.writer.Commit(ctx, state)
+	state.Name = st.room.givenName()
+	err := st.writer.Commit(ctx, state)
 	if err == nil {
-		r.stored.committed = state
+		st.committed = state
 	} else if errors.Is(err, store.ErrFenced) {
-		r.stored.abandoned = true
+		st.abandoned = true
 	}
 	return err
 }
 
 // saveWithRetries blocks the room until its changes are committed, or until the room must end.
-func (r *Room) saveWithRetries() {
-	for !r.stored.abandoned && !r.inPhase(phaseGone) {
-		err := r.save()
+func (st *storedRoom) saveWithRetries() {
+	for !st.abandoned && !st.room.inPhase(phaseGone) {
+		err := st.save()
 		if err == nil {
 			return
 		}
-		if r.stored.abandoned {
-			r.b.cfg.Log.Warn("cannot save a room, releasing it", "room", r.id, "err", err)
-			r.releaseAfterPanic()
+		if st.abandoned {
+			st.log.Warn("cannot save a room, releasing it", "room", st.id, "err", err)
+			st.room.releaseAfterPanic()
 			return
 		}
-		r.b.cfg.Log.Warn("cannot save a room, retrying", "room", r.id, "err", err)
+		st.log.Warn("cannot save a room, retrying", "room", st.id, "err", err)
 		time.Sleep(saveInterval)
 	}
 }
 
 // saveBatch commits immediately if a message awaits its acknowledgement. Otherwise it schedules a commit.
-func (r *Room) saveBatch() {
-	switch st := r.stored; {
-	case st == nil || !st.dirty || st.abandoned:
-	case len(r.pendingAcks) > 0:
-		r.saveWithRetries()
-	case !st.timerSet && r.inPhase(phaseActive):
+func (st *storedRoom) saveBatch(awaited bool) {
+	switch {
+	case !st.uncommitted() || st.abandoned:
+	case awaited:
+		st.saveWithRetries()
+	case !st.timerSet && st.room.inPhase(phaseActive):
 		st.timerSet = true
-		time.AfterFunc(saveInterval, func() {
-			if first, _ := r.push(event{kind: evSave}, nil); first {
-				r.startWorker()
-			}
-		})
+		time.AfterFunc(saveInterval, func() { st.room.post(event{kind: evSave}) })
 	}
 }
 
-// saveAndRelease completes Release for a stored room.
-func (r *Room) saveAndRelease(att *attachment) {
-	r.saveWithRetries()
-	r.sendAcks()
-	for waited := time.Duration(0); waited < r.stored.releaseDelay() && !r.inPhase(phaseGone); waited += saveInterval {
-		time.Sleep(saveInterval)
-	}
-	r.withUplink(att, tunnel.Uplink.Release)
+func (st *storedRoom) saveScheduled() {
+	st.timerSet = false
+	st.saveWithRetries()
 }
 
-// releaseDelay returns the backoff for a room that has failed on several backends without a commit. Its next backend gets the
-// same messages, and would fail at once.
-func (st *storedRoom) releaseDelay() time.Duration {
+// delayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
+// and would fail at once.
+func (st *storedRoom) delayRelease() {
 	if opens := st.writer.OpensSinceCommit(); st.abandoned && opens > 1 {
-		return min(saveInterval<<min(opens-2, 8), maxReleaseDelay)
+		for left := min(saveInterval<<min(opens-2, 8), maxReleaseDelay); left > 0 && !st.room.inPhase(phaseGone); left -= saveInterval {
+			time.Sleep(saveInterval)
+		}
 	}
-	return 0
 }
 
 // saveLast tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room.
-func (r *Room) saveLast() {
-	if err := r.save(); err != nil && !errors.Is(err, errAbandoned) {
-		r.b.cfg.Log.Warn("cannot save the last changes of a room", "room", r.id, "err", err)
+func (st *storedRoom) saveLast() {
+	if err := st.save(); err != nil && !errors.Is(err, errAbandoned) {
+		st.log.Warn("cannot save the last changes of a room", "room", st.id, "err", err)
 	}
 }
 
-func (r *Room) inPhase(p phase) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.phase == p
-}
-
-// callMessage runs the Message handler. A stored room also records a reliable message for the next commit.
-func (r *Room) callMessage(s *Session, seq uint64, handler func() error) error {
-	st := r.stored
+// admit records a reliable message for the next commit, and reports whether its handler should run. seq is 0 for an unreliable
+// message.
+func (st *storedRoom) admit(client clientKey, seq uint64) bool {
 	if st == nil || seq == 0 {
-		return r.callHandler("Message", handler)
+		return true
+	} else if seq <= st.handled[client].seq {
+		return false
 	}
-	if seq <= st.handled[s.client].seq {
-		return nil
-	}
-	st.markHandled(s.client, seq)
+	st.markHandled(client, seq)
 	st.dirty = true
-	message := store.Message{User: s.client.user, Client: s.client.id, Seq: seq}
-	if slices.Contains(st.committed.Failed, message) {
-		r.saveWithRetries() // otherwise further panics could push the message out of the list, and repeat forever
-		return nil
+	failed := slices.Contains(st.committed.Failed, client.message(seq))
+	if failed {
+		st.saveWithRetries() // otherwise further panics could push the message out of the list, and repeat forever
 	}
-	err := r.callHandler("Message", handler)
-	if err != nil { // the next backend repeats the uncommitted messages, and must skip this one
-		state := st.committed
-		state.Failed = append(slices.Clone(state.Failed[max(0, len(state.Failed)+1-maxFailedMessages):]), message)
-		if err := r.commit(state); err != nil {
-			r.b.cfg.Log.Warn("cannot record a failed message", "room", r.id, "err", err)
-		}
+	return !failed
+}
+
+// recordFailure makes the next backend skip a reliable message when it repeats the uncommitted ones.
+func (st *storedRoom) recordFailure(client clientKey, seq uint64) {
+	if st == nil || seq == 0 {
+		return
 	}
-	return err
+	state := st.committed
+	state.Failed = append(slices.Clone(state.Failed[max(0, len(state.Failed)+1-maxFailedMessages):]), client.message(seq))
+	if err := st.commit(state); err != nil {
+		st.log.Warn("cannot record a failed message", "room", st.id, "err", err)
+	}
+}
+
+func (c clientKey) message(seq uint64) store.Message {
+	return store.Message{User: c.user, Client: c.id, Seq: seq}
 }
 
 func (st *storedRoom) markHandled(client clientKey, seq uint64) {
@@ -247,18 +242,20 @@ func (st *storedRoom) markHandled(client clientKey, seq uint64) {
 
 // handledMessages returns the last handled message of each client, oldest first. It drops the oldest clients without a session
 // if there are too many. The limit leaves space for all restored clients, because they may still be reconnecting.
-func (r *Room) handledMessages() []store.Message {
-	st := r.stored
+func (st *storedRoom) handledMessages() []store.Message {
 	clients := slices.SortedFunc(maps.Keys(st.handled), func(a, b clientKey) int { return cmp.Compare(st.handled[a].at, st.handled[b].at) })
+	limit := max(st.restored, maxEndedSessions)
+	var sessions map[clientKey]*Session // stays nil if no client can be dropped
+	if len(clients) > limit {
+		sessions = st.room.copySessions()
+		limit = max(limit, maxEndedSessions+len(sessions))
+	}
 	list := make([]store.Message, 0, len(clients))
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	limit := max(st.restored, maxEndedSessions+len(r.sessions))
 	for _, client := range clients {
-		if len(st.handled) > limit && r.sessions[client] == nil && r.phase != phaseGone {
+		if len(st.handled) > limit && sessions != nil && sessions[client] == nil {
 			delete(st.handled, client)
 		} else {
-			list = append(list, store.Message{User: client.user, Client: client.id, Seq: st.handled[client].seq})
+			list = append(list, client.message(st.handled[client].seq))
 		}
 	}
 	return list

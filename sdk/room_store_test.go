@@ -279,12 +279,12 @@ func TestGameLoopCommitsOnceASecond(t *testing.T) {
 
 func TestHandledListKeepsLiveClientsAndIsBounded(t *testing.T) {
 	live := clientKey{user: "live"}
-	r := &Room{stored: &storedRoom{handled: map[clientKey]handledMessage{}}, sessions: map[clientKey]*Session{live: {}}}
-	r.stored.markHandled(live, 1)
+	st := &storedRoom{handled: map[clientKey]handledMessage{}, room: &Room{sessions: map[clientKey]*Session{live: {}}}}
+	st.markHandled(live, 1)
 	for i := range 2 * maxEndedSessions {
-		r.stored.markHandled(clientKey{user: fmt.Sprint(i)}, 1)
+		st.markHandled(clientKey{user: fmt.Sprint(i)}, 1)
 	}
-	list := r.handledMessages()
+	list := st.handledMessages()
 	users := []string{list[0].User, list[1].User}
 	if len(list) != maxEndedSessions+1 || !slices.Equal(users, []string{"live", "4096"}) {
 		t.Errorf("the list has %d clients, and begins with %s", len(list), strings.Join(users, ", "))

@@ -2,7 +2,6 @@ package sdk
 
 import (
 	"bytes"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -95,7 +94,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 			s.sent = pending.sent
 			s.startChannel(att, o.Channel)
 			s.closeChannels(pending.code, pending.reason)
-			r.closeOnResume(s, pending.code, pending.reason)
+			s.closeOnResume(pending.code, pending.reason)
 		} else if s.startChannel(att, o.Channel); s.joined {
 			r.up.Join(o.Channel)
 		}
@@ -103,32 +102,31 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	return s
 }
 
-// skipSession discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
+// channelClosed records the node's Close frame for in, and moves the session to another of its channels if it has one.
+func (s *Session) channelClosed(in *inboundChannel, code wire.Code, reason []byte) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	s.confirmClose(code)
+	s.ending = tunnel.Ending{Code: code, Reason: string(reason)}
+	if other := in.unlink(); other != nil && s.att == in.att && s.channel == in.channel {
+		s.conn, s.channel, s.firstSeq = other.conn, other.channel, 0
+	}
+}
+
+// skip discards a session that closed before its Join handler ran, and reports whether it did so. Only overloaded
 // rooms skip sessions, to bound their memory while a handler hangs.
-func (r *Room) skipSession(s *Session, att *attachment, channel uint32) bool {
+func (s *Session) skip(att *attachment, channel uint32) bool {
+	r := s.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.inbox) < backlogThreshold || s.joined || s.left || s.kicked || s == r.joining || r.att != att || s.att != att || s.channel != channel {
+	if !r.inbox.overloaded() || s.joined || s.left || s.kicked || s == r.joining || r.att != att || s.att != att || s.channel != channel {
 		return false
 	}
-	s.left = true // makes joinOrResume skip the session's queued evOpen event
+	s.left = true // makes handleOpen skip the session's queued evOpen event
 	delete(r.sessions, s.client)
 	r.b.sessions.Add(-1)
 	r.up.CloseSession(channel, s.sent.last+1, wire.CodeNormal, "")
 	return true
-}
-
-// trimInbox removes the evOpen events of sessions that skipSession discarded. It scans the inbox only when the slice is
-// about to grow. The caller holds r.mu.
-func (r *Room) trimInbox() {
-	n := len(r.inbox)
-	if n < backlogThreshold || n < cap(r.inbox) {
-		return
-	}
-	r.inbox = slices.DeleteFunc(r.inbox, func(e event) bool { return e.kind == evOpen && e.session.left })
-	if len(r.inbox) > n/2 { // the scan freed little space, so grow the inbox to postpone the next scan
-		r.inbox = slices.Grow(r.inbox, n)
-	}
 }
 
 // endedSession holds the state that a room needs to drop duplicate messages and report gaps when a client rejoins.
@@ -140,39 +138,34 @@ type endedSession struct {
 }
 
 const (
-	// maxEndedSessions and endedSessionTTL limit the number and the age of the entries in Room.ended.
+	// maxEndedSessions and endedSessionTTL limit the number and the age of the entries in endedSessions.
 	maxEndedSessions = 4096
 	endedSessionTTL  = 10 * time.Minute
 )
 
-// recordEnded adds s to r.ended, and drops expired and excess entries. The caller holds r.mu.
-func (r *Room) recordEnded(s *Session) {
-	now := time.Now()
-	old := 0
-	for old < len(r.ended) && (now.Sub(r.ended[old].at) > endedSessionTTL || len(r.ended)-old >= maxEndedSessions) {
-		old++
-	}
-	r.endedTruncated = r.endedTruncated || old > 0
-	r.ended = append(r.ended[old:], endedSession{s.client, s.conn, s.lastHandled, now})
+// endedSessions lists a room's recently ended sessions. Room.mu guards it.
+type endedSessions struct {
+	list      []endedSession // oldest first
+	truncated bool           // at least one old entry was dropped
 }
 
-// findEndedSession returns the client's previous session. The caller holds r.mu.
-func (r *Room) findEndedSession(client clientKey) (_ endedSession, ok bool) {
-	for i := len(r.ended) - 1; i >= 0; i-- {
-		if r.ended[i].client == client {
-			return r.ended[i], true
+// add appends an entry, and drops expired and excess ones.
+func (e *endedSessions) add(s endedSession) {
+	s.at = time.Now()
+	for len(e.list) > 0 && (s.at.Sub(e.list[0].at) > endedSessionTTL || len(e.list) >= maxEndedSessions) {
+		e.list, e.truncated = e.list[1:], true
+	}
+	e.list = append(e.list, s)
+}
+
+// find returns the client's previous session.
+func (e *endedSessions) find(client clientKey) (_ endedSession, ok bool) {
+	for i := len(e.list) - 1; i >= 0; i-- {
+		if e.list[i].client == client {
+			return e.list[i], true
 		}
 	}
 	return endedSession{}, false
-}
-
-// rebindSession moves a session from a closed channel to another of its channels.
-func (r *Room) rebindSession(s *Session, att *attachment, ended uint32, to *inboundChannel) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if s.att == att && s.channel == ended {
-		s.conn, s.channel, s.firstSeq = to.conn, to.channel, 0
-	}
 }
 
 // User returns the user ID from the client's token.
@@ -230,12 +223,6 @@ func (s *Session) CloseStatus() (code wire.Code, reason string) {
 	return s.ending.Code, s.ending.Reason
 }
 
-func (s *Session) recordEnding(code wire.Code, reason []byte) {
-	s.room.mu.Lock()
-	defer s.room.mu.Unlock()
-	s.ending = tunnel.Ending{Code: code, Reason: string(reason)}
-}
-
 // Room returns the room that the client joined.
 func (s *Session) Room() *Room { return s.room }
 
@@ -268,29 +255,21 @@ func (s *Session) sendLocked(data []byte, unreliable bool) {
 func (s *Session) Close(code wire.Code, reason string) error {
 	r := s.room
 	r.mu.Lock()
+	defer r.mu.Unlock()
 	switch {
 	case s.left || s.kicked:
-		r.mu.Unlock()
 		return ErrGone
 	case r.att == nil || s.att != r.att && s.att != nil:
-		r.mu.Unlock()
 		return ErrDetached
 	}
-	att := r.att
-	end := event{kind: evClose, att: att, session: s, channel: s.channel}
+	end := event{kind: evClose, att: r.att, session: s, channel: s.channel}
 	if s.closeChannels(code, reason); s.joined { // otherwise Join runs again for a returning client
-		r.closeOnResume(s, code, reason)
+		s.closeOnResume(code, reason)
 	}
 	if s.att == nil { // s.channel is closed, and a later tunnel may use its number for another client
 		end = event{kind: evExpireSession, session: s, seq: s.binds}
 	}
-	running := r.running
-	r.mu.Unlock()
-	if first, _ := r.push(end, nil); first {
-		r.startWorker()
-	} else if !running {
-		att.flushOutput(false)
-	}
+	r.postLocked(end) // the worker also flushes the tunnel
 	return nil
 }
 

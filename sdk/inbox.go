@@ -1,0 +1,108 @@
+package sdk
+
+import "slices"
+
+type eventKind uint8
+
+const (
+	evNew            eventKind = iota // a user created the room
+	evLoad                            // the room must be loaded
+	evOpen                            // a session joins or resumes
+	evData                            // a reliable message arrived
+	evUnreliable                      // an unreliable message arrived
+	evClose                           // a session ends
+	evExpireSessions                  // RejoinWait has expired
+	evExpireSession                   // a client that lost its connection was closed, or its RejoinWait has expired
+	evRepeat                          // a client lacks messages
+	evDo                              // Do was called
+	evMove                            // the node asks the backend to save and release the room
+	evSave                            // a scheduled commit is due
+	evRelease                         // Release was called for a stored room
+	evGone                            // the room was evicted
+)
+
+// event is one entry of a room's inbox. Its payload is batch.arena[from:to].
+type event struct {
+	kind        eventKind
+	mayResume   bool // evClose: the client has lost its connection
+	initialized bool // evGone: NewRoom or Load had succeeded
+	channel     uint32
+	att         *attachment
+	session     *Session
+	seq         uint64
+	from, to    int
+	user        string
+	do          func()     // evDo: the function to run
+	done        chan error // evDo: receives the result
+}
+
+// backlogThreshold is the inbox length at which a room counts as overloaded. An overloaded room drops unreliable messages,
+// and skips sessions that closed before joining.
+const backlogThreshold = 1024
+
+// maxUnreliableBytes is the number of queued bytes above which unreliable messages are dropped.
+const maxUnreliableBytes = 64 << 10
+
+// maxSpareArena is the capacity in bytes of the largest payload buffer that a room keeps for reuse.
+const maxSpareArena = 64 << 10
+
+// batch is a list of events with their payloads.
+type batch struct {
+	events []event
+	arena  []byte
+}
+
+// inbox queues a room's events for its worker. It alternates between two batches, so a busy room allocates nothing. Room.mu
+// guards it.
+type inbox struct {
+	batch
+	spare   batch // owned by the worker
+	running bool  // a worker is taking the events or is about to start
+	stopped bool  // the room accepts no more events
+}
+
+func (in *inbox) overloaded() bool { return len(in.events) >= backlogThreshold }
+
+// add queues e and a copy of payload. If first is true, the room was idle and the caller must start a worker. queued is false
+// if the room has stopped, or if it is overloaded and e is an unreliable message.
+func (in *inbox) add(e event, payload []byte) (first, queued bool) {
+	if in.stopped || e.kind == evUnreliable && (len(in.arena)+len(payload) > maxUnreliableBytes || in.overloaded()) {
+		return false, false
+	}
+	if in.overloaded() && len(in.events) == cap(in.events) {
+		in.trim()
+	}
+	e.from, e.to = len(in.arena), len(in.arena)+len(payload)
+	in.events, in.arena = append(in.events, e), append(in.arena, payload...)
+	first, in.running = !in.running, true
+	return first, true
+}
+
+// trim removes the evOpen events of the sessions that Session.skip has discarded.
+func (in *inbox) trim() {
+	n := len(in.events)
+	in.events = slices.DeleteFunc(in.events, func(e event) bool { return e.kind == evOpen && e.session.left })
+	if len(in.events) > n/2 { // the scan freed little space, so grow the inbox to postpone the next scan
+		in.events = slices.Grow(in.events, n)
+	}
+}
+
+// take returns the queued events. If there are none, the worker must leave the room.
+func (in *inbox) take() (b batch, ok bool) {
+	if in.running = len(in.events) > 0; in.running {
+		b, in.batch = in.batch, in.spare
+	}
+	return b, in.running
+}
+
+// recycle keeps the memory of a handled batch, unless it has grown in a backlog. It needs no lock.
+func (in *inbox) recycle(b batch) {
+	clear(b.events)
+	in.spare = batch{}
+	if cap(b.events) <= 2*backlogThreshold {
+		in.spare.events = b.events[:0]
+	}
+	if cap(b.arena) <= maxSpareArena {
+		in.spare.arena = b.arena[:0]
+	}
+}
