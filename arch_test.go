@@ -31,6 +31,7 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"edge/client", `^\./(placement|tunnel|edge/(room|owner|bridge|link))`, "a client connection leaves routing to the router"},
 	{"edge/room", `^\./edge/(owner|bridge|link)`, "a room must not know whether its backend is on this node"},
 	{"edge/owner", `^\./edge/(bridge|link)`, "the owner treats the sessions of all nodes alike"},
+	{"edge/room edge/owner edge/bridge", `hathora`, "legacy backends stay behind owner.Protocol"},
 	{"admin auth console dns", `^\./(cluster|edge|placement|server)`, "package server supplies the state of the node"},
 	{"cmd/trunkline-bench cmd/trunkline/drill", `^\./(cluster|edge|placement|server)`, "they see a cluster from outside, as users do"},
 }

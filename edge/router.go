@@ -1,10 +1,11 @@
 // Package edge routes messages between clients and backends.
 //
-// A [Router] assembles three parts:
+// A [Router] assembles four parts:
 //
 //   - Package room keeps the sessions of this node's clients.
 //   - Package owner serves the backends that have a tunnel to this node.
 //   - Package bridge connects the sessions of one node to the backends of another.
+//   - Package hathora adapts the other three to legacy backends.
 //
 // The Router itself creates rooms, passes table changes to the parts and exports their metrics. It reads the table and
 // proposes changes through a [Placer]. It never chooses a backend. It stores no application data except lobbies and messages
@@ -26,6 +27,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/bridge"
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/internal/hathora"
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
@@ -82,6 +84,7 @@ type Router struct {
 	rooms   *room.Registry
 	owner   *owner.Owner
 	bridge  *bridge.Bridge
+	hathora *hathora.Protocol
 	lobbies lobbyStore
 	changed changedBackends
 
@@ -118,6 +121,8 @@ func New(cfg Config, deps Deps) (*Router, error) {
 		return nil, fmt.Errorf("set up links to peers: %w", err)
 	}
 	r.owner.Remote, r.owner.OnAttached, r.owner.Follow = r.bridge, deps.OnAttached, deps.Follow
+	r.hathora = hathora.New(e, r.rooms, &r.owner.Leaves, r.bridge)
+	r.owner.Legacy, r.owner.RoomsEnd, r.bridge.OnNotice = r.hathora, r.hathora.RoomsEnd, r.hathora.HandleNotice
 	return r, nil
 }
 
@@ -145,6 +150,7 @@ func (r *Router) Run(ctx context.Context) error {
 		r.env.CallWithRecover(r.rooms.Sweep)
 		r.env.CallWithRecover(r.bridge.Sweep)
 		r.env.CallWithRecover(r.owner.Sweep)
+		r.env.CallWithRecover(r.hathora.Sweep)
 	}
 	r.env.Stop()
 	for _, conn := range r.owner.Conns() {

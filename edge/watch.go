@@ -109,8 +109,8 @@ func (r *Router) reconcileBackend(app wire.AppID, id wire.BackendID) {
 		s.BackendsChanged()
 	}
 	if live {
-		r.owner.Accounts.SendLeaves(owner.ProcessOf(&entry), nil)
-		r.bridge.SendSynced(&entry)
+		r.owner.Leaves.Send(owner.ProcessOf(&entry), nil)
+		r.hathora.SendSynced(&entry)
 	}
 }
 

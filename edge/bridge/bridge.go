@@ -2,7 +2,7 @@
 // other nodes.
 //
 // The client's node opens an [Outbound] flow to the owner node, and offers it to rooms as a room.Route. The owner node accepts it
-// as an [Inbound] flow, and adds each session to an owner.Host. Flows use native frames, even for legacy backends. A broadcast
+// as an [Inbound] flow, and adds each session to an owner.Host. Flows use native frames, whatever the backend speaks. A broadcast
 // crosses a flow once, and no frame takes more than one hop.
 //
 // The bridge never trusts a peer's view of the table. If the owner node's table lags behind the peer's, the peer's request
@@ -12,7 +12,7 @@
 // holding a room's lock, but never the reverse.
 //
 // Link readers call rooms and tunnels directly. Background goroutines drain backlogs, clean up ended flows, run deferred
-// flushes, wait for the node's lease and retry notices that arrived early. The router's Env owns these goroutines.
+// flushes and wait for the node's lease. The router's Env owns these goroutines.
 package bridge
 
 import (
@@ -22,7 +22,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
@@ -54,6 +53,8 @@ type Deps struct {
 // Bridge holds the flows of a node. It implements owner.Remote and is safe for concurrent use.
 type Bridge struct {
 	Links *link.Links
+	// OnNotice handles the notices of other kinds than the bridge's own. It must be set before the Bridge is used.
+	OnNotice func(from wire.LeaseID, notice []byte)
 
 	env    *env.Env
 	deps   Deps
@@ -62,16 +63,14 @@ type Bridge struct {
 	name   string         // this node's name, which stays the same across leases
 	leases []wire.LeaseID // the peers at the last call of NodesChanged
 
-	postponed    postponed
-	inbound      sync.Map // set of *Inbound
-	creates      sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
-	synced       env.Expiring[syncKey, struct{}]
-	earlyNotices atomic.Int64 // number of notices that wait for their backend to appear in the table
+	postponed postponed
+	inbound   sync.Map // set of *Inbound
+	creates   sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
 
 	mu          sync.Mutex
 	outbound    map[wire.BackendID]*Outbound
 	unreachable []wire.LeaseID
-	changed     chan struct{} // closed and replaced at each lease change or sync notice
+	changed     chan struct{} // closed and replaced at each lease change or call of OnNotice
 }
 
 // New returns a Bridge. The caller must call Links.Run on the result.
@@ -81,7 +80,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, 
 		env: e, deps: deps, rooms: rooms, owner: o, name: self.Node, postponed: postponed{env: e},
 		outbound: make(map[wire.BackendID]*Outbound), changed: make(chan struct{}),
 	}
-	b.synced.Limit, b.leases = maxSyncNotices, b.peers()
+	b.leases = b.peers()
 	dial := deps.Dial
 	if dial == nil {
 		dial = func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed }
@@ -176,7 +175,7 @@ func (b *Bridge) NodesChanged() {
 	b.signalPeersChanged()
 }
 
-// peersChanged returns a channel that is closed at the next lease change or sync notice.
+// peersChanged returns a channel that is closed at the next lease change or call of OnNotice.
 func (b *Bridge) peersChanged() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -208,7 +207,6 @@ func (b *Bridge) Sweep() {
 	for key := range b.creates.Range {
 		b.RowChanged(key.(room.Key))
 	}
-	b.synced.Sweep()
 }
 
 // Outbound returns a snapshot of the flows to peers.
@@ -224,24 +222,6 @@ func (b *Bridge) Inbound() (flows []*Inbound) {
 		flows = append(flows, in.(*Inbound))
 	}
 	return flows
-}
-
-// waitUntil blocks until done returns true, checking again whenever the channel from changed fires. It returns false if the
-// timeout expires or ctx is canceled first.
-func waitUntil(ctx context.Context, timeout time.Duration, changed func() <-chan struct{}, done func() bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for {
-		next := changed()
-		if done() {
-			return true
-		}
-		select {
-		case <-next:
-		case <-ctx.Done():
-			return false
-		}
-	}
 }
 
 // Flow is the part of link.Flow that the bridge uses.

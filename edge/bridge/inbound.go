@@ -150,7 +150,7 @@ func (in *Inbound) updateMember(channel uint32, change func(m *owner.Member)) {
 // pendingFlush collects the tunnels to flush and the acknowledgements to send after a batch of messages.
 type pendingFlush struct {
 	tunnels []room.Flusher
-	acks    []ack // sent on behalf of a legacy backend
+	acks    []ack // sent on behalf of a backend that sends none
 }
 
 type ack struct {

@@ -30,7 +30,7 @@ func (b *Bridge) AnnounceInFlight(app wire.AppID, backend wire.BackendID, report
 	for part := range slices.Chunk(report, (link.MaxNotice-inFlightHeader)/inFlightSize) {
 		notice := appendInFlight(nil, app, backend, part)
 		for _, peer := range peers {
-			b.notify(peer, backend, notice)
+			b.Notify(peer, backend, notice)
 		}
 	}
 }

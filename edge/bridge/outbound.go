@@ -20,10 +20,11 @@ type Outbound struct {
 	Process owner.Process
 	Backend wire.BackendID
 
-	bridge *Bridge
-	env    *env.Env
-	node   wire.LeaseID
-	gen    atomic.Uint32 // generation of the backend's latest tunnel to the peer
+	bridge   *Bridge
+	protocol owner.Protocol
+	env      *env.Env
+	node     wire.LeaseID
+	gen      atomic.Uint32 // generation of the backend's latest tunnel to the peer
 
 	opened chan struct{} // closed once flow and near are set
 	flow   meteredFlow
@@ -279,7 +280,7 @@ func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) 
 		out.env.Stats.Kicks.Add(1)
 		rt, rooms := c.route, out.bridge.rooms
 		// Fall back to the route's copy of the row, because the owner node may have removed the row already.
-		knowsRoom := out.Process.Native && c.session.EverAccepted() // the row's confirmation may still be on its way
+		knowsRoom := out.protocol.Traits().Acks && c.session.EverAccepted() // the row's confirmation may still be on its way
 		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
 			rooms.Deny(rt.room.Key)
 		}
@@ -300,7 +301,7 @@ func (out *Outbound) NotOwner(id wire.RoomID, epoch wire.Epoch) {
 			rt.room.BackOff()
 		})
 	}
-	out.bridge.owner.Accounts.MarkUnsent(out.Process, &id) // the peer has dropped the room's CLOSE frames
+	out.bridge.owner.Leaves.MarkUnsent(out.Process, &id) // the peer has dropped the room's CLOSE frames
 }
 
 // Leaving records that the backend is shutting down, so its exit does not count as a crash.

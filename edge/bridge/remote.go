@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -95,7 +96,7 @@ func (in *Inbound) Ended(err error) {
 		return
 	}
 	in.env.Go(func(ctx context.Context) {
-		waitUntil(ctx, reopenTimeout, b.peersChanged, func() bool { return !b.IsPeer(in.node) })
+		sleep.Until(ctx, reopenTimeout, b.peersChanged, func() bool { return !b.IsPeer(in.node) })
 		if ctx.Err() == nil {
 			for rr := range in.allRooms() {
 				rr.close()
@@ -192,10 +193,10 @@ func (rr *remoteRoom) reject() {
 
 // Evict implements owner.Audience.
 func (rr *remoteRoom) Evict() {
-	// A legacy backend keeps a user until it receives UNSUBSCRIBE. This node must therefore record that the users have left,
-	// unless the peer will reopen their sessions.
+	// If the backend does not end lost sessions itself, this node must record that the users have left, unless the peer
+	// will reopen their sessions.
 	entry, live := rr.in.env.LiveBackend(rr.in.target.Backend)
-	rr.handover = entry.Native || live && !rr.in.ended.Load()
+	rr.handover = rr.in.bridge.owner.TraitsOf(&entry).Sessions || live && !rr.in.ended.Load()
 	rr.reject()
 	rr.room.AfterUnlock(rr.close)
 }
@@ -323,7 +324,7 @@ func (s *remoteSession) Pause() {
 func (s *remoteSession) mayBeNumbered() bool {
 	in := s.parent.in
 	entry, _ := in.env.LiveBackend(in.target.Backend)
-	return s.numbered || entry.Native && in.env.Table.Level() >= placement.ResumeLevel
+	return s.numbered || in.bridge.owner.TraitsOf(&entry).Acks && in.env.Table.Level() >= placement.ResumeLevel
 }
 
 // Resume implements owner.Client.

@@ -60,6 +60,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 		routes: make(map[wire.RoomID]*route), pendingReleases: make(map[wire.RoomID]wire.Epoch),
 	}
 	defer close(out.opened)
+	out.protocol = b.owner.ProtocolOf(out.Process)
 	out.gen.Store(uint32(entry.Gen))
 	gated := &gatedFlow{flowReceiver: out, permit: b.env.Permit(entry.App), later: &b.postponed}
 	out.flow = b.newMeteredFlow(b.Links.Flow(entry.Node, entry.ID, entry.Gen, gated), func() { out.Ended(errCut) })
@@ -95,7 +96,7 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 	case !out.gone.Swap(true):
 		rooms := len(out.Rooms())
 		b.owner.LogGone(out.Process, id, rooms)
-		if rooms > 0 && out.Process.Native && b.IsPeer(out.node) {
+		if rooms > 0 && out.protocol.Traits().Acks && b.IsPeer(out.node) {
 			b.env.Go(out.closeAfterLastFrames)
 		} else {
 			out.close()
@@ -133,7 +134,7 @@ func (out *Outbound) Ended(err error) {
 		<-out.opened
 		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
 		out.shutDown(err)
-		out.bridge.owner.Accounts.MarkUnsent(out.Process, nil)
+		out.bridge.owner.Leaves.MarkUnsent(out.Process, nil)
 		if sleep.For(ctx, reopenDelay) {
 			out.unregister()
 			out.env.BackendChanged(out.Process.App, out.Backend)
@@ -242,9 +243,9 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	out.routes[r.ID] = rt
 	// Send pending leave notifications first. Each one briefly reopens an old session, which would otherwise displace the
 	// same client's new session.
-	if out.Process.Native {
-		b.owner.Accounts.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
-			owner.SendNativeLeave(out.near, row.Gen, out.channels.Add(nil), s)
+	if out.protocol.Traits().Sessions {
+		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
+			owner.CloseLate(out.near, row.Gen, out.channels.Add(nil), s)
 			r.FlushLater(out.near)
 		})
 	}
@@ -272,7 +273,7 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	c.number = out.channels.Add(c)
 	rt.channels[c] = struct{}{}
 	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
-	out.bridge.owner.Accounts.AddSession(out.Process, &s.Info)
+	out.protocol.AddSession(out.Process, &s.Info)
 	rt.downlink.Open(&s.Info)
 	rt.room.FlushLater(out.near)
 	return c
@@ -303,14 +304,14 @@ func (rt *route) Close() {
 // Close implements room.Channel.
 func (c *channel) Close(code wire.Code) {
 	out := c.route.out
-	switch accounts := &out.bridge.owner.Accounts; {
+	switch {
 	case !c.remove():
 	case c.route.closed.Load() || out.state.Load() != flowOpen:
 		if code != wire.CodeAbnormal { // otherwise the backend ends the session if the client does not resume it
-			accounts.LeaveLater(c.route.room, out.Process, &c.session.Info)
+			out.bridge.owner.Leaves.Later(c.route.room, out.Process, &c.session.Info)
 		}
 	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
-		accounts.Leave(out.Process, &c.session.Info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
+		out.protocol.Leave(out.Process, &c.session.Info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 		c.sendClose(code)
 	}
 }
@@ -323,7 +324,7 @@ func (c *channel) sendClose(code wire.Code) {
 // Discard implements room.Channel.
 func (c *channel) Discard() {
 	if out := c.route.out; c.remove() {
-		out.bridge.owner.Accounts.Forget(out.Process, &c.session.Info)
+		out.protocol.Forget(out.Process, &c.session.Info)
 	}
 }
 
@@ -337,4 +338,20 @@ func (c *channel) remove() bool {
 	delete(c.route.channels, c)
 	c.route.out.channels.Remove(c.number)
 	return true
+}
+
+// SendLeaves implements owner.Remote.
+func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session) {
+	if len(sessions) == 0 {
+		return
+	}
+	if out := b.Connect(entry.ID); out != nil {
+		for _, s := range sessions {
+			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
+			owner.CloseLate(out.near, entry.Gen, out.channels.Add(nil), &s)
+			out.pendingReleases[s.Room] = s.Epoch
+			out.mu.Unlock()
+		}
+		out.near.Flush()
+	}
 }

@@ -34,7 +34,7 @@ func (b *Bridge) AnnounceWait(id wire.BackendID, reason wire.WaitReason) {
 	}
 	for _, in := range b.Inbound() {
 		if in.target.Backend == id && b.IsPeer(in.node) {
-			b.notify(in.node, id, appendWait(nil, id, reason))
+			b.Notify(in.node, id, appendWait(nil, id, reason))
 		}
 	}
 }

@@ -44,12 +44,11 @@ type arrival struct {
 	decide  context.CancelCauseFunc
 }
 
-// ProbeTarget returns ErrTargetSilent if a native backend of this node does not reply to a heartbeat. The legacy protocol has no
-// such reply.
+// ProbeTarget returns ErrTargetSilent if a backend of this node has no tunnel, or fails to reply to a heartbeat.
 func (o *Owner) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 	ctx, cancel := context.WithTimeout(ctx, targetProbeTimeout)
 	defer cancel()
-	if t := o.Tunnel(id); t == nil || t.backend.Native && t.Conn.Probe(ctx) != nil {
+	if t := o.Tunnel(id); t == nil || t.backend.Heartbeats && t.Conn.Probe(ctx) != nil {
 		return ErrTargetSilent
 	}
 	return nil

@@ -22,10 +22,11 @@ import (
 // marks the backend as gone.
 type backend struct {
 	Process
+	Traits
+	protocol      Protocol
 	owner         *Owner
 	id            wire.BackendID
 	tunnel        atomic.Pointer[Tunnel] // nil while the backend is detached
-	lastGen       atomic.Uint32          // of the last tunnel to this node
 	runningGraces atomic.Int32
 	endedTunnels  atomic.Uint32
 	reportedWait  atomic.Uint32 // the wire.WaitReason at the last call of ReportWaits
@@ -34,7 +35,6 @@ type backend struct {
 	// tunnel ended otherwise.
 	silentSince atomic.Pointer[time.Time]
 
-	senders  env.Expiring[senderKey, *sender]         // empty for a native backend
 	departed env.Expiring[room.Sender, room.InFlight] // see noteDeparture
 
 	mu    sync.Mutex
@@ -65,12 +65,7 @@ func (b *backend) isCurrent(gen wire.Gen) bool {
 
 // attach makes t the backend's tunnel. It returns false if a newer tunnel has registered or the backend is gone.
 func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
-	// A legacy backend that returns to the same node may have restarted. One that left another node has probably not, because
-	// that node would have ended it in detach.
-	if uint32(t.Gen) > b.lastGen.Swap(uint32(t.Gen))+1 {
-		t.known.inheritedUpTo.Store(b.owner.env.Table.Index())
-	}
-	b.owner.Accounts.queueLeaves(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
+	b.owner.Leaves.queueOn(t, nil) // must precede reopening the sessions, or a leave could follow the user's new join
 	for !b.tunnel.CompareAndSwap(nil, t) {
 		if old := b.tunnel.Load(); old != nil && (old.Gen > t.Gen || !old.closeForTakeover(ctx)) {
 			return false
@@ -82,13 +77,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 	}
 	b.updateRooms()
 	b.owner.env.BackendChanged(b.App, b.id)
-	if t.syncing.Load() {
-		b.owner.env.Go(func(ctx context.Context) {
-			b.owner.Remote.AwaitSessions(ctx, t.Attachment)
-			t.syncing.Store(false)
-			b.owner.Accounts.SendLeaves(b.Process, nil)
-		})
-	}
+	t.driver.Attached()
 	return true
 }
 
@@ -96,12 +85,7 @@ func (b *backend) attach(ctx context.Context, t *Tunnel) bool {
 func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	e := b.owner.env
 	e.CallWithRecover(t.Flush)
-	died := !b.Native && reason == tunnel.ReasonPeer && !e.Stopped()
-	if died {
-		t.recordCrash()
-	} else if b.Native && !b.shuttingDown.Load() && !e.Stopping.Load() && !t.superseded.Load() {
-		e.CallWithRecover(t.reportInFlight)
-	}
+	lostRooms := t.driver.Ended(reason)
 	if b.silentSince.Store(nil); reason == tunnel.ReasonIdle || reason == tunnel.ReasonStalled {
 		b.silentSince.Store(new(time.Now()))
 	}
@@ -116,7 +100,7 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	case e.Stopped() || !b.isCurrent(t.Gen):
 	case b.shuttingDown.Load() || !t.named: // the backend will not reconnect under this name
 		b.markGone(ctx, t.Gen)
-	case died && b.owner.roomsEnd(b.App): // nothing is left that a grace period could keep
+	case lostRooms: // nothing is left that a grace period could keep
 		b.markGone(ctx, t.Gen)
 	case !e.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
 		b.startGrace(t.Gen, 0)
@@ -127,10 +111,6 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 // register again. A silent backend may keep its rooms for longer; see awaitReplacement.
 func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 	e := b.owner.env
-	grace := e.Config.LegacyGrace
-	if b.Native {
-		grace = e.Config.Grace
-	}
 	// A grace period can start just before a registered tunnel attaches. It must not count for the end of that tunnel, because
 	// the lease from the tunnel would outlast it.
 	ended := b.endedTunnels.Load()
@@ -142,7 +122,7 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 			e.Stats.ProposalsFailed.Add(1)
 			return
 		}
-		end := time.Now().Add(grace + extra + b.owner.graceAfterOutage())
+		end := time.Now().Add(b.Grace + extra + b.owner.graceAfterOutage())
 		b.awaitReplacement(ctx, gen)
 		if sleep.For(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() && b.endedTunnels.Load() == ended {
 			b.markGone(ctx, gen)

@@ -34,22 +34,20 @@ func (c *PendingCreates) Finish(id wire.RoomID, epoch wire.Epoch, code wire.Code
 	return ok
 }
 
-// Create implements Creator. A legacy backend sends no reply, so Create reports success once it has flushed the frame.
+// Create implements Creator. If the backend confirms nothing, Create reports success once it has flushed the frame.
 func (t *Tunnel) Create(id wire.RoomID, epoch wire.Epoch, user string, data []byte, done func(wire.Code)) {
 	if t.maxMessage > 0 && len(data) > t.maxMessage {
 		done(wire.CodeTooBig)
 		return
 	}
-	if !t.backend.Native {
-		t.addKnownRoom(id)
-	}
+	t.driver.Creating(id)
 	t.creates.Add(id, epoch, done)
 	downlink := t.Conn.Downlink(id, epoch)
 	downlink.New(user, data)
 	t.Conn.Flush()
 	if t.backend.tunnel.Load() != t {
 		t.creates.Finish(id, epoch, wire.CodeNoBackend)
-	} else if !t.backend.Native {
+	} else if !t.backend.Acks {
 		downlink.End()
 		t.creates.Finish(id, epoch, 0)
 	}

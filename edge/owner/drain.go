@@ -11,8 +11,8 @@ import (
 // goAwayInterval is the time after which Redirect repeats GoAway. A backend tries each of its addresses once per GoAway.
 const goAwayInterval = time.Second
 
-// CanRedirect reports whether the backend keeps t until another node has accepted it. Legacy backends have no GoAway, and the
-// SDK of release 0.1.0 closes its tunnel first.
+// CanRedirect reports whether the backend keeps t until another node has accepted it. Older SDKs ignore GoAway, or close
+// their tunnel first.
 func (t *Tunnel) CanRedirect() bool { return tunnel.SupportsMoves(t.Conn) }
 
 // Redirect sends the backend to another node, and waits until t has ended or ctx is done. If force is set, it closes t.

@@ -22,8 +22,8 @@ type Host struct {
 
 	tunnel    *Tunnel        // nil while the members are paused
 	downlink  *room.Downlink // nil while the members are paused
-	load      *roomLoad      // not nil while a legacy backend loads the room
-	unknown   bool           // the legacy backend may not have the room; see knownRooms
+	driver    RoomDriver     // nil while the members are paused
+	loading   bool           // see SetLoading
 	members   map[memberKey]*Member
 	audiences []Audience // one per peer that has members in the room
 	local     bool       // this node's own sessions are routed through the host
@@ -73,7 +73,7 @@ func (h *Host) Stale(row room.Row) bool {
 
 // Idle implements room.Host.
 func (h *Host) Idle() bool {
-	return len(h.members) == 0 && !h.local && h.load == nil && h.move == nil && !h.awaitsSaveAnswer()
+	return len(h.members) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer()
 }
 
 // TunnelChanged implements room.Host.
@@ -94,18 +94,12 @@ func (h *Host) SwitchTunnel() {
 		return
 	}
 	h.tunnel = t
-	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Native}
+	h.downlink = &room.Downlink{Downlink: t.Conn.Downlink(h.room.ID, h.epoch), Conn: t.Conn, MaxMessage: t.maxMessage, NoAcks: !h.backend.Acks}
 	if t.debug != nil {
 		h.downlink.InDebugger = t.debug.isStopped
 	}
-	members := h.membersInJoinOrder()
-	if h.backend.Native {
-		for _, m := range members {
-			m.open(true)
-		}
-	} else if len(members) > 0 {
-		h.startLoad(members[0])
-	}
+	h.driver = t.driver.DriveRoom(h, h.room, h.epoch, h.downlink.Downlink)
+	h.driver.Start()
 }
 
 func (h *Host) leaveTunnel() {
@@ -115,26 +109,31 @@ func (h *Host) leaveTunnel() {
 	for _, m := range h.members {
 		m.pause()
 	}
-	h.endLoad()
-	if !h.backend.Native { // a native downlink must keep its flow-control credit while the backend has the room
-		h.downlink.End()
-	}
-	h.tunnel, h.downlink = nil, nil
+	h.driver.Stop()
+	h.tunnel, h.downlink, h.driver = nil, nil, nil
 	h.cancelMove(errDetached)
 }
 
-func (h *Host) membersInJoinOrder() []*Member {
+// SetLoading records whether the backend is loading the room. Meanwhile the RoomDriver is not told of new members, the
+// messages of returning members wait, and leave notifications stay queued.
+func (h *Host) SetLoading(loading bool) {
+	h.loading = loading
+	h.owner.Leaves.setLoading(h.backend.Process, h.room.ID, loading)
+}
+
+// Members returns the room's members in the order in which they joined.
+func (h *Host) Members() []*Member {
 	return slices.SortedFunc(maps.Values(h.members), func(a, b *Member) int { return cmp.Compare(a.serial, b.serial) })
 }
 
 // KickAll implements room.Host.
 func (h *Host) KickAll(code wire.Code, reason string) {
-	for _, m := range h.membersInJoinOrder() {
+	for _, m := range h.Members() {
 		m.Kick(code, reason)
 	}
 }
 
-// End implements room.Host. The caller must still close or discard each member to remove it from Accounts.
+// End implements room.Host. The caller must still close or discard each member to report it to Departures.
 func (h *Host) End() {
 	h.room.Host = nil
 	h.ended.Store(true)

@@ -45,8 +45,8 @@ type Member struct {
 	info   *tunnel.Session
 	client Client
 	host   *Host
-	sender *sender // nil for a native backend
-	serial uint64  // orders members by creation
+	filter Filter // may be nil
+	serial uint64 // orders members by creation
 
 	state          memberState
 	announced      bool // the member was open on this or an earlier tunnel
@@ -78,22 +78,16 @@ func (o *Owner) NewMember(info *tunnel.Session, c Client) *Member {
 // Add adds m to the room, and announces m to the backend as soon as possible. If a node has opened the same session twice,
 // the newer member replaces the older one.
 func (h *Host) Add(m *Member) {
-	if m.host = h; !h.backend.Native {
-		m.trackSender()
-	}
-	h.owner.Accounts.AddSession(h.backend.Process, m.info)
+	m.host, m.filter = h, h.backend.protocol.NewFilter(h.backend.id, m.info)
+	h.backend.protocol.AddSession(h.backend.Process, m.info)
 	first, duplicate := len(h.members) == 0, h.members[m.key()]
 	if duplicate != nil && duplicate.serial > m.serial {
 		m.closeSuperseded()
 		return
 	}
 	h.members[m.key()] = m
-	switch {
-	case h.tunnel == nil || h.load != nil || h.move != nil:
-	case first && !h.backend.Native:
-		h.startLoad(m)
-	default:
-		m.open(true)
+	if h.tunnel != nil && !h.loading && h.move == nil {
+		h.driver.Join(m, first)
 	}
 	if duplicate != nil {
 		duplicate.closeSuperseded()
@@ -109,9 +103,24 @@ func (m *Member) closeSuperseded() {
 	m.Kick(wire.CodeGoingAway, wire.CodeGoingAway.Reason())
 }
 
-// open opens the member's session on the host's tunnel. Callers pass false for sendFrame if a legacy backend has already
-// been sent a SUBSCRIBE for the user.
-func (m *Member) open(sendFrame bool) {
+// User returns the session's user.
+func (m *Member) User() string { return m.info.User }
+
+// Returns reports whether the session, or an earlier one of its client, has been open before.
+func (m *Member) Returns() bool { return m.info.Resumed || m.announced }
+
+// IsWaiting reports whether the member has yet to be opened on the host's tunnel.
+func (m *Member) IsWaiting() bool { return m.state == memberWaiting }
+
+// Loaded forwards the messages of a member that has waited for its room to load.
+func (m *Member) Loaded() {
+	if m.state == memberLoading {
+		m.resume()
+	}
+}
+
+// Open opens the member's session on the host's tunnel. If sendFrame is false, the backend is not told.
+func (m *Member) Open(sendFrame bool) {
 	h := m.host
 	if m.announced {
 		m.info.Resumed = true
@@ -122,13 +131,13 @@ func (m *Member) open(sendFrame bool) {
 	}
 	m.announced, m.state = true, memberLoading
 	m.info.Gen, m.info.Next = h.tunnel.Gen, m.progress.Sent+1
-	if h.backend.Native {
+	if h.backend.Sessions {
 		m.info.Channel = h.tunnel.channels.Add(m)
 		if m.info.Resumed {
 			m.lastSuspect, m.turn = h.owner.rooms.Crashes.LastSuspect(h.room.App, m.info), nil
 		}
 	}
-	if h.load == nil || !m.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
+	if !h.loading || !m.info.Resumed { // a backend that takes over a room drops messages until it has loaded the room
 		m.resume()
 	}
 	if sendFrame {
@@ -136,16 +145,16 @@ func (m *Member) open(sendFrame bool) {
 			m.info.Region = lease.Region
 		}
 		h.sendHandover()
-		h.noteFrame()
+		h.driver.Sending()
 		h.downlink.Open(m.info)
 		h.room.FlushLater(h.downlink.Conn)
 	}
 }
 
-// reportLosses handles messages that the previous tunnel may have lost. With a legacy backend, the client is notified of a
-// gap. A native backend reports gaps itself, so the client is only asked to resend unacknowledged messages.
+// reportLosses handles messages that the previous tunnel may have lost. Without acknowledgements, the client is notified of a
+// gap. Otherwise the backend reports gaps, so the client is only asked to resend unacknowledged messages.
 func (m *Member) reportLosses() {
-	if !m.host.backend.Native {
+	if !m.host.backend.Acks {
 		m.client.Gap()
 	} else if first, count := m.progress.Unacked(); count > 0 {
 		m.progress.Sent, m.awaitingResend = first-1, true
@@ -160,7 +169,7 @@ func (m *Member) resume() {
 
 func (m *Member) pause() {
 	h := m.host
-	if h.backend.Native && m.state == memberOpen {
+	if h.backend.Sessions && m.state == memberOpen {
 		h.tunnel.channels.Remove(m.info.Channel)
 		if m.info.Conn.Node == h.owner.env.Node { // each node counts its own clients
 			_, count := m.progress.Unacked()
@@ -181,14 +190,14 @@ func (m *Member) Kick(code wire.Code, reason string) {
 func (m *Member) Close(code wire.Code) {
 	h, wasOpen := m.host, m.state == memberOpen
 	defer h.owner.env.Recover(nil) // a panic here must not close the room's other members
-	switch accounts, p := &h.owner.Accounts, h.backend.Process; {
+	switch b := h.backend; {
 	case !m.remove():
-	case p.Native && !m.announced && !m.info.Resumed: // the backend never saw the session
+	case b.Sessions && !m.Returns(): // the backend never saw the session
 	case !wasOpen && code == wire.CodeAbnormal: // the backend ends the session if the client does not resume it
-	case !wasOpen || h.load != nil || h.tunnel.syncing.Load():
-		accounts.LeaveLater(h.room, p, m.info)
-	case accounts.Leave(p, m.info, h.tunnel.Attachment):
-		h.noteFrame()
+	case !wasOpen || h.loading || h.tunnel.holdsLeaves.Load():
+		h.owner.Leaves.Later(h.room, b.Process, m.info)
+	case b.protocol.Leave(b.Process, m.info, h.tunnel.Attachment):
+		h.driver.Sending()
 		h.downlink.Close(m.info, m.progress.Sent+1, code)
 		h.room.FlushLater(h.downlink.Conn)
 	}
@@ -197,7 +206,7 @@ func (m *Member) Close(code wire.Code) {
 // Discard implements room.Channel.
 func (m *Member) Discard() {
 	if m.remove() {
-		m.host.owner.Accounts.Forget(m.host.backend.Process, m.info)
+		m.host.backend.protocol.Forget(m.host.backend.Process, m.info)
 	}
 }
 
@@ -207,15 +216,15 @@ func (m *Member) remove() bool {
 	if m.state == memberClosed {
 		return false
 	}
-	if h.backend.Native && m.state == memberOpen {
+	if h.backend.Sessions && m.state == memberOpen {
 		h.tunnel.channels.Remove(m.info.Channel)
 		m.noteDeparture()
 	}
 	if h.members[m.key()] == m {
 		delete(h.members, m.key())
 	}
-	if m.sender != nil {
-		m.releaseSender()
+	if m.filter != nil {
+		m.filter.Release()
 	}
 	m.state = memberClosed
 	return true

@@ -39,11 +39,11 @@ func (m *Member) ShouldDrop(seq uint64) bool {
 // Send implements room.Channel.
 func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
-		if m.progress.Sent, m.awaitingResend = seq, false; m.sender.isDuplicate(seq) {
+		if m.progress.Sent, m.awaitingResend = seq, false; m.filter != nil && m.filter.IsDuplicate(seq) {
 			return
 		}
 	}
-	m.host.noteFrame()
+	m.host.driver.Sending()
 	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }
 
@@ -92,9 +92,6 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 		return
 	}
 	defer h.room.Unlock()
-	if h.unknown {
-		h.markKnown()
-	}
 	found := false
 	for _, a := range h.audiences {
 		found = a.ToUser(&t.batch, user, payload) || found
@@ -102,12 +99,10 @@ func (t *Tunnel) ToUser(id wire.RoomID, epoch wire.Epoch, user, payload []byte) 
 	if h.local {
 		found = h.room.ToUser(&t.batch, user, payload) || found
 	}
+	h.driver.Heard(found)
 	if !found {
 		t.env.Stats.DroppedNoSession.Add(1)
 		return
-	}
-	if h.load != nil {
-		h.load.finish()
 	}
 	t.batch.RecordDelivery(payload, 1)
 }
@@ -151,7 +146,7 @@ func (t *Tunnel) lockHost(id wire.RoomID, epoch wire.Epoch) *Host {
 		t.dropStrayFrame(id, epoch)
 		return nil
 	}
-	if t.backend.Native && epoch != h.epoch {
+	if t.backend.Epochs && epoch != h.epoch {
 		t.env.Stats.DroppedStaleEpoch.Add(1)
 		return nil
 	}

@@ -185,10 +185,10 @@ func (h *Host) endMove() {
 	if h.tunnel == nil {
 		return
 	}
-	for _, m := range h.membersInJoinOrder() {
+	for _, m := range h.Members() {
 		switch m.state {
 		case memberWaiting:
-			m.open(true)
+			m.Open(true)
 		case memberOpen:
 			m.client.Resume()
 		}

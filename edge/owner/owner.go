@@ -2,8 +2,10 @@
 //
 // It accepts and registers tunnels, and starts a grace period when a tunnel breaks. It also confirms or removes table rows.
 // A [Host] connects one room to its backend's [Tunnel]. Each session in the room is a [Member], whichever node its client is on.
-// [Accounts] ensures that a backend is notified whenever a user leaves. [Owner.Move] moves a room to another backend.
+// [Leaves] notifies a backend of the sessions that ended while it was unreachable. [Owner.Move] moves a room to another backend.
 // For apps that allow it, the package also finds the rooms that should follow their players to another region.
+//
+// What differs between kinds of backends lies behind [Protocol].
 //
 // The package never chooses a backend, and never trusts an epoch that the table does not confirm. It reaches other nodes only
 // through the interfaces [Remote], [Client] and [Audience].
@@ -11,8 +13,8 @@
 // The lock of a room.Room guards its Host and members. Code may take the package's other locks while holding a room's lock, but
 // never the reverse.
 //
-// Each tunnel has one goroutine. Other goroutines wait for grace periods to expire, peers to sync, rooms to load and
-// proposals to commit. The router's Env owns all of these goroutines.
+// Each tunnel has one goroutine. Other goroutines wait for grace periods to expire and proposals to commit. The router's Env
+// owns all of these goroutines.
 package owner
 
 import (
@@ -51,8 +53,6 @@ type Remote interface {
 	AnnounceShutdown(id wire.BackendID)
 	// AnnounceInFlight sends all peers the messages that a backend had not acknowledged when its tunnel ended.
 	AnnounceInFlight(app wire.AppID, id wire.BackendID, report []room.InFlight)
-	// AwaitSessions waits until all peers have reopened their sessions on a new tunnel, or until it times out.
-	AwaitSessions(ctx context.Context, to Attachment)
 }
 
 // Attachment identifies one tunnel of a backend across the cluster.
@@ -67,7 +67,7 @@ type Process struct {
 	App         wire.AppID
 	Name        string
 	Native      bool
-	Incarnation [16]byte // zero for a legacy backend
+	Incarnation [16]byte // zero unless Native is set
 }
 
 // ProcessOf returns the process identity of a backend in the table.
@@ -77,20 +77,22 @@ func ProcessOf(entry *placement.Backend) Process {
 
 // Owner holds the backends of this node. It is safe for concurrent use.
 type Owner struct {
-	// Remote must be set before the Owner is used.
+	// Remote, Legacy and RoomsEnd must be set before the Owner is used.
 	Remote Remote
+	// Legacy is the Protocol of the backends that are not native.
+	Legacy Protocol
+	// RoomsEnd reports whether an app's rooms end with their backend, so that no other backend can run them.
+	RoomsEnd func(wire.AppID) bool
 	// OnAttached, if set, is called with the ID of each backend that attaches.
 	OnAttached func(wire.BackendID)
 	// Follow, if set, moves a room to a backend in another region. It returns ErrNoTarget if the region has none.
-	Follow   func(context.Context, FollowRequest) error
-	Accounts Accounts
+	Follow func(context.Context, FollowRequest) error
+	Leaves Leaves
 
 	env            *env.Env
 	rooms          *room.Registry
 	lastMember     atomic.Uint64
 	withoutLeaseAt atomic.Pointer[time.Time] // the last Sweep at which this node had no lease
-	crashes        crashLog
-	duplicates     env.Expiring[Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
 	handovers *handovers
 
@@ -109,7 +111,7 @@ type Owner struct {
 	tentative map[room.Key]time.Time // when each unused tentative row expires
 }
 
-// New returns an Owner with no backends. The caller must set Remote before using it.
+// New returns an Owner with no backends.
 func New(e *env.Env, rooms *room.Registry) *Owner {
 	o := &Owner{
 		env:           e,
@@ -120,10 +122,7 @@ func New(e *env.Env, rooms *room.Registry) *Owner {
 		conns:         make(map[tunnel.Tunnel]struct{}),
 		tentative:     make(map[room.Key]time.Time),
 	}
-	o.Accounts.owner, o.Accounts.ledgers = o, make(map[Process]*ledger)
-	o.crashes.init(e)
-	o.duplicates.Limit = maxDuplicates
-	o.duplicates.ShareBy(e, func(p Process) wire.AppID { return p.App })
+	o.Leaves.owner, o.Leaves.ledgers = o, make(map[Process]*ledger)
 	return o
 }
 
@@ -136,13 +135,10 @@ func (o *Owner) Sweep() {
 	o.expireTentativeRows()
 	o.startMissingGraces()
 	o.followPlayers()
-	o.Accounts.sweep()
+	o.Leaves.sweep()
 	o.handovers.sweep()
-	o.crashes.sweep()
-	o.duplicates.Sweep()
 	for _, id := range o.Backends() {
 		if b := o.find(id); b != nil {
-			b.senders.Sweep()
 			b.departed.Sweep()
 		}
 	}
@@ -193,8 +189,9 @@ func (o *Owner) findOrAdd(id wire.BackendID) *backend {
 	defer o.mu.Unlock()
 	if o.backends[id] == nil {
 		if entry, ok := o.env.LiveBackend(id); ok {
-			o.backends[id] = &backend{Process: ProcessOf(&entry), owner: o, id: id, hosts: make(map[wire.RoomID]*Host)}
-			o.backends[id].senders.Limit, o.backends[id].departed.Limit = maxSenders, maxDeparted
+			p := ProcessOf(&entry)
+			b := &backend{Process: p, protocol: o.ProtocolOf(p), owner: o, id: id, hosts: make(map[wire.RoomID]*Host)}
+			b.Traits, b.departed.Limit, o.backends[id] = b.protocol.Traits(), maxDeparted, b
 		}
 	}
 	return o.backends[id]

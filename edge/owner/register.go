@@ -11,7 +11,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
-	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -22,14 +21,6 @@ const (
 	registerRate     = 100
 	registerAttempts = 5
 	probeTimeout     = 3 * time.Second
-	// greetingPause separates the greeting from the next frame. Hathora's server SDK 0.5.0 crashes if both arrive in one TCP
-	// segment.
-	greetingPause = 50 * time.Millisecond
-
-	minDuplicateDelay = time.Second
-	maxDuplicateDelay = 30 * time.Second
-	duplicateTTL      = 10 * time.Minute
-	maxDuplicates     = 10_000
 )
 
 // ServeTunnel registers a backend and serves its tunnel until the tunnel ends.
@@ -124,7 +115,7 @@ func (o *Owner) registerAndRun(ctx context.Context, app wire.AppID, reg *tunnel.
 		isolation: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
 	if refusal = o.register(ctx, app, reg, t); refusal == "" {
-		t.run(ctx, reg.Holds, entry.Settings.Greeting)
+		t.run(ctx, reg.Holds)
 	}
 	return refusal
 }
@@ -178,9 +169,8 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 		if t.backend = o.findOrAdd(got.Backend); t.backend == nil {
 			return refusedTable
 		}
-		o.duplicates.Take(p)
 		t.Attachment = Attachment{got.Backend, got.Gen}
-		t.syncing.Store(!p.Native && got.Reattached && previous.Node != o.env.Node && !o.Remote.IsOnlyNode())
+		t.driver = t.backend.protocol.Drive(t, p, got.Reattached && previous.Node != o.env.Node)
 		return ""
 	}
 	return refusedNameInUse
@@ -195,34 +185,23 @@ func (o *Owner) commitRegistration(ctx context.Context, p Process, q placement.R
 }
 
 // replacePreviousTunnel lets a backend's new tunnel take over, or returns the reason to reject the new tunnel.
-//
-// A native backend proves its identity with its incarnation, so its previous tunnel is always replaced. Two legacy processes
-// may share a name, so a legacy tunnel is replaced only if it fails a probe.
 func (o *Owner) replacePreviousTunnel(ctx context.Context, previous *placement.Backend) (refusal string) {
-	if o.Remote.IsPeer(previous.Node) {
-		if !previous.Native && o.Remote.Probe(ctx, previous) {
-			return o.refuseDuplicate(ctx, ProcessOf(previous))
+	p, onPeer, old := ProcessOf(previous), o.Remote.IsPeer(previous.Node), o.Tunnel(previous.ID)
+	isAlive := func() bool {
+		if onPeer {
+			return o.Remote.Probe(ctx, previous)
 		}
-		o.env.Stats.Takeovers.Add(1) // the peer closes its tunnel when the table changes
-		return ""
+		ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
+		return old != nil && old.Conn.Probe(ctx) == nil
 	}
-	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	switch old := o.Tunnel(previous.ID); {
-	case old == nil:
-	case !previous.Native && old.Conn.Probe(probeCtx) == nil:
-		return o.refuseDuplicate(ctx, ProcessOf(previous))
-	case !old.closeForTakeover(ctx):
+	switch {
+	case o.ProtocolOf(p).RefusesTakeover(ctx, p, isAlive):
+		return refusedNameInUse
+	case onPeer:
+		o.env.Stats.Takeovers.Add(1) // the peer closes its tunnel when the table changes
+	case old != nil && !old.closeForTakeover(ctx):
 		return refusedDraining
 	}
 	return ""
-}
-
-// refuseDuplicate rejects a backend that uses the name of a live backend. The rejection is delayed with exponential backoff,
-// because legacy SDKs reconnect forever.
-func (o *Owner) refuseDuplicate(ctx context.Context, p Process) (refusal string) {
-	delay := min(max(2*o.duplicates.Take(p), minDuplicateDelay), maxDuplicateDelay)
-	o.duplicates.Add(p, delay, duplicateTTL)
-	sleep.For(ctx, delay)
-	return refusedNameInUse
 }

@@ -42,10 +42,10 @@ func (o *Owner) ConfirmRow(key room.Key, epoch wire.Epoch) {
 
 // dropStrayFrame handles a frame for a room without sessions. Such frames are expected just after the last session has left.
 func (t *Tunnel) dropStrayFrame(id wire.RoomID, epoch wire.Epoch) {
-	row, native := t.row(id), t.backend.Native
-	if row.Backend != t.Backend || native && row.Epoch != epoch {
+	row, hasEpoch := t.row(id), t.backend.Epochs
+	if row.Backend != t.Backend || hasEpoch && row.Epoch != epoch {
 		t.env.Stats.DroppedNotOwner.Add(1)
-		if native {
+		if hasEpoch {
 			t.Disown(id, epoch)
 		}
 		return
@@ -159,5 +159,23 @@ func (t *Tunnel) untaint(id wire.RoomID, row room.Row) {
 	}
 	t.owner.proposeOnce(proposal{"untaint", t.key(id), 0}, func(ctx context.Context) error {
 		return t.env.Placer.Untaint(ctx, t.backend.App, id, t.backend.Name)
+	})
+}
+
+// RemoveRoom closes the room's clients with wire.CodeRoomNotFound, and deletes its row. The backend learns nothing of it.
+func (h *Host) RemoveRoom() {
+	o, r, refusal := h.owner, h.room, room.Refusal(wire.CodeRoomNotFound)
+	if h.ended.Load() || r.Frozen() {
+		return
+	}
+	o.rooms.Deny(r.Key)
+	for _, m := range h.members {
+		m.Discard()
+		m.Kick(refusal.Code, refusal.Reason)
+	}
+	o.freezeWhile(r, refusal, func(ctx context.Context) {
+		if err := o.env.Placer.Release(ctx, r.App, r.ID, h.epoch); err != nil {
+			o.env.LogFailedProposal("release", r.App, r.ID, err)
+		}
 	})
 }

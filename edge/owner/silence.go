@@ -59,7 +59,7 @@ func (b *backend) awaitReplacement(ctx context.Context, gen wire.Gen) {
 		}
 		e.Placer.Report(b.id, wire.LoadDegraded, 0) // new rooms go to other backends meanwhile
 		var others []placement.Candidate
-		if !b.owner.roomsEnd(b.App) {
+		if !b.owner.RoomsEnd(b.App) {
 			others = b.replacements()
 		}
 		rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -100,11 +100,11 @@ func (b *backend) requiredVersion() (version string) {
 	return version
 }
 
-// responds reports whether a backend answers a heartbeat. Backends on one machine often pause together. A legacy backend has no
-// heartbeats, so its entry in the table suffices.
+// responds reports whether a backend answers a heartbeat. Backends on one machine often pause together. If it has no
+// heartbeats, its entry in the table suffices.
 func (o *Owner) responds(ctx context.Context, id wire.BackendID) bool {
 	entry, live := o.env.LiveBackend(id)
-	if !live || !entry.Native {
+	if !live || !o.TraitsOf(&entry).Heartbeats {
 		return live
 	}
 	if o.Remote.IsPeer(entry.Node) {

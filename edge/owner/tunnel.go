@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"sync/atomic"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
@@ -21,23 +20,20 @@ type Tunnel struct {
 	RemoteAddr string
 	Version    string // reported by the backend
 
-	env        *env.Env
-	owner      *Owner
-	backend    *backend
-	named      bool // the backend chose its own name, so it is recognized when it reconnects
-	maxMessage int  // 0 if the backend did not state a limit
-	store      wire.StoreID
-	channels   room.Channels[Member]
-	creates    PendingCreates
-	known      knownRooms // empty for a native backend
-	debug      *debugWait // nil without Config.WaitForDebugger
-	superseded atomic.Bool
-	isolation  chan struct{} // semaphore that serializes retries after a backend crash; see room.Isolation
-	ended      chan struct{} // closed when the reader has returned and the rooms are paused
-
-	// syncing is set while other nodes reopen their sessions on a legacy tunnel. It delays leave notifications, because the
-	// user may still have a session on one of those nodes.
-	syncing atomic.Bool
+	env         *env.Env
+	owner       *Owner
+	backend     *backend
+	driver      Driver
+	named       bool // the backend chose its own name, so it is recognized when it reconnects
+	maxMessage  int  // 0 if the backend did not state a limit
+	store       wire.StoreID
+	channels    room.Channels[Member]
+	creates     PendingCreates
+	debug       *debugWait // nil without Config.WaitForDebugger
+	superseded  atomic.Bool
+	isolation   chan struct{} // semaphore that serializes retries after a backend crash; see room.Isolation
+	ended       chan struct{} // closed when the reader has returned and the rooms are paused
+	holdsLeaves atomic.Bool   // see HoldLeaves
 
 	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch
@@ -45,7 +41,7 @@ type Tunnel struct {
 }
 
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
-func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
+func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held) {
 	b, reason := t.backend, tunnel.ReasonPanic
 	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr)
 	defer func() { b.detach(ctx, t, reason) }()
@@ -60,10 +56,7 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 			t.Conn.Downlink(h.Room, h.Epoch).NotOwner()
 		}
 	}
-	if greet && !b.Native {
-		t.Conn.SendConnected(b.App.String())
-		time.Sleep(greetingPause)
-	}
+	t.driver.Confirmed()
 	if !b.attach(ctx, t) {
 		if _, live := t.env.LiveBackend(b.id); live {
 			t.closeSuperseded()
@@ -83,6 +76,15 @@ func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held, greet bool) {
 func KeepsRoom(row placement.Row, id wire.BackendID, held wire.Epoch) bool {
 	return row.Backend == id && row.Epoch == held
 }
+
+// IsCurrent reports whether the backend's rooms use t.
+func (t *Tunnel) IsCurrent() bool { return t.owner.Tunnel(t.Backend) == t }
+
+// HoldLeaves starts or stops keeping the tunnel's leave notifications in Leaves.
+func (t *Tunnel) HoldLeaves(hold bool) { t.holdsLeaves.Store(hold) }
+
+// Isolation returns the semaphore that serializes retries after a crash of the backend.
+func (t *Tunnel) Isolation() chan struct{} { return t.isolation }
 
 func (t *Tunnel) closeSuperseded() {
 	if !t.superseded.Swap(true) {
@@ -158,8 +160,8 @@ func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	})
 }
 
-// CloseUser disconnects all sessions of a user. If the room's row is still tentative, the call means that the legacy backend
-// did not find the room.
+// CloseUser disconnects all sessions of a user. If the room's row is still tentative, the call means that the backend did not
+// find the room.
 func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	h := t.backend.host(id)
 	if h == nil {
@@ -169,7 +171,9 @@ func (t *Tunnel) CloseUser(id wire.RoomID, user []byte) {
 	t.env.Stats.Kicks.Add(1)
 	notFound := h.tentative.Load()
 	h.room.Update(func() {
-		h.load.finish()
+		if h.driver != nil {
+			h.driver.Answered()
+		}
 		for _, m := range h.members {
 			if m.info.User != string(user) {
 				continue

@@ -11,7 +11,7 @@ var pauseMutants = []mutant{
 	{"the owner node isolates the messages of all nodes", "edge/owner/suspects.go", "seq > m.lastSuspect", "seq > 0", "edge", "StopsThreeAtMost"},
 	{"a draining backend is no replacement", "edge/owner/silence.go", " || c.Draining", "", "edge", "CannotRunThem"},
 	{"a replacement has the required version", "edge/owner/silence.go", "c.Version != version", "false", "edge", "RequireItsVersion"},
-	{"rooms that end with their backend have no replacement", "edge/owner/silence.go", "!b.owner.roomsEnd(b.App)", "true", "edge", "WouldEndWithIt"},
+	{"rooms that end with their backend have no replacement", "edge/owner/silence.go", "!b.owner.RoomsEnd(b.App)", "true", "edge", "WouldEndWithIt"},
 	{"a late replacement restarts the grace", "edge/owner/silence.go", "if waited {", "if false {", "edge", "PauseTogether"},
 	{"a silent backend waits only for the hold", "edge/owner/silence.go", "since.Add(e.Config.Hold)", "since.Add(time.Hour)", "edge", "OnlyForTheHold"},
 	{"only a later backend ends a breakpoint", "edge/owner/debugger.go", "uint64(c.ID) > t.debug.heardAt.Load()", "c.ID > 0", "edge", "WaitsForADebugger"},

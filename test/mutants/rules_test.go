@@ -87,5 +87,5 @@ var deliveryMutants = []mutant{
 	{"a paused session of a peer counts no broadcast", "edge/bridge/remote.go", "if s.mayBeNumbered() {", "if false {", "edge", "NodeAsksFor"},
 	{"a client acknowledges only sent messages", "edge/room/resume.go", "seq <= s.delivered.Load()", "true", "edge", "BackendLearns"},
 	{"a new session starts at a random number", "sdk/session.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
-	{"a legacy backend gets no duplicate", "edge/owner/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
+	{"a legacy backend gets no duplicate", "edge/internal/hathora/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
 }

@@ -1,0 +1,130 @@
+package hathora
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file decides which rooms a backend gets. Some backends keep their rooms only in memory, and crash on a frame for
+// a room that they do not have.
+//
+// If a backend dies while loading rooms, the next backend loads those rooms one at a time. If it dies too, the node removes
+// the room that was loading.
+//
+// Each crash also loses the rooms that were created since the last one. So the node counts the crashes of the whole app too.
+// After the third, it treats the app as one with AppSettings.RoomsEndWithBackend: a backend gets only the rooms that it has.
+
+const (
+	// crashWindow is the time within which a frame for an unknown room counts as the cause of a crash.
+	crashWindow = loadTimeout
+	maxCrashes  = 3
+	crashTTL    = 10 * time.Minute
+
+	maxCrashedRooms = 100_000
+	maxCrashedApps  = 10_000
+)
+
+// crashLog counts the recent crashes of backends that had just got a frame for an unknown room.
+type crashLog struct {
+	env *env.Env
+
+	mu    sync.Mutex                    // makes a change of apps atomic
+	apps  env.Expiring[wire.AppID, int] // crashes since a backend last loaded a room
+	rooms env.Expiring[room.Key, roomCrashes]
+}
+
+type roomCrashes struct {
+	count   int // backends that died while loading the room
+	removed bool
+}
+
+func (c *crashLog) init(e *env.Env) {
+	c.env, c.apps.Limit, c.rooms.Limit = e, maxCrashedApps, maxCrashedRooms
+	c.apps.ShareBy(e, func(app wire.AppID) wire.AppID { return app })
+	c.rooms.ShareBy(e, func(k room.Key) wire.AppID { return k.App })
+}
+
+func (c *crashLog) sweep() {
+	c.apps.Sweep()
+	c.rooms.Sweep()
+}
+
+// RoomsEnd reports whether the app's rooms end with their backend, by its settings or after its crashes.
+func (c *crashLog) RoomsEnd(id wire.AppID) bool {
+	app, _ := c.env.Table.App(id)
+	crashes, _ := c.apps.Get(id)
+	return app.Settings.RoomsEndWithBackend || crashes >= maxCrashes
+}
+
+// rulesOut reports whether an unknown room would probably crash the app's backend again. A backend that has loaded a room
+// is judged only by the crashes of this room.
+func (c *crashLog) rulesOut(key room.Key, hasLoaded bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	crashes, recent := c.apps.Get(key.App)
+	of, _ := c.rooms.Get(key)
+	return crashes >= maxCrashes && !hasLoaded || recent && of.removed
+}
+
+// add counts a crash, and returns the app's count.
+func (c *crashLog) add(app wire.AppID) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	crashes := c.apps.Take(app) + 1
+	c.apps.Add(app, crashes, crashTTL)
+	return crashes
+}
+
+// noteLoaded records that the app's backends can load rooms.
+func (c *crashLog) noteLoaded(app wire.AppID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if crashes, _ := c.apps.Get(app); crashes > 0 {
+		c.apps.Take(app)
+		c.apps.Add(app, 0, crashTTL)
+	}
+}
+
+// forget lets the app's next backend try all rooms again.
+func (c *crashLog) forget(app wire.AppID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.apps.Take(app)
+}
+
+// recordCrash is called when the backend has closed its tunnel. It counts the crash against the app, each room that the
+// backend was taking over, and the room that it began to load last. It removes a room that had started loading and was also
+// involved in an earlier crash.
+func (d *driver) recordCrash() {
+	crashes, app := d.crashes, d.process.App
+	last := d.swapLastUnknown(unknownFrame{})
+	if time.Since(last.sent) >= crashWindow {
+		crashes.forget(app) // the end has another cause, such as the deployment of a fix
+	} else if crashes.add(app) == maxCrashes {
+		d.env.Log.Warn("backends keep dying on rooms that they do not have, so such rooms end for now; "+
+			"if they keep rooms only in memory, run 'trunkline apps set APP --rooms-end-with-backend'", "app", app.String(), "for", crashTTL)
+	}
+	var fatal []*roomDriver
+	for _, r := range d.loadingRooms() {
+		r.room.Lock()
+		if l := r.load; l != nil && r.unknown && !l.finished && (l.takeover || r.room.ID == last.room) {
+			count := crashes.rooms.Take(r.room.Key).count + 1
+			removed := l.started && count > 1
+			crashes.rooms.Add(r.room.Key, roomCrashes{count, removed}, crashTTL)
+			if removed {
+				fatal = append(fatal, r)
+			}
+		}
+		r.room.Unlock()
+	}
+	// Remove the rooms in a second pass. Each removal lets another room start loading, and the first pass would wrongly
+	// blame that room for the crash.
+	for _, r := range fatal {
+		d.env.Log.Warn("removing a room: several backends died while loading it", "app", r.room.App.String(), "room", r.room.ID.String())
+		r.room.Update(r.host.RemoveRoom)
+	}
+}

@@ -1,0 +1,104 @@
+// Package hathora adapts the router to legacy backends, which use the server SDKs of the Hathora Coordinator. Its [Protocol]
+// implements owner.Protocol, and does on the node what a native backend does itself.
+//
+// A legacy backend knows users instead of sessions (users.go, notices.go), acknowledges nothing (senders.go), and cannot
+// load a room for two users at once (room.go). It may crash on a room that it does not have (crashes.go), and its name
+// does not identify its process. Package tunnel speaks its framing.
+//
+// Code may take this package's locks while holding a room's lock, but never the reverse. Goroutines wait for rooms to load
+// and for peers to sync. The router's Env owns them.
+package hathora
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	minDuplicateDelay = time.Second
+	maxDuplicateDelay = 30 * time.Second
+	duplicateTTL      = 10 * time.Minute
+	maxDuplicates     = 10_000
+)
+
+// Protocol holds a node's state for all legacy backends. It is safe for concurrent use.
+type Protocol struct {
+	users
+	notices
+	crashLog
+
+	env        *env.Env
+	rooms      *room.Registry
+	leaves     *owner.Leaves
+	duplicates env.Expiring[owner.Process, time.Duration] // current backoff for rejecting each duplicate backend name
+
+	mu       sync.Mutex
+	backends map[wire.BackendID]*backend
+}
+
+// backend is the state that outlives a backend's tunnels to this node.
+type backend struct {
+	lastGen atomic.Uint32 // of the last tunnel to this node
+	senders senders
+}
+
+// New returns the Protocol of a node. The caller must call Sweep once per second.
+func New(e *env.Env, rooms *room.Registry, leaves *owner.Leaves, peers Peers) *Protocol {
+	p := &Protocol{env: e, rooms: rooms, leaves: leaves, backends: make(map[wire.BackendID]*backend)}
+	p.users = users{leaves: leaves, sessions: make(map[userKey]int)}
+	p.notices.init(e, peers, &p.users)
+	p.crashLog.init(e)
+	p.duplicates.Limit = maxDuplicates
+	p.duplicates.ShareBy(e, func(p owner.Process) wire.AppID { return p.App })
+	return p
+}
+
+// Traits implements owner.Protocol.
+func (p *Protocol) Traits() owner.Traits { return owner.Traits{Grace: p.env.Config.LegacyGrace} }
+
+// RefusesTakeover implements owner.Protocol. Two processes may share a name, so a tunnel is replaced only if it fails a probe.
+// The refusal is delayed with exponential backoff, because the SDKs reconnect forever.
+func (p *Protocol) RefusesTakeover(ctx context.Context, process owner.Process, isAlive func() bool) bool {
+	if !isAlive() {
+		return false
+	}
+	delay := min(max(2*p.duplicates.Take(process), minDuplicateDelay), maxDuplicateDelay)
+	p.duplicates.Add(process, delay, duplicateTTL)
+	sleep.For(ctx, delay)
+	return true
+}
+
+func (p *Protocol) backend(id wire.BackendID) *backend {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.backends[id] == nil {
+		p.backends[id] = &backend{senders: senders{Limit: maxSenders}}
+	}
+	return p.backends[id]
+}
+
+// Sweep frees expired state, and that of backends that are gone.
+func (p *Protocol) Sweep() {
+	p.crashLog.sweep()
+	p.synced.Sweep()
+	p.duplicates.Sweep()
+	p.mu.Lock()
+	maps.DeleteFunc(p.backends, func(id wire.BackendID, _ *backend) bool {
+		_, live := p.env.LiveBackend(id)
+		return !live
+	})
+	backends := maps.Clone(p.backends)
+	p.mu.Unlock()
+	for _, b := range backends {
+		b.senders.Sweep()
+	}
+}

@@ -1,0 +1,172 @@
+package hathora
+
+import (
+	"context"
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Nodes exchange two kinds of notices about the backends, which track users instead of sessions.
+//
+// When a backend attaches to a new node, every peer reopens its sessions on that node and then sends "synced". Until
+// then the new owner node cannot know whether a user has left. A "leaves" notice lists users who have left, in case the
+// backend missed their UNSUBSCRIBE.
+//
+// A notice starts with its kind. Integers are big-endian.
+//
+//	synced  u8 1 | u64 backend | u32 gen
+//	leaves  u8 2 | u64 backend | repeated: u64 room, u16 length, user
+const (
+	noticeSynced byte = iota + 1
+	noticeLeaves
+
+	syncedSize      = 13
+	leavesHeader    = 9
+	leaveHeader     = 10
+	maxNoticeUser   = link.MaxNotice - leavesHeader - leaveHeader
+	maxSyncNotices  = 100_000
+	maxEarlyNotices = 10_000
+
+	// syncTimeout is how long a new owner node waits for the "synced" notices of its peers.
+	syncTimeout = 5 * time.Second
+)
+
+type syncKey struct {
+	node wire.LeaseID
+	owner.Attachment
+}
+
+// Peers carries notices to the other nodes. *bridge.Bridge implements it.
+type Peers interface {
+	IsPeer(node wire.LeaseID) bool
+	IsOnlyNode() bool
+	FlushFlow(entry *placement.Backend) bool
+	Notify(to wire.LeaseID, backend wire.BackendID, notice []byte)
+	AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool
+}
+
+type notices struct {
+	env    *env.Env
+	peers  Peers
+	users  *users
+	synced env.Expiring[syncKey, struct{}]
+	early  atomic.Int64 // number of notices that wait for their backend to appear in the table
+}
+
+func (n *notices) init(e *env.Env, peers Peers, u *users) {
+	n.env, n.peers, n.users, n.synced.Limit = e, peers, u, maxSyncNotices
+}
+
+// SendSynced tells a backend's owner node that this node has reopened its sessions after the backend reconnected. While the
+// flow to that node is being replaced it does nothing, because the router calls it again afterwards.
+func (n *notices) SendSynced(entry *placement.Backend) {
+	if !entry.Native && entry.Gen != 1 && n.peers.IsPeer(entry.Node) && n.peers.FlushFlow(entry) {
+		n.peers.Notify(entry.Node, entry.ID, appendSynced(nil, owner.Attachment{Backend: entry.ID, Gen: entry.Gen}))
+	}
+}
+
+// awaitSynced waits until all peers have reopened their sessions on a new tunnel. It returns false after syncTimeout.
+func (n *notices) awaitSynced(ctx context.Context, to owner.Attachment) bool {
+	return n.peers.AwaitPeers(ctx, syncTimeout, func(node wire.LeaseID) bool {
+		_, synced := n.synced.Get(syncKey{node, to})
+		return !synced
+	})
+}
+
+func (n *notices) Relay(entry *placement.Backend, sessions []tunnel.Session) {
+	for len(sessions) > 0 {
+		var notice []byte
+		notice, sessions = appendLeaves(nil, entry.ID, sessions)
+		n.peers.Notify(entry.Node, entry.ID, notice)
+	}
+}
+
+// HandleNotice handles a notice from a peer without blocking.
+func (n *notices) HandleNotice(from wire.LeaseID, notice []byte) {
+	if to, ok := decodeSynced(notice); ok {
+		n.synced.Add(syncKey{from, to}, struct{}{}, 2*syncTimeout)
+		return
+	}
+	id, sessions, ok := decodeLeaves(notice)
+	if ok && n.importLeaves(id, sessions) {
+		return
+	}
+	if !ok || n.early.Load() >= maxEarlyNotices {
+		n.env.Stats.NoticesRejected.Add(1)
+		return
+	}
+	n.early.Add(1)
+	n.env.Go(func(ctx context.Context) {
+		defer n.early.Add(-1)
+		sleep.Until(ctx, syncTimeout, n.env.Table.Changed, func() bool { return n.importLeaves(id, sessions) })
+	})
+}
+
+// importLeaves records the ended sessions that a peer reported. It returns false if the backend is not in this node's table
+// yet.
+func (n *notices) importLeaves(id wire.BackendID, sessions []tunnel.Session) bool {
+	entry, known := n.env.Table.Backend(id)
+	if known && !entry.Native {
+		for i := range sessions {
+			n.users.importLeave(owner.ProcessOf(&entry), &sessions[i])
+		}
+		n.env.BackendChanged(entry.App, id) // makes the router send the leave notifications to the backend
+	}
+	return known
+}
+
+func appendSynced(b []byte, to owner.Attachment) []byte {
+	b = binary.BigEndian.AppendUint64(append(b, noticeSynced), uint64(to.Backend))
+	return binary.BigEndian.AppendUint32(b, uint32(to.Gen))
+}
+
+func decodeSynced(b []byte) (to owner.Attachment, ok bool) {
+	if len(b) != syncedSize || b[0] != noticeSynced {
+		return to, false
+	}
+	to.Backend = wire.BackendID(binary.BigEndian.Uint64(b[1:]))
+	to.Gen = wire.Gen(binary.BigEndian.Uint32(b[9:]))
+	return to, true
+}
+
+// appendLeaves appends a "leaves" notice of at most link.MaxNotice bytes to b. rest holds the sessions that did not fit.
+func appendLeaves(b []byte, backend wire.BackendID, sessions []tunnel.Session) (notice []byte, rest []tunnel.Session) {
+	b = binary.BigEndian.AppendUint64(append(b, noticeLeaves), uint64(backend))
+	for i, s := range sessions {
+		if len(s.User) > maxNoticeUser {
+			continue // no valid user ID is this long
+		}
+		if len(b)+leaveHeader+len(s.User) > link.MaxNotice {
+			return b, sessions[i:]
+		}
+		b = binary.BigEndian.AppendUint64(b, uint64(s.Room))
+		b = binary.BigEndian.AppendUint16(b, uint16(len(s.User)))
+		b = append(b, s.User...)
+	}
+	return b, nil
+}
+
+func decodeLeaves(b []byte) (backend wire.BackendID, sessions []tunnel.Session, ok bool) {
+	if len(b) < leavesHeader || len(b) > link.MaxNotice || b[0] != noticeLeaves {
+		return 0, nil, false
+	}
+	backend = wire.BackendID(binary.BigEndian.Uint64(b[1:]))
+	for b = b[leavesHeader:]; len(b) >= leaveHeader; {
+		end := leaveHeader + int(binary.BigEndian.Uint16(b[8:]))
+		if len(b) < end {
+			break
+		}
+		sessions = append(sessions, tunnel.Session{Room: wire.RoomID(binary.BigEndian.Uint64(b)), User: string(b[leaveHeader:end])})
+		b = b[end:]
+	}
+	return backend, sessions, len(b) == 0
+}

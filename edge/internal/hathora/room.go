@@ -1,0 +1,174 @@
+package hathora
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// A backend from Hathora's builder loads a room on the first SUBSCRIBE. If a second SUBSCRIBE arrives meanwhile, the backend
+// loads the room again and forgets the first user. The node therefore announces one user, and announces the others after the
+// backend's first message.
+
+// loadTimeout is how long the node waits for the backend's first message before assuming that the room has loaded. Some
+// backends stay silent until a client sends a message.
+const loadTimeout = time.Second
+
+// isolationTimeout is the longest time that a room waits for the isolation semaphore, after a backend has died while loading it.
+const isolationTimeout = 3 * time.Second
+
+// roomLoad tracks a room that the backend is loading. The room's lock guards all fields.
+type roomLoad struct {
+	takeover bool          // the room already had users on an earlier tunnel
+	started  bool          // the first user has been announced
+	finished bool          // the backend has replied, or the node has stopped waiting
+	done     chan struct{} // closed when finished is set
+}
+
+// finish marks the load as finished and wakes its waiters. It does nothing if l is nil.
+func (l *roomLoad) finish() {
+	if l != nil && !l.finished {
+		l.finished = true
+		close(l.done)
+	}
+}
+
+// roomDriver implements owner.RoomDriver. The room's lock guards load and unknown.
+type roomDriver struct {
+	d        *driver
+	host     *owner.Host
+	room     *room.Room
+	epoch    wire.Epoch
+	downlink tunnel.Downlink
+
+	load    *roomLoad // not nil while the backend loads the room
+	unknown bool      // the backend may not have the room
+}
+
+func (d *driver) DriveRoom(h *owner.Host, r *room.Room, epoch wire.Epoch, downlink tunnel.Downlink) owner.RoomDriver {
+	return &roomDriver{d: d, host: h, room: r, epoch: epoch, downlink: downlink}
+}
+
+func (r *roomDriver) Start() {
+	if members := r.host.Members(); len(members) > 0 {
+		r.startLoad(members[0])
+	}
+}
+
+func (r *roomDriver) Join(m *owner.Member, first bool) {
+	if first {
+		r.startLoad(m)
+	} else {
+		m.Open(true)
+	}
+}
+
+func (r *roomDriver) Sending() {
+	if r.unknown {
+		r.d.swapLastUnknown(unknownFrame{r.room.ID, time.Now()})
+	}
+}
+
+func (r *roomDriver) Heard(found bool) {
+	if d := r.d; r.unknown {
+		r.unknown = false
+		d.swapLastUnknown(unknownFrame{})
+		d.addKnown(r.room.ID)
+		d.hasLoaded.Store(true)
+		d.crashes.noteLoaded(r.room.App)
+	}
+	if found {
+		r.load.finish()
+	}
+}
+
+func (r *roomDriver) Answered() { r.load.finish() }
+
+func (r *roomDriver) Stop() {
+	r.endLoad()
+	r.downlink.End()
+}
+
+func (r *roomDriver) startLoad(first *owner.Member) {
+	d, l := r.d, &roomLoad{takeover: first.Returns(), done: make(chan struct{})}
+	r.load, r.unknown = l, !d.knows(r.room.ID)
+	d.setLoading(r, true)
+	if d.hasEnded(r.room.ID, r.epoch) {
+		d.env.Go(func(context.Context) { // the caller is still adding a member
+			r.room.Update(func() {
+				if r.load == l {
+					r.host.RemoveRoom()
+				}
+			})
+		})
+		return
+	}
+	crashes, _ := d.crashes.rooms.Get(r.room.Key)
+	suspect := crashes.count == 1
+	d.env.Go(func(ctx context.Context) {
+		if suspect {
+			select {
+			case d.tunnel.Isolation() <- struct{}{}:
+				defer func() { <-d.tunnel.Isolation() }()
+			case <-time.After(isolationTimeout):
+			case <-l.done:
+			case <-ctx.Done():
+			}
+			r.room.Update(func() { r.announceFirstUser(l) })
+		}
+		select {
+		case <-l.done:
+		case <-time.After(loadTimeout):
+		case <-ctx.Done():
+			return
+		}
+		r.room.Update(func() { r.announceOtherUsers(l) })
+	})
+	if !suspect {
+		r.announceFirstUser(l)
+	}
+}
+
+func (r *roomDriver) announceFirstUser(l *roomLoad) {
+	if r.load != l {
+		return
+	}
+	members := r.host.Members()
+	for i, m := range members {
+		if m.User() == members[0].User() {
+			l.started = true
+			m.Open(i == 0)
+		}
+	}
+}
+
+// announceOtherUsers subscribes the remaining users once the backend has loaded the room. It keeps the join order, because
+// many games give the first player a special role.
+func (r *roomDriver) announceOtherUsers(l *roomLoad) {
+	if r.load != l {
+		return
+	}
+	defer r.endLoad() // leave notifications stay queued until all users have been announced
+	r.d.crashes.rooms.Take(r.room.Key)
+	subscribed := make(map[string]bool)
+	for _, m := range r.host.Members() {
+		if m.IsWaiting() {
+			m.Open(!subscribed[m.User()])
+			subscribed[m.User()] = true
+		}
+		m.Loaded()
+	}
+	r.room.AfterUnlock(func() { r.d.leaves.Send(r.d.process, &r.room.ID) })
+}
+
+func (r *roomDriver) endLoad() {
+	if r.load != nil {
+		r.load.finish()
+		r.load = nil
+		r.d.setLoading(r, false)
+	}
+}

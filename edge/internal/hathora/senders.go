@@ -1,0 +1,69 @@
+package hathora
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file drops the messages that an SDK client resends after a reconnect, if the backend already has them.
+
+const (
+	// maxSenders limits the clients that the node remembers for one backend.
+	maxSenders = 100_000
+	// senderTTL is how long the node remembers a client after its last session has ended.
+	senderTTL = time.Minute
+	// whileConnected exceeds the duration of any session.
+	whileConnected = 10 * 365 * 24 * time.Hour
+)
+
+type senders = env.Expiring[senderKey, *sender]
+
+type senderKey struct {
+	room   wire.RoomID
+	user   string
+	client wire.ClientID
+}
+
+// sender is a client of a backend, across its sessions. The room's lock guards the fields.
+type sender struct {
+	forwarded uint64 // sequence number of the last message that was written to a tunnel
+	sessions  int
+}
+
+// filter implements owner.Filter for one session of a sender.
+type filter struct {
+	*sender
+	key senderKey
+	all *senders
+}
+
+// NewFilter implements owner.Protocol. It links the session to the earlier sessions of its client.
+func (p *Protocol) NewFilter(backend wire.BackendID, s *tunnel.Session) owner.Filter {
+	f := &filter{key: senderKey{s.Room, s.User, s.Client}, all: &p.backend(backend).senders}
+	if f.sender = f.all.Take(f.key); f.sender == nil || !s.Resumed {
+		f.sender = new(sender)
+	}
+	f.sessions++
+	f.all.Add(f.key, f.sender, whileConnected)
+	return f
+}
+
+// Release starts senderTTL after the client's last session.
+func (f *filter) Release() {
+	f.sessions--
+	if current, _ := f.all.Get(f.key); current == f.sender && f.sessions == 0 {
+		if f.all.Take(f.key); f.forwarded > 0 {
+			f.all.Add(f.key, f.sender, senderTTL)
+		}
+	}
+}
+
+func (s *sender) IsDuplicate(seq uint64) bool {
+	duplicate := seq <= s.forwarded
+	s.forwarded = max(s.forwarded, seq)
+	return duplicate
+}

@@ -1,0 +1,168 @@
+package hathora
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// greetingPause separates the greeting from the next frame. The server SDK 0.5.0 crashes if both arrive in one TCP segment.
+const greetingPause = 50 * time.Millisecond
+
+// driver implements owner.Driver. It tracks the rooms that the backend of one tunnel has: it has created them, or sent a
+// message for them.
+type driver struct {
+	tunnel  *owner.Tunnel
+	process owner.Process
+	backend *backend
+	env     *env.Env
+	rooms   *room.Registry
+	leaves  *owner.Leaves
+	crashes *crashLog
+	sync    *notices // nil unless peers must reopen their sessions on this node
+
+	// inheritedUpTo is the index of the newest row that the backend had on another node, or before this node restarted.
+	inheritedUpTo atomic.Uint64
+	hasLoaded     atomic.Bool // the backend has sent a message for a room that was unknown
+
+	mu          sync.Mutex
+	known       map[wire.RoomID]struct{}
+	pruneAt     int
+	lastUnknown unknownFrame // zero if the backend has since loaded a room
+	loading     map[*roomDriver]struct{}
+}
+
+// An unknownFrame is a frame for a room that is not among the known ones.
+type unknownFrame struct {
+	room wire.RoomID
+	sent time.Time
+}
+
+// Drive implements owner.Protocol.
+func (p *Protocol) Drive(t *owner.Tunnel, process owner.Process, moved bool) owner.Driver {
+	p.duplicates.Take(process)
+	d := &driver{
+		tunnel: t, process: process, backend: p.backend(t.Backend), env: p.env, rooms: p.rooms, leaves: p.leaves,
+		crashes: &p.crashLog, loading: make(map[*roomDriver]struct{}),
+	}
+	if moved && !p.peers.IsOnlyNode() { // a user who seems to have left may still have a session on a peer
+		d.sync = &p.notices
+		t.HoldLeaves(true)
+	}
+	return d
+}
+
+func (d *driver) Confirmed() {
+	if app, _ := d.env.Table.App(d.process.App); app.Settings.Greeting {
+		d.tunnel.Conn.SendConnected(d.process.App.String())
+		time.Sleep(greetingPause)
+	}
+	// A backend that returns to the same node may have restarted. One that left another node has probably not, because that
+	// node would have ended it.
+	if gen := uint32(d.tunnel.Gen); gen > d.backend.lastGen.Swap(gen)+1 {
+		d.inheritedUpTo.Store(d.env.Table.Index())
+	}
+}
+
+func (d *driver) Attached() {
+	if d.sync == nil {
+		return
+	}
+	d.env.Go(func(ctx context.Context) {
+		if !d.sync.awaitSynced(ctx, d.tunnel.Attachment) && d.tunnel.IsCurrent() {
+			d.env.Stats.SyncsTimedOut.Add(1)
+		}
+		d.tunnel.HoldLeaves(false)
+		d.leaves.Send(d.process, nil)
+	})
+}
+
+func (d *driver) Creating(id wire.RoomID) { d.addKnown(id) }
+
+func (d *driver) SendLeave(s *tunnel.Session) {
+	if d.hasEnded(s.Room, s.Epoch) {
+		return
+	}
+	if !d.knows(s.Room) {
+		d.swapLastUnknown(unknownFrame{s.Room, time.Now()})
+	}
+	downlink := d.tunnel.Conn.Downlink(s.Room, s.Epoch)
+	downlink.Close(s, s.Next, wire.CodeGoingAway)
+	downlink.End()
+}
+
+func (d *driver) Ended(reason string) (lostRooms bool) {
+	if reason != tunnel.ReasonPeer || d.env.Stopped() {
+		return false
+	}
+	d.recordCrash()
+	return d.crashes.RoomsEnd(d.process.App)
+}
+
+func (d *driver) key(id wire.RoomID) room.Key { return room.Key{App: d.process.App, ID: id} }
+
+func (d *driver) knows(id wire.RoomID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, ok := d.known[id]
+	return ok
+}
+
+// addKnown records that the backend has a room. Each time the set has doubled, it drops the rooms that have left the table.
+func (d *driver) addKnown(id wire.RoomID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.known) >= d.pruneAt {
+		kept := make(map[wire.RoomID]struct{}, len(d.known))
+		for id := range d.known {
+			if d.rooms.Row(d.key(id)).Backend == d.tunnel.Backend {
+				kept[id] = struct{}{}
+			}
+		}
+		d.known, d.pruneAt = kept, 2*len(kept)+1024
+	}
+	d.known[id] = struct{}{}
+}
+
+// swapLastUnknown records a frame, and returns the previous one.
+func (d *driver) swapLastUnknown(f unknownFrame) unknownFrame {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	f, d.lastUnknown = d.lastUnknown, f
+	return f
+}
+
+// hasEnded reports whether a room must not reach the backend, because the backend does not have it and cannot load it.
+func (d *driver) hasEnded(id wire.RoomID, epoch wire.Epoch) bool {
+	if d.knows(id) {
+		return false
+	}
+	app, _ := d.env.Table.App(d.process.App)
+	return d.crashes.rulesOut(d.key(id), d.hasLoaded.Load()) || app.Settings.RoomsEndWithBackend && epoch.Index() > d.inheritedUpTo.Load()
+}
+
+func (d *driver) setLoading(r *roomDriver, loading bool) {
+	r.host.SetLoading(loading)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if loading {
+		d.loading[r] = struct{}{}
+	} else {
+		delete(d.loading, r)
+	}
+}
+
+func (d *driver) loadingRooms() []*roomDriver {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Collect(maps.Keys(d.loading))
+}

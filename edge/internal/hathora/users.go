@@ -1,0 +1,81 @@
+package hathora
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// confirmDelay is how long a tunnel must keep working before an UNSUBSCRIBE sent on it counts as received. The node relies on
+// time because the backend sends no acknowledgements.
+const confirmDelay = 10 * time.Second
+
+// users counts each user's sessions, because a backend keeps a user until it receives UNSUBSCRIBE, even across reconnects.
+//
+// When the last session ends, users queues a leave notification. The node resends it on every new tunnel of the process, until
+// one tunnel has worked for confirmDelay. The notification is canceled if the user rejoins.
+type users struct {
+	leaves *owner.Leaves
+
+	mu       sync.Mutex // held while changing leaves, so that a user with a session has no notification
+	sessions map[userKey]int
+}
+
+type userKey struct {
+	process owner.Process
+	room    wire.RoomID
+	user    string
+}
+
+func (u *users) AddSession(p owner.Process, s *tunnel.Session) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.sessions[userKey{p, s.Room, s.User}]++
+	u.leaves.Cancel(p, s.Room, s.User)
+}
+
+func (u *users) Leave(p owner.Process, s *tunnel.Session, sentTo owner.Attachment) (send bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if send = u.endSession(userKey{p, s.Room, s.User}); send {
+		u.leaves.Add(p, &tunnel.Session{Room: s.Room, Epoch: s.Epoch, User: s.User}, sentTo) // omits the large join body
+	}
+	return send
+}
+
+func (u *users) QueueLeave(p owner.Process, s *tunnel.Session) { u.Leave(p, s, owner.Attachment{}) }
+
+func (u *users) Forget(p owner.Process, s *tunnel.Session) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.endSession(userKey{p, s.Room, s.User})
+}
+
+// endSession decrements a user's session count and reports whether it reached zero.
+func (u *users) endSession(key userKey) bool {
+	if u.sessions[key] > 1 {
+		u.sessions[key]--
+		return false
+	}
+	delete(u.sessions, key)
+	return true
+}
+
+// importLeave queues a notification that another node has relayed, unless the user still has a session.
+func (u *users) importLeave(p owner.Process, s *tunnel.Session) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.sessions[userKey{p, s.Room, s.User}] == 0 {
+		u.leaves.Add(p, s, owner.Attachment{})
+	}
+}
+
+func (*users) Offer(_ owner.Process, lv *owner.Leave, to owner.Attachment) (send, keep bool) {
+	if send = lv.SentTo != to; send {
+		lv.SentTo, lv.Since = to, time.Now()
+	}
+	return send, time.Since(lv.Since) <= confirmDelay
+}

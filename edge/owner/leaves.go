@@ -1,0 +1,206 @@
+package owner
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// leaveTTL is how long the node keeps trying to notify an unreachable backend that a user has left.
+	leaveTTL = 10 * time.Minute
+	// maxLeaves is the maximum number of pending leave notifications per backend process. The node drops any excess.
+	maxLeaves = 100_000
+	// maxLedgers limits the number of backend processes with pending leave notifications. Above the limit, the node drops
+	// the notifications for backends that are gone.
+	maxLedgers = 10_000
+)
+
+// Leaves keeps the leave notifications that backends have yet to receive. Each backend's Departures decides which to add, and
+// how long to keep them. Leaves is safe for concurrent use.
+type Leaves struct {
+	owner *Owner
+
+	mu      sync.Mutex
+	ledgers map[Process]*ledger
+}
+
+// ledger holds the notifications for one backend process.
+type ledger struct {
+	rooms   map[wire.RoomID]map[leaveKey]*Leave // has no empty entry
+	loading map[wire.RoomID]bool                // rooms whose notifications stay queued
+	count   int
+}
+
+type leaveKey struct {
+	user string
+	conn wire.ConnID // zero if the notification is for all sessions of the user
+}
+
+// Leave is the notification that a session has ended.
+type Leave struct {
+	Session tunnel.Session
+	SentTo  Attachment // tunnel that last carried the notification; zero if unsent
+	Since   time.Time  // when the notification was queued or last sent
+}
+
+// ledgerOf returns or creates the ledger of p. The caller holds q.mu.
+func (q *Leaves) ledgerOf(p Process) *ledger {
+	if q.ledgers[p] == nil {
+		q.ledgers[p] = &ledger{rooms: make(map[wire.RoomID]map[leaveKey]*Leave), loading: make(map[wire.RoomID]bool)}
+	}
+	return q.ledgers[p]
+}
+
+func (l *ledger) remove(id wire.RoomID, key leaveKey) {
+	delete(l.rooms[id], key)
+	if l.count--; len(l.rooms[id]) == 0 {
+		delete(l.rooms, id)
+	}
+}
+
+// Add queues a notification, unless it is already queued or p has too many.
+func (q *Leaves) Add(p Process, s *tunnel.Session, sentTo Attachment) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l, key := q.ledgerOf(p), leaveKey{s.User, s.Conn}
+	if l.rooms[s.Room][key] != nil || l.count >= maxLeaves {
+		return
+	}
+	if l.rooms[s.Room] == nil {
+		l.rooms[s.Room] = make(map[leaveKey]*Leave)
+	}
+	l.rooms[s.Room][key] = &Leave{*s, sentTo, time.Now()}
+	l.count++
+}
+
+// Cancel removes the notification for all sessions of a user.
+func (q *Leaves) Cancel(p Process, id wire.RoomID, user string) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if l, key := q.ledgers[p], (leaveKey{user: user}); l != nil && l.rooms[id][key] != nil {
+		l.remove(id, key)
+	}
+}
+
+// Later records the end of a session, and notifies the backend as soon as it is reachable. The caller must hold r's lock.
+func (q *Leaves) Later(r *room.Room, p Process, s *tunnel.Session) {
+	q.owner.ProtocolOf(p).QueueLeave(p, s)
+	r.AfterUnlock(func() { q.Send(p, &r.ID) })
+}
+
+func (q *Leaves) setLoading(p Process, id wire.RoomID, loading bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if l := q.ledgerOf(p); loading {
+		l.loading[id] = true
+	} else {
+		delete(l.loading, id)
+	}
+}
+
+// filter deletes each of p's pending leave notifications for which keep returns false. It skips rooms that are
+// loading. If onlyRoom is not nil, it visits just that room.
+func (q *Leaves) filter(p Process, onlyRoom *wire.RoomID, keep func(*Leave) bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	l := q.ledgers[p]
+	if l == nil {
+		return
+	}
+	rooms := l.rooms
+	if onlyRoom != nil {
+		rooms = map[wire.RoomID]map[leaveKey]*Leave{*onlyRoom: l.rooms[*onlyRoom]}
+	}
+	for id, leaves := range rooms {
+		if l.loading[id] {
+			continue
+		}
+		for key, lv := range leaves {
+			if !keep(lv) {
+				l.remove(id, key)
+			}
+		}
+	}
+}
+
+// MarkUnsent makes the next Send call resend p's pending leave notifications. If onlyRoom is not nil, other rooms are
+// unaffected.
+func (q *Leaves) MarkUnsent(p Process, onlyRoom *wire.RoomID) {
+	q.filter(p, onlyRoom, func(lv *Leave) bool {
+		lv.SentTo = Attachment{}
+		return true
+	})
+}
+
+// Send sends the pending leave notifications to p, if p is reachable. If onlyRoom is not nil, it skips other rooms.
+// The caller must not hold any lock.
+func (q *Leaves) Send(p Process, onlyRoom *wire.RoomID) {
+	o := q.owner
+	entry, ok := o.lookupProcess(p)
+	if !ok {
+		return
+	}
+	if t := o.Tunnel(entry.ID); t != nil && t.Gen == entry.Gen {
+		if q.queueOn(t, onlyRoom) {
+			t.Conn.Flush()
+		}
+	} else if o.Remote.Reachable(&entry) {
+		var sessions []tunnel.Session
+		q.SendUnsent(p, onlyRoom, Attachment{entry.ID, entry.Gen}, func(s *tunnel.Session) { sessions = append(sessions, *s) })
+		o.ProtocolOf(p).Relay(&entry, sessions)
+	}
+}
+
+// queueOn queues the pending notifications on a tunnel of this node, and reports whether there were any. It holds q.mu
+// meanwhile, so that they cannot arrive after the user's next join. The caller must flush the tunnel.
+func (q *Leaves) queueOn(t *Tunnel, onlyRoom *wire.RoomID) (queued bool) {
+	if t.holdsLeaves.Load() {
+		return false
+	}
+	q.SendUnsent(t.backend.Process, onlyRoom, t.Attachment, func(s *tunnel.Session) {
+		queued = true
+		t.driver.SendLeave(s)
+	})
+	return queued
+}
+
+// SendUnsent calls send, with q.mu held, for each leave notification that the given tunnel must carry. If onlyRoom is not nil,
+// it skips other rooms.
+func (q *Leaves) SendUnsent(p Process, onlyRoom *wire.RoomID, to Attachment, send func(*tunnel.Session)) {
+	protocol := q.owner.ProtocolOf(p)
+	q.filter(p, onlyRoom, func(lv *Leave) bool {
+		due, keep := protocol.Offer(p, lv, to)
+		if due {
+			send(&lv.Session)
+		}
+		return keep
+	})
+}
+
+// sweep retries the pending leave notifications and drops the expired ones.
+func (q *Leaves) sweep() {
+	var pending []Process
+	q.mu.Lock()
+	for p, l := range q.ledgers {
+		if l.count > 0 {
+			pending = append(pending, p)
+		} else if len(l.loading) == 0 {
+			delete(q.ledgers, p)
+		}
+	}
+	q.mu.Unlock()
+	now := time.Now()
+	for i, p := range pending {
+		entry, live := q.owner.lookupProcess(p)
+		if live && q.owner.Remote.IsPeer(entry.Node) && !q.owner.Remote.Reachable(&entry) {
+			q.MarkUnsent(p, nil) // the link may end before it delivers the notifications
+		}
+		q.Send(p, nil)
+		useful := live || !q.owner.ProtocolOf(p).Traits().Sessions && i < maxLedgers // such a backend may return with its users
+		q.filter(p, nil, func(lv *Leave) bool { return useful && now.Sub(lv.Since) < leaveTTL })
+	}
+}

@@ -1,0 +1,87 @@
+package owner
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// native is the Protocol of the backends that speak package wire. They track their sessions and rooms themselves, so the node
+// remembers only the sessions that end while a backend is unreachable.
+type native struct{ o *Owner }
+
+func (n native) Traits() Traits {
+	return Traits{Acks: true, Sessions: true, Epochs: true, Heartbeats: true, Grace: n.o.env.Config.Grace}
+}
+
+// RefusesTakeover is always false, because the incarnation proves that both tunnels belong to one process.
+func (native) RefusesTakeover(context.Context, Process, func() bool) bool { return false }
+
+func (native) Drive(t *Tunnel, _ Process, _ bool) Driver        { return nativeTunnel{t} }
+func (native) NewFilter(wire.BackendID, *tunnel.Session) Filter { return nil }
+func (native) AddSession(Process, *tunnel.Session)              {}
+func (native) Leave(Process, *tunnel.Session, Attachment) bool  { return true }
+func (native) Forget(Process, *tunnel.Session)                  {}
+
+func (n native) QueueLeave(p Process, s *tunnel.Session) {
+	if row := n.o.rooms.Row(room.Key{App: p.App, ID: s.Room}); row.Placed() && row.Epoch == s.Epoch {
+		n.o.Leaves.Add(p, s, Attachment{})
+	}
+}
+
+func (n native) Offer(p Process, lv *Leave, to Attachment) (send, keep bool) {
+	return n.o.rooms.Row(room.Key{App: p.App, ID: lv.Session.Room}).Assigns(to.Backend, lv.Session.Epoch), false
+}
+
+func (n native) Relay(entry *placement.Backend, sessions []tunnel.Session) {
+	n.o.Remote.SendLeaves(entry, sessions)
+}
+
+type nativeTunnel struct{ t *Tunnel }
+
+func (nativeTunnel) Confirmed()           {}
+func (nativeTunnel) Attached()            {}
+func (nativeTunnel) Creating(wire.RoomID) {}
+
+func (n nativeTunnel) SendLeave(s *tunnel.Session) {
+	CloseLate(n.t.Conn, n.t.Gen, n.t.channels.Add(nil), s)
+}
+
+func (nativeTunnel) DriveRoom(h *Host, _ *room.Room, _ wire.Epoch, _ tunnel.Downlink) RoomDriver {
+	return nativeRoom{h}
+}
+
+func (n nativeTunnel) Ended(string) bool {
+	if t := n.t; !t.backend.shuttingDown.Load() && !t.env.Stopping.Load() && !t.superseded.Load() {
+		t.env.CallWithRecover(t.reportInFlight)
+	}
+	return false
+}
+
+type nativeRoom struct{ h *Host }
+
+func (n nativeRoom) Start() {
+	for _, m := range n.h.Members() {
+		m.Open(true)
+	}
+}
+
+func (nativeRoom) Join(m *Member, _ bool) { m.Open(true) }
+func (nativeRoom) Sending()               {}
+func (nativeRoom) Heard(bool)             {}
+func (nativeRoom) Answered()              {}
+
+// Stop leaves the downlink open, because it must keep its flow-control credit while the backend has the room.
+func (nativeRoom) Stop() {}
+
+// CloseLate ends a session that was open on an earlier connection. It reopens the session first, because a CLOSE frame
+// must refer to an open channel.
+func CloseLate(conn tunnel.End, gen wire.Gen, channel uint32, s *tunnel.Session) {
+	s.Gen, s.Channel, s.Resumed = gen, channel, true
+	downlink := conn.Downlink(s.Room, s.Epoch)
+	downlink.Open(s)
+	downlink.Close(s, s.Next, wire.CodeGoingAway)
+}
