@@ -6,14 +6,18 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/server/mesh"
 )
 
 // newNode binds the ports and creates the components that the node needs before it joins the cluster. It starts no
@@ -88,7 +92,13 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		cfg.Listeners = n.sockets.announced()
 	}
 	cfg.Network = n.sockets.network()
-	cfg.Handlers, cfg.Starting, cfg.Link, cfg.ExtraStatus = n.rpcHandlers(), errStarting, n.serveLink, n.extraStatus
+	cfg.Handlers = []rpc.Handler{ // the calls that a node serves before it has joined
+		mesh.MethodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
+			return n.logins.ServePoll(ctx, body)
+		}),
+		adminapi.ForwardHandler(func() *admin.Server { return n.admin }),
+	}
+	cfg.Starting, cfg.Link, cfg.ExtraStatus = errStarting, n.serveLink, n.extraStatus
 	cfg.DetachBackends = func(ctx context.Context, left time.Duration) {
 		if p := n.joined.Load(); p != nil {
 			p.router.DetachBackends(ctx, left)
@@ -123,8 +133,5 @@ func (n *node) openLogins() (err error) {
 
 // listedByHex returns [placement.Table.IsListed] for the packages that know an app by the text of its ID.
 func listedByHex(table *placement.Table) func(app string) bool {
-	return func(app string) bool {
-		id, err := wire.ParseAppID(app)
-		return err == nil && table.IsListed(id)
-	}
+	return func(app string) bool { return adminapi.IsListed(table, app) }
 }

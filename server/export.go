@@ -7,6 +7,7 @@ import (
 	"net/url"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 )
@@ -41,7 +42,7 @@ func (s *Config) readOTLPHeader() (http.Header, error) {
 // initExport creates the components that push events and metrics to other systems.
 func (n *node) initExport() error {
 	s := n.cfg
-	n.webhooks = webhook.New(webhook.Config{NodeID: s.NodeID, Hooks: n.readWebhooks, Log: n.log})
+	n.webhooks = webhook.New(webhook.Config{NodeID: s.NodeID, Hooks: func() map[string]webhook.Hook { return adminapi.Webhooks(n.cluster) }, Log: n.log})
 	if s.OTLPEndpoint == "" {
 		return nil
 	}

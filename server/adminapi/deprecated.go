@@ -1,0 +1,92 @@
+package adminapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"io"
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/oldjson"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file keeps the routes and the JSON fields of release 06d001e9.
+
+// oldRoute serves a former route, with the former names of its fields.
+func oldRoute(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Replace, next) }
+
+// withOldFields adds the former names of the fields to a response.
+func withOldFields(next admin.Endpoint) admin.Endpoint { return encodeWith(oldjson.Common.Add, next) }
+
+func encodeWith(encoding func(any) json.Marshaler, next admin.Endpoint) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		result, err := next(r)
+		if created, ok := result.(admin.Created); ok {
+			return admin.Created{Result: encoding(created.Result)}, err
+		}
+		return encoding(result), err
+	}
+}
+
+// findState reads {state} as an ID in either case, because the next endpoint would take "00AB" for a name.
+func findState(next admin.Endpoint) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		id, err := wire.ParseRoomID(r.PathValue("state"))
+		if err != nil {
+			return nil, admin.BadRequest.Errorf("look up room: %v; use /v1/rooms/NAME for a name", err)
+		}
+		r.SetPathValue("room", id.String())
+		return next(r)
+	}
+}
+
+func createWithMaxStates(next admin.Endpoint) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		var body struct {
+			admin.CreateAppRequest
+			Settings struct {
+				admin.Settings
+				MaxStates int `json:"maxStates"`
+			} `json:"settings"`
+		}
+		if err := admin.Decode(r, &body); err != nil {
+			return nil, err
+		}
+		request := body.CreateAppRequest
+		if request.Settings = body.Settings.Settings; request.Settings.MaxRooms == 0 {
+			request.Settings.MaxRooms = body.Settings.MaxStates
+		}
+		return callWithBody(next, r, request)
+	}
+}
+
+// changeWithMaxStates accepts maxStates for maxRooms. A program that edits the settings of a response sends both names, and
+// maxRooms then wins, so that repeating the request changes nothing.
+func changeWithMaxStates(next admin.Endpoint) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		var body struct {
+			admin.SettingsChange
+			MaxStates *int `json:"maxStates"`
+		}
+		if err := admin.Decode(r, &body); err != nil {
+			return nil, err
+		}
+		body.MaxRooms = cmp.Or(body.MaxRooms, body.MaxStates)
+		return callWithBody(next, r, body.SettingsChange)
+	}
+}
+
+func callWithBody(next admin.Endpoint, r *http.Request, body any) (any, error) {
+	var text bytes.Buffer
+	enc := json.NewEncoder(&text)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(body); err != nil {
+		return nil, err
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set("Content-Type", "application/json")
+	r.Body, r.ContentLength = io.NopCloser(&text), int64(text.Len())
+	return next(r)
+}

@@ -1,0 +1,123 @@
+package adminapi
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/server/history"
+)
+
+var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
+
+// whyHandler explains a room: its former backends, and the path of each session.
+type whyHandler struct {
+	node     string
+	cluster  *cluster.Node
+	router   *edge.Router
+	history  *history.History
+	find     *finder
+	describe describer
+}
+
+// roomReport holds one node's history and round-trip times for a room. An unmeasured time is 0.
+type roomReport struct {
+	Node    string
+	History admin.RoomHistory
+	Relay   string // the relay between this node and the room's owner node, if any
+
+	OwnerRTT, RelayRTT time.Duration // on the direct paths from this node
+	TunnelRTT          time.Duration // set only by the owner node
+}
+
+func (h *whyHandler) explain(r *http.Request) (any, error) {
+	f, err := h.find.findRoomWithHistory(r)
+	if err != nil {
+		return nil, err
+	}
+	var lists []partialList[admin.Session]
+	var withoutSessions []string
+	var listing sync.WaitGroup
+	listing.Go(func() {
+		lists, withoutSessions = askAll(r.Context(), h.cluster.Nodes(), methodListSessions, f)
+	})
+	reports, withoutReport := askAll(r.Context(), h.cluster.Nodes(), methodRoomReport, f)
+	listing.Wait()
+
+	id := roomID(f.App, f.Room)
+	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
+	if row, ok := h.cluster.Table().Lookup(f.App, id); ok {
+		out.Room = h.describe.room(f.App, id, row)
+	}
+	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
+	byNode := map[string]roomReport{}
+	for _, report := range reports {
+		histories, byNode[report.Node] = append(histories, report.History), report
+	}
+	if out.RoomHistory = history.Merge(histories); len(out.Assignments) == 0 {
+		return nil, roomWithoutHistory(f.Room)
+	}
+	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
+	for _, s := range sessions {
+		out.Sessions = append(out.Sessions, pathOf(s, out.Room, byNode))
+	}
+	out.Room.Sessions, out.TotalSessions = total, total
+	out.Unresponsive = slices.Compact(slices.Sorted(slices.Values(append(withoutSessions, withoutReport...))))
+	return out, nil
+}
+
+func (h *whyHandler) reportRoom(_ context.Context, f sessionFilter) roomReport {
+	id := roomID(f.App, f.Room)
+	report := roomReport{Node: h.node, History: h.history.Room(f.App, id)}
+	row, ok := h.cluster.Table().Lookup(f.App, id)
+	if !ok || row.Free {
+		return report
+	}
+	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
+	report.Relay, _ = h.cluster.Links.Relay(row.Node)
+	for _, m := range h.cluster.Members() {
+		if m.Lease == row.Node {
+			report.OwnerRTT = m.RTT
+		} else if m.Node == report.Relay {
+			report.RelayRTT = m.RTT
+		}
+	}
+	return report
+}
+
+func pathOf(s admin.Session, room admin.Room, reports map[string]roomReport) admin.SessionPath {
+	path := admin.SessionPath{Session: s}
+	if room.NodeID == "" {
+		return path
+	}
+	path.OwnerNode, path.BackendName, path.TunnelRTTMillis = room.NodeID, room.BackendName, millis(reports[room.NodeID].TunnelRTT)
+	if s.NodeID == room.NodeID {
+		path.TotalRTTMillis = sumIfMeasured(s.RTTMillis, path.TunnelRTTMillis)
+		return path
+	}
+	own := reports[s.NodeID]
+	path.Relay, path.LinkRTTMillis = own.Relay, millis(own.OwnerRTT)
+	if own.Relay != "" {
+		path.LinkRTTMillis = sumIfMeasured(millis(own.RelayRTT), millis(reports[own.Relay].OwnerRTT))
+	}
+	path.TotalRTTMillis = sumIfMeasured(s.RTTMillis, path.LinkRTTMillis, path.TunnelRTTMillis)
+	return path
+}
+
+// sumIfMeasured adds round trips in milliseconds. It returns 0 if one of them is 0.
+func sumIfMeasured(hops ...float64) (sum float64) {
+	if slices.Contains(hops, 0) {
+		return 0
+	}
+	for _, hop := range hops {
+		sum += hop
+	}
+	return math.Round(sum*1000) / 1000
+}
