@@ -79,6 +79,7 @@ func (g *Register) attach(c *tableState, index uint64, version string, attempt w
 		Region: g.Region, Capacity: g.Capacity, Node: g.Node, Gen: max(1, attempt), Login: g.Login, Version: version,
 	}
 	e.live = append(e.live, c.addBackend(backend))
+	c.reportRow(BackendAdded, storedRow{backend: e.live[len(e.live)-1]})
 	c.recordChange(Change{Kind: BackendChanged, App: g.App, Backend: backend.ID})
 	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: g.Node}
 }
@@ -99,6 +100,9 @@ func (g *Register) reattach(c *tableState, slot uint32, version string, attempt 
 	backend.Version = cmp.Or(backend.Version, version)
 	backend.Node, backend.Region, backend.Capacity, backend.Login = g.Node, g.Region, g.Capacity, g.Login
 	c.backends.set(slot, &backend)
+	if g.Node != held.Node {
+		c.reportRow(BackendMoved, storedRow{backend: slot})
+	}
 	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
 	return Result{Outcome: Done, Backend: backend.ID, Gen: backend.Gen, Node: backend.Node, Known: true}
 }
@@ -182,8 +186,12 @@ func (d *Drain) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: NoBackend}
 	}
 	backend := *c.backends.get(slot)
+	begins := d.Draining && !backend.Draining
 	backend.Draining = d.Draining
 	c.backends.set(slot, &backend)
+	if begins {
+		c.reportRow(BackendDraining, storedRow{backend: slot})
+	}
 	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
 	return Result{Outcome: Done}
 }

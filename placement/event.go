@@ -7,11 +7,14 @@ type EventKind uint8
 
 // The observer of a table receives these kinds of event.
 const (
-	Assigned     EventKind = iota + 1 // Room has a new Epoch on Backend
-	Unassigned                        // Room has left Backend, because it has moved or its row was deleted
-	BackendEnded                      // Backend is gone, and still has Backend.Rows rooms
-	AppDropped                        // the table no longer has App
-	Skipped                           // the table has skipped entries, for example by restoring a snapshot
+	Assigned        EventKind = iota + 1 // Room has a new Epoch on Backend
+	Unassigned                           // Room has left Backend, because it has moved or its row was deleted
+	BackendEnded                         // Backend is gone, and still has Backend.Rows rooms
+	AppDropped                           // the table no longer has App
+	Skipped                              // the table has skipped entries, for example by restoring a snapshot
+	BackendAdded                         // Backend has registered for the first time
+	BackendMoved                         // Backend has registered again, at another owner node
+	BackendDraining                      // Backend has begun to drain
 )
 
 // Event describes one effect of a command. Unlike a Change, it carries the state that the command is about to replace.
@@ -50,7 +53,7 @@ func (r *reporter) report(e Event) {
 	}
 }
 
-// reportRow reports an event of a row and its backend. For BackendEnded, only row.backend is set.
+// reportRow reports an event of a row and its backend. For an event of a backend, only row.backend is set.
 func (c *tableState) reportRow(kind EventKind, row storedRow) {
 	if c.observer == nil {
 		return

@@ -53,7 +53,7 @@ func (n *node) initAdmin() (err error) {
 // adminServices returns the components that the admin API uses after the join.
 func (n *node) adminServices(p *dataPlane) adminapi.Services {
 	return adminapi.Services{
-		Router: p.router, Client: p.client, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
+		Router: p.router, Disconnects: &p.disconnects, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
 		Scaling: p.scaling, Usage: p.usage, DNS: p.dns,
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 )
@@ -109,7 +110,11 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		return fmt.Errorf("open cluster state: %w", err)
 	}
 	n.hooks.ClusterOpened(n.cluster)
-	n.history = history.New(n.cluster.Table(), n.recordTableEvent)
+	n.events = &events.Source{
+		Stream: events.NewStream(time.Now), Table: n.cluster.Table(), NodeID: s.NodeID, Region: s.Region, IsLeader: n.cluster.IsLeader,
+	}
+	n.history = history.New(n.cluster.Table(), n.events.TableChanged)
+	n.events.History = n.history
 	return nil
 }
 

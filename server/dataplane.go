@@ -24,6 +24,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
@@ -54,6 +55,8 @@ type dataPlane struct {
 	quic      *quicport.Port  // nil if disabled
 	udp       *udpport.Port   // nil if disabled
 	dns       *dns.Server     // nil if disabled
+
+	disconnects events.Disconnects
 }
 
 // initAfterJoin creates the data plane, and publishes it in n.joined.
@@ -68,7 +71,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
 		ClientURL: s.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client"))),
 	})
-	for _, step := range []func(*dataPlane) error{n.startUsage, n.initTokens, n.initRouter, n.initClients, n.initUDPPorts, n.initDNS} {
+	for _, step := range []func(*dataPlane) error{n.startUsage, n.subscribe, n.initTokens, n.initRouter, n.initClients, n.initUDPPorts, n.initDNS} {
 		if err := step(p); err != nil {
 			return nil, err
 		}
@@ -111,12 +114,9 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	tunnels := tunnel.Default()
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
 	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Memory: p.memory}
-	deps.Lease, deps.OnAttached, deps.OnPause = n.cluster.Deadline(), n.onAttached, n.history.RecordPause
+	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
 	p.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
 	deps.Follow, deps.Gate, deps.Probe = p.mover.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
-	if p.usage != nil {
-		deps.OnHold = n.recordHold
-	}
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
 	p.mover.Router = p.router
@@ -130,7 +130,7 @@ func (n *node) onAttached(id wire.BackendID) {
 			n.warnings.Log(slog.LevelWarn, "login "+app, "ignoring a backend's invalid login settings; see docs/build/logins.md", "app", app, "err", err)
 		}
 	}
-	n.recordAttachment(id)
+	n.events.Attached(id)
 }
 
 // initClients creates the public HTTP API and the server for client connections, which both verify tokens alike.
@@ -156,9 +156,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Router: p.router.ForClients(), Auth: tokenVerifier{public.Tokens, n.checkClusterReady}, Policy: p.apps.Limits, Handler: p.endpoints,
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
 	}
-	if p.usage != nil {
-		deps.Recorder = sessionRecorder{n}
-	}
+	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
 	n.hooks.ConfigureClients(&cfg, &deps)
 	p.client, err = client.New(cfg, deps)
 	return err

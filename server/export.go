@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
 )
@@ -55,10 +55,18 @@ func (n *node) initExport() error {
 	return err
 }
 
-// exportEvent may run under the lock of a room or of the table.
-func (n *node) exportEvent(e admin.Event) {
-	n.webhooks.Enqueue(e)
-	if n.cfg.OTLPEvents {
-		n.otlp.Enqueue(e)
+// subscribe connects everything that consumes the node's events. With --usage off, only the views in memory get them.
+func (n *node) subscribe(p *dataPlane) error {
+	stream := n.events.Stream
+	stream.Subscribe(events.Local, n.api.Live.Add)
+	stream.Subscribe(events.Local, p.disconnects.Add)
+	if p.usage == nil {
+		return nil
 	}
+	stream.Subscribe(events.Counted, p.usage.Record)
+	stream.Subscribe(events.Logged, func(e events.Event) { n.webhooks.Enqueue(e.Event) })
+	if n.cfg.OTLPEvents {
+		stream.Subscribe(events.Logged, func(e events.Event) { n.otlp.Enqueue(e.Event) })
+	}
+	return nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/otlp"
@@ -49,6 +50,7 @@ type node struct {
 	tls     *tls.Config // nil with --tls off
 	cluster *cluster.Node
 	history *history.History
+	events  *events.Source
 	logins  *logins.Store
 	spread  *spread.Node
 	admin   *admin.Server

@@ -212,6 +212,8 @@ type Config struct {
 	PathPrefix string
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
+	// MeasureTraffic enables Recorder.Measured, which costs a system call per session and ping interval. It requires Deps.Recorder.
+	MeasureTraffic bool
 	// Handshake is how long a client has to send its request after connecting.
 	Handshake time.Duration
 	// MinRate is the slowest upload rate that the server accepts for an HTTP request body, in bytes per second. The timeout

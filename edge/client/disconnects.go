@@ -1,9 +1,7 @@
 package client
 
 import (
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -82,7 +80,7 @@ type Disconnect struct {
 
 	ByBackend bool    // whether the backend chose Reason, which may therefore be game data
 	MayResume bool    // whether an SDK client is expected to continue its session on a new connection
-	Loss      float64 // the share of lost packets; 0 without a Recorder
+	Loss      float64 // the share of lost packets; 0 without Config.MeasureTraffic
 }
 
 const (
@@ -124,7 +122,7 @@ func (c *client) cause() Cause {
 	return Cause{code, reason, faultOf(code), code.Advice()}
 }
 
-// recordDisconnect adds the client to the server's history. It skips connections that never asked to join, such as port
+// recordDisconnect passes the client to the recorder. It skips connections that never asked to join, such as port
 // scans and latency probes.
 func (c *client) recordDisconnect() {
 	rejected := c.session == nil
@@ -147,56 +145,7 @@ func (hs *handshake) recordRejection(code wire.Code, reason string) {
 
 func (s *Server) record(d Disconnect) {
 	d.Time = s.deps.Clock.Now()
-	if d.Rejected {
-		s.rejectedJoins.add(d)
-	} else {
-		s.endedSessions.add(d)
-	}
 	if s.deps.Recorder != nil {
 		s.deps.Recorder.Disconnected(d)
 	}
-}
-
-// Disconnects returns the last 1,000 ended sessions and the last 1,000 rejected joins, in no particular order.
-func (s *Server) Disconnects() []Disconnect {
-	return append(s.endedSessions.all(), s.rejectedJoins.all()...)
-}
-
-// ForgetDisconnects removes a user's ended sessions and rejected joins.
-func (s *Server) ForgetDisconnects(app wire.AppID, user string) {
-	isUser := func(d Disconnect) bool { return d.App == app && d.User == user }
-	s.endedSessions.remove(isUser)
-	s.rejectedJoins.remove(isUser)
-}
-
-const historySize = 1_000
-
-// history is a ring buffer of the last historySize disconnects.
-type history struct {
-	mu      sync.Mutex
-	entries []Disconnect
-	oldest  int
-}
-
-func (h *history) add(d Disconnect) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.entries) < historySize {
-		h.entries = append(h.entries, d)
-		return
-	}
-	h.entries[h.oldest] = d
-	h.oldest = (h.oldest + 1) % historySize
-}
-
-func (h *history) remove(match func(Disconnect) bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.entries, h.oldest = slices.DeleteFunc(slices.Concat(h.entries[h.oldest:], h.entries[:h.oldest]), match), 0
-}
-
-func (h *history) all() []Disconnect {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return slices.Clone(h.entries)
 }

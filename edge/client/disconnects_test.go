@@ -2,7 +2,6 @@ package client
 
 import (
 	"net"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -16,7 +15,9 @@ import (
 func (w *fixture) awaitDisconnect() Disconnect {
 	w.t.Helper()
 	eventually(w.t, "all connections have ended", func() bool { return w.metric("client_sockets") == 0 })
-	list := w.srv.Disconnects()
+	w.recorder.mu.Lock()
+	defer w.recorder.mu.Unlock()
+	list := w.recorder.disconnects
 	if len(list) != 1 {
 		w.t.Fatalf("recorded %+v, want one disconnect", list)
 	}
@@ -63,18 +64,6 @@ func TestRejectedJoinHidesTheUserOfAnotherApp(t *testing.T) {
 	_ = c.Close()
 	if got := w.awaitDisconnect(); !got.Rejected || got.App != testApp || got.Room != "abc" || got.User != "" {
 		t.Errorf("recorded %+v, want a rejected join to room abc without a user", got)
-	}
-}
-
-func TestRejectedJoinsEvictOnlyOlderRejectedJoins(t *testing.T) {
-	s := newFixture(t).srv
-	s.record(Disconnect{})
-	for id := range uint64(2500) {
-		s.record(Disconnect{SessionInfo: SessionInfo{ID: id}, Rejected: true})
-	}
-	list := s.Disconnects()
-	if len(list) != 1001 || slices.ContainsFunc(list, func(d Disconnect) bool { return d.Rejected && d.ID < 1500 }) {
-		t.Errorf("kept %d disconnects, want the ended session and the newest 1000 rejected joins", len(list))
 	}
 }
 

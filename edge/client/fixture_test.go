@@ -189,6 +189,8 @@ type fixture struct {
 	log     *logBuffer
 	stop    context.CancelFunc
 	stopped chan error
+
+	recorder fakeRecorder
 }
 
 type logBuffer struct {
@@ -257,7 +259,7 @@ func startServer(t testing.TB, listen func() net.Listener, options []option) *fi
 	cfg.PlainHTTP, cfg.PlainFrom = true, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	cfg.Linger, cfg.FirstWait = 500*time.Millisecond, 50*time.Millisecond
 	d := Deps{
-		Router: w.router, Auth: fakeAuth{},
+		Router: w.router, Auth: fakeAuth{}, Recorder: &w.recorder,
 		Policy: func(app wire.AppID) (bool, int) { return app != wire.AppID{}, 1 << 20 },
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			b, _ := io.ReadAll(r.Body)

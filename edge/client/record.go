@@ -7,8 +7,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
-// Recorder observes sessions. The server calls it for joins and ends, and once per ping interval for each session, but never
-// for a message. Its methods must not block.
+// Recorder observes sessions. The server calls it for joins and ends, and with Config.MeasureTraffic once per ping interval for
+// each session, but never for a message. Its methods must not block.
 type Recorder interface {
 	Joined(Join)
 	Measured(Measurement)
@@ -55,10 +55,13 @@ func (hs *handshake) recordJoin() {
 
 // measure passes the connection's new traffic to the recorder, and returns the totals.
 func (c *client) measure() pipe.Stats {
+	if !c.srv.cfg.MeasureTraffic {
+		return pipe.Stats{}
+	}
 	c.measured.mu.Lock()
 	defer c.measured.mu.Unlock()
 	now, last := c.pc.Stats(), &c.measured.stats
-	if c.srv.deps.Recorder == nil || now == (pipe.Stats{}) { // a closed socket has no statistics
+	if now == (pipe.Stats{}) { // a closed socket has no statistics
 		return *last
 	}
 	m := Measurement{SessionInfo: c.infoWithRTT(now.RTT), Traffic: pipe.Stats{

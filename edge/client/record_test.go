@@ -36,8 +36,8 @@ func (r *fakeRecorder) calls() int {
 // TestFramesDoNotAllocate also runs with a recorder.
 func TestMessagesNeitherCallTheRecorderNorTakeItsLocks(t *testing.T) {
 	const messages, size = 1000, 100
-	var recorder fakeRecorder
-	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) { c.Ping, d.Recorder = time.Hour, &recorder })
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping, c.MeasureTraffic = time.Hour, true })
+	recorder := &w.recorder
 	c, session := w.joinD()
 	eventually(t, "the join is recorded", func() bool { return recorder.calls() == 1 })
 
@@ -69,7 +69,7 @@ func TestMessagesNeitherCallTheRecorderNorTakeItsLocks(t *testing.T) {
 func TestMeasurementsReportLargeChangesOfTheRoundTrip(t *testing.T) {
 	var recorder fakeRecorder
 	conn := &adjustableRTTConn{}
-	c := &client{srv: &Server{deps: Deps{Recorder: &recorder}}, pc: pipe.NewConn(conn, pipe.Options{})}
+	c := &client{srv: &Server{cfg: Config{MeasureTraffic: true}, deps: Deps{Recorder: &recorder}}, pc: pipe.NewConn(conn, pipe.Options{})}
 	for _, step := range []struct {
 		millis  int64
 		changed bool

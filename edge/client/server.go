@@ -36,9 +36,6 @@ type Server struct {
 
 	proxyWarning *loglimit.Logger
 
-	// The two histories are separate, so that clients without a valid token cannot evict the records of sessions.
-	endedSessions, rejectedJoins history
-
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
 	openConns  int

@@ -78,9 +78,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 	c.checkExpiry(now)
 	c.session.Sweep()
 	c.announceNodes()
-	if s.deps.Recorder != nil {
-		c.measure()
-	}
+	c.measure()
 	if c.midMessage.Swap(false) {
 		_ = c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}

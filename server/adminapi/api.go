@@ -20,8 +20,8 @@ import (
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/apps"
-	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/moves"
@@ -66,16 +66,16 @@ func (d *Dev) hasBots() bool { return d != nil && d.StopBackend != nil }
 
 // Services holds the parts of a node that the handlers use only after the join.
 type Services struct {
-	Router    *edge.Router
-	Client    *client.Server
-	Mover     *moves.Mover
-	Tokens    *auth.Tokens
-	Providers *auth.Providers
-	Logins    *logins.Store
-	Webhooks  *webhook.Sender
-	Scaling   *scaling.Signal
-	Usage     *usage.Recorder // nil with --usage off
-	DNS       *dns.Server     // nil if disabled
+	Router      *edge.Router
+	Disconnects *events.Disconnects
+	Mover       *moves.Mover
+	Tokens      *auth.Tokens
+	Providers   *auth.Providers
+	Logins      *logins.Store
+	Webhooks    *webhook.Sender
+	Scaling     *scaling.Signal
+	Usage       *usage.Recorder // nil with --usage off
+	DNS         *dns.Server     // nil if disabled
 }
 
 // API connects the handlers to the admin port.
@@ -149,11 +149,11 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 	a.scaling = scalingHandler{table: c.Table(), signal: s.Scaling, checkCluster: a.node.CheckCluster}
 	a.webhooks = webhookHandler{node: id, cluster: c, sender: s.Webhooks, usageOff: s.Usage == nil}
 	a.users = userHandler{
-		node: id, cluster: c, policy: policy, providers: s.Providers, logins: s.Logins, router: s.Router, client: s.Client, usage: s.Usage,
+		node: id, cluster: c, policy: policy, providers: s.Providers, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
 		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: a.log,
 	}
 	a.rooms = roomHandler{cluster: c, router: s.Router, find: find, describe: describe}
-	a.sessions = sessionHandler{node: id, nodes: c.Nodes(), router: s.Router, client: s.Client, find: find, log: a.log}
+	a.sessions = sessionHandler{node: id, nodes: c.Nodes(), router: s.Router, disconnects: s.Disconnects, find: find, log: a.log}
 	a.why = whyHandler{node: id, cluster: c, router: s.Router, history: a.node.History, find: find, describe: describe}
 	a.moves = moveHandler{cluster: c, mover: s.Mover, find: find, describe: describe}
 	a.usage = usageHandler{usage: s.Usage, find: find}

@@ -2,13 +2,11 @@ package adminapi
 
 import (
 	"cmp"
-	"strconv"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
-	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -75,24 +73,6 @@ func Links(c *cluster.Node, router *edge.Router) []admin.Link {
 			l.Via, l.Since = c.Links.Relay(p.Lease)
 		}
 		out = append(out, l)
-	}
-	return out
-}
-
-// DescribeSession describes a session of the named node.
-func DescribeSession(node string, s client.SessionInfo) admin.Session {
-	out := admin.Session{
-		User: s.User, Name: s.Name, NodeID: node, Transport: s.Transport, RTTMillis: millis(s.RTT),
-		SessionID: strconv.FormatUint(s.ID, 36), JoinedAt: s.JoinedAt.UTC(),
-	}
-	if !s.App.IsZero() {
-		out.App = s.App.String()
-		if s.Room != "" {
-			out.Room = roomID(s.App, s.Room).String()
-		}
-	}
-	if s.Room != out.Room {
-		out.RoomName = s.Room
 	}
 	return out
 }

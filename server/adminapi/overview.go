@@ -92,11 +92,7 @@ func (h *overview) observe(ctx context.Context, app string, watched bool) (state
 		entry, _ := table.App(id)
 		req.App, backends, state.TotalRooms = &id, table.Backends(id), entry.Rooms
 	}
-	state.AllBackends = make(map[uint64]live.Backend, len(backends))
-	for _, b := range backends {
-		lease, _ := table.Lease(b.Node)
-		state.AllBackends[uint64(b.ID)] = live.Backend{App: b.App.String(), Name: b.BackendName, Node: lease.Node, Rooms: b.Rows, Draining: b.Draining}
-	}
+	state.TotalBackends = len(backends)
 	backends = backends[:min(len(backends), admin.MaxLiveBackends)]
 	for _, b := range backends {
 		req.Backends = append(req.Backends, b.ID)

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,12 +26,12 @@ var (
 
 // sessionHandler lists and closes the sessions of all nodes, and lists their recent disconnects.
 type sessionHandler struct {
-	node   string
-	nodes  *peers.Set
-	router *edge.Router
-	client *client.Server
-	find   *finder
-	log    *slog.Logger
+	node        string
+	nodes       *peers.Set
+	router      *edge.Router
+	disconnects *events.Disconnects
+	find        *finder
+	log         *slog.Logger
 }
 
 func oldestSessionFirst(a, b admin.Session) int {
@@ -49,7 +50,7 @@ func (h *sessionHandler) listLocal(_ context.Context, f sessionFilter) partialLi
 	var list []admin.Session
 	for _, s := range localSessions(h.router, f.App, f.Room) {
 		if f.matches(s) {
-			list = append(list, DescribeSession(h.node, s))
+			list = append(list, events.DescribeSession(h.node, s))
 		}
 	}
 	return truncateForRPC(list, f.Limit, oldestSessionFirst)
@@ -78,11 +79,11 @@ func (h *sessionHandler) listDisconnects(r *http.Request) (any, error) {
 
 func (h *sessionHandler) listLocalDisconnects(_ context.Context, f sessionFilter) partialList[admin.Disconnect] {
 	var list []admin.Disconnect
-	for _, d := range h.client.Disconnects() {
+	for _, d := range h.disconnects.All() {
 		if !f.matches(d.SessionInfo) {
 			continue
 		}
-		session := DescribeSession(h.node, d.SessionInfo)
+		session := events.DescribeSession(h.node, d.SessionInfo)
 		if d.Rejected {
 			session.SessionID, session.JoinedAt = "", time.Time{}
 		}

@@ -17,9 +17,9 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/apps"
-	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -34,16 +34,16 @@ const (
 
 // userHandler finds, exports and deletes what the cluster knows about a user.
 type userHandler struct {
-	node      string
-	cluster   *cluster.Node
-	policy    apps.Policy
-	providers *auth.Providers
-	logins    *logins.Store
-	router    *edge.Router
-	client    *client.Server
-	usage     *usage.Recorder // nil with --usage off
-	deletions *ratelimit.Buckets[wire.AppID]
-	log       *slog.Logger
+	node        string
+	cluster     *cluster.Node
+	policy      apps.Policy
+	providers   *auth.Providers
+	logins      *logins.Store
+	router      *edge.Router
+	disconnects *events.Disconnects
+	usage       *usage.Recorder // nil with --usage off
+	deletions   *ratelimit.Buckets[wire.AppID]
+	log         *slog.Logger
 }
 
 type appUser struct {
@@ -172,7 +172,7 @@ type forgetResponse struct {
 
 // forget removes the user's disconnects from this node's memory.
 func (h *userHandler) forget(_ context.Context, req forgetRequest) (response forgetResponse) {
-	h.client.ForgetDisconnects(req.App, req.User)
+	h.disconnects.Forget(req.App, req.User)
 	if req.Usage && h.usage != nil {
 		if err := h.usage.DeleteUser(req.App, req.User); err != nil {
 			response.Error = fmt.Sprintf("node %s: %v", h.node, err)

@@ -3,8 +3,6 @@
 // Every node applies the same log, so every node has the same assignments and causes. Times come from the node's own clock, and
 // pauses from its own sessions. [Merge] combines the histories of several nodes.
 //
-// The history also reports each change as an event for the usage log.
-//
 // A history is in memory, and is bounded per room, per app and per node. An app only ever drops its own rooms. The package
 // starts no goroutines, and is never called for a message.
 package history
@@ -31,9 +29,9 @@ type limits struct {
 
 // History records the events of one table. It is safe for concurrent use.
 type History struct {
-	table   *placement.Table
-	limits  limits
-	onEvent func(wire.AppID, admin.Event)
+	table    *placement.Table
+	limits   limits
+	onChange func(placement.Event, admin.Assignment)
 
 	mu        sync.Mutex
 	caughtUp  bool
@@ -68,11 +66,11 @@ type endedBackend struct {
 	rooms int
 }
 
-// New returns a History that observes table. It calls onEvent, under the table's lock, for each current change of a room or
-// backend.
-func New(table *placement.Table, onEvent func(wire.AppID, admin.Event)) *History {
+// New returns a History that observes table. It calls onChange, under the table's lock, for each current change of a room or
+// backend, with the assignment that the change begins or ends. For a backend, that has no epoch and no times.
+func New(table *placement.Table, onChange func(placement.Event, admin.Assignment)) *History {
 	h := &History{
-		table: table, onEvent: onEvent, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100, listedOnly: 30_000},
+		table: table, onChange: onChange, limits: limits{room: 16, app: 10_000, node: 60_000, shared: 50_000, reserve: 100, listedOnly: 30_000},
 		apps: map[wire.AppID]*app{}, ended: map[wire.BackendID]*endedBackend{},
 	}
 	table.Observe(h.observe)
@@ -94,21 +92,10 @@ func (h *History) observe(e placement.Event) {
 		at = now()
 	}
 	a := assignmentOf(e.Epoch, &e.Backend, e.Node)
-	report := func(kind, room string) {
-		if !h.caughtUp || a.Cause == admin.CauseAppDeleted {
-			return
-		}
-		event := admin.Event{Time: at, Kind: kind, Room: room, Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause}
-		if !a.End.IsZero() {
-			event.WaitedMillis = float64(at.Sub(a.End).Milliseconds())
-		}
-		h.onEvent(e.App, event)
-	}
 	switch e.Kind {
 	case placement.Assigned:
 		a.Start = at
 		h.record(&e, a)
-		report(admin.EventRoomAssigned, e.Room.String())
 	case placement.Unassigned:
 		if e.Backend.Gone {
 			h.ended[e.Backend.ID].end(&a)
@@ -117,10 +104,8 @@ func (h *History) observe(e placement.Event) {
 			a.End, a.Cause = at, causeOf(&e)
 		}
 		h.record(&e, a)
-		report(admin.EventRoomUnassigned, e.Room.String())
 	case placement.BackendEnded:
 		a.Cause = causeOf(&e)
-		report(admin.EventBackendEnded, "")
 		if e.Backend.Rows > 0 {
 			h.ended[e.Backend.ID] = &endedBackend{at, a.Cause, e.Node, e.Backend.Rows}
 		}
@@ -129,9 +114,14 @@ func (h *History) observe(e placement.Event) {
 			h.size -= p.size
 			delete(h.apps, e.App)
 		}
+		return
 	case placement.Skipped:
 		h.skippedAt = now()
 		clear(h.ended)
+		return
+	}
+	if h.caughtUp {
+		h.onChange(e, a)
 	}
 }
 

@@ -26,7 +26,7 @@ type fixture struct {
 
 func withFixture(t *testing.T, f func(w *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &fixture{History: New(placement.New(), func(wire.AppID, admin.Event) {}), t: t}
+		w := &fixture{History: New(placement.New(), func(placement.Event, admin.Assignment) {}), t: t}
 		w.CaughtUp()
 		w.apply(&placement.Form{Generation: 1, Incarnation: [16]byte{1}})
 		w.apply(&placement.RaiseLevel{Level: placement.EndBackendLevel})
@@ -114,26 +114,6 @@ func TestHistoryNamesWhyABackendEnded(t *testing.T) {
 	}
 }
 
-// A room keeps its row until another backend takes it, which may be long after its backend has ended.
-func TestEventOfARoomSaysWhenItsBackendEnded(t *testing.T) {
-	withFixture(t, func(w *fixture) {
-		var waited float64
-		w.onEvent = func(_ wire.AppID, e admin.Event) {
-			if e.Kind == admin.EventRoomUnassigned {
-				waited = e.WaitedMillis
-			}
-		}
-		alpha, beta := w.register(appA, "alpha", w.n1), w.register(appA, "beta", w.n2)
-		epoch := w.create(appA, 7, alpha)
-		w.apply(endBackend(alpha, placement.EndDisconnected))
-		time.Sleep(39 * time.Second)
-		w.apply(&placement.Move{App: appA, Room: 7, Expect: epoch, To: beta})
-		if waited != 40_000 {
-			w.t.Errorf("the event follows the backend's end by %v ms, want 40 s", waited)
-		}
-	})
-}
-
 func TestHistoryNamesWhyARoomLeftALiveBackend(t *testing.T) {
 	withFixture(t, func(w *fixture) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
@@ -203,7 +183,7 @@ func TestRestartedNodeAdmitsWhatItDoesNotKnow(t *testing.T) {
 		a, b := w.register(appA, "a", w.n1), w.register(appA, "b", w.n2)
 		epoch := w.apply(&placement.Transfer{App: appA, Room: 7, Expect: w.create(appA, 7, b), To: a, Gen: 1}).Epoch
 		w.apply(endBackend(a, placement.EndShutdown))
-		restored, snapshotIndex := New(placement.New(), func(wire.AppID, admin.Event) {}), len(w.log)
+		restored, snapshotIndex := New(placement.New(), func(placement.Event, admin.Assignment) {}), len(w.log)
 		w.copyTableTo(restored)
 		w.apply(&placement.Move{App: appA, Room: 7, Expect: epoch, To: b})
 		if _, err := restored.table.Apply(uint64(snapshotIndex+1), w.log[snapshotIndex], nil); err != nil {

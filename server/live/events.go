@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/events"
 )
 
 // maxEventsPerKind limits the events of one observation, so that a mass failure does not displace its own cause.
@@ -21,20 +22,67 @@ func (l *eventList) warn(app, format string, args ...any) {
 	*l = append(*l, admin.LiveEvent{App: app, Text: fmt.Sprintf(format, args...), Warning: true})
 }
 
-// describeChanges returns the events between two observations, with causes before their effects.
-func describeChanges(before, after State) (all eventList) {
-	for _, describe := range []func(before, after State) eventList{nodeEvents, linkEvents, goneBackendEvents, backendEvents, roomEvents} {
-		events := describe(before, after)
-		slices.SortFunc(events, func(a, b admin.LiveEvent) int { return cmp.Compare(a.Text, b.Text) })
-		all = append(all, events[:min(len(events), maxEventsPerKind)]...)
-		if omitted := len(events) - maxEventsPerKind; omitted > 0 {
-			all.info(allApps, "The list omits %s.", countOf(omitted, "similar event"))
-		}
-	}
-	return all
+// limited returns the first events of a kind, and a note about the others.
+func (l eventList) limited() eventList {
+	slices.SortFunc(l, func(a, b admin.LiveEvent) int { return cmp.Compare(a.Text, b.Text) })
+	return l[:min(len(l), maxEventsPerKind)].withOmitted(len(l) - maxEventsPerKind)
 }
 
-func nodeEvents(before, after State) (events eventList) {
+func (l eventList) withOmitted(n int) eventList {
+	if n > 0 {
+		l.info(allApps, "The list omits %s.", countOf(n, "similar event"))
+	}
+	return l
+}
+
+// describeChanges returns the events between two observations, with causes before their effects. No event announces that a node
+// is silent, that a link between two other nodes is down, or how many sessions a room has on all nodes, so these come from the
+// observations.
+func describeChanges(before, after State, backends backlog) eventList {
+	return slices.Concat(
+		nodeEvents(before, after).limited(), linkEvents(before, after).limited(),
+		backends.events.withOmitted(backends.omitted), roomEvents(before, after).limited(),
+	)
+}
+
+// A backlog holds the events of backends until the next observation, in their order.
+type backlog struct {
+	events            eventList
+	warnings, omitted int
+}
+
+// add limits the warnings and the other events separately, so that many new backends cannot hide a failure.
+func (b *backlog) add(e admin.LiveEvent) {
+	switch {
+	case e.Warning && b.warnings < maxEventsPerKind:
+		b.events, b.warnings = append(b.events, e), b.warnings+1
+	case !e.Warning && len(b.events)-b.warnings < maxEventsPerKind:
+		b.events = append(b.events, e)
+	default:
+		b.omitted++
+	}
+}
+
+// backendEvents returns the sentence for an event of a backend, and nothing for other events.
+func backendEvents(e *events.Event) (list eventList) {
+	switch e.Kind {
+	case events.BackendConnected:
+		list.info(e.AppID.String(), "Backend %s connected to node %s.", e.Backend, e.NodeID)
+	case events.BackendReconnected:
+		list.info(e.AppID.String(), "Backend %s reconnected to node %s and kept its rooms.", e.Backend, e.NodeID)
+	case events.BackendDraining:
+		list.info(e.AppID.String(), "Backend %s is draining and accepts no new rooms.", e.Backend)
+	case admin.EventBackendEnded:
+		if e.Draining {
+			list.info(e.AppID.String(), "Backend %s has stopped.", e.Backend)
+		} else {
+			list.warn(e.AppID.String(), "Backend %s is gone. It had %s.", e.Backend, countOf(e.Rooms, "room"))
+		}
+	}
+	return list
+}
+
+func nodeEvents(before, after State) (list eventList) {
 	remaining := make(map[string]admin.LiveNode)
 	for _, node := range before.Nodes {
 		remaining[node.NodeID] = node
@@ -45,27 +93,27 @@ func nodeEvents(before, after State) (events eventList) {
 		switch {
 		case node.Status == previous.Status:
 		case node.Status == admin.NodeGone:
-			events.warn(allApps, "Node %s is gone.", node.NodeID)
+			list.warn(allApps, "Node %s is gone.", node.NodeID)
 		case !known, previous.Status == admin.NodeGone:
-			events.info(allApps, "Node %s joined in region %s.", node.NodeID, node.Region)
+			list.info(allApps, "Node %s joined in region %s.", node.NodeID, node.Region)
 		case node.Status == admin.NodeSilent:
-			events.warn(allApps, "Node %s does not respond.", node.NodeID)
+			list.warn(allApps, "Node %s does not respond.", node.NodeID)
 		case node.Status == admin.NodeDraining:
-			events.info(allApps, "Node %s is stopping.", node.NodeID)
+			list.info(allApps, "Node %s is stopping.", node.NodeID)
 		default:
-			events.info(allApps, "Node %s is live.", node.NodeID)
+			list.info(allApps, "Node %s is live.", node.NodeID)
 		}
 		if node.Leader && !previous.Leader {
-			events.info(allApps, "Node %s is now the leader.", node.NodeID)
+			list.info(allApps, "Node %s is now the leader.", node.NodeID)
 		}
 	}
 	for name := range remaining {
-		events.info(allApps, "Node %s left the cluster.", name)
+		list.info(allApps, "Node %s left the cluster.", name)
 	}
-	return events
+	return list
 }
 
-func linkEvents(before, after State) (events eventList) {
+func linkEvents(before, after State) (list eventList) {
 	previous := make(map[admin.LiveLink]bool)
 	for _, link := range before.Links {
 		previous[link] = true
@@ -73,60 +121,33 @@ func linkEvents(before, after State) (events eventList) {
 	for _, link := range after.Links {
 		switch changed := previous[admin.LiveLink{From: link.From, To: link.To, Connected: !link.Connected}]; {
 		case changed && link.Connected:
-			events.info(allApps, "The link between %s and %s is up.", link.From, link.To)
+			list.info(allApps, "The link between %s and %s is up.", link.From, link.To)
 		case changed:
-			events.warn(allApps, "The link between %s and %s is down.", link.From, link.To)
+			list.warn(allApps, "The link between %s and %s is down.", link.From, link.To)
 		}
 	}
-	return events
+	return list
 }
 
-func goneBackendEvents(before, after State) (events eventList) {
-	for id, backend := range before.AllBackends {
-		switch _, exists := after.AllBackends[id]; {
-		case exists:
-		case backend.Draining:
-			events.info(backend.App, "Backend %s has stopped.", backend.Name)
-		default:
-			events.warn(backend.App, "Backend %s is gone. It had %s.", backend.Name, countOf(backend.Rooms, "room"))
-		}
-	}
-	return events
-}
-
-func backendEvents(before, after State) (events eventList) {
-	for id, backend := range after.AllBackends {
-		switch previous, known := before.AllBackends[id]; {
-		case backend.Node == "": // the lease of the owner node has just ended
-		case !known:
-			events.info(backend.App, "Backend %s connected to node %s.", backend.Name, backend.Node)
-		case backend.Node != previous.Node:
-			events.info(backend.App, "Backend %s reconnected to node %s and kept its rooms.", backend.Name, backend.Node)
-		case backend.Draining && !previous.Draining:
-			events.info(backend.App, "Backend %s is draining and accepts no new rooms.", backend.Name)
-		}
-	}
-	return events
-}
-
-func roomEvents(before, after State) (events eventList) {
+func roomEvents(before, after State) (list eventList) {
 	previousBackends := make(map[[2]string]uint64)
 	for _, room := range before.Rooms {
 		previousBackends[[2]string{room.App, room.Room}] = room.Backend
 	}
-	movedRooms, movedSessions := make(map[uint64]int), make(map[uint64]int)
+	moved := make(map[uint64][]admin.Room)
 	for _, room := range after.Rooms {
 		if previous, known := previousBackends[[2]string{room.App, room.Room}]; known && previous != room.Backend {
-			movedRooms[room.Backend]++
-			movedSessions[room.Backend] += room.Sessions
+			moved[room.Backend] = append(moved[room.Backend], room)
 		}
 	}
-	for id, rooms := range movedRooms {
-		if backend, ok := after.AllBackends[id]; ok {
-			events.info(backend.App, "%s with %s moved to backend %s.", countOf(rooms, "room"), countOf(movedSessions[id], "session"), backend.Name)
+	for _, rooms := range moved {
+		sessions := 0
+		for _, room := range rooms {
+			sessions += room.Sessions
 		}
+		list.info(rooms[0].App, "%s with %s moved to backend %s.", countOf(len(rooms), "room"), countOf(sessions, "session"), rooms[0].BackendName)
 	}
-	return events
+	return list
 }
 
 func countOf(n int, noun string) string {

@@ -16,6 +16,7 @@ type feed struct {
 	complete bool // whether state was observed for a viewer, and so has all fields
 	samples  []admin.Sample
 	events   []admin.LiveEvent
+	backlog  backlog
 }
 
 func newFeed(app string) *feed { return &feed{app: app, updated: make(chan struct{})} }
@@ -27,21 +28,23 @@ func (f *feed) notify() {
 
 func (f *feed) update(state State, complete bool) {
 	now := time.Now()
-	if f.state.Nodes != nil {
-		for _, event := range describeChanges(f.state, state) {
-			event.Time = now
-			f.events = appendBounded(f.events, event, admin.MaxLiveEvents)
-		}
+	before := f.state
+	if before.Nodes == nil {
+		before = state
+	}
+	for _, event := range describeChanges(before, state, f.backlog) {
+		event.Time = now
+		f.events = appendBounded(f.events, event, admin.MaxLiveEvents)
 	}
 	if state.Counters != nil {
 		f.samples = appendBounded(f.samples, f.newSample(now, state), admin.MaxLiveSamples)
 	}
-	f.state, f.complete = state, complete
+	f.state, f.complete, f.backlog = state, complete, backlog{}
 	f.notify()
 }
 
 func (f *feed) newSample(now time.Time, state State) admin.Sample {
-	sample := admin.Sample{Time: now, Rooms: state.TotalRooms, Backends: len(state.AllBackends), SessionsByRegion: map[string]int{}}
+	sample := admin.Sample{Time: now, Rooms: state.TotalRooms, Backends: state.TotalBackends, SessionsByRegion: map[string]int{}}
 	for _, node := range state.Nodes {
 		sample.Sessions += node.Sessions
 		if node.Status != admin.NodeSilent && node.Status != admin.NodeGone {

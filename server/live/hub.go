@@ -1,4 +1,4 @@
-// Package live turns the state of a cluster into the console's stream: totals with a short past, and changes as sentences.
+// Package live turns the state and the events of a cluster into the console's stream: totals with a short past, and changes as sentences.
 //
 // A [Hub] has one feed for the whole cluster, and one for each of at most 128 watched apps. All viewers of a feed share one
 // observation per second. Feeds are in memory only, and hold at most [admin.MaxLiveSamples] and [admin.MaxLiveEvents].
@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/events"
 )
 
 const (
@@ -26,25 +27,18 @@ const (
 )
 
 // An Observer returns the current state of an app, or of the cluster if app is empty. If watched is false, only
-// State.Nodes and State.AllBackends are required.
+// State.Nodes and the totals are required.
 type Observer func(ctx context.Context, app string, watched bool) State
 
 // State is one observation. The hub shares its lists between viewers, so they must not change.
 type State struct {
-	Nodes       []admin.LiveNode
-	Links       []admin.LiveLink
-	Backends    []admin.Backend
-	Rooms       []admin.Room
-	AllBackends map[uint64]Backend // by backend ID
-	TotalRooms  int
-	Counters    map[string]Counters // by node; nil if the observer has not queried the nodes
-}
-
-// Backend holds the fields of a backend that events mention.
-type Backend struct {
-	App, Name, Node string
-	Rooms           int
-	Draining        bool
+	Nodes         []admin.LiveNode
+	Links         []admin.LiveLink
+	Backends      []admin.Backend
+	Rooms         []admin.Room
+	TotalBackends int
+	TotalRooms    int
+	Counters      map[string]Counters // by node; nil if the observer has not queried the nodes
 }
 
 // Counters holds the traffic of one node since its start.
@@ -70,6 +64,18 @@ func NewHub(observe Observer) *Hub {
 	return &Hub{
 		observe: observe, wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 		feeds: map[string]*feed{allApps: newFeed(allApps)},
+	}
+}
+
+// Add is a subscriber for the scope [events.Local]. The feeds show the event with their next observation.
+func (h *Hub) Add(e events.Event) {
+	for _, event := range backendEvents(&e) {
+		h.mu.Lock()
+		h.feeds[allApps].backlog.add(event)
+		if f := h.feeds[event.App]; f != nil {
+			f.backlog.add(event)
+		}
+		h.mu.Unlock()
 	}
 }
 
@@ -158,8 +164,11 @@ func (h *Hub) addFeed(app string) *feed {
 		appFeeds := filter(slices.Collect(maps.Values(h.feeds)), func(f *feed) bool { return f.app != allApps })
 		h.deleteFeed(slices.MinFunc(appFeeds, func(a, b *feed) int { return a.readAt.Compare(b.readAt) }))
 	}
-	f := newFeed(app)
-	f.events = filter(h.feeds[allApps].events, func(e admin.LiveEvent) bool { return e.App == app })
+	f, all, ofApp := newFeed(app), h.feeds[allApps], func(e admin.LiveEvent) bool { return e.App == app }
+	f.events = filter(all.events, ofApp)
+	for _, event := range filter(all.backlog.events, ofApp) {
+		f.backlog.add(event)
+	}
 	h.feeds[app] = f
 	return f
 }

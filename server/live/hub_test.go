@@ -10,16 +10,21 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/events"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// startHub observes a node with 10 messages per second. A backend of app "a" connects after 10 seconds.
+var appA = wire.AppID{1}
+
+func backendEvent(kind, backend, node string) events.Event {
+	return events.Event{AppID: appA, Rooms: 2, Event: admin.Event{Kind: kind, Backend: backend, NodeID: node}}
+}
+
+// startHub observes a node with 10 messages per second. A backend of appA connects after 10 seconds.
 func startHub(t *testing.T) (hub *Hub, queries *atomic.Int64) {
 	started, queries := time.Now(), new(atomic.Int64)
-	hub = NewHub(func(_ context.Context, app string, watched bool) State {
+	hub = NewHub(func(_ context.Context, _ string, watched bool) State {
 		state, uptime := State{Nodes: []admin.LiveNode{{NodeID: "n1"}}}, time.Since(started)
-		if uptime > 10*time.Second && (app == "a" || app == allApps) {
-			state.AllBackends = map[uint64]Backend{1: {App: "a", Name: "b1", Node: "n1"}}
-		}
 		if watched {
 			queries.Add(1)
 			state.Counters = map[string]Counters{"n1": {Uptime: uptime, Messages: uptime.Milliseconds() / 100}}
@@ -27,7 +32,9 @@ func startHub(t *testing.T) (hub *Hub, queries *atomic.Int64) {
 		return state
 	})
 	go func() { _ = hub.Run(t.Context()) }()
-	time.Sleep(time.Minute + 100*time.Millisecond)
+	time.Sleep(10 * time.Second)
+	hub.Add(backendEvent(events.BackendConnected, "b1", "n1"))
+	time.Sleep(50*time.Second + 100*time.Millisecond)
 	return hub, queries
 }
 
@@ -61,7 +68,7 @@ func TestViewersShareQueriesThatEndAfterTheLastViewer(t *testing.T) {
 func TestAppFeedsAreSeparateAndBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hub, _ := startHub(t)
-		for app, events := range map[string]int{"a": 1, "b": 0} {
+		for app, events := range map[string]int{appA.String(): 1, "b": 0} {
 			first, _ := hub.Next(t.Context(), app, time.Time{})
 			second, _ := hub.Next(t.Context(), app, first.Samples[0].Time)
 			if len(first.Events) != events || second.Samples[0].PerSecond != nil {
@@ -80,16 +87,14 @@ func TestAppFeedsAreSeparateAndBounded(t *testing.T) {
 
 func TestChangesBecomeSentences(t *testing.T) {
 	before := State{
-		Nodes:       []admin.LiveNode{{NodeID: "n1", Status: admin.NodeLive, Leader: true}, {NodeID: "n2", Status: admin.NodeLive}},
-		Links:       []admin.LiveLink{{From: "n1", To: "n2", Connected: true}},
-		AllBackends: map[uint64]Backend{1: {Name: "b1", Node: "n1", Rooms: 2}, 2: {Name: "b2", Node: "n1"}},
-		Rooms:       []admin.Room{{Room: "r", Backend: 1}},
+		Nodes: []admin.LiveNode{{NodeID: "n1", Status: admin.NodeLive, Leader: true}, {NodeID: "n2", Status: admin.NodeLive}},
+		Links: []admin.LiveLink{{From: "n1", To: "n2", Connected: true}},
+		Rooms: []admin.Room{{Room: "r", Backend: 1}},
 	}
 	after := State{
-		Nodes:       []admin.LiveNode{{NodeID: "n1", Status: admin.NodeSilent}, {NodeID: "n2", Status: admin.NodeLive, Leader: true}},
-		Links:       []admin.LiveLink{{From: "n1", To: "n2"}},
-		AllBackends: map[uint64]Backend{2: {Name: "b2", Node: "n2"}},
-		Rooms:       []admin.Room{{Room: "r", Backend: 2, Sessions: 3}},
+		Nodes: []admin.LiveNode{{NodeID: "n1", Status: admin.NodeSilent}, {NodeID: "n2", Status: admin.NodeLive, Leader: true}},
+		Links: []admin.LiveLink{{From: "n1", To: "n2"}},
+		Rooms: []admin.Room{{Room: "r", Backend: 2, BackendName: "b2", Sessions: 3}},
 	}
 	const want = `Node n1 does not respond.
 Node n2 is now the leader.
@@ -97,12 +102,33 @@ The link between n1 and n2 is down.
 Backend b1 is gone. It had 2 rooms.
 Backend b2 reconnected to node n2 and kept its rooms.
 1 room with 3 sessions moved to backend b2.`
+	hub := NewHub(nil)
+	feed := hub.feeds[allApps]
+	feed.update(before, true)
+	hub.Add(backendEvent(admin.EventBackendEnded, "b1", "n1"))
+	hub.Add(backendEvent(events.BackendReconnected, "b2", "n2"))
+	hub.Add(backendEvent(admin.EventJoined, "b2", "n2"))
+	feed.update(after, true)
+	feed.update(after, true)
 	var lines []string
-	for _, event := range append(describeChanges(before, after), describeChanges(after, after)...) {
+	for _, event := range feed.events {
 		lines = append(lines, event.Text)
 	}
 	if got := strings.Join(lines, "\n"); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+func TestManyNewBackendsDoNotHideAFailure(t *testing.T) {
+	hub := NewHub(nil)
+	for i := range 100 {
+		hub.Add(backendEvent(events.BackendConnected, fmt.Sprint(i), "n1"))
+	}
+	hub.Add(backendEvent(admin.EventBackendEnded, "b1", "n1"))
+	feed := hub.feeds[allApps]
+	feed.update(State{}, true)
+	if got := feed.events; len(got) != 12 || !got[10].Warning || got[11].Text != "The list omits 90 similar events." {
+		t.Errorf("the feed has %+v", got)
 	}
 }
 

@@ -95,6 +95,19 @@ func TestEventsAreFoundAfterTheClockIsSetBack(t *testing.T) {
 	}
 }
 
+func TestEventDatedBeforeTheClockWasSetBackHidesNoLaterOnes(t *testing.T) {
+	c, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	c.advance(time.Hour, time.Hour)
+	late := admin.Event{Time: c.now, Kind: admin.EventHeld, User: "bob"}
+	c.now = monday
+	n.publish(otherGame, late)
+	n.event(game, admin.EventJoined, "ann")
+	if list := n.events(game, admin.EventQuery{From: monday, To: monday.Add(time.Minute)}); len(list.Events) != 1 {
+		t.Errorf("the first minute has %+v", list)
+	}
+}
+
 func TestSamplesContinueAfterTheClockWasAhead(t *testing.T) {
 	c, nodes := newCluster(t, "eu", "us")
 	c.advance(time.Minute, sampleInterval)

@@ -4,33 +4,33 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These constants bound the recorder's memory, and the share of the log that one client can take.
+// These constants bound the recorder's memory.
 const (
 	maxApps            = 10_000
 	maxUnwrittenPerApp = 16 << 20 // bytes of events
 	maxUnwritten       = 64 << 20
 	maxChunkEvents     = 128
 	maxChunkSpan       = time.Minute
-
-	maxEventsPerMinute    = 60 // for one user, room or backend
-	maxAnonymousPerMinute = 6  // for all refusals without a valid token
-	maxLimitedSubjects    = 200_000
 )
+
+// keptOnAnyDay clears the half of a hash that decides whether the log keeps an event.
+const keptOnAnyDay = math.MaxUint32 << 32
 
 // app holds one app's open periods and unwritten events.
 type app struct {
 	players map[string]uint64 // open sessions, by transport
 
 	minute     time.Time // the minute of recent
-	clockSteps uint64
-	recent     totals // not yet added to periods
+	era        uint64    // of the clock, at that minute
+	recent     totals    // not yet added to periods
 	periods    map[periodKey]*period
 	sinceStart totals // for Prometheus
 	gauges     totals // the latest samples
@@ -46,8 +46,8 @@ type periodKey struct {
 
 type period struct {
 	totals
-	// at exceeds the start by a nanosecond for each time that the clock was set back. A reopened period thus adds a record,
-	// instead of replacing the finished one.
+	// at exceeds the start by the clock's era in nanoseconds. A reopened period thus adds a record, instead of replacing the
+	// finished one.
 	at                  uint64
 	users               *userSample // only for a day
 	changed, usersAdded bool
@@ -58,27 +58,13 @@ type chunk struct {
 	encoder
 	app            wire.AppID
 	class          class
+	era            uint64
 	oldest, newest time.Time
 	events         int
 }
 
 func (c *chunk) accepts(t time.Time) bool {
 	return c != nil && c.events < maxChunkEvents && t.Sub(c.oldest).Abs() < maxChunkSpan/2 && t.Truncate(day).Equal(c.oldest.Truncate(day))
-}
-
-// now ignores small steps back of the clock, so that a finished period stays finished. The caller must hold r.mu.
-func (r *Recorder) now() time.Time {
-	switch t := r.cfg.Now().Round(0); {
-	case t.After(r.latest):
-		r.latest = t
-	case r.latest.Sub(t) > time.Minute:
-		r.latest = t
-		r.clockSteps++
-		if t.Before(r.run.start) {
-			r.run.start = t
-		}
-	}
-	return r.latest
 }
 
 // isFull reports whether a resource of all apps has no room for an app. Unlisted apps leave half of it free.
@@ -96,18 +82,18 @@ func (r *Recorder) app(id wire.AppID) *app {
 		a = &app{players: map[string]uint64{}, periods: map[periodKey]*period{}}
 		r.apps[id] = a
 	}
-	if minute := r.now().Truncate(time.Minute); !minute.Equal(a.minute) {
+	if minute := r.clock.now().Truncate(time.Minute); !minute.Equal(a.minute) {
 		a.addRecent()
 		a.minute = minute
 	}
-	a.clockSteps = r.clockSteps
+	a.era = r.clock.era
 	return a
 }
 
 func (a *app) period(s step) *period {
 	key := periodKey{s, a.minute.Truncate(s.length).Unix()}
 	if a.periods[key] == nil {
-		a.periods[key] = &period{at: nanosOf(time.Unix(key.start, 0)) + a.clockSteps, users: newSample()}
+		a.periods[key] = &period{at: nanosOf(time.Unix(key.start, 0)) + a.era, users: newSample()}
 	}
 	return a.periods[key]
 }
@@ -132,55 +118,27 @@ func (r *Recorder) hash(app wire.AppID, subject, name string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-func (r *Recorder) userHash(app wire.AppID, user string) uint64 { return r.hash(app, "user ", user) }
-
-// subjectOf returns the hash of an event, and the number of events per minute that may have this hash.
-func (r *Recorder) subjectOf(app wire.AppID, e *admin.Event) (hash uint64, limit uint8) {
-	const keptOnAnyDay = math.MaxUint32 << 32
-	switch {
-	case e.User != "":
-		return r.userHash(app, e.User), maxEventsPerMinute
-	case e.Kind == admin.EventRefused:
-		return r.hash(app, "anonymous", ""), maxAnonymousPerMinute
-	case e.Room != "":
-		return r.hash(app, "room ", e.Room), maxEventsPerMinute
-	}
-	return r.hash(app, "backend ", e.Backend) & keptOnAnyDay, maxEventsPerMinute
+func (r *Recorder) userHash(app wire.AppID, user string) uint64 {
+	return r.hash(app, events.OfUser, user)
 }
 
-// Record counts an event, and adds it to the log. It completes the fields App and Text. It returns false if the event's user,
-// room or backend has exceeded its events for this minute. The first such event becomes [admin.EventLimited] instead.
-func (r *Recorder) Record(id wire.AppID, e *admin.Event) bool {
-	hash, limit := r.subjectOf(id, e)
-	if !r.countAndLog(id, e, hash, limit) {
-		return false
+// Record is a subscriber for the scope [events.Counted]. It counts an event, and adds it to the log if its scope allows.
+func (r *Recorder) Record(e events.Event) {
+	kind, name := e.Subject()
+	hash := r.hash(e.AppID, kind, name)
+	if kind == events.OfBackend {
+		hash &= keptOnAnyDay
 	}
-	e.App, e.Time, e.Text = id.String(), e.Time.UTC(), describe(e)
-	return true
-}
-
-func (r *Recorder) countAndLog(id wire.AppID, e *admin.Event, hash uint64, limit uint8) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := r.app(id)
+	a := r.app(e.AppID)
 	if a == nil {
-		return false
+		return
 	}
-	a.count(e, hash)
-	if !a.minute.Equal(r.limitedMinute) {
-		r.limitedMinute, r.eventsBySubject = a.minute, map[uint64]uint8{}
+	a.count(&e, hash)
+	if e.Scope == events.Logged {
+		r.log(e.AppID, a, &loggedEvent{e.Event, hash})
 	}
-	switch seen := r.eventsBySubject[hash]; {
-	case seen > limit:
-		return false
-	case seen == limit:
-		*e = admin.Event{Time: e.Time, Kind: admin.EventLimited, User: e.User, Name: e.Name, Room: e.Room, Backend: e.Backend, NodeID: e.NodeID, Region: e.Region}
-		fallthrough
-	case seen > 0 || len(r.eventsBySubject) < maxLimitedSubjects:
-		r.eventsBySubject[hash]++
-	}
-	r.log(id, a, &loggedEvent{*e, hash})
-	return true
 }
 
 func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
@@ -188,12 +146,13 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 		r.droppedEvents++
 		return
 	}
+	e.Time = earlier(e.Time, r.clock.current.last) // the event may precede the era
 	class := ofUsers
 	if e.User == "" {
 		class = ofRooms
 	}
 	if !a.chunks[class].accepts(e.Time) {
-		a.chunks[class] = &chunk{app: id, class: class, oldest: e.Time}
+		a.chunks[class] = &chunk{app: id, class: class, era: r.clock.era, oldest: e.Time}
 		r.chunks = append(r.chunks, a.chunks[class])
 	}
 	c := a.chunks[class]
@@ -209,15 +168,23 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 	r.unwritten += len(c.b) - before
 }
 
-func (a *app) count(e *admin.Event, hash uint64) {
+func (a *app) count(e *events.Event, hash uint64) {
 	t := &a.recent
 	switch e.Kind {
+	case admin.EventLimited: // the event that it replaces is counted
+		return
+	case events.Measured:
+		a.addUser(hash) // the session may have begun yesterday
+		a.addTraffic(e.Transport, e.Backend, e.Traffic)
+		return
 	case admin.EventJoined:
 		t.add("joins", 1, "transport", e.Transport, "backend", e.Backend)
 		a.addPlayer(e.Transport, hash)
+		a.addJoinTime(e.Transport, e.Join)
 	case admin.EventResumed:
 		t.add("resumes", 1, "transport", e.Transport, "backend", e.Backend)
 		a.addPlayer(e.Transport, hash)
+		a.addJoinTime(e.Transport, e.Join)
 	case admin.EventLeft, admin.EventDisconnected:
 		t.add("ends", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
 		a.raisePlayers(e.Transport)
@@ -259,49 +226,21 @@ func (a *app) addUser(hash uint64) {
 	p.usersAdded = p.users.add(uint32(hash>>32)) || p.usersAdded
 }
 
-// JoinTime holds the parts of the time that a join took.
-type JoinTime struct{ Handshake, Login, Backend time.Duration }
-
-// Total returns the sum of the parts.
-func (j JoinTime) Total() time.Duration { return j.Handshake + j.Login + j.Backend }
-
-// RecordJoinTime counts the duration of a join.
-func (r *Recorder) RecordJoinTime(id wire.AppID, transport string, j JoinTime) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if a := r.app(id); a != nil {
-		a.recent.observe("join_time", j.Total(), "transport", transport)
-		a.recent.of(seriesKey{"join_time", "part", "handshake"}).observe(j.Handshake)
-		a.recent.of(seriesKey{"join_time", "part", "login"}).observe(j.Login)
-		a.recent.of(seriesKey{"join_time", "part", "backend"}).observe(j.Backend)
-	}
+func (a *app) addJoinTime(transport string, j events.JoinTime) {
+	a.recent.observe("join_time", j.Total(), "transport", transport)
+	a.recent.of(seriesKey{"join_time", "part", "handshake"}).observe(j.Handshake)
+	a.recent.of(seriesKey{"join_time", "part", "login"}).observe(j.Login)
+	a.recent.of(seriesKey{"join_time", "part", "backend"}).observe(j.Backend)
 }
 
-// Traffic describes one session since its previous measurement.
-type Traffic struct {
-	User, Transport, Backend string
-	RTT                      time.Duration // 0 if unknown
-	BytesIn, BytesOut        uint64
-	PacketsOut, PacketsLost  uint64
-}
-
-// RecordTraffic counts a measurement. It also counts the user for today, because a session may have begun yesterday.
-func (r *Recorder) RecordTraffic(id wire.AppID, m Traffic) {
-	hash := r.userHash(id, m.User)
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	a := r.app(id)
-	if a == nil {
-		return
-	}
-	a.addUser(hash)
-	a.recent.add("bytes_in", m.BytesIn, "transport", m.Transport, "backend", m.Backend)
-	a.recent.add("bytes_out", m.BytesOut, "transport", m.Transport, "backend", m.Backend)
+func (a *app) addTraffic(transport, backend string, m pipe.Stats) {
+	a.recent.add("bytes_in", m.BytesIn, "transport", transport, "backend", backend)
+	a.recent.add("bytes_out", m.BytesOut, "transport", transport, "backend", backend)
 	if m.RTT > 0 {
-		a.recent.observe("rtt", m.RTT, "transport", m.Transport)
+		a.recent.observe("rtt", m.RTT, "transport", transport)
 	}
 	if m.PacketsOut+m.PacketsLost > 0 {
-		a.recent.update("loss", func(c *cells) { c.merge("loss", cells{m.PacketsOut, m.PacketsLost}) }, "transport", m.Transport)
+		a.recent.update("loss", func(c *cells) { c.merge("loss", cells{m.PacketsOut, m.PacketsLost}) }, "transport", transport)
 	}
 }
 
@@ -347,30 +286,12 @@ func (r *Recorder) sampleGauges(backends []Backend) {
 			a.recent.observe("tunnel_rtt", b.RTT, "backend", b.Name)
 		}
 	}
-	at := r.now().Truncate(sampleInterval)
-	repeated := r.markSampled(at)
+	at := r.clock.now().Truncate(sampleInterval)
+	repeated := r.clock.repeats(at) // a query would add both samples
 	for id, a := range r.apps {
 		a.gauges = *of(id)
 		r.app(id).addSamples(at, repeated)
 	}
-}
-
-// A span is a time of uninterrupted samples.
-type span struct{ first, last time.Time }
-
-// markSampled reports whether the recorder has sampled a moment before, because the clock was set back. A query would add
-// both samples. The caller must hold r.mu.
-func (r *Recorder) markSampled(at time.Time) (repeated bool) {
-	const maxSpans = 16
-	if slices.ContainsFunc(r.sampled, func(s span) bool { return !at.Before(s.first) && !at.After(s.last) }) {
-		return true
-	}
-	if i := slices.IndexFunc(r.sampled, func(s span) bool { return at.After(s.last) && at.Sub(s.last) <= time.Minute }); i >= 0 {
-		r.sampled[i].last = at
-	} else {
-		r.sampled = append(r.sampled[max(len(r.sampled)-maxSpans+1, 0):], span{at, at})
-	}
-	return false
 }
 
 func (a *app) addSamples(at time.Time, repeated bool) {

@@ -1,13 +1,10 @@
 package usage
 
 import (
-	"cmp"
-	"fmt"
 	"iter"
 	"math"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
@@ -71,68 +68,6 @@ func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
 			}
 		}
 	}
-}
-
-// describe returns the value of Event.Text.
-func describe(e *admin.Event) string {
-	room, backend := cmp.Or(e.RoomName, e.Room), cmp.Or(e.Backend, "(unknown)")
-	reason := capitalize(e.Reason)
-	switch e.Kind {
-	case admin.EventJoined:
-		return fmt.Sprintf("Joined room %s at node %s over %s.", room, e.NodeID, e.Transport)
-	case admin.EventRefused:
-		return fmt.Sprintf("Refused at node %s. %s (code %d).", e.NodeID, reason, e.Code)
-	case admin.EventHeld:
-		return fmt.Sprintf("Held, because backend %s stopped serving room %s. The client stayed connected.", backend, room)
-	case admin.EventMoved:
-		return fmt.Sprintf("Continued on backend %s after %s. The room had left %s, because %s.",
-			backend, formatWait(e), cmp.Or(e.Previous, "its backend"), e.Cause.Sentence())
-	case admin.EventContinued:
-		return fmt.Sprintf("Continued on the same backend after %s.", formatMillis(e.WaitedMillis))
-	case admin.EventUnserved:
-		return fmt.Sprintf("Waited %s in room %s. The connection ended before a backend accepted the session again.", formatWait(e), room)
-	case admin.EventResumed:
-		return fmt.Sprintf("Resumed room %s at node %s over %s.", room, e.NodeID, e.Transport)
-	case admin.EventRTTChanged:
-		return fmt.Sprintf("The round trip changed to %s.", formatMillis(e.RTTMillis))
-	case admin.EventDisconnected:
-		return fmt.Sprintf("Disconnected from node %s. %s (code %d).", e.NodeID, reason, e.Code)
-	case admin.EventLeft:
-		return fmt.Sprintf("Left room %s. %s (code %d).", room, reason, e.Code)
-	case admin.EventRoomAssigned:
-		return fmt.Sprintf("Room %s was assigned to backend %s.", room, backend)
-	case admin.EventRoomUnassigned:
-		if since := time.Duration(e.WaitedMillis) * time.Millisecond; since >= time.Second {
-			return fmt.Sprintf("Room %s had lost backend %s %v earlier, because %s.", room, backend, since.Round(time.Second), e.Cause.Sentence())
-		}
-		return fmt.Sprintf("Room %s left backend %s, because %s.", room, backend, e.Cause.Sentence())
-	case admin.EventBackendAttached:
-		return fmt.Sprintf("Backend %s attached to node %s.", backend, e.NodeID)
-	case admin.EventBackendEnded:
-		return fmt.Sprintf("Backend %s ended, because %s.", backend, e.Cause.Sentence())
-	case admin.EventLimited:
-		return "The log omits the remaining events of this minute, because there were too many."
-	}
-	return e.Kind
-}
-
-func capitalize(s string) string {
-	_, size := utf8.DecodeRuneInString(s)
-	return strings.ToUpper(s[:size]) + s[size:]
-}
-
-func formatWait(e *admin.Event) string {
-	if e.Cause.IsTimeout() {
-		return "more than " + formatMillis(e.WaitedMillis)
-	}
-	return formatMillis(e.WaitedMillis)
-}
-
-func formatMillis(millis float64) string {
-	if millis >= 1000 {
-		return fmt.Sprintf("%.1f s", millis/1000)
-	}
-	return fmt.Sprintf("%.0f ms", math.Ceil(millis))
 }
 
 func timeOf(nanos uint64) time.Time { return time.Unix(0, int64(nanos)).UTC() }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
 func TestRecreatedAppKeepsItsBudgetAndShowsNoFalseZero(t *testing.T) {
@@ -35,7 +36,7 @@ func TestRoomsOfOneUserPushOutNoOtherUser(t *testing.T) {
 		n.event(game, admin.EventJoined, userName(i))
 	}
 	for i := range 15_000 {
-		n.Record(game, &admin.Event{Time: c.now, Kind: admin.EventRoomAssigned, Room: fmt.Sprint(i)})
+		n.publish(game, admin.Event{Time: c.now, Kind: admin.EventRoomAssigned, Room: fmt.Sprint(i)})
 	}
 	list := n.events(game, admin.EventQuery{Kinds: []string{admin.EventJoined}})
 	if len(list.Events) != 100 || len(list.Missing) != 1 || list.Missing[0].KeptOneOf != 1 || list.Missing[0].RoomsKeptOneOf == 1 {
@@ -47,7 +48,7 @@ func TestNewNodeKnowsWhichMinutesWereTrimmed(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	for range 80 {
 		for i := range 100 {
-			nodes[0].RecordTraffic(game, Traffic{Backend: fmt.Sprint(i, strings.Repeat("b", 1000)), BytesIn: 1})
+			nodes[0].measure("ann", fmt.Sprint(i, strings.Repeat("b", 1000)), pipe.Stats{BytesIn: 1})
 		}
 		c.advance(time.Minute, day)
 		c.replicate() // one flush of all minutes would write them in any order, and could keep the first

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -30,6 +32,7 @@ type cluster struct {
 type node struct {
 	*Recorder
 	c           *cluster
+	stream      *events.Stream
 	unreachable bool
 }
 
@@ -53,7 +56,8 @@ func (c *cluster) start(name, path string) *node {
 		Log: slog.New(slog.DiscardHandler), Peers: n.peers,
 	})
 	c.check(err)
-	n.store.db.NoSync = true
+	n.store.db.NoSync, n.stream = true, events.NewStream(n.cfg.Now)
+	n.stream.Subscribe(events.Counted, n.Record)
 	c.t.Cleanup(func() { _ = n.store.db.Close() })
 	c.nodes = append(c.nodes, n)
 	return n
@@ -111,8 +115,17 @@ func (c *cluster) advance(d, interval time.Duration) {
 	c.now = end
 }
 
-func (n *node) event(app wire.AppID, kind, user string) bool {
-	return n.Record(app, &admin.Event{Time: n.c.now, Kind: kind, User: user, Room: "abc", Transport: "websocket", NodeID: n.cfg.Node})
+func (n *node) event(app wire.AppID, kind, user string) {
+	n.publish(app, admin.Event{Time: n.c.now, Kind: kind, User: user, Room: "abc", Transport: "websocket", NodeID: n.cfg.Node})
+}
+
+func (n *node) publish(app wire.AppID, e admin.Event) {
+	n.stream.Publish(events.Event{AppID: app, Event: e})
+}
+
+func (n *node) measure(user, backend string, traffic pipe.Stats) {
+	e := admin.Event{Kind: events.Measured, User: user, Transport: "websocket", Backend: backend}
+	n.stream.Publish(events.Event{AppID: game, Scope: events.Counted, Event: e, Traffic: traffic})
 }
 
 // usage returns the series by metric, label and statistic, such as "players eu peak".

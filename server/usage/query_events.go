@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -91,7 +92,7 @@ func (f *eventFilter) chunks(t tx, apps []wire.AppID, after cursor) (chunks []re
 	return chunks, end
 }
 
-func (f *eventFilter) matching(chunk record) (events []admin.Event) {
+func (f *eventFilter) matching(chunk record) (found []admin.Event) {
 	app, room := chunk.App.String(), f.room(chunk.App)
 	for e := range decodeEvents(chunk.Data) {
 		if !e.Time.Before(f.From) && e.Time.Before(f.To) &&
@@ -99,11 +100,11 @@ func (f *eventFilter) matching(chunk record) (events []admin.Event) {
 			(room == "" || room == e.Room) &&
 			(f.Backend == "" || f.Backend == e.Backend || f.Backend == e.Previous) &&
 			(len(f.Kinds) == 0 || slices.Contains(f.Kinds, e.Kind)) {
-			e.App, e.Text = app, describe(&e.Event)
-			events = append(events, e.Event)
+			e.App, e.Text = app, events.Describe(&e.Event)
+			found = append(found, e.Event)
 		}
 	}
-	return events
+	return found
 }
 
 func sortEvents(events []admin.Event) {

@@ -56,21 +56,18 @@ type Recorder struct {
 	started time.Time
 	store   *store
 
-	mu              sync.Mutex // guards the fields below, and is never held during I/O
-	latest          time.Time
-	clockSteps      uint64 // how often the clock was set back
-	sampled         []span // one for each jump of the clock
-	run             run
-	outages         map[string]*run // of the peers that fail now, by name
-	lastChunk       uint64          // the At of the last chunk
-	apps            map[wire.AppID]*app
-	chunks          []*chunk // unwritten, oldest first
-	unwritten       int      // bytes of the chunks
-	limitedMinute   time.Time
-	eventsBySubject map[uint64]uint8 // during limitedMinute
-	droppedEvents   uint64
-	failedWrites    uint64
-	lastFailure     time.Time
+	mu            sync.Mutex // guards the fields below, and is never held during I/O
+	clock         clock
+	run           run
+	outages       map[string]*run // of the peers that fail now, by name
+	lastChunk     uint64          // the At of the last chunk
+	lastChunkEra  uint64
+	apps          map[wire.AppID]*app
+	chunks        []*chunk // unwritten, oldest first
+	unwritten     int      // bytes of the chunks
+	droppedEvents uint64
+	failedWrites  uint64
+	lastFailure   time.Time
 
 	flushing sync.Mutex // keeps the records in order
 	failed   []record   // of the last flush, if it failed
@@ -100,7 +97,7 @@ func Open(cfg Config) (*Recorder, error) {
 	}
 	s.db.NoSync = cfg.Path == ""
 	r := &Recorder{cfg: cfg, source: source{cfg.Node, cfg.Region}, started: cfg.Now(), store: s, apps: map[wire.AppID]*app{}, outages: map[string]*run{}}
-	r.run = run{source: r.source, start: r.started}
+	r.clock, r.run = newClock(cfg.Now), run{source: r.source, start: r.started}
 	r.topic = cfg.Spread.Add("usage", replica{r})
 	return r, nil
 }
@@ -161,9 +158,9 @@ func (r *Recorder) report(err error) {
 	}
 	r.mu.Lock()
 	r.failedWrites++
-	quiet := r.now().Sub(r.lastFailure) < time.Minute
+	quiet := r.clock.now().Sub(r.lastFailure) < time.Minute
 	if !quiet {
-		r.lastFailure = r.now()
+		r.lastFailure = r.clock.now()
 	}
 	r.mu.Unlock()
 	if !quiet {
@@ -226,10 +223,9 @@ func latestOf(records []record) (latest []record) {
 func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	future := nanosOf(r.now().Add(time.Minute))
 	for _, c := range r.chunks {
-		if r.lastChunk > future && nanosOf(c.newest) <= future { // the clock was set back
-			r.lastChunk = 0
+		if c.era != r.lastChunkEra {
+			r.lastChunk, r.lastChunkEra = 0, c.era
 		}
 		r.lastChunk = withClass(max(r.lastChunk+1, nanosOf(c.newest)), c.class) // a cursor relies on rising times
 		records = append(records, record{App: c.app, Kind: kindEvents, At: r.lastChunk, Data: c.b})
@@ -252,7 +248,8 @@ func (r *Recorder) takeRecords(scope flushScope) (records []record) {
 			records = append(records, outage.record(kindOutage, outage.start))
 		}
 	}
-	r.run.end, r.run.stopped = r.now(), r.run.stopped || scope == flushLast
+	r.run.end, r.run.stopped = r.clock.now(), r.run.stopped || scope == flushLast
+	r.run.start = earlier(r.run.start, r.clock.current.first)
 	return append(records, r.run.record(kindRun, r.started))
 }
 
@@ -260,7 +257,7 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 	a.addRecent()
 	for key, p := range a.periods {
 		start := time.Unix(key.start, 0)
-		finished := r.now().Sub(start) >= key.step.length
+		finished := r.clock.now().Sub(start) >= key.step.length
 		if scope == flushMinutes && key.step != minuteStep && !finished {
 			continue
 		}
@@ -282,7 +279,7 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
 	hash, until := r.userHash(app, user), nanosOf(r.cfg.Now())
 	_ = r.store.view(func(t tx) error { // delete reports a damaged file
-		for chunk := range t.records(app, kindEvents, until, math.MaxUint64) { // from a clock that is or was ahead
+		for chunk := range t.records(app, kindEvents, until, math.MaxUint64) { // also from a peer whose clock is ahead
 			if hasUser(chunk, hash) {
 				until = chunk.At
 			}

@@ -51,8 +51,8 @@ func (r *Recorder) noteOutages(failed []Peer) {
 	outages := map[string]*run{}
 	for i, peer := range failed {
 		// The start is the record's key, so it must differ between peers.
-		outage := cmp.Or(r.outages[peer.Node], &run{source: source{peer.Node, peer.Region}, start: r.now().Add(-time.Duration(i))})
-		outage.end, outages[peer.Node] = r.now(), outage
+		outage := cmp.Or(r.outages[peer.Node], &run{source: source{peer.Node, peer.Region}, start: r.clock.now().Add(-time.Duration(i))})
+		outage.end, outages[peer.Node] = r.clock.now(), outage
 	}
 	r.outages = outages
 }

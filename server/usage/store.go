@@ -22,7 +22,7 @@ import (
 )
 
 // kind is the type of a record. It determines the meaning of record.At and record.Data. At also encodes the class of a chunk,
-// and the clock steps before a period: see budgetOf and period.at.
+// and the clock's era of a period: see budgetOf and period.at.
 type kind byte
 
 const (

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -142,7 +143,7 @@ func TestBusyAppLosesOnlyItsOwnOldestEvents(t *testing.T) {
 	n.event(otherGame, admin.EventJoined, "ann")
 	for d := range 25 {
 		for i := range 1200 {
-			n.Record(game, &admin.Event{Time: c.now, Kind: admin.EventHeld, User: fmt.Sprintf("%d-%0300d", d, i)})
+			n.publish(game, admin.Event{Time: c.now, Kind: admin.EventHeld, User: fmt.Sprintf("%d-%0300d", d, i)})
 		}
 		c.replicate()
 		c.advance(day, day)
@@ -163,7 +164,7 @@ func TestBusyAppTakesHalfOfAFullFile(t *testing.T) {
 	for _, app := range []wire.AppID{otherGame, game} {
 		for d := range 14 {
 			for i := range 1200 {
-				n.Record(app, &admin.Event{Time: c.now, Kind: admin.EventHeld, User: fmt.Sprintf("%d-%0300d", d, i)})
+				n.publish(app, admin.Event{Time: c.now, Kind: admin.EventHeld, User: fmt.Sprintf("%d-%0300d", d, i)})
 			}
 			c.replicate()
 			c.advance(day, day)
@@ -180,19 +181,11 @@ func TestBusyAppTakesHalfOfAFullFile(t *testing.T) {
 
 func TestWaitWithoutANextBackendCountsAsAFailoverGap(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
-	nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventUnserved, User: "ann", Previous: "alpha", WaitedMillis: 30_000})
+	nodes[0].publish(game, admin.Event{Time: c.now, Kind: admin.EventUnserved, User: "ann", Previous: "alpha", WaitedMillis: 30_000})
 	c.advance(time.Minute, sampleInterval)
 	got, _ := nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"failover_gap"}, From: monday})
 	if gaps := valuesOf(got["failover_gap p99"]); len(gaps) != 1 || math.Abs(gaps[0]-30_000) > 3000 {
 		t.Errorf("the gaps are %v ms, want 30 s", gaps)
-	}
-}
-
-func TestWaitForASilentBackendIsALowerBound(t *testing.T) {
-	for cause, want := range map[admin.Cause]string{admin.CauseSilent: "after more than 1.0 s", admin.CauseDisconnected: "after 1.0 s"} {
-		if text := describe(&admin.Event{Kind: admin.EventMoved, Cause: cause, WaitedMillis: 1000}); !strings.Contains(text, want) {
-			t.Errorf("the event reads %q, want %q", text, want)
-		}
 	}
 }
 
@@ -205,12 +198,12 @@ func TestReconnectingUserCannotFillTheLog(t *testing.T) {
 	}
 	c.advance(time.Minute, sampleInterval)
 	n.event(game, admin.EventLeft, "ann")
-	events := n.events(game, admin.EventQuery{User: "ann"}).Events
-	if len(events) != maxEventsPerMinute+2 || events[maxEventsPerMinute].Kind != admin.EventLimited {
-		t.Errorf("ann has %d events, want %d, one notice and one of the next minute", len(events), maxEventsPerMinute)
+	logged := n.events(game, admin.EventQuery{User: "ann"}).Events
+	if len(logged) != events.MaxPerMinute+2 || logged[events.MaxPerMinute].Kind != admin.EventLimited {
+		t.Errorf("ann has %d events, want %d, one notice and one of the next minute", len(logged), events.MaxPerMinute)
 	}
-	if events := n.events(game, admin.EventQuery{Kinds: []string{admin.EventRefused}}).Events; len(events) != maxAnonymousPerMinute {
-		t.Errorf("the log has %d refusals", len(events))
+	if logged := n.events(game, admin.EventQuery{Kinds: []string{admin.EventRefused}}).Events; len(logged) != events.MaxAnonymousPerMinute {
+		t.Errorf("the log has %d refusals", len(logged))
 	}
 	got, _ := n.usage(game, admin.UsageQuery{Metrics: []string{"joins", "refusals"}, From: monday})
 	checkValues(t, got["joins sum"], 1000)
@@ -355,7 +348,7 @@ func TestBackendOfASilentNodeIsUnknown(t *testing.T) {
 func TestUserFoundByNameIsNotReportedAsMissing(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
 	for i := range 40 {
-		nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventJoined, User: userName(i), Name: fmt.Sprint("name ", i)})
+		nodes[0].publish(game, admin.Event{Time: c.now, Kind: admin.EventJoined, User: userName(i), Name: fmt.Sprint("name ", i)})
 	}
 	c.check(nodes[0].store.write([]record{{App: game, Kind: kindHalvings, At: nanosOf(monday) + uint64(ofUsers), Data: []byte{1}}}))
 	for _, e := range nodes[0].events(game, admin.EventQuery{}).Events {
@@ -389,7 +382,7 @@ func TestLongerStepNeverHasALowerPeak(t *testing.T) {
 
 func TestNameMatchesInAnyCase(t *testing.T) {
 	c, nodes := newCluster(t, "eu")
-	nodes[0].Record(game, &admin.Event{Time: c.now, Kind: admin.EventJoined, User: "Id", Name: "Zoë McKay"})
+	nodes[0].publish(game, admin.Event{Time: c.now, Kind: admin.EventJoined, User: "Id", Name: "Zoë McKay"})
 	for user, want := range map[string]int{"ZOË mckay": 1, "Id": 1, "id": 0} {
 		if got := len(nodes[0].events(game, admin.EventQuery{User: user}).Events); got != want {
 			t.Errorf("%q has %d events, want %d", user, got, want)

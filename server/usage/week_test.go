@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/server/events"
 )
 
 // The errors that docs/build/usage.md states.
@@ -68,13 +70,13 @@ func (w *week) play(c *cluster, from, to int) {
 	for minute := from; minute < to; minute++ {
 		c.advance(time.Second, time.Minute)
 		for _, s := range w.ends[minute] {
-			s.node.RecordTraffic(game, Traffic{User: userName(s.user), Transport: "websocket", RTT: s.rtt, BytesOut: 1000})
+			s.node.measure(userName(s.user), "", pipe.Stats{RTT: s.rtt, BytesOut: 1000})
 			s.node.event(game, admin.EventLeft, userName(s.user))
 		}
 		for _, s := range w.starts[minute] {
 			s.node = c.nodes[(s.user+minute)%len(c.nodes)]
-			s.node.RecordJoinTime(game, "websocket", JoinTime{Handshake: s.joinTime})
-			s.node.event(game, admin.EventJoined, userName(s.user))
+			joined := admin.Event{Time: c.now, Kind: admin.EventJoined, User: userName(s.user), Room: "abc", Transport: "websocket", NodeID: s.node.cfg.Node}
+			s.node.stream.Publish(events.Event{AppID: game, Event: joined, Join: events.JoinTime{Handshake: s.joinTime}})
 		}
 		w.peak[minute] = w.peak[max(minute-1, 0)] + len(w.starts[minute]) - len(w.ends[minute])
 		if c.advance(59*time.Second, time.Minute); minute%120 == 119 {

@@ -1,0 +1,53 @@
+package events
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const maxDisconnects = 1_000
+
+// Disconnects keeps the node's last 1,000 ended sessions and its last 1,000 rejected joins. It is safe for concurrent use.
+type Disconnects struct {
+	mu sync.Mutex
+	// The lists are separate, so that clients without a valid token cannot evict the records of sessions. The oldest comes first.
+	ended, rejected []*client.Disconnect
+}
+
+// Add is a subscriber for the scope Local.
+func (l *Disconnects) Add(e Event) {
+	if e.Disconnect == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	list := &l.ended
+	if e.Disconnect.Rejected {
+		list = &l.rejected
+	}
+	if *list = append(*list, e.Disconnect); len(*list) > maxDisconnects {
+		(*list)[0], *list = nil, (*list)[1:]
+	}
+}
+
+// All returns the disconnects in no particular order.
+func (l *Disconnects) All() (all []client.Disconnect) {
+	l.mu.Lock()
+	kept := slices.Concat(l.ended, l.rejected)
+	l.mu.Unlock()
+	for _, d := range kept {
+		all = append(all, *d)
+	}
+	return all
+}
+
+// Forget removes the disconnects of a user.
+func (l *Disconnects) Forget(app wire.AppID, user string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isUser := func(d *client.Disconnect) bool { return d.App == app && d.User == user }
+	l.ended, l.rejected = slices.DeleteFunc(l.ended, isUser), slices.DeleteFunc(l.rejected, isUser)
+}

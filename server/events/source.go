@@ -1,0 +1,181 @@
+package events
+
+import (
+	"cmp"
+	"strconv"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Source publishes the events of one node. It implements [client.Recorder], and its other methods are callbacks for the router
+// and the history. All fields are required.
+type Source struct {
+	Stream         *Stream
+	Table          *placement.Table
+	History        *history.History
+	NodeID, Region string
+	IsLeader       func() bool
+}
+
+var tableKinds = map[placement.EventKind]string{
+	placement.Assigned:        admin.EventRoomAssigned,
+	placement.Unassigned:      admin.EventRoomUnassigned,
+	placement.BackendEnded:    admin.EventBackendEnded,
+	placement.BackendAdded:    BackendConnected,
+	placement.BackendMoved:    BackendReconnected,
+	placement.BackendDraining: BackendDraining,
+}
+
+// TableChanged is the callback of [history.New].
+func (s *Source) TableChanged(change placement.Event, a admin.Assignment) {
+	e := Event{AppID: change.App, Scope: Local, Rooms: change.Backend.Rows, Draining: change.Backend.Draining, Event: admin.Event{
+		Time: time.Now(), Kind: tableKinds[change.Kind], Epoch: a.Epoch, Backend: a.BackendName, NodeID: a.NodeID, Cause: a.Cause,
+	}}
+	ofRoom := change.Kind == placement.Assigned || change.Kind == placement.Unassigned
+	if ofRoom {
+		e.Room = change.Room.String()
+	}
+	if !a.End.IsZero() {
+		e.WaitedMillis = float64(e.Time.Sub(a.End).Milliseconds())
+	}
+	// Every node applies the change, so only the leader logs it.
+	if (ofRoom || change.Kind == placement.BackendEnded) && a.Cause != admin.CauseAppDeleted && s.IsLeader() {
+		e.Scope = Logged
+	}
+	s.Stream.Publish(e)
+}
+
+// Attached reports that a backend has attached to this node.
+func (s *Source) Attached(id wire.BackendID) {
+	if b, ok := s.Table.Backend(id); ok {
+		s.Stream.Publish(Event{AppID: b.App, Event: admin.Event{
+			Time: time.Now(), Kind: admin.EventBackendAttached, Backend: b.BackendName, NodeID: s.NodeID, Region: s.Region,
+		}})
+	}
+}
+
+// Held is the value of [edge.Deps.OnHold].
+func (s *Source) Held(h edge.Hold) {
+	if h.EpochEnded {
+		s.History.RecordPause(h.App, h.Room, h.Epoch, h.Until.Sub(h.Since))
+	}
+	if len(h.Sessions) == 0 {
+		return
+	}
+	assignments := map[wire.Epoch]admin.Assignment{}
+	for _, a := range s.History.Room(h.App, h.Room).Assignments {
+		assignments[wire.Epoch(a.Epoch)] = a
+	}
+	before, after := assignments[h.Epoch], assignments[h.Next]
+	for _, session := range h.Sessions {
+		e := s.sessionEvent(admin.EventHeld, h.Since, session)
+		e.Epoch, e.Backend = uint64(h.Epoch), before.BackendName
+		if !h.Until.IsZero() {
+			e.Kind, e.Time, e.WaitedMillis = admin.EventContinued, h.Until, millis(h.Until.Sub(h.Since))
+			switch h.Next {
+			case h.Epoch:
+			case 0:
+				e.Kind, e.Backend, e.Previous, e.Cause = admin.EventUnserved, "", before.BackendName, before.Cause
+			default:
+				e.Kind, e.Epoch, e.Backend = admin.EventMoved, uint64(h.Next), after.BackendName
+				e.Previous, e.Cause = before.BackendName, cmp.Or(before.Cause, admin.CauseUnknown)
+			}
+		}
+		s.Stream.Publish(e)
+	}
+}
+
+// Joined implements [client.Recorder].
+func (s *Source) Joined(j client.Join) {
+	e := s.sessionEvent(admin.EventJoined, time.Now(), j.SessionInfo)
+	e.Join = JoinTime{j.Handshake, j.Login, j.Backend}
+	if e.JoinMillis = millis(e.Join.Total()); j.Resumed {
+		e.Kind = admin.EventResumed
+	}
+	s.Stream.Publish(e)
+}
+
+// Measured implements [client.Recorder]. It runs for every session in each ping interval, so it sets only the fields that are
+// counted.
+func (s *Source) Measured(m client.Measurement) {
+	s.Stream.Publish(Event{AppID: m.App, Scope: Counted, Traffic: m.Traffic, Event: admin.Event{
+		Kind: Measured, User: m.User, Transport: m.Transport, Backend: s.backendOf(m.SessionInfo),
+	}})
+	if m.RTTChanged {
+		s.Stream.Publish(s.sessionEvent(admin.EventRTTChanged, time.Now(), m.SessionInfo))
+	}
+}
+
+// Disconnected implements [client.Recorder].
+func (s *Source) Disconnected(d client.Disconnect) {
+	e := s.sessionEvent(admin.EventLeft, d.Time, d.SessionInfo)
+	e.Disconnect, e.Code, e.Reason, e.Fault, e.LossPercent = &d, uint64(d.Code), d.Reason, string(d.Fault), 100*d.Loss
+	if d.ByBackend { // the backend's own text may be game data
+		if e.Reason = "Closed by the backend"; d.Fault != client.FaultBackend {
+			e.Reason = d.Code.Reason()
+		}
+	}
+	switch {
+	case d.Rejected:
+		if _, exists := s.Table.App(d.App); !exists { // a client without a token can name any app
+			e.Scope = Local
+		}
+		if e.Kind, e.SessionID = admin.EventRefused, ""; d.User == "" {
+			e.Room, e.RoomName, e.Backend = "", "", ""
+		}
+	case d.MayResume:
+		e.Kind = admin.EventDisconnected
+	}
+	s.Stream.Publish(e)
+}
+
+func (s *Source) sessionEvent(kind string, at time.Time, info client.SessionInfo) Event {
+	d := DescribeSession(s.NodeID, info)
+	e := Event{AppID: info.App, Event: admin.Event{
+		Time: at, Kind: kind, User: d.User, Name: d.Name, SessionID: d.SessionID, Transport: d.Transport, Room: d.Room, RoomName: d.RoomName,
+		Backend: s.backendOf(info), NodeID: s.NodeID, Region: s.Region, RTTMillis: d.RTTMillis,
+	}}
+	if info.ClientTag != 0 {
+		e.Client = strconv.FormatUint(uint64(info.ClientTag), 36)
+	}
+	return e
+}
+
+// backendOf returns the name of the backend that has a session's room, or "".
+func (s *Source) backendOf(info client.SessionInfo) string {
+	row, _ := s.Table.Lookup(info.App, roomOf(info))
+	backend, _ := s.Table.Backend(row.Backend)
+	return backend.BackendName
+}
+
+// DescribeSession returns a session of a node with the IDs that its events have.
+func DescribeSession(nodeID string, s client.SessionInfo) admin.Session {
+	out := admin.Session{
+		User: s.User, Name: s.Name, NodeID: nodeID, Transport: s.Transport, RTTMillis: millis(s.RTT),
+		SessionID: strconv.FormatUint(s.ID, 36), JoinedAt: s.JoinedAt.UTC(),
+	}
+	if !s.App.IsZero() {
+		out.App = s.App.String()
+		if s.Room != "" {
+			out.Room = roomOf(s).String()
+		}
+	}
+	if s.Room != out.Room {
+		out.RoomName = s.Room
+	}
+	return out
+}
+
+// roomOf returns 0 if the client has named no valid room.
+func roomOf(s client.SessionInfo) wire.RoomID {
+	id, _ := wire.RoomOf(s.App, s.Room)
+	return id
+}
+
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

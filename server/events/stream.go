@@ -1,0 +1,168 @@
+// Package events carries what happens to sessions, rooms and backends to the parts of a node that record, export or show it.
+//
+// A [Source] turns the reports of the data plane and the changes of the table into events. The node's [Stream] passes each event
+// to its subscribers: the usage recorder, webhooks, OTLP, the console's feed and the recent [Disconnects].
+//
+// The package starts no goroutines, and is never called for a message. The stream has no queue: each subscriber bounds its own
+// memory, and decides what to drop.
+package events
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// These kinds complement those of package admin, and never reach an app's log.
+const (
+	Measured           = "measured" // a session's traffic since its previous measurement
+	BackendConnected   = "backend-connected"
+	BackendReconnected = "backend-reconnected" // the backend has another owner node, and keeps its rooms
+	BackendDraining    = "backend-draining"
+)
+
+// A Scope says how far an event may go. The scopes are ordered from the most public to the most private.
+type Scope uint8
+
+const (
+	// Logged events form the log of an app, which is stored and exported. Only one node of the cluster publishes each as Logged.
+	Logged Scope = iota
+	// Counted events only add to the totals of an app.
+	Counted
+	// Local events serve only the views of this node.
+	Local
+)
+
+// Event is an [admin.Event] with the details that are neither stored nor exported. The stream sets App and Text if it is Logged.
+type Event struct {
+	admin.Event
+	AppID wire.AppID
+	Scope Scope
+
+	Join       JoinTime           // for admin.EventJoined and admin.EventResumed
+	Traffic    pipe.Stats         // for Measured
+	Disconnect *client.Disconnect // for the end of a connection; its reason may be game data
+	Rooms      int                // for admin.EventBackendEnded, the rooms that the backend still had
+	Draining   bool               // for admin.EventBackendEnded
+}
+
+// JoinTime holds the parts of the time that a join took.
+type JoinTime struct{ Handshake, Login, Backend time.Duration }
+
+// Total returns the sum of the parts.
+func (j JoinTime) Total() time.Duration { return j.Handshake + j.Login + j.Backend }
+
+// These limits bound the share of an app's log that one client can take.
+const (
+	MaxPerMinute          = 60 // for one user, room or backend
+	MaxAnonymousPerMinute = 6  // for all refusals without a valid token
+	maxLimitedSubjects    = 200_000
+)
+
+// Stream passes events to subscribers. It is safe for concurrent use.
+type Stream struct {
+	now  func() time.Time
+	seed maphash.Seed
+
+	mu          sync.Mutex
+	subscribers []subscriber // only appended to, so Publish may read its copy without the lock
+	minute      time.Time
+	logged      map[uint64]uint8 // during minute, by the hash of the subject
+}
+
+type subscriber struct {
+	upTo    Scope
+	receive func(Event)
+}
+
+// NewStream returns a stream without subscribers.
+func NewStream(now func() time.Time) *Stream {
+	return &Stream{now: now, seed: maphash.MakeSeed(), logged: map[uint64]uint8{}}
+}
+
+// Subscribe calls receive for each later event whose scope is upTo or a more public one. The call runs on the publisher's
+// goroutine, possibly under the table's lock, so receive must neither block nor call the table.
+func (s *Stream) Subscribe(upTo Scope, receive func(Event)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.subscribers = append(s.subscribers, subscriber{upTo, receive})
+}
+
+// Publish passes an event to the subscribers. If its user, room or backend has too many events in this minute, the event is only
+// Counted. The log gets one [admin.EventLimited] in place of all such events.
+func (s *Stream) Publish(e Event) {
+	s.mu.Lock()
+	subscribers, excess := s.subscribers, 0
+	if e.Scope == Logged {
+		excess = s.count(&e)
+	}
+	s.mu.Unlock()
+	if excess > 0 {
+		e.Scope = Counted
+	}
+	deliver(subscribers, e)
+	if excess == 1 {
+		deliver(subscribers, Event{AppID: e.AppID, Event: admin.Event{
+			Time: e.Time, Kind: admin.EventLimited, User: e.User, Name: e.Name, Room: e.Room, Backend: e.Backend, NodeID: e.NodeID, Region: e.Region,
+		}})
+	}
+}
+
+func deliver(subscribers []subscriber, e Event) {
+	if e.Scope == Logged {
+		e.App, e.Time, e.Text = e.AppID.String(), e.Time.UTC(), Describe(&e.Event)
+	}
+	for _, s := range subscribers {
+		if e.Scope <= s.upTo {
+			s.receive(e)
+		}
+	}
+}
+
+// count returns at most 0 for an event within its subject's limit, 1 for the first one beyond it, and 2 for all later ones.
+func (s *Stream) count(e *Event) (excess int) {
+	if minute := s.now().Truncate(time.Minute); !minute.Equal(s.minute) {
+		s.minute, s.logged = minute, map[uint64]uint8{}
+	}
+	kind, name := e.Subject()
+	hash, limit := maphash.Comparable(s.seed, subject{e.AppID, kind, name}), MaxPerMinute
+	if kind == OfAnonymous {
+		limit = MaxAnonymousPerMinute
+	}
+	seen := int(s.logged[hash])
+	if seen <= limit && (seen > 0 || len(s.logged) < maxLimitedSubjects) {
+		s.logged[hash]++
+	}
+	return seen + 1 - limit
+}
+
+type subject struct {
+	app        wire.AppID
+	kind, name string
+}
+
+// An event has one of these kinds of subject. The stored hashes of the usage log depend on the exact texts.
+const (
+	OfUser      = "user "
+	OfAnonymous = "anonymous"
+	OfRoom      = "room "
+	OfBackend   = "backend "
+)
+
+// Subject returns whom or what the event is about.
+func (e *Event) Subject() (kind, name string) {
+	switch {
+	case e.User != "":
+		return OfUser, e.User
+	case e.Kind == admin.EventRefused, e.Room == "" && e.Backend == "":
+		return OfAnonymous, ""
+	case e.Room != "":
+		return OfRoom, e.Room
+	}
+	return OfBackend, e.Backend
+}
