@@ -9,8 +9,8 @@ var storeMutants = []mutant{
 	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "LostResponse"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
-	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored != nil && r.stored.dirty", "false", "sdk", "OnlyAfterItsCommit"},
-	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[s.client].seq", "false", "sdk", "SkipsCommitted"},
+	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
+	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[client].seq", "false", "sdk", "SkipsCommitted"},
 }
 
 var moveMutants = []mutant{
