@@ -11,11 +11,8 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
-	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
-	"github.com/trunkline-edge/trunkline/server/dev"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -32,14 +29,7 @@ func (n *node) initAdmin() (err error) {
 		Started: n.started, MaxVoters: s.MaxVoters, Cluster: n.cluster, Apps: s.appPolicy(n.cluster.Table()), History: n.history, Locations: s.locations,
 		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leaveCluster,
 	}
-	if n.dev != nil {
-		parts.Dev = &adminapi.Dev{Nodes: n.dev.Size(), Mint: func(id auth.Identity) (string, error) {
-			return sdk.IssueToken(DevSecret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: s.TokenTTL.Duration()})
-		}}
-	}
-	if faults, ok := n.hooks.(*dev.Node); ok && n.dev.HasBots() {
-		parts.Dev.StopBackend, parts.Dev.CutLink = faults.StopBackend, faults.CutLink
-	}
+	n.hooks.ConfigureAdmin(&parts)
 	n.api, err = adminapi.New(parts, admin.Config{
 		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof,
 		Version: n.proc.Version, Log: n.log, Checks: n.readinessChecks, Collect: n.collectMetrics, ClientURL: n.playgroundURL,

@@ -109,7 +109,6 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if n.cluster, err = cluster.Open(cfg); err != nil {
 		return fmt.Errorf("open cluster state: %w", err)
 	}
-	n.hooks.ClusterOpened(n.cluster)
 	n.events = &events.Source{
 		Stream: events.NewStream(time.Now), Table: n.cluster.Table(), NodeID: s.NodeID, Region: s.Region, IsLeader: n.cluster.IsLeader,
 	}

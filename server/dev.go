@@ -142,7 +142,7 @@ func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	if remote := dialableAddr(b.addr("client"), local); remote != b.addr("client") {
 		banner.RemoteAddr = remote
 	}
-	return r.dev.NewNode(dev.Config{Name: s.NodeID, Banner: banner, Stdout: r.proc.Stdout, Warnings: warnings})
+	return r.dev.NewNode(dev.Config{Name: s.NodeID, TokenTTL: s.TokenTTL.Duration(), Banner: banner, Stdout: r.proc.Stdout, Warnings: warnings})
 }
 
 // listenHTTPS binds a second client port for Hathora SDKs, unless TLS is off or --client-addr has a custom port. A bind

@@ -1,17 +1,17 @@
 // Package server assembles a Trunkline node from the other packages and runs it. [Serve] runs a production node, and [Dev]
 // runs one or more development nodes.
 //
-// The package binds the ports, starts and stops the components in order, and implements the admin endpoints. It does not
-// parse the command line, route messages or place rooms.
+// The package checks the settings, binds the ports, creates the components, and starts and stops them in order. The work is done
+// elsewhere: the subfolders hold the admin API, draining, certificates, events and the like, and may change in any release.
 //
 //	config.go     every setting, with its flag and help text
-//	assemble.go   creating the components
-//	node.go       start and shutdown order
 //	run.go        signals, reload and the restart loop
-//	rpc.go        calls to and from other nodes
-//	admin.go      the table of admin endpoints
+//	assemble.go   the components that exist before the node has joined its cluster
+//	dataplane.go  the components that exist only afterwards
+//	node.go       readiness, and the order of start and shutdown
+//	hooks.go      the points at which a development node differs
+//	export.go     the consumers of events
 //	metrics.go    the components that report metrics
-//	usage.go      the events of sessions, rooms and backends
 //
 // Each component runs in its own goroutine. Serve and Dev wait for all of them, unless the shutdown times out or is forced.
 package server

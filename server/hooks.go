@@ -8,13 +8,14 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
 // hooks are the points at which a development node differs from a production node, in the order of their calls. The
 // implementations are [dev.Node] and production.
 type hooks interface {
 	ConfigureCluster(*cluster.Config)
-	ClusterOpened(*cluster.Node)
+	ConfigureAdmin(*adminapi.Node)
 	PlainAdminListener(net.Listener) net.Listener
 	ConfigureRouter(*edge.Config, *edge.Deps)
 	ConfigureAPI(*api.Config, *api.Deps)
@@ -31,7 +32,7 @@ func (p production) ConfigureCluster(cfg *cluster.Config) {
 	}
 }
 
-func (production) ClusterOpened(*cluster.Node)                     {}
+func (production) ConfigureAdmin(*adminapi.Node)                   {}
 func (production) PlainAdminListener(ln net.Listener) net.Listener { return ln }
 func (production) ConfigureRouter(*edge.Config, *edge.Deps)        {}
 func (production) ConfigureAPI(*api.Config, *api.Deps)             {}

@@ -58,12 +58,6 @@ func NewCluster(members []Member, botCount int, delayed bool) *Cluster {
 	return c
 }
 
-// Size returns the number of nodes.
-func (c *Cluster) Size() int { return len(c.members) }
-
-// HasBots reports whether the cluster has bots, and so offers simulated faults.
-func (c *Cluster) HasBots() bool { return c.bots != nil }
-
 // index returns the position of the named member, or -1.
 func (c *Cluster) index(name string) int {
 	return slices.IndexFunc(c.members, func(m Member) bool { return m.Name == name })

@@ -18,8 +18,8 @@ import (
 // connected.
 const faultDuration = 5 * time.Second
 
-// StopBackend is the admin endpoint that stops a backend of the bots for a while.
-func (n *Node) StopBackend(r *http.Request) (any, error) {
+// stopBackend is the admin endpoint that stops a backend of the bots for a while.
+func (n *Node) stopBackend(r *http.Request) (any, error) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	backend, found := n.cluster.Table().Backend(wire.BackendID(id))
 	if err != nil || !found || backend.Gone {
@@ -31,8 +31,8 @@ func (n *Node) StopBackend(r *http.Request) (any, error) {
 	return nil, nil
 }
 
-// CutLink is the admin endpoint that cuts the link between two nodes for a while.
-func (c *Cluster) CutLink(r *http.Request) (any, error) {
+// cutLink is the admin endpoint that cuts the link between two nodes for a while.
+func (c *Cluster) cutLink(r *http.Request) (any, error) {
 	a, b := strings.ToLower(r.PathValue("a")), strings.ToLower(r.PathValue("b"))
 	for _, name := range []string{a, b} {
 		if c.index(name) < 0 {

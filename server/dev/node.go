@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -15,6 +16,8 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/bots"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -22,6 +25,7 @@ import (
 // Config describes one start of a node.
 type Config struct {
 	Name     string
+	TokenTTL time.Duration
 	Banner   Banner
 	Stdout   io.Writer // receives the banner
 	Warnings *loglimit.Logger
@@ -31,7 +35,7 @@ type Config struct {
 type Node struct {
 	*Cluster
 	cfg     Config
-	cluster *cluster.Node // set by ClusterOpened
+	cluster *cluster.Node // set by ConfigureAdmin
 }
 
 // NewNode returns the hooks for a start of the member cfg.Name.
@@ -49,13 +53,21 @@ func (n *Node) ConfigureCluster(cfg *cluster.Config) {
 		rtt := func(ip string) time.Duration { return roundTrip(self.Region, n.regionAt(ip)) }
 		cfg.Network = netsim.Delayed{Network: netsim.From{Network: cfg.Network, IP: net.ParseIP(self.IP)}, RTT: rtt}
 	}
-	if n.HasBots() {
+	if n.bots != nil {
 		cfg.Link = n.untilCut(cfg.Link)
 	}
 }
 
-// ClusterOpened must be called before c runs.
-func (n *Node) ClusterOpened(c *cluster.Node) { n.cluster = c }
+// ConfigureAdmin adds the dev app's tokens and, with bots, the simulated faults. It must be called before the cluster runs.
+func (n *Node) ConfigureAdmin(parts *adminapi.Node) {
+	n.cluster = parts.Cluster
+	parts.Dev = &adminapi.Dev{Nodes: len(n.members), Mint: func(id auth.Identity) (string, error) {
+		return sdk.IssueToken(Secret, sdk.UserToken{User: id.ID, Name: id.Name, Lifetime: n.cfg.TokenTTL})
+	}}
+	if n.bots != nil {
+		parts.Dev.StopBackend, parts.Dev.CutLink = n.stopBackend, n.cutLink
+	}
+}
 
 // ConfigureRouter lets a backend stay in a debugger, and adds the warnings about backends.
 func (n *Node) ConfigureRouter(cfg *edge.Config, deps *edge.Deps) {
@@ -86,7 +98,7 @@ func (n *Node) Joined(ctx context.Context) error {
 		}
 		return nil
 	}
-	if err := create(placement.SecretOf(Secret), placement.AppSettings{}); err != nil || !n.HasBots() {
+	if err := create(placement.SecretOf(Secret), placement.AppSettings{}); err != nil || n.bots == nil {
 		return err
 	}
 	return create(placement.SecretOf(bots.Secret), placement.AppSettings{Name: "bots"})
@@ -94,7 +106,7 @@ func (n *Node) Joined(ctx context.Context) error {
 
 // Up prints the banner and lets the bots connect.
 func (n *Node) Up() {
-	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.HasBots()))
+	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.bots != nil))
 	select {
 	case n.started[n.index(n.cfg.Name)] <- bots.Node{ClientAddr: n.addr("client"), TunnelAddr: n.addr("tunnel"), TLS: n.cfg.Banner.TLS != "off"}:
 	default: // the node has restarted within the process
