@@ -98,5 +98,5 @@ var deliveryMutants = []mutant{
 	{"a new session is a gap", "internal/delivery/delivery.go", "return Decision{Gap, next, next}\n\tcase sameSession", "return Decision{}\n\tcase sameSession", "internal/delivery", "ToClient"},
 	{"lost messages are a gap", "internal/delivery/delivery.go", "return Decision{Gap, from, next}", "return Decision{None, from, next}", "internal/delivery", "ToClient"},
 	{"a new session starts at a random number", "sdk/session.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
-	{"a legacy backend gets no duplicate", "edge/owner/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
+	{"a legacy backend gets no duplicate", "edge/internal/hathora/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
 }
