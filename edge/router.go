@@ -61,8 +61,6 @@ type Deps struct {
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
 	// OnAttached, if set, is called with the ID of each backend that attaches to this node.
 	OnAttached func(wire.BackendID)
-	// OnPause, if set, is called for each Hold whose epoch has ended.
-	OnPause func(wire.AppID, wire.RoomID, wire.Epoch, time.Duration)
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
 	// It must not block.
 	OnHold func(Hold)
@@ -111,9 +109,6 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	r.rooms.OnHold = func(h Hold) {
 		if h.Regained {
 			e.Stats.ObserveHold(h.Unreachable)
-		}
-		if h.EpochEnded && deps.OnPause != nil {
-			deps.OnPause(h.App, h.Room, h.Epoch, h.Until.Sub(h.Since))
 		}
 		if deps.OnHold != nil {
 			deps.OnHold(h)
