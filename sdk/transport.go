@@ -22,6 +22,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -252,21 +253,8 @@ func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
 	defer t.mu.Unlock()
 	var mask [4]byte
 	rand.Read(mask[:])
-	b := append(t.out[:0], 0x80|byte(op))
-	switch n := len(payload); {
-	case n < 126:
-		b = append(b, 0x80|byte(n))
-	case n < 1<<16:
-		b = binary.BigEndian.AppendUint16(append(b, 0x80|126), uint16(n))
-	default:
-		b = binary.BigEndian.AppendUint64(append(b, 0x80|127), uint64(n))
-	}
-	b = append(b, mask[:]...)
-	head := len(b)
-	b = append(b, payload...)
-	ws.Cipher(b[head:], mask, 0)
-	t.out = b[:0]
-	return writeAll(t.nc, b)
+	t.out = wsframe.AppendMasked(t.out[:0], op, payload, mask)
+	return writeAll(t.nc, t.out)
 }
 
 func (t *wsTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }

@@ -18,6 +18,8 @@ import (
 
 	"github.com/gobwas/ws"
 	"github.com/quic-go/quic-go"
+
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
 )
 
 func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
@@ -111,7 +113,7 @@ func (b *baselineCommand) echoWebSocket(nc net.Conn) {
 		flush = func() error { return b.flushToAll(c) }
 	}
 	echo := func(message []byte) error {
-		c.out = appendServerFrame(c.out, ws.OpBinary, message)
+		c.out = append(wsframe.AppendHeader(c.out, ws.OpBinary, len(message)), message...)
 		return nil
 	}
 	for c.receive(echo) == nil && flush() == nil {

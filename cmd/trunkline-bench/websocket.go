@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
 )
 
 // dialWebSocket opens a WebSocket connection. It returns the raw socket for the legacy protocol, and a webSocketStream for
@@ -134,31 +136,9 @@ func splitFrame(b []byte) (f frame, n int, err error) {
 	return f, end, nil
 }
 
-// appendServerFrame appends an unmasked, final frame.
-func appendServerFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
-	return append(appendHeader(dst, op, len(payload), 0), payload...)
-}
-
 // appendClientFrame appends a final frame with a random mask.
 func appendClientFrame(dst []byte, op ws.OpCode, payload []byte) []byte {
-	dst = appendHeader(dst, op, len(payload), 0x80)
 	var mask [4]byte
 	binary.BigEndian.PutUint32(mask[:], rand.Uint32())
-	dst = append(dst, mask[:]...)
-	start := len(dst)
-	dst = append(dst, payload...)
-	ws.Cipher(dst[start:], mask, 0)
-	return dst
-}
-
-func appendHeader(dst []byte, op ws.OpCode, size int, maskBit byte) []byte {
-	dst = append(dst, 0x80|byte(op))
-	switch {
-	case size < 126:
-		return append(dst, maskBit|byte(size))
-	case size < 1<<16:
-		return append(dst, maskBit|126, byte(size>>8), byte(size))
-	default:
-		return binary.BigEndian.AppendUint64(append(dst, maskBit|127), uint64(size))
-	}
+	return wsframe.AppendMasked(dst, op, payload, mask)
 }

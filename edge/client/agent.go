@@ -11,6 +11,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -162,5 +163,5 @@ func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bo
 	if isBinary {
 		op = ws.OpBinary
 	}
-	return t.c.w.Append(appendFrameHead(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
+	return t.c.w.Append(wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
 }

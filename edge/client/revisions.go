@@ -9,12 +9,13 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
 // revisionDJoinAck is the empty binary message that confirms a join in revision D.
-var revisionDJoinAck = appendFrameHead(nil, ws.OpBinary, 0)
+var revisionDJoinAck = wsframe.AppendHeader(nil, ws.OpBinary, 0)
 
 // upgrade selects the protocol from the URL, upgrades the connection to a WebSocket, and adds the client to its room.
 func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {

@@ -7,6 +7,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -55,29 +56,17 @@ func closeReplyCode(payload []byte) wire.Code {
 	return code
 }
 
-// appendFrameHead appends the header of an unfragmented, unmasked frame.
-func appendFrameHead(dst []byte, op ws.OpCode, size int) []byte {
-	dst = append(dst, 0x80|byte(op))
-	switch {
-	case size < 126:
-		return append(dst, byte(size))
-	case size < 1<<16:
-		return binary.BigEndian.AppendUint16(append(dst, 126), uint16(size))
-	}
-	return binary.BigEndian.AppendUint64(append(dst, 127), uint64(size))
-}
-
 // appendMessage appends a complete WebSocket frame.
 func appendMessage[P ~string | ~[]byte](dst []byte, op ws.OpCode, payload P) []byte {
 	dst = pipe.Grow(dst, maxWSHeader+len(payload))
-	return append(appendFrameHead(dst, op, len(payload)), payload...)
+	return append(wsframe.AppendHeader(dst, op, len(payload)), payload...)
 }
 
 // appendClose appends a close frame. It truncates the reason to fit the size limit of control frames.
 func appendClose(dst []byte, code wire.Code, reason string) []byte {
 	reason = wire.ClipReason(reason)
 	dst = pipe.Grow(dst, maxWSHeader+2+len(reason))
-	dst = appendFrameHead(dst, ws.OpClose, 2+len(reason))
+	dst = wsframe.AppendHeader(dst, ws.OpClose, 2+len(reason))
 	dst = binary.BigEndian.AppendUint16(dst, uint16(code))
 	return append(dst, reason...)
 }
@@ -120,10 +109,10 @@ func (t *legacyWS) handleMessage(text bool, payload []byte) bool {
 func (t *legacyWS) partialSize() int             { return cap(t.decoder.part) }
 func (t *legacyWS) release()                     { t.decoder.release() }
 func (t *legacyWS) appendJoined(b []byte) []byte { return append(b, t.joinAck...) }
-func (t *legacyWS) appendPing(b []byte) []byte   { return appendFrameHead(b, ws.OpPing, 0) }
+func (t *legacyWS) appendPing(b []byte) []byte   { return wsframe.AppendHeader(b, ws.OpPing, 0) }
 
 func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
-	b = appendFrameHead(pipe.Grow(b, maxWSHeader), ws.OpBinary, len(payload))
+	b = wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), ws.OpBinary, len(payload))
 	return t.c.w.Append(b, payload, m)
 }
 
