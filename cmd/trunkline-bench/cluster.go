@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -132,10 +133,10 @@ type clusterMeasurement struct {
 
 // idle lets the cluster settle, and then measures it without requests.
 func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (counters, error) {
-	if err := sleep(ctx, settle); err != nil {
-		return counters{}, err
+	if !sleep.For(ctx, settle) {
+		return counters{}, context.Cause(ctx)
 	}
-	return m.during(ctx, m.leader, func() error { return sleep(ctx, m.duration) })
+	return m.during(ctx, m.leader, func() error { sleep.For(ctx, m.duration); return context.Cause(ctx) })
 }
 
 func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
@@ -163,8 +164,8 @@ func (m *clusterMeasurement) measureRequests(ctx context.Context) (err error) {
 			return fmt.Errorf("log in: %w", err)
 		}
 	}
-	if err := sleep(ctx, m.duration/4); err != nil {
-		return err
+	if !sleep.For(ctx, m.duration/4) {
+		return context.Cause(ctx)
 	}
 	login, err := m.costOfOne(ctx, idle, loginsPerSecond, func(ctx context.Context, i int) error {
 		_, err := m.logIn(ctx, i)
@@ -200,7 +201,8 @@ func (m *clusterMeasurement) costOfOne(ctx context.Context, idle counters, perSe
 		if err := sendAtRate(ctx, count, perSecond, request); err != nil {
 			return err
 		}
-		return sleep(ctx, m.duration/4)
+		sleep.For(ctx, m.duration/4)
+		return context.Cause(ctx)
 	})
 	return total.above(idle).dividedBy(float64(count)), err
 }
@@ -225,7 +227,7 @@ func (m *clusterMeasurement) addElections(ctx context.Context, name string) (err
 func sendAtRate(ctx context.Context, count, perSecond int, request func(context.Context, int) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	start, interval := time.Now(), time.Second/time.Duration(perSecond)
-	for i := 0; i < count && sleep(groupCtx, time.Until(start.Add(time.Duration(i)*interval))) == nil; i++ {
+	for i := 0; i < count && sleep.For(groupCtx, time.Until(start.Add(time.Duration(i)*interval))); i++ {
 		group.Go(func() error { return request(groupCtx, i) })
 	}
 	if err := group.Wait(); err != nil {

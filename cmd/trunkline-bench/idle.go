@@ -4,6 +4,8 @@ import (
 	"context"
 	"io"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -58,8 +60,8 @@ func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, er
 			return 0, err
 		}
 	}
-	if err := sleep(ctx, c.Duration); err != nil {
-		return 0, err
+	if !sleep.For(ctx, c.Duration) {
+		return 0, context.Cause(ctx)
 	}
 	u, err := s.readUsage(ctx)
 	return u.memoryBytes, err

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -125,8 +127,8 @@ func (r *receiver) verify(message []byte) error {
 
 // measure waits for the warmup, measures the running traffic and then stops the senders.
 func (l *workload) measure(s *server) (sample, error) {
-	if err := sleep(l.ctx, l.Warmup); err != nil {
-		return sample{}, err
+	if !sleep.For(l.ctx, l.Warmup) {
+		return sample{}, context.Cause(l.ctx)
 	}
 	l.recording.Store(true)
 	result, err := s.measureRate(l.ctx, func() (int64, error) {
@@ -160,7 +162,8 @@ func (l *workload) waitAndProfile(s *server) error {
 			return err
 		}
 	}
-	return sleep(l.ctx, end-l.elapsed())
+	sleep.For(l.ctx, end-l.elapsed())
+	return context.Cause(l.ctx)
 }
 
 // drain stops the senders and waits for the messages in flight. It returns the number of lost datagrams, or an error if a

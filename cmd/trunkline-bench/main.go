@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 //lint:file-ignore SA5008 Kong accepts repeated set tags.
@@ -91,15 +93,6 @@ func main() {
 	command.FatalIfErrorf(command.Run())
 }
 
-// sleep waits for d. If ctx is canceled first, it returns the cause.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return context.Cause(ctx)
-}
-
 // retry calls try until a call succeeds. If the timeout expires first, retry returns the last error.
 func retry(ctx context.Context, timeout time.Duration, try func() error) error {
 	deadline := time.Now().Add(timeout)
@@ -108,8 +101,8 @@ func retry(ctx context.Context, timeout time.Duration, try func() error) error {
 		if err == nil || time.Now().After(deadline) {
 			return err
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
-			return err
+		if !sleep.For(ctx, 20*time.Millisecond) {
+			return context.Cause(ctx)
 		}
 	}
 }

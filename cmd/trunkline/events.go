@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 type eventsCommand struct {
@@ -60,12 +61,7 @@ func (c *eventsCommand) Run(ctx context.Context, w *cli, clients []*admin.Client
 }
 
 func followEvents(ctx context.Context, f *eventFollower, q admin.EventQuery, out *eventPrinter) error {
-	for wait := followInterval; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(wait):
-		}
+	for wait := followInterval; sleep.For(ctx, wait); {
 		wait = followInterval
 		list, err := f.fetch(ctx, q)
 		if err != nil {
@@ -81,6 +77,7 @@ func followEvents(ctx context.Context, f *eventFollower, q admin.EventQuery, out
 			wait = 0
 		}
 	}
+	return nil
 }
 
 // eventFollower changes to another node when its node fails. Every node accepts the cursor.

@@ -7,6 +7,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // WaitForCluster waits up to a minute for all nodes to become ready. With three or more nodes, it also waits for three
@@ -23,9 +25,7 @@ func WaitForCluster(ctx context.Context, nodes []*Dev) error {
 			if err == nil {
 				break
 			}
-			select {
-			case <-time.After(20 * time.Millisecond):
-			case <-ctx.Done():
+			if !sleep.For(ctx, 20*time.Millisecond) {
 				return fmt.Errorf("wait for cluster to become ready: %w (last error: %v)", context.Cause(ctx), err)
 			}
 		}

@@ -3,6 +3,8 @@ package spread
 import (
 	"context"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -54,10 +56,7 @@ func (l *link) run(t *task, work func() error) {
 			warned = true
 			n.log.Warn("cannot exchange records with a peer; retrying", "records", l.topic.name, "peer", l.peer.Name, "err", err)
 		}
-		select {
-		case <-time.After(delay):
-		case <-l.ctx.Done():
-		}
+		sleep.For(l.ctx, delay)
 		delay = min(2*delay, maxRetry)
 	}
 }

@@ -17,6 +17,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -105,23 +107,19 @@ func (n *Node) SetPeers(start uint64, peers []Peer) {
 
 // Run repairs the logs until ctx ends, and then cancels all calls.
 func (n *Node) Run(ctx context.Context) error {
-	for {
-		select {
-		case <-time.After(repairInterval/2 + rand.N(repairInterval)):
-			n.repair()
-		case <-ctx.Done():
-			n.mu.Lock()
-			n.stop()
-			n.mu.Unlock()
-			stopped := make(chan struct{})
-			go func() { n.tasks.Wait(); close(stopped) }()
-			select {
-			case <-stopped:
-			case <-time.After(stopTimeout):
-			}
-			return nil
-		}
+	for sleep.For(ctx, repairInterval/2+rand.N(repairInterval)) {
+		n.repair()
 	}
+	n.mu.Lock()
+	n.stop()
+	n.mu.Unlock()
+	stopped := make(chan struct{})
+	go func() { n.tasks.Wait(); close(stopped) }()
+	select {
+	case <-stopped:
+	case <-time.After(stopTimeout):
+	}
+	return nil
 }
 
 // repair uses the same peer for all topics, so that they share a connection.

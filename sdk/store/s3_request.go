@@ -16,6 +16,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -101,9 +103,7 @@ func (r *s3Request) run(ctx context.Context) ([]byte, error) {
 		if deadline, _ := ctx.Deadline(); attempt == maxAttempts || time.Until(deadline) < pause {
 			return nil, fmt.Errorf("give up after attempt %d: %w", attempt, err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return nil, fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
 	}
