@@ -97,10 +97,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 
 // expireSessions tells each room to end the sessions that have not resumed on this tunnel.
 func (att *attachment) expireSessions() {
-	att.b.mu.Lock()
-	all := att.b.roomsLocked()
-	att.b.mu.Unlock()
-	for _, r := range all {
+	for _, r := range att.b.allRooms() {
 		r.post(event{kind: evExpireSessions, att: att})
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -249,7 +251,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	if err = att.serve(ctx); tunnel.ReasonOf(err) == tunnel.ReasonIdle {
 		b.nodes.avoid(a.remote)
 	}
-	b.suspendRooms(att)
+	b.suspendRooms()
 	if b.cfg.OnDetached != nil {
 		b.cfg.OnDetached(err)
 	}
@@ -315,31 +317,25 @@ func (b *Backend) resumeRooms(att *attachment) {
 }
 
 // suspendRooms detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
-func (b *Backend) suspendRooms(att *attachment) {
+func (b *Backend) suspendRooms() {
 	b.mu.Lock()
 	b.att = nil
-	kept := b.roomsLocked()
 	b.mu.Unlock()
-	for _, r := range kept {
+	for _, r := range b.allRooms() {
 		if !r.suspend() {
 			b.removeRoom(r)
 		}
 	}
 }
 
-func (b *Backend) roomsLocked() []*Room {
-	all := make([]*Room, 0, len(b.rooms))
-	for _, r := range b.rooms {
-		all = append(all, r)
-	}
-	return all
+func (b *Backend) allRooms() []*Room {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Values(b.rooms))
 }
 
 func (b *Backend) evictAll() {
-	b.mu.Lock()
-	all := b.roomsLocked()
-	b.mu.Unlock()
-	for _, r := range all {
+	for _, r := range b.allRooms() {
 		r.evict()
 		b.removeRoom(r)
 	}

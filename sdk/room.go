@@ -321,18 +321,6 @@ func (r *Room) evict() {
 	r.phase, r.att, r.sessions = phaseGone, nil, nil
 }
 
-// activate marks the room as active after NewRoom or Load has succeeded. It returns false if the tunnel closed or the room was
-// evicted in the meantime.
-func (r *Room) activate(att *attachment) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.phase != phaseLoading || r.att != att {
-		return false
-	}
-	r.phase = phaseActive
-	return true
-}
-
 func (r *Room) inPhase(p phase) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -141,10 +141,17 @@ func (r *Room) initialize(e *event, data []byte) {
 		return
 	}
 	switch err := r.start(e.kind == evLoad, e.user, data); {
-	case err == nil && r.activate(e.att):
-		r.withUplink(e.att, tunnel.Uplink.Accept)
 	case err == nil:
-		r.callGone()
+		accepted := false
+		r.withUplink(e.att, func(up tunnel.Uplink) {
+			if accepted = r.phase == phaseLoading; accepted {
+				r.phase = phaseActive
+				up.Accept()
+			}
+		})
+		if !accepted { // the tunnel has closed, or the room was evicted meanwhile
+			r.callGone()
+		}
 	case errors.Is(err, errEpochBehind): // the node places the room again, with a higher epoch
 		r.withUplink(e.att, tunnel.Uplink.Release)
 	default:

@@ -16,6 +16,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -186,10 +187,5 @@ func checkResponse(header http.Header, key, offered string) (protocol string, er
 }
 
 func hasToken(header http.Header, name, token string) bool {
-	for _, value := range header.Values(name) {
-		if strings.EqualFold(value, token) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(header.Values(name), func(value string) bool { return strings.EqualFold(value, token) })
 }
