@@ -208,3 +208,35 @@ var parseSources = sync.OnceValues(func() ([]source, error) {
 	slices.SortFunc(found, func(a, b source) int { return cmp.Compare(a.name, b.name) })
 	return found, err
 })
+
+// A set of metrics needs a component that emits it, and its place in metrics.Help.
+func TestEverySetIsEmitted(t *testing.T) {
+	var sets []string
+	used, listed := map[string]bool{}, map[string]bool{}
+	for _, s := range sources(t) {
+		for n := range ast.Preorder(s.file) {
+			switch n := n.(type) {
+			case *ast.TypeSpec:
+				if fields, ok := n.Type.(*ast.StructType); ok && s.isSourceOf("internal/metrics") && fields.Fields.List[0].Tag != nil {
+					sets = append(sets, n.Name.Name)
+				}
+			case *ast.CompositeLit:
+				if name, ok := n.Type.(*ast.Ident); ok && s.isSourceOf("internal/metrics") {
+					listed[name.Name] = true
+				}
+			case *ast.SelectorExpr:
+				if x, ok := n.X.(*ast.Ident); ok && x.Name == "metrics" && !s.test {
+					used[n.Sel.Name] = true
+				}
+			}
+		}
+	}
+	for _, set := range sets {
+		if !used[set] || !listed[set] {
+			t.Errorf("metrics.%s: used by a component: %v; listed in metrics.Help: %v", set, used[set], listed[set])
+		}
+	}
+	if len(sets) == 0 {
+		t.Error("no sets found")
+	}
+}

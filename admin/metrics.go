@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	dto "github.com/prometheus/client_model/go"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // Emit reports one sample. The name omits the trunkline_ prefix, and labels alternate between key and value. Names that end
@@ -59,7 +61,7 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the current samples, and the number of rejected samples by reason.
 func (c collector) Collect(out chan<- prometheus.Metric) {
-	s := sampleFilter{seen: map[string]bool{}, perName: map[string]int{}, refused: map[string]float64{"labels": 0, "repeated": 0, "excess": 0}}
+	s := sampleFilter{seen: map[string]bool{}, perName: map[string]int{}, refused: map[string]int{"labels": 0, "repeated": 0, "excess": 0}}
 	var open histogram
 	c(func(name string, value float64, pairs ...string) {
 		if open.addBucket(name, value, pairs) {
@@ -80,9 +82,9 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 			out <- metric
 		}
 	})
-	for reason, n := range s.refused {
-		out <- prometheus.MustNewConstMetric(newDesc("metrics_refused", []string{"reason"}), prometheus.GaugeValue, n, reason)
-	}
+	metrics.Collect(func(name string, value float64, label ...string) {
+		out <- prometheus.MustNewConstMetric(newDesc(name, label[:1]), prometheus.GaugeValue, value, label[1])
+	}, &metrics.Scrape{Refused: s.refused})
 }
 
 func newDesc(name string, labels []string) *prometheus.Desc {
@@ -101,7 +103,7 @@ type sampleFilter struct {
 	seen    map[string]bool
 	series  int
 	perName map[string]int // a histogram counts once
-	refused map[string]float64
+	refused map[string]int
 }
 
 // admit builds a metric that has the given number of series. It returns nil if it rejects the metric.

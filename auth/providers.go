@@ -4,9 +4,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // Errors returned by Login.
@@ -52,17 +53,8 @@ type Providers struct {
 	issuers *issuerCache
 	// unlistedIssuers keeps unlisted apps from evicting the keys of listed ones, or using up their fetches.
 	unlistedIssuers *issuerCache
-	logins          [numLoginOutcomes]atomic.Uint64
+	stats           metrics.Providers
 }
-
-// Login outcomes, used as indexes into the login counters.
-const (
-	loginDone = iota
-	loginDisabled
-	loginRefused
-	loginUnavailable
-	numLoginOutcomes
-)
 
 // NewProviders returns a Providers for cfg. It returns an error if a required field is missing.
 func NewProviders(cfg ProvidersConfig) (*Providers, error) {
@@ -103,13 +95,13 @@ func (p *Providers) Login(ctx context.Context, r LoginRequest) (Identity, error)
 	id, err := p.login(ctx, &r)
 	switch {
 	case err == nil:
-		p.logins[loginDone].Add(1)
+		p.stats.Done.Add(1)
 	case errors.Is(err, ErrLoginDisabled):
-		p.logins[loginDisabled].Add(1)
+		p.stats.Disabled.Add(1)
 	case errors.Is(err, ErrUnavailable):
-		p.logins[loginUnavailable].Add(1)
+		p.stats.Unavailable.Add(1)
 	default:
-		p.logins[loginRefused].Add(1)
+		p.stats.Refused.Add(1)
 	}
 	return id, err
 }
@@ -174,12 +166,10 @@ func (p *Providers) newNickname(name string) (Identity, error) {
 }
 
 // Collect emits the login and key fetch counters.
-func (p *Providers) Collect(emit func(name string, value float64, labels ...string)) {
-	for i, outcome := range [numLoginOutcomes]string{"done", "disabled", "refused", "unavailable"} {
-		emit("logins_total", float64(p.logins[i].Load()), "outcome", outcome)
-	}
+func (p *Providers) Collect(emit metrics.Emit) {
 	listed, unlisted := p.issuers, p.unlistedIssuers
-	emit("login_issuers", float64(listed.size()+unlisted.size()))
-	emit("login_key_fetches_total", float64(listed.fetches.Load()+unlisted.fetches.Load()))
-	emit("login_key_fetches_failed_total", float64(listed.fetchFailures.Load()+unlisted.fetchFailures.Load()))
+	p.stats.Issuers.Store(int64(listed.size() + unlisted.size()))
+	p.stats.Fetches.Store(listed.fetches.Load() + unlisted.fetches.Load())
+	p.stats.FetchFailures.Store(listed.fetchFailures.Load() + unlisted.fetchFailures.Load())
+	metrics.Collect(emit, &p.stats)
 }

@@ -11,10 +11,11 @@ import (
 	"fmt"
 	"math"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 const (
@@ -113,14 +114,11 @@ func (r Refusal) Error() string { return "token refused: " + r.String() }
 
 // Tokens issues and verifies tokens. It is safe for concurrent use.
 type Tokens struct {
-	cfg     Config
-	header  string // encoded JWT header of every issued token
-	parser  *jwt.Parser
-	cache   *tokenCache
-	minted  atomic.Uint64
-	hits    atomic.Uint64
-	misses  atomic.Uint64
-	refused [numRefusals]atomic.Uint64
+	cfg    Config
+	header string // encoded JWT header of every issued token
+	parser *jwt.Parser
+	cache  *tokenCache
+	stats  metrics.Tokens
 }
 
 // NewTokens returns a Tokens that signs with cfg.Private. It returns an error if cfg is invalid.
@@ -168,7 +166,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	if len(b) > MaxToken {
 		return "", fmt.Errorf("mint token: token has %d bytes, limit is %d", len(b), MaxToken)
 	}
-	t.minted.Add(1)
+	t.stats.Minted.Add(1)
 	t.cacheIssued(b, app, id, now)
 	return string(b), nil
 }
@@ -242,7 +240,7 @@ func (t *Tokens) Verify(token []byte) (Verified, error) {
 	if e, ok := t.cache.get(sum); ok {
 		return t.recheckCached(sum, &e)
 	}
-	t.misses.Add(1)
+	t.stats.Misses.Add(1)
 	// Reject line breaks. The base64 decoder skips them, which would give one signature many valid encodings.
 	if bytes.ContainsAny(token, "\r\n") {
 		return Verified{}, t.refuse(RefusedMalformed)
@@ -279,7 +277,7 @@ func (t *Tokens) recheckCached(sum [32]byte, e *cachedToken) (Verified, error) {
 		t.cache.drop(sum)
 		return Verified{}, t.refuse(RefusedKey)
 	}
-	t.hits.Add(1)
+	t.stats.Hits.Add(1)
 	return e.verified, nil
 }
 
@@ -307,7 +305,7 @@ func (t *Tokens) verificationKey(token *jwt.Token) (any, error) {
 }
 
 func (t *Tokens) refuse(why Refusal) error {
-	t.refused[why].Add(1)
+	t.stats.Refused.Add(why.String(), 1)
 	return why
 }
 
@@ -329,14 +327,12 @@ func refusalOf(err error) Refusal {
 }
 
 // Collect emits the token and cache counters.
-func (t *Tokens) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("tokens_minted_total", float64(t.minted.Load()))
-	emit("token_cache_hits_total", float64(t.hits.Load()))
-	emit("token_cache_misses_total", float64(t.misses.Load()))
-	emit("token_cache_entries", float64(t.cache.size()))
-	for i := range t.refused {
-		emit("tokens_refused_total", float64(t.refused[i].Load()), "reason", Refusal(i).String())
+func (t *Tokens) Collect(emit metrics.Emit) {
+	for why := range numRefusals {
+		t.stats.Refused.Add(Refusal(why).String(), 0) // Prometheus sees an increase only after an earlier sample
 	}
+	t.stats.Cached.Store(int64(t.cache.size()))
+	metrics.Collect(emit, &t.stats)
 }
 
 // isAppID reports whether s is 64 lowercase hexadecimal digits.

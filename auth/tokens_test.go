@@ -79,8 +79,8 @@ func TestTokenSignedAMomentAgoNeedsNoSignatureCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	remembered, err := rig.Verify([]byte(token))
-	if err != nil || rig.misses.Load() != 0 {
-		t.Fatalf("%v, %d misses, want none", err, rig.misses.Load())
+	if err != nil || rig.stats.Misses.Load() != 0 {
+		t.Fatalf("%v, %d misses, want none", err, rig.stats.Misses.Load())
 	}
 	rig.cache.drop(sha256.Sum256([]byte(token)))
 	checked, err := rig.Verify([]byte(token))
@@ -383,7 +383,7 @@ func TestCacheRechecksExpiryAndKeys(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if hits := rig.hits.Load(); hits != 1 {
+	if hits := rig.stats.Hits.Load(); hits != 1 {
 		t.Errorf("%d hits, want 1", hits)
 	}
 	public := rig.keys["n1.1"]

@@ -198,9 +198,9 @@ func (l *Leader) writeBatch(b *batch) error {
 		default:
 		}
 	}
-	l.batches.Add(1)
-	l.commands.Add(uint64(len(results)))
-	l.commandsRejected.Add(uint64(len(results)) - countDone(results))
+	l.stats.Batches.Add(1)
+	l.stats.Commands.Add(uint64(len(results)))
+	l.stats.CommandsRejected.Add(uint64(len(results)) - countDone(results))
 	b.fillResponses(results)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -45,7 +46,8 @@ type Leader struct {
 	serversLock contextMutex         // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
-	batchesStarted, batches, commands, commandsRejected, leasesExpired, failovers atomic.Uint64
+	batchesStarted atomic.Uint64
+	stats          metrics.Leader
 }
 
 // run calls runTerm for each term that this node leads, until ctx ends.
@@ -76,7 +78,7 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 	defer l.granter.EndTerm()
 	l.log.Info("this node leads the cluster", "term", term)
 	if r := l.replica(); !r.WasHandedOver(term) && !r.IsOnlyVoter() {
-		l.failovers.Add(1)
+		l.stats.Failovers.Add(1)
 	}
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -159,7 +161,7 @@ func (l *Leader) expireLeases(ctx context.Context, term uint64, now time.Time) e
 		case l.roster.stoppedOnRequest(overdue[i]):
 			l.log.Info("the lease of a stopped node has ended", "peer", overdue[i].Node, "lease", uint64(overdue[i].ID))
 		default:
-			l.leasesExpired.Add(1)
+			l.stats.LeasesExpired.Add(1)
 			l.log.Warn("a node has not renewed its lease in time; the lease has ended",
 				"peer", overdue[i].Node, "lease", uint64(overdue[i].ID), "limit", limit)
 		}

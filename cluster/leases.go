@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -94,8 +95,8 @@ type leaseKeeper struct {
 	selfPeer func() nodeport.Peer
 	log      *slog.Logger
 
-	stall                    tableStall
-	renewals, renewalsFailed atomic.Uint64
+	stall tableStall
+	stats metrics.NodeLease
 }
 
 // renewLoop renews a lease periodically. It returns ErrLeaseOver when the cluster has ended the lease, or when the
@@ -192,13 +193,13 @@ func (k *leaseKeeper) renewOnce(ctx context.Context, id wire.LeaseID) (err error
 	}
 	switch {
 	case err == nil:
-		k.renewals.Add(1)
+		k.stats.Renewals.Add(1)
 		k.holder.extend(sent, TimesOf(req.Profile).Lease, index)
 	case errors.Is(err, ErrLeaseOver):
 		k.holder.resign()
 		return ErrLeaseOver
 	default:
-		k.renewalsFailed.Add(1)
+		k.stats.RenewalsFailed.Add(1)
 		k.holder.recordFailure(sent, err)
 	}
 	return nil

@@ -146,7 +146,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 		}
 		ids = append(ids, r.Node)
 	}
-	before := n.leader.batches.Load()
+	before := n.leader.stats.Batches.Load()
 	n.leader.granter.mu.Lock()
 	for _, id := range ids {
 		n.leader.granter.leases[id] = leaseState{renewedAt: n.cfg.Now().Add(-n.state.times().ExpireAfter)}
@@ -160,7 +160,7 @@ func TestDeadLeasesEndTogether(t *testing.T) {
 			<-changed
 		}
 	}
-	if batches := n.leader.batches.Load() - before; batches > 1 {
+	if batches := n.leader.stats.Batches.Load() - before; batches > 1 {
 		t.Errorf("they were ended by %d batches", batches)
 	}
 }

@@ -101,38 +101,3 @@ func (n *Node) role() string {
 	}
 	return n.roster.roles()[n.cfg.NodeID]
 }
-
-func (n *Node) collectMembers(emit func(name string, value float64, labels ...string)) {
-	counts := map[string]int{"live": 0, "suspect": 0, "left": 0, "gone": 0, "revoked": 0}
-	for _, m := range n.Members() {
-		if m.Revoked {
-			m.Status = "revoked"
-		}
-		counts[m.Status]++
-	}
-	for status, c := range counts {
-		emit("members", float64(c), "status", status)
-	}
-	live := 0
-	for _, m := range n.gossip.Load().Members() {
-		if m.State == gossip.Live {
-			live++
-		}
-	}
-	emit("gossip_members", float64(live))
-}
-
-func (n *Node) collectPort(emit func(name string, value float64, labels ...string)) {
-	c := n.port.Counters()
-	emit("node_port_open", float64(c.Open))
-	emit("node_port_accepted_total", float64(c.Accepted))
-	emit("node_port_dialled_total", float64(c.Dialed))
-	emit("node_port_dial_failures_total", float64(c.DialFailed))
-	emit("node_port_cut_total", float64(c.Cut))
-	for reason, count := range c.Rejected {
-		emit("node_port_refused_total", float64(count), "reason", string(reason))
-	}
-	calls, failed := n.roster.client.Counts()
-	emit("control_calls_total", float64(calls))
-	emit("control_calls_failed_total", float64(failed))
-}

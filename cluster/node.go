@@ -192,36 +192,3 @@ func (n *Node) markStopped() {
 		n.dir.close()
 	})
 }
-
-// Collect emits the metrics of the table and of this node.
-func (n *Node) Collect(emit func(name string, value float64, labels ...string)) {
-	st := n.table.Stats()
-	emit("table_rooms", float64(st.Rows))
-	emit("table_apps", float64(st.Apps))
-	emit("table_backends", float64(st.Backends), "status", "live")
-	emit("table_backends", float64(st.Gone), "status", "gone")
-	emit("table_node_leases", float64(st.Leases))
-	emit("table_keys", float64(st.Keys))
-	emit("table_index", float64(n.table.Index()))
-	emit("table_batches_total", float64(n.leader.batches.Load()))
-	emit("table_commands_total", float64(n.leader.commands.Load()))
-	emit("table_commands_refused_total", float64(n.leader.commandsRejected.Load()))
-	emit("table_rows_swept_total", float64(n.rowsSwept.Load()))
-	emit("table_proposals_waiting", float64(n.leader.commits.queueLen()+n.forwards.queueLen()))
-	emit("table_batches_forwarded_total", float64(n.forwarded.Load()))
-	n.commitTime.Collect("table_commit_seconds", emit)
-	until, _ := n.LeaseUntil()
-	emit("lease_seconds_left", max(0, until.Sub(n.cfg.Now()).Seconds()))
-	emit("lease_renewals_total", float64(n.keeper.renewals.Load()))
-	emit("lease_renewals_failed_total", float64(n.keeper.renewalsFailed.Load()))
-	emit("leases_expired_total", float64(n.leader.leasesExpired.Load()))
-	emit("leader_failovers_total", float64(n.leader.failovers.Load()))
-	emit("node_joins_total", float64(n.admitter.joins.Load()))
-	emit("node_joins_rejected_total", float64(n.gate.joinsRejected.Load()))
-	n.collectMembers(emit)
-	n.collectPort(emit)
-	n.relay.collect(emit)
-	if r := n.replica.Load(); r != nil {
-		r.Collect(emit)
-	}
-}

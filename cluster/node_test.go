@@ -465,7 +465,7 @@ func BenchmarkCreate256InFlight(b *testing.B) {
 				}
 			})
 			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "creates/s")
-			b.ReportMetric(float64(b.N)/float64(l.leader.batches.Load()), "creates/batch")
+			b.ReportMetric(float64(b.N)/float64(l.leader.stats.Batches.Load()), "creates/batch")
 		})
 	}
 }

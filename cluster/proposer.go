@@ -10,11 +10,10 @@ import (
 	"runtime"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -51,8 +50,7 @@ type Proposer struct {
 
 	unreadable sync.Map // names of the records that were logged as unreadable
 
-	forwarded, rowsSwept atomic.Uint64
-	commitTime           histogram.Histogram
+	stats metrics.Proposer
 }
 
 // proposerNode is the part of Node that a Proposer uses.
@@ -213,7 +211,7 @@ func (p *Proposer) submit(ctx context.Context, prop *proposal) (response, error)
 			return response{}, fmt.Errorf("%w: the local table has not applied entry %d", placement.ErrUnknown, resp.Index)
 		}
 	}
-	p.commitTime.Observe(time.Since(start))
+	p.stats.CommitTime.Observe(time.Since(start))
 	switch resp.Status {
 	case statusNoBackend:
 		return response{}, placement.ErrNoBackend
@@ -284,7 +282,7 @@ func (p *Proposer) retry(ctx context.Context, attempt func() (done bool)) error 
 func (p *Proposer) forward(batch []*proposal) ([]response, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), forwardTimeout)
 	defer cancel()
-	p.forwarded.Add(1)
+	p.stats.Forwarded.Add(1)
 	body, err := callLeader(ctx, p.roster, methodPropose, encodeBatch(batch, codeProposal))
 	if err != nil {
 		return nil, err

@@ -9,11 +9,11 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,7 +31,7 @@ type relay struct {
 	network nodeport.Network
 	log     *slog.Logger
 
-	bytes  atomic.Uint64
+	stats  metrics.Relay
 	mu     sync.Mutex
 	byPeer map[string]int // open connections by the dialer's node ID
 }
@@ -55,15 +55,15 @@ func (r *relay) release(peer string) {
 	}
 }
 
-func (r *relay) collect(emit func(name string, value float64, labels ...string)) {
+func (r *relay) collect(emit metrics.Emit) {
 	open := 0
 	r.mu.Lock()
 	for _, count := range r.byPeer {
 		open += count
 	}
 	r.mu.Unlock()
-	emit("relay_connections", float64(open))
-	emit("relay_bytes_total", float64(r.bytes.Load()))
+	r.stats.Connections.Store(int64(open))
+	metrics.Collect(emit, &r.stats)
 }
 
 // serve connects a member to the node that it names, and copies bytes until either side ends.
@@ -123,7 +123,7 @@ func (r *relay) copy(to, from net.Conn) {
 		size, readErr := from.Read(buf)
 		_ = to.SetWriteDeadline(time.Now().Add(relayIdle))
 		written, writeErr := to.Write(buf[:size])
-		r.bytes.Add(uint64(written))
+		r.stats.Bytes.Add(uint64(written))
 		if readErr != nil || writeErr != nil {
 			return
 		}

@@ -84,7 +84,7 @@ func (p *Proposer) removeRows(ctx context.Context, match func(*placement.Room) b
 	var cmds []placement.Command
 	flush := func() error {
 		resp, err := p.submit(ctx, newProposal(cmds...))
-		p.rowsSwept.Add(countDone(resp.Results))
+		p.stats.RowsSwept.Add(countDone(resp.Results))
 		cmds = nil
 		return err
 	}

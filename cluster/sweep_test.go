@@ -111,7 +111,7 @@ func TestSweepManyRows(t *testing.T) {
 	if st := l.Table().Stats(); st.Rows != 0 || st.Gone != 0 || st.Apps != 0 {
 		t.Fatalf("left: %+v", st)
 	}
-	if n := l.rowsSwept.Load(); n != uint64(len(cmds)) {
+	if n := l.stats.RowsSwept.Load(); n != uint64(len(cmds)) {
 		t.Fatalf("counted %d of %d", n, len(cmds))
 	}
 }

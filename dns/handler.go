@@ -40,17 +40,17 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	q.answer.Compress = true
 	q.answer.Rcode = s.readOptions(&q, msg)
 	if q.tcp {
-		s.counts.tcp.Add(1)
+		s.counts.TCP.Add(1)
 	} else {
-		s.counts.udp.Add(1)
+		s.counts.UDP.Add(1)
 	}
 	switch {
 	case !q.validated && !s.limit.allow(q.from, s.cfg.Now()):
-		if s.counts.dropped.Load() < s.counts.truncated.Load() {
-			s.counts.dropped.Add(1)
+		if s.counts.Dropped.Load() < s.counts.Truncated.Load() {
+			s.counts.Dropped.Add(1)
 			return
 		}
-		s.counts.truncated.Add(1)
+		s.counts.Truncated.Add(1)
 		q.answer.Truncated = true
 	case q.answer.Rcode == dns.RcodeSuccess:
 		s.resolve(&q)
@@ -58,7 +58,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, msg *dns.Msg) {
 	if !q.tcp {
 		q.answer.Truncate(q.maxSize)
 	}
-	s.counts.codes[q.answer.Rcode].Add(1)
+	s.counts.Answers.Add(dns.RcodeToString[q.answer.Rcode], 1)
 	_ = w.WriteMsg(q.answer) // the client retries if the answer is lost
 }
 

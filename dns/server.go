@@ -15,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/trunkline-edge/trunkline/internal/connlimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 const (
@@ -69,7 +70,7 @@ type Server struct {
 	sources []Source
 	limit   limiter
 	cookies cookieSigner
-	counts  counts
+	counts  metrics.DNS
 
 	cachedView  atomic.Pointer[view]
 	rebuildMu   sync.Mutex

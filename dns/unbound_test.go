@@ -100,11 +100,11 @@ func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 		{"10.200.0.0/24", "192.0.2.2", 0},
 		{"172.31.0.0/24", "192.0.2.1", 0},
 	} {
-		before := w.counts.choices[byOverride].Load()
+		before := w.counts.Choices.Counts()[byOverride.String()]
 		if got := ask(c.network); got != c.want {
 			t.Errorf("a client of %s is led to %s, want %s", c.network, got, c.want)
 		}
-		if n := w.counts.choices[byOverride].Load() - before; n != c.queries {
+		if n := w.counts.Choices.Counts()[byOverride.String()] - before; n != c.queries {
 			t.Errorf("%d queries for %s, want %d", n, c.network, c.queries)
 		}
 	}

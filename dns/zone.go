@@ -163,7 +163,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 	nodes := p.regions[region]
 	if len(nodes) == 0 {
 		c := s.chooseRegion(v, p, q.client, false)
-		s.counts.choices[c.by].Add(1)
+		s.counts.Choices.Add(c.by.String(), 1)
 		nodes = c.nodes
 		if q.subnet != nil && q.subnet.SourceNetmask > 0 { // a source prefix of 0 opts out of subnet routing, so the scope stays 0
 			q.subnet.SourceScope = uint8(c.scopeBits)

@@ -50,13 +50,3 @@ func (r *Router) ProbeTarget(ctx context.Context, id wire.BackendID) error {
 func (r *Router) AwaitArrival(ctx context.Context, q MoveRequest) error {
 	return r.owner.AwaitArrival(ctx, q)
 }
-
-func (r *Router) collectMoves(emit func(name string, value float64, labels ...string)) {
-	withResult := func(result string) func(string, float64, ...string) {
-		return func(name string, value float64, labels ...string) {
-			emit(name, value, append(labels, "result", result)...)
-		}
-	}
-	r.env.Stats.MovesDone.Collect(withResult("moved"), "edge_moves_total", "cause")
-	r.env.Stats.MovesFailed.Collect(withResult("failed"), "edge_moves_total", "cause")
-}

@@ -1,23 +1,20 @@
 package server
 
 import (
-	"time"
-
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 )
 
-// collectMetrics emits the metrics of all components. Each metric needs a help text in admin/help.go.
+// collectMetrics emits the metrics of all components.
 func (n *node) collectMetrics(emit admin.Emit) {
 	n.cluster.Collect(emit)
 	n.logins.Collect(emit)
-	n.collectCertificates(emit)
-	emit("draining", gauge(n.mark.IsSet()))
-	emit("clock_offset_seconds", n.cluster.Clock().Offset.Seconds())
+	n.certs.Collect(emit)
+	metrics.Collect(emit, &metrics.Node{Draining: n.mark.IsSet(), ClockOffset: n.cluster.Clock().Offset})
 	if free, size, err := osfile.Space(n.cfg.DataDir); err == nil { // fails without a data directory
-		emit("data_dir_free_bytes", float64(free))
-		emit("data_dir_size_bytes", float64(size))
+		metrics.Collect(emit, &metrics.DataDir{Free: free, Size: size})
 	}
 	if n.otlp != nil {
 		n.otlp.Collect(emit)
@@ -26,8 +23,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 		return
 	}
 	used, cuts := n.memory.Used()
-	emit("buffer_bytes", float64(used))
-	emit("buffer_cuts_total", float64(cuts))
+	metrics.Collect(emit, &metrics.Buffers{Used: used, Cuts: cuts})
 	for _, part := range []interface{ Collect(admin.Emit) }{n.tokens, n.providers, n.router, n.client, n.endpoints, n.tunnels, n.regions.RTTs} {
 		part.Collect(emit)
 	}
@@ -51,28 +47,6 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	}
 }
 
-func (n *node) collectCertificates(emit admin.Emit) {
-	if n.certs.Files != nil {
-		n.certs.Files.Collect(emit)
-	}
-	if n.certs.ACME != nil {
-		n.certs.ACME.Collect(emit)
-	}
-	// The expiry metric is labeled with each certificate's first domain name. If several certificates share that name,
-	// report the earliest expiry.
-	first, missing := map[string]time.Time{}, 0.0
-	for _, c := range n.certs.Certificates() {
-		missing += gauge(c.Expires.IsZero())
-		if at, known := first[c.Names[0]]; !c.Expires.IsZero() && (!known || c.Expires.Before(at)) {
-			first[c.Names[0]] = c.Expires
-		}
-	}
-	emit("certificates_missing", missing)
-	for name, at := range first {
-		emit("certificate_expiry_timestamp_seconds", float64(at.Unix()), "name", name)
-	}
-}
-
 func (n *node) collectLinks(emit admin.Emit) {
 	seen := make(map[string]bool)
 	for _, l := range adminapi.Links(n.cluster, n.router) {
@@ -80,14 +54,6 @@ func (n *node) collectLinks(emit admin.Emit) {
 			continue // a restarted peer briefly has two leases
 		}
 		seen[l.Peer] = true
-		emit("link_connected", gauge(l.Connected), "peer", l.Peer)
-		emit("link_relayed", gauge(l.Via != ""), "peer", l.Peer)
+		metrics.Collect(emit, &metrics.LinkToPeer{Connected: l.Connected, Relayed: l.Via != ""}, "peer", l.Peer)
 	}
-}
-
-func gauge(condition bool) float64 {
-	if condition {
-		return 1
-	}
-	return 0
 }

@@ -345,6 +345,6 @@ func (m *mux) handleCredit(f *wire.Frame) error {
 
 func (c *Counters) countReceived(k Kind, n int) {
 	if c != nil {
-		c.framesIn[k].Add(uint64(n))
+		c.byKind[k].FramesIn.Add(uint64(n))
 	}
 }

@@ -320,6 +320,6 @@ func (r *muxRoom) dequeue(b []byte) []byte {
 
 func (c *Counters) countSent(k Kind) {
 	if c != nil {
-		c.framesOut[k].Add(1)
+		c.byKind[k].FramesOut.Add(1)
 	}
 }

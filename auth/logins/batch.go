@@ -96,7 +96,7 @@ func (s *Store) merge(batches ...batch) (changed int, err error) {
 	if changed, err = s.file.write(batches...); err != nil {
 		return 0, fmt.Errorf("import logins: %w", err)
 	}
-	s.imported.Add(uint64(changed))
+	s.stats.Imported.Add(uint64(changed))
 	if changed > 0 {
 		s.notifyChange()
 		s.warnIfFull()

@@ -162,7 +162,7 @@ func TestNicknamesExpireSooner(t *testing.T) {
 	clock.add(2 * time.Hour)
 	check(t, s.removeExpired(t.Context()))
 	pull(t, s, other, 2)
-	if hasUser(s, "nick") || !hasUser(s, "account") || s.removed.Load() != 1 || s.imported.Load() != 0 {
+	if hasUser(s, "nick") || !hasUser(s, "account") || s.stats.Removed.Load() != 1 || s.stats.Imported.Load() != 0 {
 		t.Errorf("only the nickname must be gone: %v", collect(s))
 	}
 }

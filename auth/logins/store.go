@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 )
@@ -106,7 +107,8 @@ type Store struct {
 	warnedAt time.Time
 	warnedOf fill
 
-	written, refused, failed, removed, imported, pollFailures atomic.Uint64
+	stats        metrics.LoginStore
+	pollFailures atomic.Uint64
 }
 
 // Open opens or creates the store at path. With an empty path, the store lasts only until it is closed.
@@ -139,14 +141,14 @@ func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
 	r := record{key: k, kind: id.Type, name: id.Name, lastSeen: s.cfg.Clock().UnixMilli()}
 	if !ok || !r.valid() {
-		s.refused.Add(1)
+		s.stats.Refused.Add(1)
 		return false
 	}
 	s.mu.Lock()
 	ok = !s.closed && s.queued.add(r)
 	s.mu.Unlock()
 	if !ok {
-		s.refused.Add(1)
+		s.stats.Refused.Add(1)
 		return false
 	}
 	s.wakeWriter()
@@ -285,10 +287,10 @@ func (s *Store) flush() error {
 			return nil
 		}
 		if _, err := s.writeOwn(batch); err != nil {
-			s.failed.Add(1)
+			s.stats.Failed.Add(1)
 			return err
 		}
-		s.written.Add(uint64(len(batch)))
+		s.stats.Written.Add(uint64(len(batch)))
 		s.mu.Lock()
 		s.writing.remove(batch)
 		s.mu.Unlock()
@@ -313,7 +315,7 @@ func (s *Store) writeOwn(records []record) (changed int, err error) {
 // corrupt, and logs other errors.
 func (s *Store) removeExpired(ctx context.Context) error {
 	n, err := s.file.removeExpired(ctx, s.expiry())
-	s.removed.Add(uint64(n))
+	s.stats.Removed.Add(uint64(n))
 	s.warnIfFull()
 	if errors.Is(err, errCorrupt) {
 		return err
@@ -337,18 +339,11 @@ func (s *Store) Close() error {
 }
 
 // Collect emits the store's counters.
-func (s *Store) Collect(emit func(name string, value float64, labels ...string)) {
+func (s *Store) Collect(emit metrics.Emit) {
 	s.mu.Lock()
-	waiting := len(s.queued.records) + len(s.writing.records)
+	s.stats.Queued.Store(int64(len(s.queued.records) + len(s.writing.records)))
 	s.mu.Unlock()
-	emit("login_store_queued", float64(waiting))
-	emit("login_store_written_total", float64(s.written.Load()))
-	emit("login_store_refused_total", float64(s.refused.Load()))
-	emit("login_store_write_failures_total", float64(s.failed.Load()))
-	emit("login_store_removed_total", float64(s.removed.Load()))
-	emit("login_store_imported_total", float64(s.imported.Load()))
-	emit("login_store_asks_failed_total", float64(s.pollFailures.Load()+s.topic.Failures()))
+	metrics.Collect(emit, &s.stats)
 	f := s.file.fill()
-	emit("login_store_used_ratio", f.share)
-	emit("login_store_evicted_total", float64(f.evicted))
+	metrics.Collect(emit, &metrics.LoginStoreState{UsedRatio: f.share, Evicted: f.evicted, AsksFailed: s.pollFailures.Load() + s.topic.Failures()})
 }

@@ -327,11 +327,11 @@ func TestSweep(t *testing.T) {
 	ended, cancel := context.WithCancel(context.Background())
 	cancel()
 	s.removeExpired(ended)
-	if n := s.removed.Load(); n != 0 {
+	if n := s.stats.Removed.Load(); n != 0 {
 		t.Errorf("%d removed after the end", n)
 	}
 	s.removeExpired(context.Background())
-	if n := s.removed.Load(); n != sweepBatch+10 {
+	if n := s.stats.Removed.Load(); n != sweepBatch+10 {
 		t.Errorf("%d removed", n)
 	}
 	for _, id := range []string{"new", "old-1"} { // only one app still has old-1, so Find succeeds
@@ -340,7 +340,7 @@ func TestSweep(t *testing.T) {
 		}
 	}
 	s.removeExpired(context.Background())
-	if n := s.removed.Load(); n != sweepBatch+10 {
+	if n := s.stats.Removed.Load(); n != sweepBatch+10 {
 		t.Errorf("%d removed by a second sweep", n)
 	}
 }

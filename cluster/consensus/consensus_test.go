@@ -184,7 +184,7 @@ func TestSnapshotReplacesTheLog(t *testing.T) {
 	cfg.SnapshotBytes = 4 << 10
 	p := startOnlyVoter(t, cfg)
 	p.createRooms(t, 3000)
-	snapshots := func() bool { return p.counts.snapshots.Load() > 0 }
+	snapshots := func() bool { return p.disk.stats.Snapshots.Load() > 0 }
 	waitFor(t, "a snapshot", snapshots)
 	p.takeSnapshot()
 	if first, _ := p.log.FirstIndex(); p.LastIndex()-first > 200 {

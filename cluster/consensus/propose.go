@@ -100,7 +100,7 @@ func (r *Replica) Propose(entries [][]byte) (results []placement.Result, err err
 	}
 	results, _, err = r.propose(context.Background(), copies)
 	if err == nil {
-		r.counts.proposed.Add(uint64(len(entries)))
+		r.counts.Proposed.Add(uint64(len(entries)))
 	}
 	return results, err
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -86,7 +87,7 @@ type Replica struct {
 	appends        contactTracker // without heartbeats, which a follower answers even while its disk hangs
 	preVotes       contactTracker // when each voter last asked for a pre-vote
 	answers        answerTracker
-	counts         counters
+	counts         metrics.RaftEvents
 	activeRestores atomic.Int32
 
 	mu       sync.Mutex
@@ -94,10 +95,6 @@ type Replica struct {
 	requests sync.WaitGroup // pending requests to raft
 	changed  chan struct{}  // created on demand, closed at the next leadership change
 	shutOnce sync.Once
-}
-
-type counters struct {
-	proposed, transfers, snapshots, snapshotFailures atomic.Uint64
 }
 
 // New opens or creates a replica's files and verifies their checksums. Raft does not start until Run, so the caller can
@@ -259,31 +256,18 @@ func (r *Replica) LeadershipChanged() <-chan struct{} {
 }
 
 // Collect emits the replica's metrics.
-func (r *Replica) Collect(emit func(name string, value float64, labels ...string)) {
+func (r *Replica) Collect(emit metrics.Emit) {
 	rf := r.raft.Load()
 	if rf == nil {
 		return
 	}
-	leading := 0.0
-	if r.IsLeader() {
-		leading = 1
+	metrics.Collect(emit, &metrics.Raft{
+		Leading: r.IsLeader(), Term: rf.CurrentTerm(), LastIndex: rf.LastIndex(), CommitIndex: rf.CommitIndex(), AppliedIndex: rf.AppliedIndex(),
+		LongestApply: time.Duration(r.fsm.longestApply.Load()), ProposalWaiting: r.progress.stallDuration(),
+	})
+	metrics.Collect(emit, &r.counts)
+	if r.log != nil {
+		r.disk.stats.SyncWaiting.Store(r.disk.stallDuration())
+		metrics.Collect(emit, &r.disk.stats)
 	}
-	emit("raft_leading", leading)
-	emit("raft_term", float64(rf.CurrentTerm()))
-	emit("raft_last_index", float64(rf.LastIndex()))
-	emit("raft_commit_index", float64(rf.CommitIndex()))
-	emit("raft_applied_index", float64(rf.AppliedIndex()))
-	emit("raft_entries_proposed_total", float64(r.counts.proposed.Load()))
-	emit("raft_watchdog_transfers_total", float64(r.counts.transfers.Load()))
-	emit("raft_apply_longest_seconds", time.Duration(r.fsm.longestApply.Load()).Seconds())
-	emit("raft_proposal_waiting_seconds", r.progress.stallDuration().Seconds())
-	if r.log == nil {
-		return
-	}
-	emit("raft_syncs_total", float64(r.disk.syncs.Load()))
-	emit("raft_sync_seconds_total", time.Duration(r.disk.syncNanos.Load()).Seconds())
-	emit("raft_sync_longest_seconds", time.Duration(r.disk.longestSync.Load()).Seconds())
-	emit("raft_sync_waiting_seconds", r.disk.stallDuration().Seconds())
-	emit("raft_snapshots_total", float64(r.counts.snapshots.Load()))
-	emit("raft_snapshot_failures_total", float64(r.counts.snapshotFailures.Load()))
 }

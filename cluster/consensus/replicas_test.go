@@ -110,7 +110,7 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 		lead := g.waitLeader()
 		lead.createRooms(t, 6000)
 		lead.takeSnapshot()
-		if n := lead.counts.snapshots.Load(); n != 1 {
+		if n := lead.disk.stats.Snapshots.Load(); n != 1 {
 			t.Fatalf("%d snapshots", n)
 		}
 		lead.commit(t, &placement.OpenLease{NodeID: "later"})

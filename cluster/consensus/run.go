@@ -182,11 +182,11 @@ func (r *Replica) takeSnapshot() {
 	}
 	switch err := rf.Snapshot().Error(); {
 	case err == nil:
-		r.counts.snapshots.Add(1)
+		r.disk.stats.Snapshots.Add(1)
 		r.cfg.Log.Info("table snapshot written", "took", r.cfg.Now().Sub(began))
 	case errors.Is(err, raft.ErrNothingNewToSnapshot), errors.Is(err, raft.ErrRaftShutdown):
 	default:
-		r.counts.snapshotFailures.Add(1)
+		r.disk.stats.SnapshotFailures.Add(1)
 		r.cfg.Log.Error("cannot write the table snapshot; keeping the log", "err", err)
 	}
 }

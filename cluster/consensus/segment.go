@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
 )
 
@@ -186,9 +187,9 @@ func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
 // diskMonitor times writes for the watchdog and the metrics.
 type diskMonitor struct {
 	stallTimer
-	syncs, syncNanos, longestSync atomic.Int64
-	lastSync                      atomic.Int64
-	usualSync                     atomic.Int64 // the shorter of the last two syncs, which ignores a single stall
+	stats     metrics.RaftDisk
+	lastSync  atomic.Int64
+	usualSync atomic.Int64 // the shorter of the last two syncs, which ignores a single stall
 }
 
 func (d *diskMonitor) writeAndSync(f File, b []byte, offset int64) error {
@@ -199,10 +200,10 @@ func (d *diskMonitor) writeAndSync(f File, b []byte, offset int64) error {
 	}
 	start := time.Now()
 	err := f.Sync()
-	took := int64(time.Since(start))
-	d.syncs.Add(1)
-	d.usualSync.Store(min(d.lastSync.Swap(took), took))
-	d.syncNanos.Add(took)
-	d.longestSync.Store(max(d.longestSync.Load(), took))
+	took := time.Since(start)
+	d.stats.Syncs.Add(1)
+	d.usualSync.Store(min(d.lastSync.Swap(int64(took)), int64(took)))
+	d.stats.SyncTime.Add(took)
+	d.stats.LongestSync.Raise(took)
 	return err
 }

@@ -144,7 +144,7 @@ func (w *watchdog) handOverIfStalled() {
 	}
 	successor := servers[rand.IntN(len(servers))].ID
 	r.cfg.Log.Warn("commits are stalled; transferring leadership", "for", stall, "to", successor)
-	r.counts.transfers.Add(1)
+	r.counts.Transfers.Add(1)
 	w.lastHandOver = time.Now()
 	w.helpers.Go(func() { // closing the transport ends this goroutine
 		if err := r.trans.timeoutNow(successor); err != nil {

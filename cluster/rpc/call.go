@@ -119,11 +119,11 @@ func (c *clientConn) waitReady(ctx context.Context) error {
 
 // finishCall counts a call and adds the method and target to its error, if any.
 func (c *Client) finishCall(method, addr, nodeID string, err error) error {
-	c.calls.Add(1)
+	c.Stats.Sent.Add(1)
 	if err == nil {
 		return nil
 	}
-	c.failed.Add(1)
+	c.Stats.Failed.Add(1)
 	if nodeID == "" {
 		return fmt.Errorf("call %s at %s: %w", method, addr, err)
 	}

@@ -153,7 +153,7 @@ func TestConcurrentCallsShareAConnection(t *testing.T) {
 		expectError(t, f.call(Raw(greet), []byte("{")), ErrBadRequest)
 		expectError(t, f.call(Raw{Name: "missing"}, nil), ErrUnknownMethod)
 		f.expectCount("dials", &f.dials, 1)
-		if calls, failed := f.client.Counts(); calls != 2*maxCalls+2 || failed != 2 {
+		if calls, failed := f.client.Stats.Sent.Load(), f.client.Stats.Failed.Load(); calls != 2*maxCalls+2 || failed != 2 {
 			t.Errorf("counted %d calls and %d failures", calls, failed)
 		}
 	})

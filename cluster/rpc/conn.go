@@ -7,12 +7,12 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // MaxBody is the maximum size of an encoded request or response, in bytes.
@@ -121,7 +121,7 @@ type Client struct {
 	stop   context.CancelCauseFunc
 	wg     sync.WaitGroup
 
-	calls, failed atomic.Uint64
+	Stats metrics.Calls
 
 	mu    sync.Mutex
 	conns map[connKey]*clientConn
@@ -158,9 +158,6 @@ func (c *Client) Run(ctx context.Context) error {
 	c.wg.Wait()
 	return nil
 }
-
-// Counts returns the number of finished calls and how many of them failed.
-func (c *Client) Counts() (calls, failed uint64) { return c.calls.Load(), c.failed.Load() }
 
 // joinConn returns a new join connection, which the caller must close.
 func (c *Client) joinConn(ctx context.Context, addr, nodeID string) (*clientConn, error) {

@@ -2,15 +2,10 @@ package main
 
 import (
 	"encoding/json"
-	"go/ast"
-	"go/parser"
-	"go/token"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -86,13 +81,9 @@ func TestEveryAlertHasARunbook(t *testing.T) {
 	}
 }
 
-// Every metric in the dashboard and the alert rules must be emitted and have a help text.
+// Every metric in the dashboard and the alert rules must be declared. TestEverySetIsEmitted covers the rest.
 func TestDeployUsesMetricsThatExist(t *testing.T) {
 	t.Parallel()
-	emitted := stringLiterals(t)
-	for _, m := range admin.Metrics() {
-		emitted[m.PrometheusName()] = true
-	}
 	metric := regexp.MustCompile(`\btrunkline_([a-z0-9_]+)`)
 	used := make(map[string]bool)
 	for _, r := range alertRules(t) {
@@ -113,11 +104,8 @@ func TestDeployUsesMetricsThatExist(t *testing.T) {
 		if name == "build_info" {
 			continue
 		}
-		if !emitted[name] {
-			t.Errorf("deploy uses %s, which nothing emits", name)
-		}
 		if !admin.HasHelp(name) {
-			t.Errorf("%s has no help text in admin/help.go", name)
+			t.Errorf("deploy uses %s, which internal/metrics does not declare", name)
 		}
 	}
 }
@@ -181,40 +169,6 @@ func dashboardQueries(t *testing.T, file string) []string {
 		for _, target := range p.Targets {
 			out = append(out, target.Expr)
 		}
-	}
-	return out
-}
-
-// stringLiterals returns the string literals of all Go files except tests and admin/help.go.
-func stringLiterals(t *testing.T) map[string]bool {
-	t.Helper()
-	out := make(map[string]bool)
-	err := filepath.WalkDir(repository, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if base := d.Name(); d.IsDir() && (base == "node_modules" || base == "test" || len(base) > 2 && base[0] == '.') {
-			return fs.SkipDir
-		}
-		if filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") || strings.HasSuffix(path, "admin/help.go") {
-			return nil
-		}
-		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
-		if err != nil {
-			return err
-		}
-		ast.Inspect(file, func(n ast.Node) bool {
-			if lit, ok := n.(*ast.BasicLit); ok && lit.Kind == token.STRING {
-				if text, err := strconv.Unquote(lit.Value); err == nil {
-					out[text] = true
-				}
-			}
-			return true
-		})
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 	return out
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 const (
@@ -132,6 +134,6 @@ func (m *Map) Collect(emit func(name string, value float64, labels ...string)) {
 		for _, c := range r.samples {
 			count += len(c.networks)
 		}
-		emit("measured_networks", float64(count), "region", r.name)
+		metrics.Collect(emit, &metrics.MeasuredNetworks{Count: count}, "region", r.name)
 	}
 }

@@ -131,7 +131,7 @@ func (a *API) handlePanic(w *statusRecorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)
 	}
-	a.counters.panics.Add(1)
+	a.counters.Panics.Add(1)
 	a.deps.Log.Error("HTTP handler panicked", "endpoint", name, panics.Attr(v))
 	if !w.wrote {
 		writeProblem(w, problemInternal)

@@ -111,7 +111,7 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 			return run(ctx)
 		})
 	if replayed {
-		a.counters.createsReplayed.Add(1)
+		a.counters.CreatesReplayed.Add(1)
 	}
 	return result, err
 }

@@ -169,7 +169,7 @@ func TestIdempotencyKey(t *testing.T) {
 	checkResponse(t, "fails", create("ann", "f", "a"), 503, "no_backend")
 	r.rooms.create = nil
 	answers("a failure is not remembered", create("ann", "f", "a"), "9")
-	if n := r.counters.createsReplayed.Load(); n != 2 {
+	if n := r.counters.CreatesReplayed.Load(); n != 2 {
 		t.Errorf("%d replays counted", n)
 	}
 }
@@ -258,7 +258,7 @@ func TestAttemptThatPanics(t *testing.T) {
 		w := r.do("POST", "/"+testApp.String()+"/create", "", "Authorization", token, "Idempotency-Key", "k")
 		checkResponse(t, "panic", w, 500, "internal")
 	}
-	if n := r.counters.panics.Load(); n != 2 || r.attempts.size() != 0 {
+	if n := r.counters.Panics.Load(); n != 2 || r.attempts.size() != 0 {
 		t.Errorf("%d panics, %d attempts left", n, r.attempts.size())
 	}
 	if strings.Contains(r.log.String(), "secret-canary") || !strings.Contains(r.log.String(), "handler panicked") {

@@ -24,7 +24,7 @@ func (a *API) allowLogin(r *http.Request) bool {
 	if a.cfg.ExemptLoopback && from.IsLoopback() || a.loginBuckets.Allow(ratelimit.Host(from), a.deps.Clock()) {
 		return true
 	}
-	a.counters.loginsLimited.Add(1)
+	a.counters.LoginsLimited.Add(1)
 	return false
 }
 
@@ -66,7 +66,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	if id.Type != auth.TypeAnonymous && !a.deps.Logins.Put(app.String(), id) {
-		a.counters.loginsNotStored.Add(1)
+		a.counters.LoginsNotStored.Add(1)
 	}
 	writeJSON(w, http.StatusOK, struct {
 		Token string `json:"token"`

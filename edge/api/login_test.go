@@ -148,7 +148,7 @@ func (fullLogins) Put(string, auth.Identity) bool { return false }
 func TestLoginWithAFullStore(t *testing.T) {
 	r := newTestAPI(t, func(_ *Config, d *Deps) { d.Logins = fullLogins{d.Logins} })
 	checkResponse(t, "login", r.do("POST", "/"+testApp.String()+"/login/nickname", `{"nickname":"a"}`), 200, "")
-	if r.counters.loginsNotStored.Load() != 1 {
+	if r.counters.LoginsNotStored.Load() != 1 {
 		t.Error("not counted")
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
-	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // problem is an error with an HTTP status. The API sends it to the client as JSON.
@@ -158,11 +158,8 @@ func (d *headerRecorder) WriteHeader(status int)      { d.status = status }
 
 // counters holds the API's metrics. Endpoint names and statuses come from fixed sets, so the responses map stays small.
 type counters struct {
-	responses       sync.Map // responseKey -> *atomic.Uint64
-	panics          atomic.Uint64
-	loginsLimited   atomic.Uint64
-	createsReplayed atomic.Uint64
-	loginsNotStored atomic.Uint64
+	metrics.API
+	responses sync.Map // responseKey -> *metrics.Responses
 }
 
 type responseKey struct {
@@ -173,22 +170,17 @@ type responseKey struct {
 func (c *counters) add(endpoint string, status int) {
 	n, ok := c.responses.Load(responseKey{endpoint, status})
 	if !ok {
-		n, _ = c.responses.LoadOrStore(responseKey{endpoint, status}, new(atomic.Uint64))
+		n, _ = c.responses.LoadOrStore(responseKey{endpoint, status}, new(metrics.Responses))
 	}
-	n.(*atomic.Uint64).Add(1)
+	n.(*metrics.Responses).Count.Add(1)
 }
 
 // Collect emits the API's request metrics.
-func (a *API) Collect(emit func(name string, value float64, labels ...string)) {
-	a.counters.responses.Range(func(key, n any) bool {
+func (a *API) Collect(emit metrics.Emit) {
+	for key, responses := range a.counters.responses.Range {
 		k := key.(responseKey)
-		emit("http_requests_total", float64(n.(*atomic.Uint64).Load()),
-			"endpoint", k.endpoint, "status", strconv.Itoa(k.status))
-		return true
-	})
-	emit("http_panics_total", float64(a.counters.panics.Load()))
-	emit("logins_limited_total", float64(a.counters.loginsLimited.Load()))
-	emit("logins_not_kept_total", float64(a.counters.loginsNotStored.Load()))
-	emit("create_replayed_total", float64(a.counters.createsReplayed.Load()))
-	emit("idempotency_keys", float64(a.attempts.size()+a.unlistedAttempts.size()))
+		metrics.Collect(emit, responses, "endpoint", k.endpoint, "status", strconv.Itoa(k.status))
+	}
+	a.counters.IdempotencyKeys.Store(int64(a.attempts.size() + a.unlistedAttempts.size()))
+	metrics.Collect(emit, &a.counters.API)
 }

@@ -195,9 +195,9 @@ func (c *client) teardown() {
 	c.rd.Close()
 	c.transport.release()
 	if c.session != nil {
-		c.srv.counters.closed.Add(label, 1)
+		c.srv.counters.Closed.Add(label, 1)
 		c.srv.releaseSession(c)
-		c.srv.counters.sessions.Add(c.transportName, -1)
+		c.srv.counters.Sessions.Add(c.transportName, -1)
 	}
 	c.srv.connClosed(c.addr)
 }

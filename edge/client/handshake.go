@@ -78,7 +78,7 @@ func (hs *handshake) releaseHalfOpenSlot() {
 	hs.srv.halfOpen.Remove(hs)
 }
 
-func (hs *handshake) countFailure(reason string) { hs.srv.counters.failed.Add(reason, 1) }
+func (hs *handshake) countFailure(reason string) { hs.srv.counters.Failed.Add(reason, 1) }
 
 func (hs *handshake) peerAddr() netip.Addr { return ratelimit.Addr(hs.pc.RemoteAddr()) }
 
@@ -117,7 +117,7 @@ func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
 func (hs *handshake) admitAddr(addr netip.Addr) bool {
 	exempt := !addr.IsValid() || hs.srv.cfg.ExemptLoopback && addr.IsLoopback()
 	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
-		hs.srv.counters.refused.Add("per_ip", 1)
+		hs.srv.counters.Refused.Add("per_ip", 1)
 		hs.recordRejection(wire.CodeTryLater, "The client's address has reached --limit-conns-per-ip")
 		return false
 	}
@@ -253,8 +253,8 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	if c.keepAliveOnly {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
-	s.counters.joined.Add(hs.revision, 1)
-	s.counters.sessions.Add(c.transportName, 1)
+	s.counters.Joined.Add(hs.revision, 1)
+	s.counters.Sessions.Add(c.transportName, 1)
 	hs.handedOver = true
 	hs.reportRTT(hs.request.RTT)
 	hs.recordJoin()
@@ -264,7 +264,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 }
 
 func (hs *handshake) rejectAppFull() {
-	hs.srv.counters.refused.Add("per_app", 1)
+	hs.srv.counters.Refused.Add("per_app", 1)
 	if hs.c.unlisted { // set only once the app's own limit has allowed the session
 		hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections of unlisted apps; the limit is %d; see 'trunkline apps create'", hs.srv.cfg.UnlistedConns))
 		return

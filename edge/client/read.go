@@ -438,7 +438,7 @@ func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 // pauseReading blocks the reader for the given time, so that TCP flow control slows the client down. The client gets
 // heartbeats and pongs in the meantime, because it would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
-	c.srv.counters.throttled.Add(1)
+	c.srv.counters.Throttled.Add(1)
 	for ; wait > 0 && c.closeCode.Load() == 0; wait -= time.Second {
 		if c.hs == nil { // reading ahead would clear the deadline of the handshake
 			c.Waiting()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -235,8 +235,8 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 		}
 		s.awaitLeave(t)
 	}
-	// All custom close codes share one metric label, so they cannot use up ratelimit.MaxLabels.
-	for code := range 2 * ratelimit.MaxLabels {
+	// All custom close codes share one metric label, so they cannot use up metrics.MaxLabels.
+	for code := range 2 * metrics.MaxLabels {
 		ws, s := w.joinD()
 		s.out.Close(wire.Code(4600+code), "")
 		ws.expectClose(wire.Code(4600 + code))
@@ -247,7 +247,7 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 	ws.expectClose(wire.CodeRestart)
 	_ = ws.Close()
 	eventually(t, "all are counted", func() bool {
-		return w.metric("client_closed_total", "reason", "own_code") == 2*ratelimit.MaxLabels+2 && w.metric("client_closed_total", "reason", "restart") == 1
+		return w.metric("client_closed_total", "reason", "own_code") == 2*metrics.MaxLabels+2 && w.metric("client_closed_total", "reason", "restart") == 1
 	})
 }
 

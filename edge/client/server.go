@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
@@ -32,7 +33,7 @@ type Server struct {
 	perApp     ratelimit.Quota[wire.AppID]
 	unlisted   ratelimit.Quota[struct{}] // sessions of all unlisted apps
 	halfOpen   ratelimit.HalfOpen[*handshake]
-	counters   counters
+	counters   metrics.Clients
 
 	proxyWarning *loglimit.Logger
 
@@ -230,7 +231,7 @@ func (s *Server) admit(nc net.Conn) *handshake {
 func (s *Server) addHalfOpen(hs *handshake) {
 	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
-		s.counters.refused.Add("half_open", 1)
+		s.counters.Refused.Add("half_open", 1)
 	}
 }
 
@@ -251,7 +252,7 @@ func (s *Server) connClosed(addr netip.Addr) {
 
 // LogPanic counts and logs a panic that has ended a client's connection. Call it from the deferred function that recovered r.
 func (s *Server) LogPanic(r any) {
-	s.counters.panics.Add(1)
+	s.counters.Panics.Add(1)
 	s.deps.Log.Error("a client connection panicked", panics.Attr(r))
 }
 

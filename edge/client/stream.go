@@ -75,7 +75,7 @@ func (n *native) receiveDatagram(datagram []byte) {
 	}
 	c.readState.CompareAndSwap(readerSilent, readerActive)
 	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, c.srv.deps.Clock.Now(), len(datagram)) {
-		c.srv.counters.throttled.Add(1)
+		c.srv.counters.Throttled.Add(1)
 		return
 	}
 	c.session.Datagram(f.Payload)
@@ -87,7 +87,7 @@ func (n *native) acceptUnreliableSeq(seq uint64) bool {
 	for {
 		last := n.receivedUnreliable.Load()
 		if seq <= last {
-			n.c.srv.counters.droppedLate.Add(1)
+			n.c.srv.counters.DroppedLate.Add(1)
 			return false
 		}
 		if n.receivedUnreliable.CompareAndSwap(last, seq) {

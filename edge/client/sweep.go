@@ -111,7 +111,7 @@ func (s *Server) handleSilence(c *client) {
 		c.closeWithLabel(wire.CodeGoingAway, "No answer to pings", labelIdle)
 		return
 	}
-	s.counters.pings.Add(1)
+	s.counters.Pings.Add(1)
 	c.queue(c.transport.appendPing)
 	c.Flush()
 }

@@ -37,7 +37,7 @@ func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	case c.closeCode.Load() != 0:
 	case unreliable && c.transport.sendDatagram(payload):
 	case unreliable && len(b)+c.pc.Pending() > unreliableDropThreshold:
-		c.srv.counters.droppedFull.Add(1)
+		c.srv.counters.DroppedFull.Add(1)
 	default:
 		b = c.transport.appendMessage(b, payload, m, unreliable)
 	}

@@ -35,7 +35,7 @@ func (s *stream) dialLoop(ctx context.Context) {
 			s.fail(err)
 			return
 		} else {
-			s.links.dialFailed.Add(1)
+			s.links.stats.DialFailed.Add(1)
 		}
 		select {
 		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
@@ -101,7 +101,7 @@ func (s *stream) handshake(nc net.Conn) error {
 func (l *Links) Serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error {
 	err := l.serve(ctx, nc, from)
 	if err != nil {
-		l.refused.Add(1)
+		l.stats.Refused.Add(1)
 		nc.Close()
 		return fmt.Errorf("accept link from node lease %d: %w", uint64(from), err)
 	}

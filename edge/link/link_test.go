@@ -249,8 +249,8 @@ func TestMoreThanTheRingEndsTheStream(t *testing.T) {
 			break
 		}
 	}
-	if !errors.Is(err, ErrOverflow) || a.overflows.Load() != 1 {
-		t.Fatalf("after 40 MB of unread data: %v, %d overflows counted", err, a.overflows.Load())
+	if !errors.Is(err, ErrOverflow) || a.stats.Overflows.Load() != 1 {
+		t.Fatalf("after 40 MB of unread data: %v, %d overflows counted", err, a.stats.Overflows.Load())
 	}
 	other := a.outgoingStream(2, 1)
 	mustWrite(t, other, "fine")
@@ -300,7 +300,7 @@ func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 		"unknown kind": {9, 0, 0, 0}, "16 MiB of data": {kindData, 255, 255, 255}, "data of no length": {kindData, 0, 0, 0},
 		"a long ack": {kindAck, 0, 0, 9}, "an ack of unsent bytes": appendAck(nil, 1<<40),
 	} {
-		before := a.refused.Load()
+		before := a.stats.Refused.Load()
 		c := in.currentConn()
 		if c == nil {
 			t.Fatalf("%s: no connection", name)
@@ -311,7 +311,7 @@ func TestBadRecordsEndTheConnectionOnly(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Fatalf("%s: the connection is still open", name)
 		}
-		if a.refused.Load() != before+1 {
+		if a.stats.Refused.Load() != before+1 {
 			t.Errorf("%s: not counted", name)
 		}
 		mustWrite(t, out, "x")
@@ -369,7 +369,7 @@ func TestBadHellosAreRefused(t *testing.T) {
 		}
 		theirs.Close()
 	}
-	if n := b.refused.Load(); n != 9 {
+	if n := b.stats.Refused.Load(); n != 9 {
 		t.Errorf("%d refusals were counted, want 9", n)
 	}
 }

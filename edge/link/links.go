@@ -10,10 +10,9 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -99,8 +98,7 @@ type Links struct {
 	log  *slog.Logger
 	now  func() time.Time
 
-	refused, overflows, dialFailed, lateBatches, faults atomic.Uint64
-	forwardTime                                         histogram.Histogram
+	stats metrics.Links
 
 	// startReader starts the goroutine that reads a stream. It is a field so that tests can read streams directly.
 	startReader func(s *stream) bool

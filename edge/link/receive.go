@@ -26,7 +26,7 @@ func (l *link) readLoop(context.Context) {
 		n += got
 		used, err := l.handleItems(buf[:n])
 		if err != nil {
-			l.s.links.faults.Add(1)
+			l.s.links.stats.Faults.Add(1)
 			l.s.links.log.Warn("closing link after malformed data", "peer", uint64(l.s.peer), "link", l.s.number, "err", err)
 			l.s.fail(err)
 			l.endFlows(err)
@@ -109,7 +109,7 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 		}
 		kind, n, err := parseRecordHeader(head)
 		if err != nil {
-			s.links.refused.Add(1)
+			s.links.stats.Refused.Add(1)
 			return 0, err
 		}
 		c.r.Discard(recordHeaderSize)
@@ -124,7 +124,7 @@ func (s *stream) readFrom(c *connection, p []byte) (int, error) {
 				return 0, err
 			}
 			if err := s.handleAck(binary.BigEndian.Uint64(b)); err != nil {
-				s.links.refused.Add(1)
+				s.links.stats.Refused.Add(1)
 				return 0, err
 			}
 			c.r.Discard(8)
@@ -260,7 +260,7 @@ func (l *link) handleItem(kind byte, id uint32, body []byte) error {
 func (l *link) handleFrames(id uint32, batch []byte) {
 	f, receiver := l.findFlow(id)
 	if receiver == nil {
-		l.s.links.lateBatches.Add(1)
+		l.s.links.stats.LateBatches.Add(1)
 		return
 	}
 	n, frames := measureLeadingFrames(batch)
@@ -276,7 +276,7 @@ func (l *link) handleFrames(id uint32, batch []byte) {
 	if err == nil || !l.remove(f) {
 		return
 	}
-	l.s.links.faults.Add(1)
+	l.s.links.stats.Faults.Add(1)
 	f.closed.Store(true)
 	l.sendClosed(id, closedFault)
 	receiver.Ended(fmt.Errorf("handle frames from node lease %d: %w", uint64(l.s.peer), err))

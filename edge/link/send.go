@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
@@ -115,7 +115,7 @@ func (s *stream) queue(head, p []byte) error {
 	}
 	if s.out.len()+len(head)+len(p) > s.links.cfg.Ring {
 		s.mu.Unlock()
-		s.links.overflows.Add(1)
+		s.links.stats.Overflows.Add(1)
 		s.fail(ErrOverflow)
 		return ErrOverflow
 	}
@@ -272,7 +272,7 @@ type ring struct {
 	end   uint64 // position after the newest byte
 
 	// These fields sample the latency from a write to its acknowledgement.
-	latency     *histogram.Histogram
+	latency     *metrics.Histogram
 	writes      uint64
 	sampleStart time.Time // start of the current sample; zero if there is none
 	sampleEnd   uint64    // the sample ends when the peer acknowledges this position

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/histogram"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -135,7 +135,7 @@ func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 
 // BenchmarkRingWrite measures the overhead of latency sampling on ring buffer writes.
 func BenchmarkRingWrite(b *testing.B) {
-	for name, times := range map[string]*histogram.Histogram{"plain": nil, "timed": {}} {
+	for name, times := range map[string]*metrics.Histogram{"plain": nil, "timed": {}} {
 		b.Run(name, func(b *testing.B) {
 			r, msg := ring{latency: times}, make([]byte, 64)
 			b.ReportAllocs()

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -94,29 +95,18 @@ func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 }
 
 // Collect emits the metrics of all links.
-func (l *Links) Collect(emit func(name string, value float64, labels ...string)) {
+func (l *Links) Collect(emit metrics.Emit) {
 	l.mu.Lock()
 	opened, accepted, sum := len(l.opened), len(l.accepted), l.endedTotals
 	l.mu.Unlock()
 	for _, p := range l.Peers() {
 		sum.add(&p)
 	}
-	emit("link_streams", float64(opened), "direction", "opened")
-	emit("link_streams", float64(accepted), "direction", "taken")
-	emit("link_flows", float64(sum.Flows))
-	emit("link_unacknowledged_bytes", float64(sum.Unacked))
-	emit("link_bytes_total", float64(sum.BytesOut), "direction", "out")
-	emit("link_bytes_total", float64(sum.BytesIn), "direction", "in")
-	emit("link_frames_total", float64(sum.FramesOut), "direction", "out")
-	emit("link_frames_total", float64(sum.FramesIn), "direction", "in")
-	emit("link_connections_broken_total", float64(sum.Breaks))
-	emit("link_streams_resumed_total", float64(sum.Resumed))
-	emit("link_connections_refused_total", float64(l.refused.Load()))
-	emit("link_dials_failed_total", float64(l.dialFailed.Load()))
-	emit("link_overflows_total", float64(l.overflows.Load()))
-	emit("link_late_batches_total", float64(l.lateBatches.Load()))
-	emit("link_faults_total", float64(l.faults.Load()))
-	l.forwardTime.Collect("link_forward_seconds", emit)
+	metrics.Collect(emit, &l.stats)
+	metrics.Collect(emit, &metrics.LinkTotals{
+		Opened: opened, Accepted: accepted, Flows: sum.Flows, Unacked: sum.Unacked, BytesOut: sum.BytesOut, BytesIn: sum.BytesIn,
+		FramesOut: sum.FramesOut, FramesIn: sum.FramesIn, Breaks: sum.Breaks, Resumed: sum.Resumed,
+	})
 }
 
 func (p *Peer) add(other *Peer) {

@@ -83,7 +83,7 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 		wake: make(chan struct{}, 1), attachSem: make(chan struct{}, 1), done: make(chan struct{}),
 		connChanged: make(chan struct{}), disconnectedAt: l.now(), idle: true,
 	}
-	s.out.latency = &l.forwardTime
+	s.out.latency = &l.stats.ForwardTime
 	s.link = newLink(s)
 	s.ackTimer = time.AfterFunc(time.Hour, s.wakeWriter)
 	s.ackTimer.Stop()

@@ -6,11 +6,11 @@ import (
 	"net"
 	"net/netip"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
@@ -72,19 +72,12 @@ func (h *handshakeLimiter) count() int {
 	return h.total
 }
 
-type counters struct {
-	retries        atomic.Uint64 // Retry packets sent
-	refused        atomic.Uint64 // connections rejected because of MaxHalfOpen
-	streamTimeouts atomic.Uint64 // connections that opened no stream in time
-	dropped        atomic.Uint64 // outgoing datagrams dropped from a full queue
-}
-
 // needsRetry reports whether a client must validate its address with a Retry packet.
 func (p *Port) needsRetry(net.Addr) bool {
 	if !p.handshakes.atLimit(unvalidatedAddr, p.cfg.MaxHalfOpen) && p.rate.Allow() {
 		return false
 	}
-	p.count.retries.Add(1)
+	p.count.Retries.Add(1)
 	return true
 }
 
@@ -92,7 +85,7 @@ func (p *Port) needsRetry(net.Addr) bool {
 type pendingConn struct {
 	release func()      // frees the connection's MaxHalfOpen slot
 	timeout *time.Timer // closes the connection if the client opens no stream in time
-	count   *counters
+	count   *metrics.QUIC
 	onPanic func(p any)
 }
 
@@ -110,7 +103,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 		from = ratelimit.Addr(info.RemoteAddr)
 	}
 	if !p.handshakes.tryAcquire(from, p.cfg.MaxHalfOpen) {
-		p.count.refused.Add(1)
+		p.count.Refused.Add(1)
 		return nil, errTooManyHandshakes
 	}
 	done := func() { p.handshakes.release(from) }
@@ -125,7 +118,7 @@ func (p *Port) admit(ctx context.Context, info *quic.ClientInfo) (context.Contex
 // startStreamTimeout closes the connection unless the client opens a stream within Config.Handshake.
 func (p *Port) startStreamTimeout(conn *quic.Conn) {
 	pendingConnOf(conn).timeout = time.AfterFunc(p.cfg.Handshake, func() {
-		p.count.streamTimeouts.Add(1)
+		p.count.StreamTimeouts.Add(1)
 		_ = conn.CloseWithError(codeStreamTimeout, "timed out waiting for the client to open a stream")
 	})
 }
@@ -139,10 +132,7 @@ func CompleteHandshake(conn *quic.Conn) bool {
 }
 
 // Collect emits the port's counters.
-func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("quic_half_open", float64(p.handshakes.count()))
-	emit("quic_retries_total", float64(p.count.retries.Load()))
-	emit("quic_refused_total", float64(p.count.refused.Load()), "reason", "half_open")
-	emit("quic_refused_total", float64(p.count.streamTimeouts.Load()), "reason", "silent")
-	emit("quic_datagrams_dropped_total", float64(p.count.dropped.Load()))
+func (p *Port) Collect(emit metrics.Emit) {
+	p.count.HalfOpen.Store(int64(p.handshakes.count()))
+	metrics.Collect(emit, &p.count)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/quic-go/quic-go"
 	"golang.org/x/time/rate"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 )
 
@@ -85,7 +86,7 @@ type Port struct {
 	quic       *quic.Config
 	rate       *rate.Limiter
 	handshakes handshakeLimiter
-	count      counters
+	count      metrics.QUIC
 }
 
 // New validates cfg and d, and returns a Port.

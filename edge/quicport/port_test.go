@@ -54,7 +54,7 @@ func TestClientWithoutAStreamIsClosed(t *testing.T) {
 	if err := context.Cause(conn.Context()); !errors.As(err, &closed) || closed.ErrorCode != codeStreamTimeout {
 		t.Errorf("the client got %v", err)
 	}
-	if n.count.streamTimeouts.Load() != 1 {
+	if n.count.StreamTimeouts.Load() != 1 {
 		t.Error("the end was not counted")
 	}
 	for n.handshakes.count() > 0 { // the node may free the handshake slot after the client has seen the close
@@ -103,7 +103,7 @@ func TestAmplificationIsAtMostThreefold(t *testing.T) {
 			if got == 0 || got-last >= 3*sent {
 				t.Errorf("the node sent %d bytes for %d", got, sent)
 			}
-			if retried := n.count.retries.Load() > 0; retried != (unverified == 0) {
+			if retried := n.count.Retries.Load() > 0; retried != (unverified == 0) {
 				t.Errorf("Retry was sent: %v", retried)
 			}
 		})
@@ -182,11 +182,11 @@ func TestAddressTokenAndSessionTicketWorkAtEveryNode(t *testing.T) {
 	first, second := startNode(t, careful), startNode(t, careful)
 	c := newClient(t)
 	conn, _ := c.connect(first)
-	if first.count.retries.Load() == 0 || conn.ConnectionState().TLS.DidResume {
+	if first.count.Retries.Load() == 0 || conn.ConnectionState().TLS.DidResume {
 		t.Error("the first node skipped address validation for a new client")
 	}
 	conn, _ = c.connect(second)
-	if n := second.count.retries.Load(); n != 0 {
+	if n := second.count.Retries.Load(); n != 0 {
 		t.Errorf("the second node has sent %d Retry packets", n)
 	}
 	if !conn.ConnectionState().TLS.DidResume {

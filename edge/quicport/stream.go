@@ -43,7 +43,7 @@ type datagramConn interface {
 
 // NewStream combines a byte stream and datagrams into a Stream. conn must have been accepted by a Port.
 func NewStream(conn *quic.Conn, s byteStream, d datagramConn) *Stream {
-	return &Stream{byteStream: s, conn: conn, datagrams: d, droppedDatagrams: &pendingConnOf(conn).count.dropped}
+	return &Stream{byteStream: s, conn: conn, datagrams: d, droppedDatagrams: &pendingConnOf(conn).count.Dropped}
 }
 
 // Serve calls handler. If handler panics, Serve reports the panic to Deps.OnPanic and closes the connection.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/pion/dtls/v4"
@@ -16,6 +15,7 @@ import (
 	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/logging"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
@@ -53,11 +53,9 @@ type Deps struct {
 
 // Port accepts clients from UDP sockets.
 type Port struct {
-	cfg   Config
-	deps  Deps
-	count struct {
-		evicted, failed, retransmits atomic.Uint64
-	}
+	cfg      Config
+	deps     Deps
+	count    metrics.UDP
 	halfOpen ratelimit.HalfOpen[*context.CancelFunc]
 }
 
@@ -163,7 +161,7 @@ func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 	if secure, ok := conn.(*dtls.Conn); ok {
 		began := time.Now()
 		if err := p.handshake(ctx, secure); err != nil {
-			p.count.failed.Add(1)
+			p.count.Failed.Add(1)
 			_ = conn.Close()
 			return
 		}
@@ -171,7 +169,7 @@ func (p *Port) serveConn(ctx context.Context, conn net.Conn) {
 			rtt = took / 2 // the handshake takes two round trips: the cookie exchange and the key exchange
 		}
 	}
-	s := newStream(conn, p.cfg.Stall, &p.count.retransmits)
+	s := newStream(conn, p.cfg.Stall, &p.count.Retransmits)
 	s.rtt, s.onPanic = rtt, p.deps.OnPanic
 	var handler sync.WaitGroup
 	handler.Go(func() {
@@ -188,16 +186,14 @@ func (p *Port) handshake(ctx context.Context, conn *dtls.Conn) error {
 	defer cancel()
 	if evicted, ok := p.halfOpen.Add(&cancel, p.cfg.MaxHalfOpen); ok {
 		(*evicted)()
-		p.count.evicted.Add(1)
+		p.count.Evicted.Add(1)
 	}
 	defer p.halfOpen.Remove(&cancel)
 	return conn.HandshakeContext(ctx)
 }
 
 // Collect emits the port's counters.
-func (p *Port) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("udp_half_open", float64(p.halfOpen.Len()))
-	emit("udp_handshakes_failed_total", float64(p.count.failed.Load()))
-	emit("udp_handshakes_evicted_total", float64(p.count.evicted.Load()))
-	emit("udp_datagrams_repeated_total", float64(p.count.retransmits.Load()))
+func (p *Port) Collect(emit metrics.Emit) {
+	p.count.HalfOpen.Store(int64(p.halfOpen.Len()))
+	metrics.Collect(emit, &p.count)
 }

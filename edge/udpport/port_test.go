@@ -120,7 +120,7 @@ func TestUnfinishedHandshakesAreLimitedAndKeepNoClientOut(t *testing.T) {
 			t.Fatalf("%d handshakes are unfinished", half)
 		}
 	}
-	if got := n.count.evicted.Load(); got != 2*most {
+	if got := n.count.Evicted.Load(); got != 2*most {
 		t.Errorf("%d handshakes made room for others", got)
 	}
 	s, err := connect(t, n.addr)
@@ -135,7 +135,7 @@ func TestUnfinishedHandshakeEndsInTime(t *testing.T) {
 	if _, err := udpSocket(t).WriteTo(captureClientHello(t), n.addr); err != nil {
 		t.Fatal(err)
 	}
-	for n.count.failed.Load() == 0 {
+	for n.count.Failed.Load() == 0 {
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -310,7 +310,7 @@ func FuzzDatagrams(f *testing.F) {
 	f.Add(part(200, 0, ""), []byte{kindUnreliable, 1, 2}, []byte{9})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
 		near, _ := newLossyPath(1)
-		s := newStream(near, time.Second, &new(Port).count.retransmits)
+		s := newStream(near, time.Second, &new(Port).count.Retransmits)
 		defer s.Close()
 		_, _ = s.Write(make([]byte, 100))
 		for _, d := range [][]byte{a, b, c, a, c, b} {

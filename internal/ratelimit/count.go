@@ -91,37 +91,3 @@ func (h *HalfOpen[C]) Len() int {
 	defer h.mu.Unlock()
 	return len(h.conns)
 }
-
-// MaxLabels is the maximum number of labels that a Tally counts separately.
-const MaxLabels = 64
-
-// Tally counts events by label, such as rejections by reason. The zero value is ready to use.
-//
-// Some labels come from untrusted peers. To bound its memory, a Tally keeps only the first MaxLabels labels and counts the
-// rest as "other".
-type Tally struct {
-	mu     sync.Mutex
-	counts map[string]int64
-}
-
-// Add adds n to the count of label.
-func (t *Tally) Add(label string, n int64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.counts == nil {
-		t.counts = make(map[string]int64)
-	}
-	if _, known := t.counts[label]; !known && len(t.counts) >= MaxLabels {
-		label = "other"
-	}
-	t.counts[label] += n
-}
-
-// Collect emits each count as a sample of the named metric. key is the label name, such as "reason".
-func (t *Tally) Collect(emit func(name string, value float64, labels ...string), name, key string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for label, n := range t.counts {
-		emit(name, float64(n), key, label)
-	}
-}

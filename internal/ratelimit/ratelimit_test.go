@@ -2,7 +2,6 @@ package ratelimit
 
 import (
 	"net/netip"
-	"strconv"
 	"testing"
 	"time"
 )
@@ -58,15 +57,5 @@ func TestHalfOpenEvictsAnOlderConnection(t *testing.T) {
 	h.Add(1, 1)
 	if evicted, ok := h.Add(2, 1); !ok || evicted != 1 || h.Remove(1) || !h.Remove(2) {
 		t.Errorf("Add = %d, %v; want connection 1 evicted", evicted, ok)
-	}
-}
-
-func TestTallyIsBounded(t *testing.T) {
-	var tally Tally
-	for i := range MaxLabels + 10 {
-		tally.Add(strconv.Itoa(i), 1)
-	}
-	if got := tally.counts["other"]; got != 10 {
-		t.Errorf("other = %d, want 10", got)
 	}
 }

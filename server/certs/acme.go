@@ -22,6 +22,7 @@ import (
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
@@ -55,7 +56,7 @@ type ACME struct {
 	state         atomic.Pointer[certmagicState]
 	loaded        chan struct{} // closed once the stored certificates are in use
 
-	ordered, failed atomic.Uint64
+	stats metrics.ACME
 }
 
 // certmagicState holds the certmagic objects that Run creates.
@@ -185,10 +186,10 @@ func (a *ACME) cacheOptions(every time.Duration) certmagic.CacheOptions {
 func (a *ACME) onEvent(_ context.Context, event string, data map[string]any) error {
 	switch event {
 	case "cert_obtained":
-		a.ordered.Add(1)
+		a.stats.Ordered.Add(1)
 		a.cfg.Log.Info("the ACME server has issued a certificate", "domain", data["identifier"], "renewal", data["renewal"])
 	case "cert_failed":
-		a.failed.Add(1)
+		a.stats.Failed.Add(1)
 	}
 	return nil
 }
@@ -251,10 +252,7 @@ func (a *ACME) Certificates() (out []Info) {
 }
 
 // Collect emits the number of successful and failed certificate orders.
-func (a *ACME) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("certificate_orders_total", float64(a.ordered.Load()), "result", "done")
-	emit("certificate_orders_total", float64(a.failed.Load()), "result", "failed")
-}
+func (a *ACME) Collect(emit metrics.Emit) { metrics.Collect(emit, &a.stats) }
 
 func (a *ACME) managesName(name string) bool {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))

@@ -21,6 +21,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
 
@@ -193,15 +194,14 @@ type Info struct {
 }
 
 // Collect emits the number of successful and failed certificate reloads.
-func (f Files) Collect(emit func(name string, value float64, labels ...string)) {
-	var reloads, failed uint64
+func (f Files) Collect(emit metrics.Emit) {
+	var sum metrics.CertificateFiles
 	for _, r := range f {
 		r.mu.RLock()
-		reloads, failed = reloads+r.reloads, failed+r.failed
+		sum.Reloads, sum.Failed = sum.Reloads+r.reloads, sum.Failed+r.failed
 		r.mu.RUnlock()
 	}
-	emit("certificate_reloads_total", float64(reloads), "result", "done")
-	emit("certificate_reloads_total", float64(failed), "result", "failed")
+	metrics.Collect(emit, &sum)
 }
 
 // Source selects a certificate for a ClientHello.

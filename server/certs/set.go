@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // Set holds all certificates of a node.
@@ -68,4 +70,24 @@ func (s *Set) Run(ctx context.Context, keys TicketSource) error {
 			return files.Wait()
 		}
 	}
+}
+
+// Collect emits the metrics of all certificates.
+func (s *Set) Collect(emit metrics.Emit) {
+	if s.Files != nil {
+		s.Files.Collect(emit)
+	}
+	if s.ACME != nil {
+		s.ACME.Collect(emit)
+	}
+	// Of several certificates with the same first name, the earliest expiry counts.
+	all := metrics.Certificates{Expiry: map[string]int64{}}
+	for _, c := range s.Certificates() {
+		if at, known := all.Expiry[c.Names[0]]; c.Expires.IsZero() {
+			all.Missing++
+		} else if !known || c.Expires.Unix() < at {
+			all.Expiry[c.Names[0]] = c.Expires.Unix()
+		}
+	}
+	metrics.Collect(emit, &all)
 }

@@ -15,13 +15,13 @@ import (
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 const (
@@ -58,8 +58,8 @@ type Exporter struct {
 	client  *http.Client
 	started time.Time
 
-	failures, dropped atomic.Uint64
-	warnings          *loglimit.Logger // for the receiver's warnings
+	stats    metrics.OTLP
+	warnings *loglimit.Logger // for the receiver's warnings
 
 	mu     sync.Mutex
 	events []admin.Event
@@ -113,7 +113,7 @@ func (x *Exporter) repeat(ctx context.Context, stop <-chan struct{}, interval ti
 	for last := false; ; {
 		err := export(ctx)
 		if err != nil {
-			x.failures.Add(1)
+			x.stats.Failures.Add(1)
 			log.Warn("the OpenTelemetry export failed; check --otlp-endpoint and --otlp-headers-file", "err", err)
 		}
 		if last {
@@ -144,7 +144,7 @@ func (x *Exporter) Enqueue(e admin.Event) {
 func (x *Exporter) enqueueLocked(e admin.Event) {
 	listedOnly := len(x.events) >= maxQueued/2 && x.cfg.IsListed != nil
 	if listedOnly && !x.cfg.IsListed(e.App) || len(x.events) >= maxQueued || x.perApp[e.App] >= maxQueuedPerApp {
-		x.dropped.Add(1)
+		x.stats.Dropped.Add(1)
 		return
 	}
 	x.events = append(x.events, e)
@@ -164,7 +164,7 @@ func (x *Exporter) requeue(failed []admin.Event) {
 	defer x.mu.Unlock()
 	for _, e := range append(failed, x.takeLocked()...) {
 		if time.Since(e.Time) > retryEventsFor {
-			x.dropped.Add(1)
+			x.stats.Dropped.Add(1)
 		} else {
 			x.enqueueLocked(e)
 		}
@@ -172,10 +172,7 @@ func (x *Exporter) requeue(failed []admin.Event) {
 }
 
 // Collect emits the exporter's own metrics.
-func (x *Exporter) Collect(emit admin.Emit) {
-	emit("otlp_failures_total", float64(x.failures.Load()))
-	emit("otlp_events_dropped_total", float64(x.dropped.Load()))
-}
+func (x *Exporter) Collect(emit metrics.Emit) { metrics.Collect(emit, &x.stats) }
 
 func (x *Exporter) exportMetrics(ctx context.Context) error {
 	families, _ := x.cfg.Gather() // like /metrics, continue with the valid metrics
@@ -195,11 +192,11 @@ func (x *Exporter) exportEvents(ctx context.Context) error {
 	}
 	err := x.post(ctx, "v1/logs", x.envelope("Logs", "logRecords", records))
 	if partial, ok := errors.AsType[partialSuccess](err); ok {
-		x.dropped.Add(min(partial.rejected, uint64(len(events))))
+		x.stats.Dropped.Add(min(partial.rejected, uint64(len(events))))
 	} else if _, ok := errors.AsType[retryable](err); ok {
 		x.requeue(events)
 	} else if err != nil {
-		x.dropped.Add(uint64(len(events)))
+		x.stats.Dropped.Add(uint64(len(events)))
 	}
 	return err
 }

@@ -100,8 +100,8 @@ func TestRequestsMatchTheirGoldenBytes(t *testing.T) {
 
 func TestRedirectIsCountedAsAFailure(t *testing.T) {
 	x, bodies, log := export(t, http.StatusTemporaryRedirect, admin.Event{})
-	if len(bodies) != 2 || x.failures.Load() != 3 || x.dropped.Load() != 1 || !strings.Contains(log, "307") || strings.Contains(log, "canary") {
-		t.Errorf("got %d paths, %d failures, %d dropped events and the log %s", len(bodies), x.failures.Load(), x.dropped.Load(), log)
+	if len(bodies) != 2 || x.stats.Failures.Load() != 3 || x.stats.Dropped.Load() != 1 || !strings.Contains(log, "307") || strings.Contains(log, "canary") {
+		t.Errorf("got %d paths, %d failures, %d dropped events and the log %s", len(bodies), x.stats.Failures.Load(), x.stats.Dropped.Load(), log)
 	}
 }
 
@@ -112,8 +112,8 @@ func TestQueueIsBoundedPerAppAndInTotal(t *testing.T) {
 			x.Enqueue(admin.Event{App: strconv.Itoa(app)})
 		}
 	}
-	if len(x.events) != maxQueued || x.perApp["0"] != maxQueuedPerApp || x.dropped.Load() != maxQueuedPerApp+5 {
-		t.Errorf("queued %v, dropped %d", x.perApp, x.dropped.Load())
+	if len(x.events) != maxQueued || x.perApp["0"] != maxQueuedPerApp || x.stats.Dropped.Load() != maxQueuedPerApp+5 {
+		t.Errorf("queued %v, dropped %d", x.perApp, x.stats.Dropped.Load())
 	}
 }
 

@@ -72,8 +72,8 @@ func TestRetryableFailuresLoseNoEvent(t *testing.T) {
 	} {
 		s := &scriptedReceiver{path: "/v1/logs", responses: []response{c.failure, {status: 200}}}
 		x, _ := s.run(t, time.Minute)
-		if len(s.bodies) != 2 || s.bodies[0] != s.bodies[1] || s.times[1].Sub(s.times[0]) < c.least || x.dropped.Load() != 0 {
-			t.Errorf("%s: requests at %v, %d dropped events", name, s.times, x.dropped.Load())
+		if len(s.bodies) != 2 || s.bodies[0] != s.bodies[1] || s.times[1].Sub(s.times[0]) < c.least || x.stats.Dropped.Load() != 0 {
+			t.Errorf("%s: requests at %v, %d dropped events", name, s.times, x.stats.Dropped.Load())
 		}
 	}
 }
@@ -81,8 +81,8 @@ func TestRetryableFailuresLoseNoEvent(t *testing.T) {
 func TestOtherFailuresAreNotRetried(t *testing.T) {
 	for _, status := range []int{400, 401, 413, 500} {
 		s := &scriptedReceiver{path: "/v1/logs", responses: []response{{status: status}}}
-		if x, _ := s.run(t, time.Minute); len(s.times) != 1 || x.dropped.Load() != 3 {
-			t.Errorf("status %d: %d requests, %d dropped events", status, len(s.times), x.dropped.Load())
+		if x, _ := s.run(t, time.Minute); len(s.times) != 1 || x.stats.Dropped.Load() != 3 {
+			t.Errorf("status %d: %d requests, %d dropped events", status, len(s.times), x.stats.Dropped.Load())
 		}
 	}
 }
@@ -91,8 +91,8 @@ func TestRetriesBackOffAndEnd(t *testing.T) {
 	s := &scriptedReceiver{path: "/v1/logs", responses: []response{{status: 503}}}
 	x, _ := s.run(t, time.Hour)
 	retried := s.times[len(s.times)-1].Sub(s.times[0])
-	if len(s.times) > 50 || retried < retryEventsFor || retried > retryEventsFor+maxBackoff || x.dropped.Load() != 3 {
-		t.Errorf("%d requests in %v, %d dropped events", len(s.times), retried, x.dropped.Load())
+	if len(s.times) > 50 || retried < retryEventsFor || retried > retryEventsFor+maxBackoff || x.stats.Dropped.Load() != 3 {
+		t.Errorf("%d requests in %v, %d dropped events", len(s.times), retried, x.stats.Dropped.Load())
 	}
 }
 
@@ -108,8 +108,8 @@ func TestPartialSuccessIsCountedAndLogged(t *testing.T) {
 	} {
 		s := &scriptedReceiver{path: c.path, responses: []response{{status: 200, body: c.body}, {status: 200, body: `{"partialSuccess":{}}`}}}
 		x, log := s.run(t, time.Minute)
-		if x.failures.Load() != c.failures || x.dropped.Load() != c.dropped || strings.Count(log, "too old") != 1 || c.path == "/v1/logs" && len(s.times) != 1 {
-			t.Errorf("%s: %d requests, %d failures, %d dropped events and the log %s", c.body, len(s.times), x.failures.Load(), x.dropped.Load(), log)
+		if x.stats.Failures.Load() != c.failures || x.stats.Dropped.Load() != c.dropped || strings.Count(log, "too old") != 1 || c.path == "/v1/logs" && len(s.times) != 1 {
+			t.Errorf("%s: %d requests, %d failures, %d dropped events and the log %s", c.body, len(s.times), x.stats.Failures.Load(), x.stats.Dropped.Load(), log)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -65,9 +66,9 @@ func (s *Signal) Collect(emit admin.Emit) {
 		}
 		id := app.ID.String()
 		signal := compute(s.cfg.Backends(app.ID), demand[id])
-		emit("scaling_wanted_backends", float64(signal.WantedBackends), "app", id)
-		emit("scaling_rooms", float64(signal.Rooms), "app", id)
-		emit("scaling_capacity", float64(signal.Capacity), "app", id)
-		emit("scaling_waiting", float64(signal.WaitingSessions+signal.WaitingCreates), "app", id)
+		metrics.Collect(emit, &metrics.Scaling{
+			WantedBackends: signal.WantedBackends, Rooms: signal.Rooms, Capacity: signal.Capacity,
+			Waiting: signal.WaitingSessions + signal.WaitingCreates,
+		}, "app", id)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // metricLabels has the second label of each metric that has one. Reasons and backends would make too many series.
@@ -16,9 +17,10 @@ var metricLabels = map[string]string{
 
 // Collect emits this node's totals by app. Labels alternate between keys and values.
 func (r *Recorder) Collect(emit func(name string, value float64, labels ...string)) {
-	emit("usage_file_bytes", float64(r.store.usedBytes()))
+	file := metrics.UsageFile{Bytes: r.store.usedBytes()}
 	r.mu.Lock()
-	dropped, failed, apps := r.droppedEvents, r.failedWrites, map[string]*totals{}
+	file.DroppedEvents, file.FailedWrites = r.droppedEvents, r.failedWrites
+	apps := map[string]*totals{}
 	var listed, unlisted []string
 	for id, a := range r.apps {
 		if r.cfg.IsListed == nil || r.cfg.IsListed(id) {
@@ -41,8 +43,7 @@ func (r *Recorder) Collect(emit func(name string, value float64, labels ...strin
 		apps[id.String()] = t
 	}
 	r.mu.Unlock()
-	emit("usage_events_dropped_total", float64(dropped))
-	emit("usage_writes_failed_total", float64(failed))
+	metrics.Collect(emit, &file)
 	// A scrape has a limit on series. The fixed order makes it omit the same ones each time: histograms first, and among
 	// equals those of unlisted apps.
 	slices.Sort(listed)
@@ -69,8 +70,7 @@ func collectSeries(emit admin.Emit, name, app string, key seriesKey, c cells) {
 	}
 	switch {
 	case key.metric == "loss":
-		emit("usage_packets_out_total", float64(c.get(0)), labels...)
-		emit("usage_packets_lost_total", float64(c.get(1)), labels...)
+		metrics.Collect(emit, &metrics.UsagePackets{Out: c.get(0), Lost: c.get(1)}, labels...)
 	case strings.HasSuffix(name, "_seconds"):
 		count := uint64(0)
 		for i := 1; i <= maxBucket; i++ {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 const (
@@ -154,11 +155,8 @@ func (s *Sender) Collect(emit admin.Emit) {
 	apps := slices.Collect(maps.Keys(s.queues))
 	s.mu.Unlock()
 	for _, app := range apps {
-		counts := s.Counts(app)
-		emit("webhook_events_total", float64(counts.Delivered), "app", app, "result", "delivered")
-		emit("webhook_events_total", float64(counts.Dropped), "app", app, "result", "dropped")
-		emit("webhook_failures_total", float64(counts.Failures), "app", app)
-		emit("webhook_queued", float64(counts.Queued), "app", app)
+		c := s.Counts(app)
+		metrics.Collect(emit, &metrics.Webhook{Delivered: c.Delivered, Dropped: c.Dropped, Failures: c.Failures, Queued: c.Queued}, "app", app)
 	}
 }
 

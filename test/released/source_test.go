@@ -124,19 +124,14 @@ func TestQueryParametersRemain(t *testing.T) {
 	report(t, missing(t, func(i item) bool { return today[i] }, "parameter"))
 }
 
-// metrics returns the metrics that have a help text, and that another file names to emit them.
+// metrics returns the declared metrics.
 func (s source) metrics() offer {
-	const helpFile = "admin/help.go"
-	literals := map[string]bool{}
-	s.inspect(".", func(file string, n ast.Node) {
-		if file != helpFile {
-			literals[stringOf(n)] = true
-		}
-	})
 	o := offer{}
-	s.inspect("^"+helpFile, func(_ string, n ast.Node) {
-		if pair, ok := n.(*ast.KeyValueExpr); ok && strings.HasSuffix(stringOf(pair.Value), ".") && literals[stringOf(pair.Key)] {
-			o.add("metric", "", stringOf(pair.Key))
+	s.inspect("^internal/metrics/", func(_ string, n ast.Node) {
+		if field, ok := n.(*ast.Field); ok && field.Tag != nil {
+			if name, _, _ := strings.Cut(stringOf(field.Tag), ":"); name != "labels" {
+				o.add("metric", "", name)
+			}
 		}
 	})
 	s.inspect(`^admin/usage\.go`, func(_ string, n ast.Node) { // the rows of admin.Metrics, from which more names follow

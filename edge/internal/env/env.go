@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -29,7 +30,7 @@ type Env struct {
 	Node   wire.LeaseID    // this node's lease
 	Lease  *lease.Deadline // the end of this node's lease; nil means never
 	Gate   Gate
-	Stats  Stats
+	Stats  metrics.Edge
 
 	// Draining is set while the node rejects new clients and tunnels.
 	Draining atomic.Bool

@@ -1,6 +1,4 @@
-// Package histogram counts durations in fixed buckets. It leaves the Prometheus format to its callers, and starts no
-// goroutines.
-package histogram
+package metrics
 
 import (
 	"slices"
@@ -32,7 +30,7 @@ func (h *Histogram) Observe(d time.Duration) {
 
 // Collect emits the cumulative bucket counts as NAME_bucket, and the sum of all durations as NAME_sum. Durations are
 // reported in seconds, so name must end in _seconds.
-func (h *Histogram) Collect(name string, emit func(name string, value float64, labels ...string)) {
+func (h *Histogram) Collect(name string, emit Emit) {
 	n := uint64(0)
 	for i := range h.buckets {
 		n += h.buckets[i].Load()

@@ -1,0 +1,49 @@
+package cluster
+
+import (
+	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
+)
+
+// Collect emits the metrics of the control plane.
+func (n *Node) Collect(emit metrics.Emit) {
+	st, port := n.table.Stats(), n.port.Counters()
+	until, _ := n.LeaseUntil()
+	n.keeper.stats.LeaseLeft.Store(max(0, until.Sub(n.cfg.Now())))
+	rejected := map[string]uint64{}
+	for reason, count := range port.Rejected {
+		rejected[string(reason)] = count
+	}
+	members := countMembers(n.Members(), n.gossip.Load().Members())
+	members.Joins, members.JoinsRejected = n.admitter.joins.Load(), n.gate.joinsRejected.Load()
+	for _, set := range []any{
+		&metrics.Table{
+			Rooms: st.Rows, Apps: st.Apps, LiveBackends: st.Backends, GoneBackends: st.Gone, Leases: st.Leases, Keys: st.Keys,
+			Index: n.table.Index(), Waiting: n.leader.commits.queueLen() + n.forwards.queueLen(),
+		},
+		&metrics.NodePort{Open: port.Open, Accepted: port.Accepted, Dialed: port.Dialed, DialFailed: port.DialFailed, Cut: port.Cut, Rejected: rejected},
+		&members, &n.Proposer.stats, &n.leader.stats, &n.keeper.stats, &n.roster.client.Stats,
+	} {
+		metrics.Collect(emit, set)
+	}
+	n.relay.collect(emit)
+	if r := n.replica.Load(); r != nil {
+		r.Collect(emit)
+	}
+}
+
+func countMembers(members []Member, gossiping []gossip.Member) metrics.Members {
+	counts := metrics.Members{ByStatus: map[string]int{"live": 0, "suspect": 0, "left": 0, "gone": 0, "revoked": 0}}
+	for _, m := range members {
+		if m.Revoked {
+			m.Status = "revoked"
+		}
+		counts.ByStatus[m.Status]++
+	}
+	for _, m := range gossiping {
+		if m.State == gossip.Live {
+			counts.InGossip++
+		}
+	}
+	return counts
+}

@@ -1,0 +1,103 @@
+package metrics
+
+import "sync/atomic"
+
+// Clients counts the connections of clients, on all transports.
+type Clients struct {
+	HalfOpen    atomic.Int64  `client_half_open:"Connections that have not sent a complete request yet."`
+	Sockets     atomic.Int64  `client_sockets:"Open client connections, including those outside a room."`
+	Sessions    Tally         `client_connections:"Clients currently in a room, by transport." labels:"transport"`
+	Joined      Tally         `client_joined_total:"Clients that joined a room, by protocol revision." labels:"revision"`
+	Closed      Tally         `client_closed_total:"Closed client connections, by reason." labels:"reason"`
+	Refused     Tally         `client_refused_total:"Rejected client connections, by reason." labels:"limit"`
+	Failed      Tally         `client_handshake_failed_total:"Connections closed before the client requested a room, by reason." labels:"reason"`
+	Panics      atomic.Uint64 `client_panics_total:"Panics recovered while serving a client."`
+	Throttled   atomic.Uint64 `client_paced_total:"Pauses in reading from a client because it reached its rate limit."`
+	Pings       atomic.Uint64 `client_pings_total:"Pings sent to idle clients."`
+	DroppedFull atomic.Uint64 `client_dropped_total:"Unreliable messages dropped because of a full queue or reordering, by reason." labels:"reason=full"`
+	DroppedLate atomic.Uint64 `labels:"reason=late"`
+}
+
+// QUIC counts the events of the QUIC port.
+type QUIC struct {
+	HalfOpen       atomic.Int64  `quic_half_open:"QUIC connections with an unfinished handshake."`
+	Retries        atomic.Uint64 `quic_retries_total:"QUIC Retry packets sent to validate client addresses."`
+	Refused        atomic.Uint64 `quic_refused_total:"QUIC connections that were rejected, by reason." labels:"reason=half_open"`
+	StreamTimeouts atomic.Uint64 `labels:"reason=silent"`
+	Dropped        atomic.Uint64 `quic_datagrams_dropped_total:"Datagrams dropped because a client's send queue was full."`
+}
+
+// UDP counts the events of the DTLS port.
+type UDP struct {
+	HalfOpen    atomic.Int64  `udp_half_open:"DTLS handshakes in progress."`
+	Failed      atomic.Uint64 `udp_handshakes_failed_total:"DTLS handshakes that failed or timed out."`
+	Evicted     atomic.Uint64 `udp_handshakes_evicted_total:"DTLS handshakes evicted because too many were in progress."`
+	Retransmits atomic.Uint64 `udp_datagrams_repeated_total:"Datagrams retransmitted to UDP clients."`
+}
+
+// API counts the events of the public HTTP API.
+type API struct {
+	Panics          atomic.Uint64 `http_panics_total:"Panics recovered while serving an HTTP request."`
+	LoginsLimited   atomic.Uint64 `logins_limited_total:"Logins rejected by --limit-logins-per-ip."`
+	LoginsNotStored atomic.Uint64 `logins_not_kept_total:"Successful logins that were not stored because the store was overloaded."`
+	CreatesReplayed atomic.Uint64 `create_replayed_total:"Create requests served from the idempotency cache."`
+	IdempotencyKeys atomic.Int64  `idempotency_keys:"Idempotency keys in memory."`
+}
+
+// Responses has the labels "endpoint" and "status".
+type Responses struct {
+	Count atomic.Uint64 `http_requests_total:"HTTP requests by endpoint and status."`
+}
+
+// Tokens counts the tokens that a node signs and checks.
+type Tokens struct {
+	Minted  atomic.Uint64 `tokens_minted_total:"Tokens signed."`
+	Hits    atomic.Uint64 `token_cache_hits_total:"Tokens found in the cache of valid tokens."`
+	Misses  atomic.Uint64 `token_cache_misses_total:"Tokens whose signature had to be checked."`
+	Cached  atomic.Int64  `token_cache_entries:"Tokens in the cache."`
+	Refused Tally         `tokens_refused_total:"Tokens rejected, by reason." labels:"reason"`
+}
+
+// Providers counts the logins with identity providers.
+type Providers struct {
+	Done          atomic.Uint64 `logins_total:"Logins by result." labels:"outcome=done"`
+	Disabled      atomic.Uint64 `labels:"outcome=disabled"`
+	Refused       atomic.Uint64 `labels:"outcome=refused"`
+	Unavailable   atomic.Uint64 `labels:"outcome=unavailable"`
+	Issuers       atomic.Int64  `login_issuers:"Identity providers whose keys are in memory."`
+	Fetches       atomic.Uint64 `login_key_fetches_total:"Requests for an identity provider's keys."`
+	FetchFailures atomic.Uint64 `login_key_fetches_failed_total:"Requests for an identity provider's keys that failed."`
+}
+
+// LoginStore counts the changes of the login store.
+type LoginStore struct {
+	Queued   atomic.Int64  `login_store_queued:"Logins waiting to be written."`
+	Written  atomic.Uint64 `login_store_written_total:"Logins written."`
+	Refused  atomic.Uint64 `login_store_refused_total:"Logins not stored because too many were waiting to be written."`
+	Failed   atomic.Uint64 `login_store_write_failures_total:"Batches of logins that could not be written."`
+	Removed  atomic.Uint64 `login_store_removed_total:"Logins deleted after --login-retention or --nickname-retention."`
+	Imported atomic.Uint64 `login_store_imported_total:"Logins copied from other nodes."`
+}
+
+// LoginStoreState has what the login store reads from its parts.
+type LoginStoreState struct {
+	UsedRatio  float64 `login_store_used_ratio:"Used share of the login store's limit. At 1, the oldest logins are dropped."`
+	Evicted    uint64  `login_store_evicted_total:"Logins dropped because the login store was full."`
+	AsksFailed uint64  `login_store_asks_failed_total:"Failed requests to the login stores of other nodes."`
+}
+
+// DNS counts the queries of the name server.
+type DNS struct {
+	UDP        atomic.Uint64 `dns_queries_total:"DNS queries, by transport." labels:"transport=udp"`
+	TCP        atomic.Uint64 `labels:"transport=tcp"`
+	Answers    Tally         `dns_answers_total:"DNS responses, by response code." labels:"code"`
+	Truncated  atomic.Uint64 `dns_limited_total:"DNS responses dropped or truncated by the rate limit." labels:"action=truncated"`
+	Dropped    atomic.Uint64 `labels:"action=dropped"`
+	Choices    Tally         `dns_choices_total:"DNS responses that selected a region, by selection method." labels:"by"`
+	ReadyNodes atomic.Int64  `dns_ready_nodes:"Nodes eligible for DNS responses."`
+}
+
+// MeasuredNetworks has the label "region".
+type MeasuredNetworks struct {
+	Count int `measured_networks:"Client networks with a known round-trip time, by measuring region."`
+}

@@ -1,0 +1,98 @@
+package metrics
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Table describes a node's copy of the table.
+type Table struct {
+	Rooms        int    `table_rooms:"Rooms in the table."`
+	Apps         int    `table_apps:"Apps in the table."`
+	LiveBackends int    `table_backends:"Backends in the table, including disconnected ones that still have rooms." labels:"status=live"`
+	GoneBackends int    `labels:"status=gone"`
+	Leases       int    `table_node_leases:"Open node leases."`
+	Keys         int    `table_keys:"Public keys for verifying tokens."`
+	Index        uint64 `table_index:"Index of the last entry applied."`
+	Waiting      int    `table_proposals_waiting:"Proposals in the queue."`
+}
+
+// Proposer counts the changes that a node proposes.
+type Proposer struct {
+	Forwarded  atomic.Uint64 `table_batches_forwarded_total:"Batches of proposals that this node sent to the leader."`
+	RowsSwept  atomic.Uint64 `table_rows_swept_total:"Rooms removed because they were unused."`
+	CommitTime Histogram     `table_commit_seconds:"Time until a table change is committed and applied on this node."`
+}
+
+// Leader counts what a node has done as the leader.
+type Leader struct {
+	Batches          atomic.Uint64 `table_batches_total:"Batches of entries written."`
+	Commands         atomic.Uint64 `table_commands_total:"Commands applied."`
+	CommandsRejected atomic.Uint64 `table_commands_refused_total:"Commands rejected because of a conflicting change to the table."`
+	LeasesExpired    atomic.Uint64 `leases_expired_total:"Node leases that this node expired as the leader, except those of nodes that announced their stop."`
+	Failovers        atomic.Uint64 `leader_failovers_total:"Elections that this node won without a handover from the previous leader."`
+}
+
+// NodeLease describes a node's own lease.
+type NodeLease struct {
+	LeaseLeft      Duration      `lease_seconds_left:"Time until this node's lease expires; 0 without a lease."`
+	Renewals       atomic.Uint64 `lease_renewals_total:"Successful renewals of this node's lease."`
+	RenewalsFailed atomic.Uint64 `lease_renewals_failed_total:"Failed renewals of this node's lease."`
+}
+
+// Members counts the nodes of the cluster, and their requests to join.
+type Members struct {
+	ByStatus      map[string]int `members:"Nodes known to this node, by status." labels:"status"`
+	InGossip      int            `gossip_members:"Nodes known to gossip, including this one."`
+	Joins         uint64         `node_joins_total:"Join requests from other nodes that this node accepted."`
+	JoinsRejected uint64         `node_joins_rejected_total:"Join requests from other nodes that this node rejected."`
+}
+
+// NodePort describes the connections between nodes.
+type NodePort struct {
+	Open       int               `node_port_open:"Open connections with other nodes."`
+	Accepted   uint64            `node_port_accepted_total:"Connections accepted at the node port."`
+	Dialed     uint64            `node_port_dialled_total:"Connections opened to other nodes."`
+	DialFailed uint64            `node_port_dial_failures_total:"Connections to other nodes that could not be opened."`
+	Cut        uint64            `node_port_cut_total:"Connections closed because their node was revoked or removed."`
+	Rejected   map[string]uint64 `node_port_refused_total:"Connections that the node port rejected, by reason." labels:"reason"`
+}
+
+// Calls counts a node's calls to other nodes.
+type Calls struct {
+	Sent   atomic.Uint64 `control_calls_total:"RPCs sent to other nodes."`
+	Failed atomic.Uint64 `control_calls_failed_total:"RPCs to other nodes that failed or timed out."`
+}
+
+// Relay counts what a node relays between other nodes.
+type Relay struct {
+	Connections atomic.Int64  `relay_connections:"Connections that this node relays between other nodes."`
+	Bytes       atomic.Uint64 `relay_bytes_total:"Bytes that this node has relayed between other nodes."`
+}
+
+// Raft describes a running replica.
+type Raft struct {
+	Leading         bool          `raft_leading:"1 while this node considers itself the leader, otherwise 0."`
+	Term            uint64        `raft_term:"Current Raft term."`
+	LastIndex       uint64        `raft_last_index:"Index of the last entry in this node's log."`
+	CommitIndex     uint64        `raft_commit_index:"Highest committed index known to this node."`
+	AppliedIndex    uint64        `raft_applied_index:"Index of the last entry that this node has applied to its table."`
+	LongestApply    time.Duration `raft_apply_longest_seconds:"Longest time to apply one entry since the node started."`
+	ProposalWaiting time.Duration `raft_proposal_waiting_seconds:"Age of this node's oldest pending proposal, or 0 if there is none."`
+}
+
+// RaftEvents counts what a replica has done.
+type RaftEvents struct {
+	Proposed  atomic.Uint64 `raft_entries_proposed_total:"Committed entries that this node proposed. An entry can contain many commands."`
+	Transfers atomic.Uint64 `raft_watchdog_transfers_total:"Leadership transfers because this node could not commit in time."`
+}
+
+// RaftDisk counts the writes of a replica with a data directory.
+type RaftDisk struct {
+	Syncs            atomic.Uint64 `raft_syncs_total:"Syncs of the log to disk."`
+	SyncTime         Duration      `raft_sync_seconds_total:"Total time spent syncing the log to disk."`
+	LongestSync      Duration      `raft_sync_longest_seconds:"Longest sync of the log to disk since the node started."`
+	SyncWaiting      Duration      `raft_sync_waiting_seconds:"Duration of the log sync in progress, or 0 if there is none."`
+	Snapshots        atomic.Uint64 `raft_snapshots_total:"Snapshots taken."`
+	SnapshotFailures atomic.Uint64 `raft_snapshot_failures_total:"Snapshots that could not be written. The log is kept."`
+}

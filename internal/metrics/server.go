@@ -1,0 +1,82 @@
+package metrics
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Node describes the process as a whole.
+type Node struct {
+	Draining    bool          `draining:"1 while this node is drained or stops, otherwise 0."`
+	ClockOffset time.Duration `clock_offset_seconds:"How far this node's clock is ahead of the median of its peers; negative if behind."`
+}
+
+// DataDir describes the file system of a node with a data directory.
+type DataDir struct {
+	Free uint64 `data_dir_free_bytes:"Free space in the file system of --data-dir, on Linux and macOS."`
+	Size uint64 `data_dir_size_bytes:"Size of the file system of --data-dir, on Linux and macOS."`
+}
+
+// Buffers describes the memory budget.
+type Buffers struct {
+	Used int64  `buffer_bytes:"Bytes of --buffer-memory in use."`
+	Cuts uint64 `buffer_cuts_total:"Connections closed because --buffer-memory was exhausted."`
+}
+
+// Certificates describes the certificates of a node.
+type Certificates struct {
+	Missing int              `certificates_missing:"Names in --acme-domain for which this node has no certificate."`
+	Expiry  map[string]int64 `certificate_expiry_timestamp_seconds:"Expiry of each certificate in Unix time, labeled with its first name." labels:"name"`
+}
+
+// CertificateFiles counts the reloads of --tls-cert.
+type CertificateFiles struct {
+	Reloads uint64 `certificate_reloads_total:"Reloads of changed certificate files, by result." labels:"result=done"`
+	Failed  uint64 `labels:"result=failed"`
+}
+
+// ACME counts the orders of certificates.
+type ACME struct {
+	Ordered atomic.Uint64 `certificate_orders_total:"Certificates ordered from the ACME server by this node, by result." labels:"result=done"`
+	Failed  atomic.Uint64 `labels:"result=failed"`
+}
+
+// OTLP counts the failures of the export.
+type OTLP struct {
+	Failures atomic.Uint64 `otlp_failures_total:"Failed requests to --otlp-endpoint."`
+	Dropped  atomic.Uint64 `otlp_events_dropped_total:"Events dropped because the queue for --otlp-endpoint was full or a request failed."`
+}
+
+// Scaling has the label "app".
+type Scaling struct {
+	WantedBackends int `scaling_wanted_backends:"Backends that each app needs. Every node reports the whole cluster."`
+	Rooms          int `scaling_rooms:"Rooms on each app's live backends, in the whole cluster."`
+	Capacity       int `scaling_capacity:"Capacity of each app's backends that take new rooms, in the whole cluster."`
+	Waiting        int `scaling_waiting:"Sessions and creates that wait for a backend of each app, in the whole cluster."`
+}
+
+// Webhook has the label "app".
+type Webhook struct {
+	Delivered uint64 `webhook_events_total:"Events for each app's webhook, by result: delivered or dropped." labels:"result=delivered"`
+	Dropped   uint64 `labels:"result=dropped"`
+	Failures  uint64 `webhook_failures_total:"Failed requests to each app's webhook."`
+	Queued    int    `webhook_queued:"Events queued for each app's webhook."`
+}
+
+// UsageFile describes the recorder of usage. The metrics of usage itself are the rows of admin.Metrics.
+type UsageFile struct {
+	Bytes         int64  `usage_file_bytes:"Bytes of --usage-size in use."`
+	DroppedEvents uint64 `usage_events_dropped_total:"Events not recorded because too many were waiting to be written."`
+	FailedWrites  uint64 `usage_writes_failed_total:"Failed writes to the usage file."`
+}
+
+// UsagePackets has the labels of the usage metric "loss".
+type UsagePackets struct {
+	Out  uint64 `usage_packets_out_total:"Packets sent to clients."`
+	Lost uint64 `usage_packets_lost_total:"Packets to clients that were lost."`
+}
+
+// Scrape describes the scrape itself.
+type Scrape struct {
+	Refused map[string]int `metrics_refused:"Samples omitted from the last scrape, by reason." labels:"reason"`
+}
