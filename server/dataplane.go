@@ -21,6 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
@@ -141,6 +142,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
+		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
 		Keys: func() map[string]ed25519.PublicKey { return publicKeys(n.cluster) },
 	}
 	if len(n.sockets.udp["quic"]) > 0 {

@@ -115,6 +115,9 @@ type Deps struct {
 	Log       *slog.Logger
 	Memory    *pipe.Budget // limits the memory of request bodies; nil means unlimited
 
+	// ClientJS and AutoJS return the modules /trunkline.js and /auto.js. Each is called once, at the first request.
+	ClientJS, AutoJS func() []byte
+
 	// WebTransport returns the certificate hash that browsers must pin, or "" if pinning is unnecessary. The field is nil if
 	// WebTransport is disabled.
 	WebTransport func() (certificateHash string, err error)
@@ -135,6 +138,8 @@ func (d *Deps) validate() error {
 		{"Regions", d.Regions == nil},
 		{"Clock", d.Clock == nil},
 		{"Log", d.Log == nil},
+		{"ClientJS", d.ClientJS == nil},
+		{"AutoJS", d.AutoJS == nil},
 	} {
 		if dep.missing {
 			return fmt.Errorf("api: Deps.%s is required", dep.name)

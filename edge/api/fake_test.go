@@ -18,6 +18,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -155,8 +156,9 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		Tokens: tokens, Providers: providers, Logins: testLogins{}, Apps: r.apps, Rooms: r.rooms,
 		Keys:  func() map[string]ed25519.PublicKey { return map[string]ed25519.PublicKey{"n1.1": public} },
 		Ready: func() error { return r.ready }, Regions: func() []Region { return nil },
-		Clock: r.clock.time,
-		Log:   log, Memory: pipe.NewBudget(256 << 20),
+		Clock:    r.clock.time,
+		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
+		Log: log, Memory: pipe.NewBudget(256 << 20),
 	}
 	if change != nil {
 		change(&cfg, &deps)

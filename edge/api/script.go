@@ -9,19 +9,12 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/trunkline-edge/trunkline/sdk/js"
 )
 
 type module struct {
 	text, gzipped []byte
 	etag          string
 }
-
-// modules returns the modules of the JavaScript client, keyed by URL path.
-var modules = sync.OnceValue(func() map[string]module {
-	return map[string]module{"/trunkline.js": newModule(js.Client()), "/auto.js": newModule(js.Auto)}
-})
 
 func newModule(text []byte) (m module) {
 	m.text = text
@@ -62,10 +55,15 @@ func (a *API) handleWebTransportInfo(w http.ResponseWriter, r *http.Request) err
 	return nil
 }
 
-// handleScript serves a module of the JavaScript client. Browsers must revalidate their cached copy on each load, so the client
-// always matches the node's version.
-func (a *API) handleScript(w http.ResponseWriter, r *http.Request) error {
-	m, h := modules()[r.URL.Path], w.Header()
+// serveScript returns the handler for a module of the JavaScript client. Browsers must revalidate their cached copy on each load,
+// so the client always matches the node's version.
+func serveScript(source func() []byte) func(http.ResponseWriter, *http.Request) error {
+	load := sync.OnceValue(func() module { return newModule(source()) })
+	return func(w http.ResponseWriter, r *http.Request) error { return load().serve(w, r) }
+}
+
+func (m module) serve(w http.ResponseWriter, r *http.Request) error {
+	h := w.Header()
 	h.Set("Content-Type", "text/javascript; charset=utf-8")
 	h.Set("Cache-Control", "no-cache")
 	h.Set("ETag", m.etag)
