@@ -9,8 +9,8 @@ var storeMutants = []mutant{
 	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "LostResponse"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
-	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored != nil && r.stored.dirty", "false", "sdk", "OnlyAfterItsCommit"},
-	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[s.client].seq", "false", "sdk", "SkipsCommitted"},
+	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
+	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[client].seq", "false", "sdk", "SkipsCommitted"},
 }
 
 var moveMutants = []mutant{
@@ -98,5 +98,5 @@ var deliveryMutants = []mutant{
 	{"a new session is a gap", "internal/delivery/delivery.go", "return Decision{Gap, next, next}\n\tcase sameSession", "return Decision{}\n\tcase sameSession", "internal/delivery", "ToClient"},
 	{"lost messages are a gap", "internal/delivery/delivery.go", "return Decision{Gap, from, next}", "return Decision{None, from, next}", "internal/delivery", "ToClient"},
 	{"a new session starts at a random number", "sdk/session.go", "s.sent.renumber()", "", "sdk", "DoesNotReturn"},
-	{"a legacy backend gets no duplicate", "edge/owner/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
+	{"a legacy backend gets no duplicate", "edge/internal/hathora/senders.go", "seq <= s.forwarded", "false", "edge", "GetsNoMessageTwice"},
 }
