@@ -29,7 +29,7 @@ func newNode(ctx context.Context, r runner) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{runner: r, sockets: b, started: time.Now(), components: newComponents(), left: make(chan struct{}), dataPlane: &dataPlane{}}
+	n := &node{runner: r, sockets: b, started: time.Now(), components: newComponents(), left: make(chan struct{})}
 	n.warnings = loglimit.New(n.log, loglimit.Interval)
 	if n.hooks = (production{r.cfg}); r.dev != nil {
 		n.hooks = r.newDevNode(b, n.warnings)

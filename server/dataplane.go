@@ -65,8 +65,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	s := n.cfg
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
-	p := n.dataPlane
-	p.apps = s.appPolicy(n.cluster.Table())
+	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
 	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, n.log)
 	p.regions = mesh.NewRegions(mesh.RegionsConfig{
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,

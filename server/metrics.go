@@ -19,37 +19,38 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	if n.otlp != nil {
 		n.otlp.Collect(emit)
 	}
-	if n.joined.Load() == nil {
+	p := n.joined.Load()
+	if p == nil {
 		return
 	}
-	used, cuts := n.memory.Used()
+	used, cuts := p.memory.Used()
 	metrics.Collect(emit, &metrics.Buffers{Used: used, Cuts: cuts})
-	for _, part := range []interface{ Collect(admin.Emit) }{n.tokens, n.providers, n.router, n.client, n.endpoints, n.tunnels, n.regions.RTTs} {
+	for _, part := range []interface{ Collect(admin.Emit) }{p.tokens, p.providers, p.router, p.client, p.endpoints, p.tunnels, p.regions.RTTs} {
 		part.Collect(emit)
 	}
-	if n.udp != nil {
-		n.udp.Collect(emit)
+	if p.udp != nil {
+		p.udp.Collect(emit)
 	}
-	if n.quic != nil {
-		n.quic.Collect(emit)
+	if p.quic != nil {
+		p.quic.Collect(emit)
 	}
-	if n.dns != nil {
-		n.dns.Collect(emit)
+	if p.dns != nil {
+		p.dns.Collect(emit)
 	}
-	n.collectLinks(emit)
+	collectLinks(emit, adminapi.Links(n.cluster, p.router))
 	// Metrics per app come last, so that the limit on series never omits those of the node.
 	if n.checkClusterReady() == nil { // an autoscaler must not act on a stale table
-		n.scaling.Collect(emit)
+		p.scaling.Collect(emit)
 	}
 	n.webhooks.Collect(emit)
-	if n.usage != nil {
-		n.usage.Collect(emit)
+	if p.usage != nil {
+		p.usage.Collect(emit)
 	}
 }
 
-func (n *node) collectLinks(emit admin.Emit) {
+func collectLinks(emit admin.Emit, links []admin.Link) {
 	seen := make(map[string]bool)
-	for _, l := range adminapi.Links(n.cluster, n.router) {
+	for _, l := range links {
 		if seen[l.Peer] {
 			continue // a restarted peer briefly has two leases
 		}

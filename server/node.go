@@ -59,9 +59,7 @@ type node struct {
 	webhooks *webhook.Sender
 	otlp     *otlp.Exporter // nil without --otlp-endpoint
 
-	// joined is nil until initAfterJoin has succeeded. Code that can run earlier must load it, and not use the embedded field.
-	joined atomic.Pointer[dataPlane]
-	*dataPlane
+	joined atomic.Pointer[dataPlane] // nil until initAfterJoin has succeeded
 }
 
 // checkReady returns nil if the node accepts new clients and backends, and the reason otherwise.
