@@ -34,7 +34,12 @@ func loopbackConfig() *Config {
 // startNode starts an in-memory node, and returns it with a client for its admin API.
 func startNode(t *testing.T) (*node, *admin.Client) {
 	t.Helper()
-	n, err := newNode(t.Context(), runner{cfg: loopbackConfig(), log: discardLog})
+	return startNodeWith(t, loopbackConfig())
+}
+
+func startNodeWith(t *testing.T, cfg *Config) (*node, *admin.Client) {
+	t.Helper()
+	n, err := newNode(t.Context(), runner{cfg: cfg, log: discardLog})
 	if err != nil {
 		t.Fatal(err)
 	}
