@@ -11,8 +11,11 @@ func (s *Session) clientKind() delivery.Client {
 	return delivery.Plain
 }
 
+// acks reports whether the row's backend confirms sessions and messages. Without that, no session resumes and nothing is resent.
+func (r Row) acks() bool { return r.Native }
+
 func (r Row) backendKind() delivery.Backend {
-	if r.Native {
+	if r.acks() {
 		return delivery.Native
 	}
 	return delivery.Legacy

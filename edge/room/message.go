@@ -57,7 +57,7 @@ type Downlink struct {
 	tunnel.Downlink
 	Conn       Flusher
 	MaxMessage int  // the backend's message size limit in bytes, or 0 if unknown
-	NoAcks     bool // set for a legacy backend's tunnel; the node then acknowledges messages itself
+	NoAcks     bool // set on the tunnel of a backend that acknowledges nothing; the node then does so itself
 	// InDebugger, if set, reports whether the backend is stopped in a debugger. Messages then wait beyond Config.Hold.
 	InDebugger func() bool
 }
@@ -126,7 +126,7 @@ func (s *Session) trySend(payload []byte, a *Attempt) bool {
 // send queues a message for the backend, unless the message must wait.
 func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
 	r, seq := s.room, s.toBackend.Next()
-	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.Native && a.awaitedIsolation != r.route.Isolation() {
+	if downlink != nil && s.toBackend.Offer(seq) == delivery.Isolate && r.row.acks() && a.awaitedIsolation != r.route.Isolation() {
 		a.isolation, a.timeout = r.route.Isolation(), r.env.Config.Hold
 		return false
 	}
@@ -134,7 +134,7 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
 		return false
 	}
 	s.toBackend.Sent(seq)
-	if s.kept != nil && s.kept.finished == nil && r.row.Native { // keep the message before its acknowledgement can arrive
+	if s.kept != nil && s.kept.finished == nil && r.row.acks() { // keep the message before its acknowledgement can arrive
 		s.kept.add(seq, payload)
 	}
 	s.channel.Send(seq, payload, false)
@@ -226,7 +226,7 @@ func (s *Session) nextHeartbeat() <-chan time.Time {
 	return time.After(time.Until(s.heartbeatDue))
 }
 
-// Flush writes the messages that Down has queued, and acknowledges them if the backend uses the legacy protocol.
+// Flush writes the messages that Down has queued, and acknowledges them if the backend does not.
 func (s *Session) Flush() {
 	if conn := s.unflushed; conn != nil {
 		s.unflushed = nil

@@ -42,7 +42,7 @@ func (r *Room) measurePause() {
 		if p.since.IsZero() {
 			p.since = time.Now()
 		}
-		if !p.held && p.epoch != 0 && (r.sessions[0].everAccepted || !r.row.Native) { // a new session only waits for its join
+		if !p.held && p.epoch != 0 && (r.sessions[0].everAccepted || !r.row.acks()) { // a new session only waits for its join
 			p.held = true
 			r.report(Hold{Next: r.row.Epoch}, r.markHeld(true)...)
 		}
@@ -94,5 +94,5 @@ func (r *Room) report(hold Hold, clients ...client.Out) {
 }
 
 func (r *Room) isServed(s *Session) bool {
-	return r.heldSince.IsZero() && s.channel != nil && s.channel.Downlink() != nil && (s.accepted || !r.row.Native)
+	return r.heldSince.IsZero() && s.channel != nil && s.channel.Downlink() != nil && (s.accepted || !r.row.acks())
 }

@@ -178,7 +178,7 @@ func (r *Room) tryOpenRoute(row Row) bool {
 func (s *Session) reopen(previous Row) {
 	r, fate := s.room, delivery.Repeatable
 	moved := previous.Epoch != r.row.Epoch
-	if !previous.Native {
+	if !previous.acks() {
 		fate = delivery.Written
 	} else if moved && s.agent != nil && !s.leftAgentCleanly(previous) {
 		fate = delivery.Unrepeatable

@@ -48,7 +48,7 @@ type Session struct {
 	// Only the goroutine that reads from the client uses these fields.
 	unflushed    Flusher   // the connection that the next Flush must write to
 	heartbeatDue time.Time // when a waiting reader sends its next heartbeat
-	ackDue       uint64    // sequence number to acknowledge on behalf of a legacy backend, or 0
+	ackDue       uint64    // sequence number to acknowledge on behalf of the backend, or 0
 }
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
@@ -227,7 +227,7 @@ func (s *Session) Leave(mayResume bool) {
 	}
 	s.room.Update(func() {
 		code := wire.CodeNormal
-		if mayResume && s.usesSDK && s.room.row.Native {
+		if mayResume && s.usesSDK && s.room.row.acks() {
 			code = wire.CodeAbnormal
 		}
 		if s.agent != nil {
