@@ -155,11 +155,10 @@ func (a *admitter) admit(ctx context.Context, from nodeport.Peer, req joinReques
 	if err := a.roster.replica().Barrier(ctx); err != nil {
 		return admission{}, err
 	}
-	unlock, err := a.leader.serversLock.lock(ctx)
-	if err != nil {
+	if err := a.leader.serversLock.Acquire(ctx, 1); err != nil {
 		return admission{}, err
 	}
-	defer unlock()
+	defer a.leader.serversLock.Release(1)
 	if !a.leader.isLeader() || a.roster.replica().Term() != term {
 		return admission{}, ErrNoLeader
 	}

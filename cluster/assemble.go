@@ -5,6 +5,8 @@ import (
 	"crypto/rand"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
@@ -32,8 +34,8 @@ func newNode(cfg Config) *Node {
 	}
 	p := &Proposer{node: n, roster: n.roster, table: n.table, log: n.log, stopped: n.stopped}
 	l := &Leader{
-		node: n, cfg: &n.cfg, log: n.log, state: n.state, roster: n.roster, loads: n.Loads, table: n.table, replica: n.replica.Load, proposer: p,
-		announce: make(chan uint64, 1), serversLock: make(contextMutex, 1),
+		cfg: &n.cfg, log: n.log, state: n.state, roster: n.roster, loads: n.Loads, table: n.table, replica: n.replica.Load, proposer: p,
+		announce: make(chan uint64, 1), serversLock: semaphore.NewWeighted(1),
 	}
 	p.forwards = batcher{flush: p.forward, maxFlushes: maxForwards, maxBytes: maxForwardBytes}
 	l.commits = batcher{flush: l.commitBatch, maxFlushes: 1, maxBytes: maxBatchBytes}

@@ -2,7 +2,8 @@
 // as a cluster of one. The package never handles client traffic.
 //
 // [Node] manages the lifecycle and the membership. [Proposer] changes the table from any node. [Leader] does the work that
-// only the Raft leader may do.
+// only the Raft leader may do. [Invites], [Rotation], [Links] and [Loads] each do one further job, and assemble.go shows all
+// parts with their dependencies. Package peers has the calls that other packages send between nodes.
 //
 // # Changing the table
 //

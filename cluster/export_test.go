@@ -16,8 +16,8 @@ func ProposeUnknown(ctx context.Context, n *Node) error {
 
 // LockServers blocks changes of the Raft configuration until unlock is called.
 func LockServers(n *Node) (unlock func()) {
-	unlock, _ = n.leader.serversLock.lock(context.Background())
-	return unlock
+	_ = n.leader.serversLock.Acquire(context.Background(), 1)
+	return func() { n.leader.serversLock.Release(1) }
 }
 
 func (n *Node) PutUnencrypted(ctx context.Context, name string, data []byte) error {

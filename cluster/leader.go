@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
@@ -28,7 +30,6 @@ type Leader struct {
 	state    *stateStore
 	roster   *roster
 	loads    *Loads
-	node     *Node
 	invites  *Invites
 	table    *placement.Table
 	replica  func() *consensus.Replica // returns nil until the node has a replica
@@ -43,7 +44,7 @@ type Leader struct {
 	announce chan uint64 // passes the number of a committed batch to announceLoop
 	granter  LeaseGranter
 
-	serversLock contextMutex         // serializes joins and voter changes, and guards stableSince
+	serversLock *semaphore.Weighted  // serializes joins and voter changes, and guards stableSince
 	stableSince map[string]time.Time // when each server last became reachable, by server ID
 
 	batchesStarted atomic.Uint64

@@ -86,18 +86,6 @@ var (
 // new Node to rejoin.
 var ErrLeaseOver error = rpcErrorf(codeLeaseOver, "the cluster has ended this node's lease")
 
-// contextMutex is a mutex with a cancelable lock method. The channel must have capacity 1.
-type contextMutex chan struct{}
-
-func (m contextMutex) lock(ctx context.Context) (unlock func(), err error) {
-	select {
-	case m <- struct{}{}:
-		return func() { <-m }, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 // Table returns the local table for reading. It may be stale or empty until WaitJoined returns.
 func (n *Node) Table() *placement.Table { return n.table }
 

@@ -44,12 +44,6 @@ func (r *roster) leaderAddr() (node, addr string, ok bool) {
 	return nodeOf(id), r.addrOf(nodeOf(id)), true
 }
 
-// remoteLeader is like leaderAddr, but ok is false if this node is the leader.
-func (r *roster) remoteLeader() (node, addr string, ok bool) {
-	node, addr, ok = r.leaderAddr()
-	return node, addr, ok && node != r.self
-}
-
 // leaderChanged returns a channel that is closed at the next change of leader, or nil if the node has no replica. To avoid
 // missing a change, get the channel before looking up the leader.
 func (r *roster) leaderChanged() <-chan struct{} {
@@ -136,8 +130,8 @@ func (r *roster) possibleLeaders() []string {
 
 // callLeader sends an RPC to the leader. If callLeader returns ErrNoLeader, the RPC had no effect.
 func callLeader[Req, Resp any](ctx context.Context, r *roster, method rpc.Method[Req, Resp], req Req) (resp Resp, err error) {
-	node, addr, ok := r.remoteLeader()
-	if !ok {
+	node, addr, ok := r.leaderAddr()
+	if !ok || node == r.self {
 		return resp, ErrNoLeader
 	}
 	resp, err = method.Call(ctx, r.client, addr, node, req)

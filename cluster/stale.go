@@ -88,7 +88,7 @@ func (g *staleGuard) needsComparison(node string) bool {
 // compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node
 // started as the only voter and lacks entries that the peer has.
 func (g *staleGuard) compareLog(node string, other logPosition) error {
-	start := g.start.Load()
+	start := g.start.Load() // read once, because the guard may be disarmed at any time
 	switch {
 	case node == g.roster.self || start == nil || !g.needsComparison(node):
 		return nil

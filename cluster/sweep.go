@@ -99,11 +99,10 @@ func (s *sweeper) sweepKeys(ctx context.Context, now time.Time) error {
 
 // raiseLevel raises the feature level once every node has supported a higher level for Config.RaiseLevelAfter.
 func (s *sweeper) raiseLevel(ctx context.Context, now time.Time) error {
-	unlock, err := s.serversLock.lock(ctx) // keeps nodes from joining between the check and the commit
-	if err != nil {
+	if err := s.serversLock.Acquire(ctx, 1); err != nil { // keeps nodes from joining between the check and the commit
 		return err
 	}
-	defer unlock()
+	defer s.serversLock.Release(1)
 	level := s.cfg.Level
 	for _, lease := range s.table.Leases() {
 		level = min(level, lease.Level)

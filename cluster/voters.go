@@ -39,11 +39,10 @@ func (l *Leader) reconcileVoters(ctx context.Context) error {
 // adjustVoters promotes and demotes replicas according to consensus.PlanVoters. leaving is the ID of a departing node to
 // demote, or empty.
 func (l *Leader) adjustVoters(ctx context.Context, leaving string) error {
-	unlock, err := l.serversLock.lock(ctx)
-	if err != nil {
+	if err := l.serversLock.Acquire(ctx, 1); err != nil {
 		return err
 	}
-	defer unlock()
+	defer l.serversLock.Release(1)
 	for _, step := range consensus.PlanVoters(l.observePeers(leaving), l.state.get().Server, l.table.Cluster().Region, l.cfg.MaxVoters) {
 		if !step.Promote {
 			if err := l.replica().Demote(ctx, step.ID); err != nil {
@@ -214,11 +213,10 @@ func (l *Leader) unbindAfterLeases(ctx context.Context, node string) error {
 			}
 		}
 	}
-	unlock, err := l.serversLock.lock(ctx) // keeps the node from joining between the check and the commit
-	if err != nil {
+	if err := l.serversLock.Acquire(ctx, 1); err != nil { // keeps the node from joining between the check and the commit
 		return err
 	}
-	defer unlock()
+	defer l.serversLock.Release(1)
 	if slices.ContainsFunc(l.table.Leases(), func(lease placement.Lease) bool { return lease.Node == node }) {
 		return nil // the node was running, and has joined again with a new replica
 	}

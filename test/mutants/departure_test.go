@@ -2,7 +2,7 @@ package mutants
 
 var diskMutants = []mutant{
 	{"a table is stuck only while the leader's advances", "cluster/leases.go", "h.index > s.leaders", "true", "cluster", "TableIsStuck"},
-	{"a stuck node gives up its lease", "cluster/leases.go", "n.stalledFor() >= n.times().Lease {", "false {", "cluster", "DiskNeverReturns"},
+	{"a stuck node gives up its lease", "cluster/leases.go", "k.stalledFor() >= k.state.times().Lease {", "false {", "cluster", "DiskNeverReturns"},
 	{"a stalled leader hands over", "cluster/consensus/watchdog.go", "w.handOverIfStalled()", "", "cluster/consensus", "HangingDiskGivesUp"},
 	{"a hand-over needs a majority of others", "cluster/consensus/watchdog.go", "!isMajority(servers, canVote)", "false", "cluster/consensus", "LeaderStays"},
 	{"a heartbeat proves no disk", "cluster/consensus/watchdog.go", "r.appends.lastAck(id)", "r.contacts.lastAck(id)", "cluster/consensus", "LeaderStays"},
@@ -16,7 +16,7 @@ var departureMutants = []mutant{
 	{"an election is no dropout", "cluster/standing.go", "d.PeerIsRenewed || !hasMajority", "true || !hasMajority", "cluster", "ElectionIsNoDropout"},
 	{"a renewed peer proves a dropout", "cluster/standing.go", "return hears &&", "return false && hears &&", "cluster", "HasDroppedOut"},
 	{"a slow leader proves no dropout", "cluster/standing.go", "len(peers) > 1", "false", "cluster", "SlowLeaderIsNoRenewedPeer"},
-	{"a stuck table is a dropout", "cluster/standing.go", " || s.n.TableStuck()", "", "cluster", "StuckTableDropsOut"},
+	{"a stuck table is a dropout", "cluster/standing.go", " || s.keeper.tableStuck()", "", "cluster", "StuckTableDropsOut"},
 	{"a node without a quorum stays ready", "server/drain/departure.go", "out != nil && out.PeerIsRenewed", "out != nil", "server/drain", "Departure"},
 	{"a cut-off node keeps the clients that it can serve", "server/drain/departure.go", "slices.Contains(out.Reached, ownerNode)", "slices.Contains(out.Reached, 0)", "server/drain", "Departure"},
 	{"a dropped-out node refuses clients", "edge/router.go", "!r.Admits(q.App, q.Room)", "false", "edge", "CutOffNodeTakes"},
