@@ -35,7 +35,7 @@ type modelClient struct {
 	joined      *Session
 }
 
-// modelConn is a node's state for one connection, as in edge/room/resume.go. It can outlive the client's end.
+// modelConn is a node's state for one connection, as in delivery.ToClient. It can outlive the client's end.
 type modelConn struct {
 	client          *modelClient
 	channel         uint32
