@@ -15,23 +15,22 @@ import (
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
+	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
-	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // stopTimeout is how long shutdown waits for the components to stop after the drain.
 const stopTimeout = 10 * time.Second
 
 var (
-	errStarting   = errors.New("the node is starting")
+	errStarting   = adminapi.ErrStarting
 	errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
 )
 
@@ -51,14 +50,14 @@ type node struct {
 	tls     *tls.Config // nil with --tls off
 	cluster *cluster.Node
 	history *history.History
+	events  *events.Source
 	logins  *logins.Store
 	spread  *spread.Node
 	admin   *admin.Server
-	live    *live.Hub
+	api     *adminapi.API
 
-	webhooks      *webhook.Sender
-	otlp          *otlp.Exporter // nil without --otlp-endpoint
-	userDeletions *ratelimit.Buckets[wire.AppID]
+	webhooks *webhook.Sender
+	otlp     *otlp.Exporter // nil without --otlp-endpoint
 
 	// joined is nil until initAfterJoin has succeeded. Code that can run earlier must load it, and not use the embedded field.
 	joined atomic.Pointer[dataPlane]
@@ -131,9 +130,9 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	run, tcp, udp := n.components, n.sockets.tcp, n.sockets.udp
 	run.start(ctx, "announcements", func(ctx context.Context) error { return mesh.Announce(ctx, n.cluster, &p.directory) })
 	run.start(ctx, "router", p.router.Run)
-	run.start(ctx, "evacuation", evacuator{n}.run)
+	run.start(ctx, "evacuation", p.mover.Evacuate)
 	run.start(ctx, "scaling", p.scaling.Run)
-	run.start(ctx, "console", n.live.Run)
+	run.start(ctx, "console", n.api.Live.Run)
 	// Accept tunnels before clients, so that backends have a chance to reconnect before clients try to join rooms.
 	startEach(ctx, run, "tunnels", tcp["tunnel"], func(ctx context.Context, ln net.Listener) error { return p.router.ServeTunnels(ctx, ln, n.tls) })
 	// Components stop in reverse order. Start the UDP ports before p.client, so that the ports are still open when p.client
