@@ -219,7 +219,7 @@ SCENARIOS = $(WITH_BINARY) TRUNKLINE_SOAK=1 TRUNKLINE_ALL_SCENARIOS=1 TRUNKLINE_
   TRUNKLINE_CLIENTS=$(CLIENTS) TRUNKLINE_SEED=$(SEED) TRUNKLINE_LOGS=$(BUILD)/scenarios/$$$$
 TEST_SCENARIOS := go test -tags e2e -count=1 -timeout 0 -v -parallel $(PARALLEL) ./test/cluster -run
 
-scenarios: build ## run the faults of docs/reference/failover.md: make scenarios ONLY='F01|F05' RUNS=100 CLIENTS=200 (needs root)
+scenarios: build ## run the faults of test/cluster/README.md: make scenarios ONLY='F01|F05' RUNS=100 CLIENTS=200 (needs root)
 	$(SCENARIOS) $(TEST_SCENARIOS) 'TestScenarios/($(ONLY))'
 
 soak-faults: build ## run scenarios F33 and F47, up to three random faults at once, for SOAK_TIME each (60m; needs root)

@@ -219,6 +219,6 @@ func TestDocsListEveryUsageMetricAndEventKind(t *testing.T) {
 		kinds = append(kinds, row[1])
 	}
 	if !slices.Equal(kinds, admin.EventKinds()) {
-		t.Errorf("usage-api.md lists the event kinds %q, want %q", kinds, admin.EventKinds())
+		t.Errorf("admin-api.md lists the event kinds %q, want %q", kinds, admin.EventKinds())
 	}
 }

@@ -5,7 +5,7 @@
 // A test starts a scenario, adds a workload and injects a fault. Then workload.verify checks that all tables match, that
 // every acknowledged create exists once, and that the history is linearizable.
 //
-// TestScenarios runs the faults of docs/reference/failover.md on a rig, which adds backends with a store and checks every message.
+// TestScenarios runs the faults of README.md on a rig, which adds backends with a store and checks every message.
 //
 // These variables apply in addition to those of package harness:
 //

@@ -23,7 +23,7 @@ const (
 
 var groupNames = [...]string{"other clients", "clients of affected rooms", "clients of the node", "clients of the silent node"}
 
-// checker applies the checks of docs/reference/failover.md to a history, except for I4. It keeps only a summary, so a history may be of
+// checker applies the checks of README.md to a history, except for I4. It keeps only a summary, so a history may be of
 // any length. Each process's events must arrive in order, but those of different processes may overtake each other.
 type checker struct {
 	lossless bool // whether I3 rejects every gap of a client that stays with one backend

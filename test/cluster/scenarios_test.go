@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// faultScenario is one fault under load. docs/reference/failover.md lists all of them, and explains the checks.
+// faultScenario is one fault under load. README.md lists all of them, and explains the checks.
 type faultScenario struct {
 	name    string
 	run     func(*rig)    // injects the fault, proves its effect and repairs it
@@ -117,13 +117,13 @@ func TestScenarios(t *testing.T) {
 }
 
 func TestEveryScenarioIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/failover.md")
+	page, err := os.ReadFile("README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, spec := range scenarios {
 		if !strings.Contains(string(page), "`"+spec.name+"`") {
-			t.Errorf("docs/reference/failover.md does not list %s", spec.name)
+			t.Errorf("README.md does not list %s", spec.name)
 		}
 	}
 }
