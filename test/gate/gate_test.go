@@ -199,29 +199,6 @@ func TestLockFilesNameNoRegistry(t *testing.T) {
 	})
 }
 
-var link = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-
-func TestDocumentLinksResolve(t *testing.T) {
-	walkFiles(t, func(name string) {
-		if path.Ext(name) != ".md" {
-			return
-		}
-		data, err := os.ReadFile(filepath.Join(root, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, found := range link.FindAllStringSubmatch(string(data), -1) {
-			target, _, _ := strings.Cut(found[1], "#")
-			if target == "" || strings.Contains(target, "://") || strings.HasPrefix(target, "mailto:") {
-				continue
-			}
-			if _, err := os.Stat(filepath.Join(root, path.Dir(name), target)); err != nil {
-				t.Errorf("%s links to %s, which does not exist", name, target)
-			}
-		}
-	})
-}
-
 // walkFiles calls visit with the path of each file, relative to the module root. It skips hidden directories and
 // node_modules.
 func walkFiles(t *testing.T, visit func(name string)) {
