@@ -92,8 +92,8 @@ func (a *API) registerRoutes() {
 		{"GET /users/{id}", "user", a.handleUser},
 		{"GET /{app}/users/{id}", "app_user", a.handleAppUser},
 		{"GET /.well-known/jwks.json", "jwks", a.handleJWKS},
-		{"GET /trunkline.js", "script", a.handleScript},
-		{"GET /auto.js", "script", a.handleScript},
+		{"GET /trunkline.js", "script", serveScript(a.deps.ClientJS)},
+		{"GET /auto.js", "script", serveScript(a.deps.AutoJS)},
 		{"GET /webtransport.json", "webtransport", a.handleWebTransportInfo},
 		{"GET /livez", "livez", a.handleLivez},
 		{"GET /readyz", "readyz", a.handleReadyz},
@@ -131,7 +131,7 @@ func (a *API) handlePanic(w *statusRecorder, name string, v any) {
 	if v == http.ErrAbortHandler {
 		panic(v)
 	}
-	a.counters.panics.Add(1)
+	a.counters.Panics.Add(1)
 	a.deps.Log.Error("HTTP handler panicked", "endpoint", name, panics.Attr(v))
 	if !w.wrote {
 		writeProblem(w, problemInternal)
