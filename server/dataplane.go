@@ -113,7 +113,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
 	tunnels := tunnel.Default()
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
-	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Memory: p.memory}
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
 	p.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
 	deps.Follow, deps.Gate, deps.Probe = p.mover.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
