@@ -21,6 +21,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
@@ -64,8 +65,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	s := n.cfg
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
-	p := n.dataPlane
-	p.apps = s.appPolicy(n.cluster.Table())
+	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
 	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, n.log)
 	p.regions = mesh.NewRegions(mesh.RegionsConfig{
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
@@ -113,7 +113,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
 	tunnels := tunnel.Default()
 	tunnels.Log, tunnels.Counters, tunnels.Nodes = n.log, p.tunnels, &p.directory
-	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.DialLink, Memory: p.memory}
+	deps := edge.Deps{Placer: n.cluster, Log: n.log, Tunnel: tunnels, DialLink: n.cluster.Links.Dial, Memory: p.memory}
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
 	p.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
 	deps.Follow, deps.Gate, deps.Probe = p.mover.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
@@ -141,6 +141,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Apps: p.apps,
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
+		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
 		Keys: func() map[string]ed25519.PublicKey { return publicKeys(n.cluster) },
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
