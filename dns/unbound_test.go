@@ -104,7 +104,7 @@ func TestResolverSharesAnswersWithinTheirScope(t *testing.T) {
 		if got := ask(c.network); got != c.want {
 			t.Errorf("a client of %s is led to %s, want %s", c.network, got, c.want)
 		}
-		if n := w.counts.Choices.Counts()[byOverride.String()] - before; n != c.queries {
+		if n := w.counts.Choices.Counts()[byOverride.String()] - before; uint64(n) != c.queries {
 			t.Errorf("%d queries for %s, want %d", n, c.network, c.queries)
 		}
 	}

@@ -356,7 +356,7 @@ func TestNativeFramesThatAreDropped(t *testing.T) {
 	expectLines(t, p.sink, "all 18 9 but 0 no line false", "all 5 8 but 0 old epoch false", "all 5 9 but 0 good false")
 	for why, want := range map[dropReason]uint64{dropChannel: 3, dropAssembly: 3} {
 		if got := cfg.Counters.dropped(why).Load(); got != want {
-			t.Errorf("%s: %d dropped, want %d", dropNames[why], got, want)
+			t.Errorf("reason %d: %d dropped, want %d", why, got, want)
 		}
 	}
 }

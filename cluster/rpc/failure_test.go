@@ -33,7 +33,7 @@ func TestFailureKeepsItsTextAndCode(t *testing.T) {
 				t.Errorf("%s: an old caller gets %q, %v", name, text, err)
 			}
 		}
-		if _, failed := f.client.Counts(); failed != 0 {
+		if _, failed := f.client.Stats.Sent.Load(), f.client.Stats.Failed.Load(); failed != 0 {
 			t.Errorf("%d answered calls count as failed", failed)
 		}
 	})
