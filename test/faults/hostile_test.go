@@ -51,7 +51,7 @@ func TestStolenKeyCannotImpersonateOrForge(t *testing.T) {
 		}
 		for name, attack := range h.impersonations(before, victim) {
 			for _, to := range []*clustertest.Node{leader, victim} {
-				if answer, err := h.call(to, attack.method, attack.body); !isRPCError(err) && !(attack.method == methodPropose && proposalRejected(answer)) {
+				if answer, err := h.call(to, attack.method, attack.body); !isRPCError(err) && !(attack.method.Name == methodPropose.Name && proposalRejected(answer)) {
 					w.t.Errorf("%s, at the leader %v: %v", name, to == leader, err)
 				}
 			}
