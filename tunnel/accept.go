@@ -32,7 +32,7 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 	}
 	if err != nil {
 		e := registrationError(ctx, err)
-		cfg.Counters.countRefused(e.Reason)
+		cfg.Counters.total().Refused.Add(e.Reason, 1)
 		if cfg.OnWrongPort != nil && (e.Reason == ReasonBareText || e.Reason == ReasonType) {
 			cfg.OnWrongPort(nc.LocalAddr())
 		}
@@ -41,7 +41,7 @@ func Accept(ctx context.Context, nc net.Conn, cfg Config) (*Registration, Tunnel
 		return nil, nil, e
 	}
 	_ = nc.SetReadDeadline(time.Time{})
-	cfg.Counters.countAccepted(reg.Kind)
+	cfg.Counters.ofKind(reg.Kind).Accepted.Add(1)
 	return reg, t, nil
 }
 

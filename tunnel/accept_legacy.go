@@ -88,7 +88,7 @@ func skipFrames(r *pipe.Reader, cfg *Config) error {
 		if skipped += size; skipped > cfg.MaxSkip {
 			return newError(ReasonSkipped, fmt.Errorf("read registration: backend sent more than %d bytes of frames before registering", cfg.MaxSkip))
 		}
-		cfg.Counters.countSkipped(1)
+		cfg.Counters.total().Skipped.Add(1)
 		if err := discard(r, size); err != nil {
 			return err
 		}

@@ -175,12 +175,6 @@ func (a *Attachment) AnnounceShutdown() {
 	a.Flush()
 }
 
-// Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
-// invalidates the previous sender and drops its queued frames.
-func (a *Attachment) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
-	return Uplink{a.findOrCreateRoom(room, epoch)}
-}
-
 // Resumes reports whether the node supports wire.FeatureResume.
 func (a *Attachment) Resumes() bool { return a.features&wire.FeatureResume != 0 }
 

@@ -41,10 +41,6 @@ func (c carrierTransport) Close() error { return nil }
 // link from overflowing the link by all sending at once.
 func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
-func (c carrierTransport) charge(n int) { c.Charge(n) }
-
-func (c carrierTransport) pending() int { return c.Pending() }
-
 // flushWhenWritable implements transport. A full Carrier needs no action, because its owner calls Flush when the congestion
 // ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable yields before the
 // caller retries.
@@ -105,23 +101,16 @@ func (c *carrierMux) Queued() int {
 	b := c.w.Acquire()
 	n := c.queued + len(b)
 	c.w.Release(b)
-	return n + c.transport.pending()
+	return n + c.transport.Pending()
 }
 
 // Near connects a client's node to a backend that is attached to another node. It acts like the node's end of a native
 // tunnel, without registration or heartbeats. All methods except Receive are safe for concurrent use.
 type Near struct{ carrierMux }
 
-var _ End = (*Near)(nil)
-
 // NewNear returns a Near that sends over c. The timeouts in cfg are ignored.
 func NewNear(c Carrier, cfg Config) *Near {
 	return &Near{newCarrierMux(c, cfg)}
-}
-
-// Downlink implements [End].
-func (n *Near) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
-	return n.findOrCreateRoom(room, epoch)
 }
 
 // Leave removes a room, notifies the peer and returns true. Call it when the room's last local session has ended. If the
@@ -174,13 +163,6 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 	return nil
 }
 
-// Close sends the reason to the other end and ends the tunnel.
-func (n *Near) Close(reason string) {
-	n.sendControl(&wire.Frame{Type: wire.Close, Code: closeCodeFor(reason), Payload: []byte(reason)})
-	_ = n.w.Flush()
-	n.Fail(newError(reason, nil))
-}
-
 // Far is the peer of a [Near], on the node that holds the backend's tunnel. It acts like the backend's end of a native
 // tunnel. All methods except Receive are safe for concurrent use.
 type Far struct{ carrierMux }
@@ -190,22 +172,11 @@ func NewFar(c Carrier, cfg Config) *Far {
 	return &Far{newCarrierMux(c, cfg)}
 }
 
-// Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
-// invalidates the previous sender and drops its queued frames.
-func (a *Far) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
-	return Uplink{a.findOrCreateRoom(room, epoch)}
-}
-
 // AnnounceShutdown notifies the peer that the backend is shutting down. It sends Pause on channel 0, because nodes of release
 // 0.1.0 ignore that frame but reject GoAway.
 func (a *Far) AnnounceShutdown() {
 	a.sendControl(&wire.Frame{Type: wire.Pause})
 	a.Flush()
-}
-
-// NotOwner removes a room and its sessions, and notifies the peer that this node does not have the room.
-func (a *Far) NotOwner(room wire.RoomID, epoch wire.Epoch) {
-	a.findOrCreateRoom(room, epoch).NotOwner()
 }
 
 // Receive passes a batch of frames to h. The caller must then call Flush, or close the Carrier if Receive failed.

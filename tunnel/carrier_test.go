@@ -126,7 +126,7 @@ func TestFarReportsNotOwner(t *testing.T) {
 	expectLines(t, p.handler, "open 1 5 9 u next 0 resumed false")
 	far := p.far.(*Far)
 	far.Uplink(5, 9).ToAll(0, []byte("before"), false)
-	far.NotOwner(5, 9)
+	far.Downlink(5, 9).NotOwner()
 	far.Uplink(5, 8).ToSession(1, 1, []byte("late"), false)
 	far.Flush()
 	expectLines(t, p.sink, "all 5 9 but 0 before false", "not owner 5 9")
@@ -183,9 +183,10 @@ func TestChannelIsOpenedOnce(t *testing.T) {
 	}
 }
 
-func TestClosingNearEndsFar(t *testing.T) {
+func TestCloseFrameEndsFar(t *testing.T) {
 	p := carrierPair(t, testConfig())
-	p.near.Close("taken_over")
+	p.nearMux.sendControl(&wire.Frame{Type: wire.Close, Code: wire.CodeTakenOver})
+	p.near.Flush()
 	if reason := p.backendRun.awaitReason(t); reason != ReasonRefused {
 		t.Error(reason)
 	}

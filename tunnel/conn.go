@@ -86,7 +86,7 @@ func newConn(kind Kind, nc net.Conn, r *pipe.Reader, cfg Config) *conn {
 	}
 }
 
-func (c *conn) charge(n int) {
+func (c *conn) Charge(n int) {
 	if c.base != nil {
 		c.base.Charge(n)
 	}
@@ -162,7 +162,7 @@ func (c *conn) run(ctx context.Context, read func() error, timers func()) error 
 	case ReasonPeer, ReasonIdle, ReasonStalled:
 		c.nc.Close() // the peer will not read the remaining bytes
 	}
-	c.cfg.Counters.countEnded(c.kind, cause.Reason)
+	c.cfg.Counters.ofKind(c.kind).Ended.Add(cause.Reason, 1)
 	return cause
 }
 
@@ -217,23 +217,24 @@ func (c *conn) Probe(ctx context.Context) error {
 	began, input := time.Now(), c.lastRead.Load()
 	c.setKeepAlive(probeIdle, probeIdle, 2*keepAliveCount)
 	defer c.setDefaultKeepAlive()
-	tick := time.NewTicker(probePoll)
-	defer tick.Stop()
-	for {
+	return c.poll(ctx, probePoll, func() bool {
+		info, ok := c.tcpInfo()
+		return c.lastRead.Load() != input || ok && info.LastAck < time.Since(began)-ackMargin
+	})
+}
+
+// poll waits until answered returns true. It fails if the tunnel or ctx ends first.
+func (c *conn) poll(ctx context.Context, interval time.Duration, answered func() bool) error {
+	for tick := time.Tick(interval); !answered(); {
 		select {
 		case <-c.done:
 			return net.ErrClosed
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-tick.C:
-		}
-		if c.lastRead.Load() != input {
-			return nil
-		}
-		if info, ok := c.tcpInfo(); ok && info.LastAck < time.Since(began)-ackMargin {
-			return nil
+		case <-tick:
 		}
 	}
+	return nil
 }
 
 func (c *conn) tcpInfo() (info pipe.TCPInfo, ok bool) {

@@ -1,7 +1,7 @@
 package tunnel
 
 import (
-	"sync/atomic"
+	"cmp"
 
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
@@ -12,50 +12,12 @@ type Counters struct {
 	byKind [Native + 1]metrics.TunnelsOfKind
 }
 
-type dropReason uint8
+// uncounted takes the rare events of tunnels without Counters. Their frames skip it, because they would contend for it.
+var uncounted Counters
 
-const (
-	dropChannel dropReason = iota
-	dropAssembly
-	dropTooBig
-	dropOverrun
-	dropUnreliable
-)
+func (c *Counters) total() *metrics.Tunnels { return &cmp.Or(c, &uncounted).all }
 
-func (c *Counters) dropped(reason dropReason) *atomic.Uint64 {
-	m := &c.all
-	return [...]*atomic.Uint64{&m.DroppedChannel, &m.DroppedAssembly, &m.DroppedTooBig, &m.DroppedOverrun, &m.DroppedUnreliable}[reason]
-}
-
-func (c *Counters) countAccepted(k Kind) {
-	if c != nil {
-		c.byKind[k].Accepted.Add(1)
-	}
-}
-
-func (c *Counters) countRefused(reason string) {
-	if c != nil {
-		c.all.Refused.Add(reason, 1)
-	}
-}
-
-func (c *Counters) countEnded(k Kind, reason string) {
-	if c != nil {
-		c.byKind[k].Ended.Add(reason, 1)
-	}
-}
-
-func (c *Counters) countSkipped(n int) {
-	if c != nil {
-		c.all.Skipped.Add(uint64(n))
-	}
-}
-
-func (c *Counters) countDropped(reason dropReason) {
-	if c != nil {
-		c.dropped(reason).Add(1)
-	}
-}
+func (c *Counters) ofKind(k Kind) *metrics.TunnelsOfKind { return &cmp.Or(c, &uncounted).byKind[k] }
 
 // Collect emits the metrics.
 func (c *Counters) Collect(emit metrics.Emit) {

@@ -54,7 +54,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 		return false, m.startReassembly(r, f)
 	}
 	if p.buf == nil || p.typ != f.Type || p.channel != f.Channel || p.seq != f.Seq {
-		m.cfg.Counters.countDropped(dropAssembly)
+		m.cfg.Counters.total().DroppedAssembly.Add(1)
 		r.returnCredit(len(f.Payload))
 		return false, nil
 	}
@@ -66,7 +66,7 @@ func (m *mux) addFragment(r *muxRoom, f *wire.Frame) (whole bool, err error) {
 	if have > cap(p.buf) {
 		before := cap(p.buf)
 		p.buf = append(make([]byte, 0, min(max(2*before, have), p.size)), p.buf...)
-		m.transport.charge(cap(p.buf) - before)
+		m.transport.Charge(cap(p.buf) - before)
 	}
 	if p.buf = append(p.buf, f.Payload...); have > withheldCredit(p.size) {
 		r.returnCredit(min(len(f.Payload), have-withheldCredit(p.size)))
@@ -97,7 +97,7 @@ func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 		user: string(f.User), buf: append(make([]byte, 0, min(size, 2*wire.MaxFragment)), f.Payload...),
 	}
 	m.partialBytes += size
-	m.transport.charge(cap(r.part.buf))
+	m.transport.Charge(cap(r.part.buf))
 	m.partial = append(m.partial, r)
 	return nil
 }
@@ -105,7 +105,7 @@ func (m *mux) startReassembly(r *muxRoom, f *wire.Frame) error {
 // abortReassembly drops a partial message that the sender has abandoned, and returns the message's credit to the sender.
 func (m *mux) abortReassembly(r *muxRoom) {
 	if r.part.buf != nil {
-		m.cfg.Counters.countDropped(dropAssembly)
+		m.cfg.Counters.total().DroppedAssembly.Add(1)
 		r.returnCredit(min(len(r.part.buf), withheldCredit(r.part.size)) + messageOverhead)
 		m.endReassembly(r)
 	}
@@ -113,7 +113,7 @@ func (m *mux) abortReassembly(r *muxRoom) {
 
 func (m *mux) endReassembly(r *muxRoom) {
 	m.partialBytes -= r.part.size
-	m.transport.charge(-cap(r.part.buf))
+	m.transport.Charge(-cap(r.part.buf))
 	r.part = partialMessage{}
 	m.partial = deleteRoom(m.partial, r)
 }
@@ -121,7 +121,7 @@ func (m *mux) endReassembly(r *muxRoom) {
 func (m *mux) abortReassemblyOfEndedRooms() {
 	for i := len(m.partial) - 1; i >= 0; i-- {
 		if r := m.partial[i]; r.ended.Load() {
-			m.cfg.Counters.countDropped(dropAssembly)
+			m.cfg.Counters.total().DroppedAssembly.Add(1)
 			m.endReassembly(r)
 		}
 	}

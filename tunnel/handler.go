@@ -7,9 +7,11 @@ import "github.com/trunkline-edge/trunkline/wire"
 // Handler handles what a node sends to a backend. [Attachment.Run] calls it from one goroutine, in frame order. Its methods
 // must not block or retain slices.
 type Handler interface {
-	SessionHandler
-	RoomHandler
-	MoveHandler
+	commonHandler
+	// SaveRoom asks the old backend to save a room. Reply with Uplink.Handled and Uplink.Release, or with Uplink.SaveFailed.
+	SaveRoom(room wire.RoomID, epoch wire.Epoch)
+	// RoomHandled tells the new backend a client's last message that the old one has handled.
+	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
 	// GoAway is called when the node asks the backend to reconnect to another node.
 	GoAway()
 	// Flush is called when no more input is buffered. It should write any output that the other methods have queued.
@@ -18,14 +20,20 @@ type Handler interface {
 
 // FarHandler handles what a Far receives from the clients' node.
 type FarHandler interface {
-	SessionHandler
-	RoomHandler
+	commonHandler
 	// RoomDrained answers Far.DrainRoom. It follows the room's last message.
 	RoomDrained(room wire.RoomID, epoch wire.Epoch)
 }
 
-// SessionHandler handles what a node sends on behalf of its clients.
-type SessionHandler interface {
+// commonHandler is what a Handler and a FarHandler share: the start and the end of a room, and its sessions.
+type commonHandler interface {
+	// NewRoom is called when the node asks the backend to create a room. Reply with Uplink.Accept or Uplink.Refuse.
+	NewRoom(room wire.RoomID, epoch wire.Epoch, user, data []byte)
+	// Released is called when the node confirms an Uplink.Release.
+	Released(room wire.RoomID, epoch wire.Epoch)
+	// NotOwner is called when the room has moved to another backend.
+	NotOwner(room wire.RoomID, epoch wire.Epoch)
+
 	// Open is called when a client wants to join a room. Reply with Uplink.Join or Uplink.CloseSession.
 	Open(s Session)
 	// Data delivers one message of a session. Call Uplink.Consumed after handling a reliable message.
@@ -37,28 +45,4 @@ type SessionHandler interface {
 	Acked(channel uint32, seq uint64)
 	// Repeat is called when the client lacks the messages from seq on. Reply with Uplink.Sequence and the messages.
 	Repeat(channel uint32, seq uint64)
-}
-
-// RoomHandler handles the start and the end of a room.
-type RoomHandler interface {
-	// NewRoom is called when the node asks the backend to create a room. Reply with Uplink.Accept or Uplink.Refuse.
-	NewRoom(room wire.RoomID, epoch wire.Epoch, user, data []byte)
-	// Released is called when the node confirms an Uplink.Release.
-	Released(room wire.RoomID, epoch wire.Epoch)
-	// NotOwner is called when the room has moved to another backend.
-	NotOwner(room wire.RoomID, epoch wire.Epoch)
-}
-
-// MoveHandler handles a move on command, on the room's old backend and on its new one.
-type MoveHandler interface {
-	// SaveRoom asks the old backend to save a room. Reply with Uplink.Handled and Uplink.Release, or with Uplink.SaveFailed.
-	SaveRoom(room wire.RoomID, epoch wire.Epoch)
-	// RoomHandled tells the new backend a client's last message that the old one has handled.
-	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
-}
-
-// commonHandler is what a Handler and a FarHandler share.
-type commonHandler interface {
-	SessionHandler
-	RoomHandler
 }

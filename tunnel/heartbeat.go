@@ -3,7 +3,6 @@ package tunnel
 import (
 	"context"
 	"fmt"
-	"net"
 	"sync/atomic"
 	"time"
 
@@ -100,18 +99,7 @@ func (m *connMux) Probe(ctx context.Context) error {
 	sentAt := int64(m.c.age())
 	m.queueHeartbeat()
 	m.Flush()
-	tick := time.NewTicker(probePoll / 5)
-	defer tick.Stop()
-	for m.ackedHeartbeat.Load() < sentAt {
-		select {
-		case <-m.done:
-			return net.ErrClosed
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-tick.C:
-		}
-	}
-	return nil
+	return m.c.poll(ctx, probePoll/5, func() bool { return m.ackedHeartbeat.Load() >= sentAt })
 }
 
 func (m *connMux) handleHeartbeat(f *wire.Frame) {

@@ -3,6 +3,7 @@ package tunnel
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -157,19 +158,15 @@ func (t *legacy) runTimers() {
 func (t *legacy) wakeDrained() bool {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
-	queued := len(b) + t.pending()
+	queued := len(b) + t.Pending()
 	drained := t.appended - min(t.appended, uint64(queued))
-	left := t.waiting[:0]
-	for _, r := range t.waiting {
+	t.waiting = slices.DeleteFunc(t.waiting, func(r *legacyRoom) bool {
 		if queued <= t.cfg.TunnelMark/2 && r.estimateQueued(drained) <= t.cfg.RoomMark/2 {
 			r.wake()
-		} else {
-			left = append(left, r)
 		}
-	}
-	clear(t.waiting[len(left):])
-	t.waiting = left
-	return len(left) > 0
+		return r.wait == nil
+	})
+	return len(t.waiting) > 0
 }
 
 // RTT returns the kernel's estimate of the round-trip time.
@@ -180,7 +177,7 @@ func (t *legacy) RTT() time.Duration {
 	return 0
 }
 
-// Downlink implements [End]. The legacy protocol has no epochs, so the Downlink of an older epoch can still send.
+// Downlink implements [Tunnel]. The legacy protocol has no epochs, so the Downlink of an older epoch can still send.
 func (t *legacy) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
 	b := t.w.Acquire()
 	defer t.w.Release(b)
@@ -221,7 +218,7 @@ const (
 // payload.
 func (r *legacyRoom) sendFrame(n int, frame func([]byte) []byte) {
 	if n+legacyOverhead > hathora.MaxFrame {
-		r.t.cfg.Counters.countDropped(dropTooBig)
+		r.t.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
 	b := r.t.w.Acquire()
@@ -261,8 +258,8 @@ func (r *legacyRoom) Open(s *Session) {
 }
 
 func (r *legacyRoom) Data(s *Session, _ uint64, payload []byte, unreliable bool) {
-	if unreliable && r.t.pending() > r.t.cfg.RoomMark {
-		r.t.cfg.Counters.countDropped(dropUnreliable)
+	if unreliable && r.t.Pending() > r.t.cfg.RoomMark {
+		r.t.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return
 	}
 	r.sendFrame(len(s.User)+len(payload), func(b []byte) []byte {
@@ -277,12 +274,12 @@ func (r *legacyRoom) Close(s *Session, _ uint64, _ wire.Code) {
 // Admit makes the sender wait if the tunnel's queued bytes exceed TunnelMark, or if the room's queued bytes exceed RoomMark.
 func (r *legacyRoom) Admit(n int) <-chan struct{} {
 	t := r.t
-	if t.pending()+n <= t.cfg.RoomMark || t.closed.Load() {
+	if t.Pending()+n <= t.cfg.RoomMark || t.closed.Load() {
 		return nil
 	}
 	b := t.w.Acquire()
 	defer t.w.Release(b)
-	queued := len(b) + t.pending()
+	queued := len(b) + t.Pending()
 	drained := t.appended - min(t.appended, uint64(queued))
 	// Count a message as at most half of TunnelMark, so that even the largest message is eventually admitted.
 	if t.closed.Load() || queued+min(n, t.cfg.TunnelMark/2) <= t.cfg.TunnelMark && r.estimateQueued(drained) < t.cfg.RoomMark {

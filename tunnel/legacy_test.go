@@ -301,7 +301,7 @@ func TestOversizedLegacyMessageIsDropped(t *testing.T) {
 	l.Close(&Session{User: "alice"}, 0, 0)
 	tun.Flush()
 	readExactly(t, theirs, unhex(t, "0000000f020123456789abcdef05616c696365"))
-	if n := cfg.Counters.dropped(dropTooBig).Load(); n != 1 {
+	if n := cfg.Counters.total().DroppedTooBig.Load(); n != 1 {
 		t.Fatalf("%d dropped", n)
 	}
 }
@@ -369,7 +369,7 @@ func TestLegacyTunnelDropsUnreliableMessagesInsteadOfQueueing(t *testing.T) {
 	l.Data(s, 0, []byte("position"), true)
 	tun.Flush()
 	readExactly(t, raw, hathora.AppendMessage(nil, 5, "u", []byte("position")))
-	for sent := 0; cfg.Counters.dropped(dropUnreliable).Load() == 0; sent++ {
+	for sent := 0; cfg.Counters.total().DroppedUnreliable.Load() == 0; sent++ {
 		if sent > 100 {
 			t.Fatal("an unreliable message is queued on a tunnel that is not read")
 		}

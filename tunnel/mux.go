@@ -45,13 +45,13 @@ type mux struct {
 
 // transport is the connection or Carrier that a mux writes to.
 type transport interface {
-	// pending returns the number of unsent bytes.
-	pending() int
+	// Pending returns the number of unsent bytes.
+	Pending() int
 	// flushWhenWritable arranges for Flush to be called once the transport has space. It returns false if the transport
 	// already has space and the caller should retry now.
 	flushWhenWritable() bool
-	// charge counts n more bytes against the memory budget. A negative n releases bytes.
-	charge(n int)
+	// Charge counts n more bytes against the memory budget. A negative n releases bytes.
+	Charge(n int)
 }
 
 // channel is one open session of the tunnel.
@@ -69,6 +69,17 @@ func newMux(c *core, b transport, peerWindow int) *mux {
 	m := &mux{core: c, transport: b, rooms: make(map[wire.RoomID]*muxRoom), peerWindow: peerWindow}
 	m.chans.m = make(map[uint32]*channel)
 	return m
+}
+
+// Uplink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer epoch
+// invalidates the previous sender and drops its queued frames.
+func (m *mux) Uplink(room wire.RoomID, epoch wire.Epoch) Uplink {
+	return Uplink{m.findOrCreateRoom(room, epoch)}
+}
+
+// Downlink is like Uplink, for the opposite direction.
+func (m *mux) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
+	return m.findOrCreateRoom(room, epoch)
 }
 
 // findOrCreateRoom returns the muxRoom for a room and epoch. A newer epoch ends and replaces the existing muxRoom. For a

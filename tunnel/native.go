@@ -89,7 +89,3 @@ func (t *native) GoAway() {
 	t.sendControl(&wire.Frame{Type: wire.GoAway, Code: wire.CodeGoingAway})
 	t.Flush()
 }
-
-func (t *native) Downlink(room wire.RoomID, epoch wire.Epoch) Downlink {
-	return t.findOrCreateRoom(room, epoch)
-}

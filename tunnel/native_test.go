@@ -354,10 +354,11 @@ func TestNativeFramesThatAreDropped(t *testing.T) {
 	emit(wire.Frame{Type: wire.Broadcast, Room: 5, Epoch: 9, Payload: []byte("good")})
 	p.rawBackend.Write(b)
 	expectLines(t, p.sink, "all 18 9 but 0 no line false", "all 5 8 but 0 old epoch false", "all 5 9 but 0 good false")
-	for why, want := range map[dropReason]uint64{dropChannel: 3, dropAssembly: 3} {
-		if got := cfg.Counters.dropped(why).Load(); got != want {
-			t.Errorf("reason %d: %d dropped, want %d", why, got, want)
-		}
+	if n := cfg.Counters.total().DroppedChannel.Load(); n != 3 {
+		t.Errorf("%d frames of unknown channels dropped, want 3", n)
+	}
+	if n := cfg.Counters.total().DroppedAssembly.Load(); n != 3 {
+		t.Errorf("%d fragments dropped, want 3", n)
 	}
 }
 

@@ -228,7 +228,11 @@ type farEnd interface {
 
 // pair is a native tunnel with both ends running. Over a Carrier, the fields that need a connection are nil.
 type pair struct {
-	near                End
+	near interface {
+		Downlink(wire.RoomID, wire.Epoch) Downlink
+		Flush()
+		Queued() int
+	}
 	far                 farEnd
 	nearMux             *mux
 	node                Tunnel

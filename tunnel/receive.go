@@ -132,7 +132,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 func (m *mux) handleBackendData(f *wire.Frame, sink SessionSink) error {
 	r, live := m.channelRoom(f.Channel)
 	if r == nil {
-		m.cfg.Counters.countDropped(dropChannel)
+		m.cfg.Counters.total().DroppedChannel.Add(1)
 		return nil
 	}
 	whole, err := m.assemble(r, f)
@@ -142,7 +142,7 @@ func (m *mux) handleBackendData(f *wire.Frame, sink SessionSink) error {
 	if live {
 		sink.ToSession(f.Channel, f.Seq, f.Payload, f.Flags&wire.Unreliable != 0)
 	} else {
-		m.cfg.Counters.countDropped(dropChannel)
+		m.cfg.Counters.total().DroppedChannel.Add(1)
 	}
 	r.creditMessage(f)
 	return nil
@@ -161,7 +161,7 @@ func (m *mux) handleBroadcast(f *wire.Frame, sink SessionSink) error {
 			m.sendControl(&wire.Frame{Type: wire.Credit, Room: f.Room, Size: uint32(n)})
 		}
 		if f.Flags&(wire.More|wire.Cont) != 0 {
-			m.cfg.Counters.countDropped(dropAssembly)
+			m.cfg.Counters.total().DroppedAssembly.Add(1)
 			return nil
 		}
 		broadcast(f, sink)
@@ -249,7 +249,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 func (m *mux) handleNodeData(f *wire.Frame, h commonHandler) error {
 	r, live := m.channelRoom(f.Channel)
 	if r == nil {
-		m.cfg.Counters.countDropped(dropChannel)
+		m.cfg.Counters.total().DroppedChannel.Add(1)
 		return nil
 	}
 	whole, err := m.assemble(r, f)
@@ -291,7 +291,7 @@ func (m *mux) channelRoom(id uint32) (r *muxRoom, live bool) {
 func (m *mux) checkChannel(channel uint32) bool {
 	_, live := m.channelRoom(channel)
 	if !live {
-		m.cfg.Counters.countDropped(dropChannel)
+		m.cfg.Counters.total().DroppedChannel.Add(1)
 	}
 	return live
 }

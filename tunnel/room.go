@@ -66,7 +66,7 @@ func (r *muxRoom) reserve(n int) {
 		r.head = 0
 	default:
 		moved := append(pipe.TakeBuffer(2*(len(unsent)+n)), unsent...)
-		r.m.transport.charge(chargedSize(moved) - chargedSize(r.queue))
+		r.m.transport.Charge(chargedSize(moved) - chargedSize(r.queue))
 		pipe.ReturnBuffer(r.queue)
 		r.queue, r.head = moved, 0
 	}
@@ -82,7 +82,7 @@ func chargedSize(queue []byte) int {
 
 func (r *muxRoom) dropQueue() {
 	r.m.queued -= len(r.queue) - r.head
-	r.m.transport.charge(-chargedSize(r.queue))
+	r.m.transport.Charge(-chargedSize(r.queue))
 	pipe.ReturnBuffer(r.queue)
 	r.queue, r.head = nil, 0
 }
@@ -145,7 +145,7 @@ func (r *muxRoom) New(user string, data []byte) {
 
 func (r *muxRoom) Open(s *Session) {
 	if len(s.User) > wire.MaxUser {
-		r.m.cfg.Counters.countDropped(dropTooBig)
+		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
 	r.m.openChannel(s.Channel, r)

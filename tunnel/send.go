@@ -79,11 +79,11 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		return
 	}
 	if f.Type == wire.Data && !r.m.isChannelOpen(f.Channel) {
-		r.m.cfg.Counters.countDropped(dropChannel)
+		r.m.cfg.Counters.total().DroppedChannel.Add(1)
 		return
 	}
 	if len(payload) > r.m.cfg.MaxMessage || len(f.User) > wire.MaxUser || unreliable && len(payload) > wire.MaxFragment {
-		r.m.cfg.Counters.countDropped(dropTooBig)
+		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
 	if unreliable {
@@ -91,7 +91,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 		return
 	}
 	if !r.m.isBackend && len(r.queue)-r.head > r.m.cfg.TunnelMark+3*r.m.cfg.MaxMessage { // reachable only if the caller ignores Admit and Queued
-		r.m.cfg.Counters.countDropped(dropOverrun)
+		r.m.cfg.Counters.total().DroppedOverrun.Add(1)
 		return
 	}
 	if f.Type != wire.Data {
@@ -176,7 +176,7 @@ func (r *muxRoom) recordSent(cost, total int, flags wire.Flags) {
 // write lock.
 func (r *muxRoom) appendUnreliable(b []byte, f *wire.Frame) []byte {
 	if !r.m.hasSpace(len(b) - highWater) {
-		r.m.cfg.Counters.countDropped(dropUnreliable)
+		r.m.cfg.Counters.total().DroppedUnreliable.Add(1)
 		return b
 	}
 	if f.Type == wire.Data {
@@ -212,7 +212,7 @@ func (m *mux) markUrgent() {
 }
 
 // hasSpace reports whether the transport can accept n more bytes without becoming congested.
-func (m *mux) hasSpace(n int) bool { return n+m.transport.pending() < highWater }
+func (m *mux) hasSpace(n int) bool { return n+m.transport.Pending() < highWater }
 
 // isChannelOpen reports whether this end may send on a channel. The caller holds the write lock, so no frame can follow the
 // channel's CLOSE.
@@ -221,7 +221,7 @@ func (m *mux) isChannelOpen(id uint32) bool {
 	return live
 }
 
-func (c *conn) pending() int {
+func (c *conn) Pending() int {
 	if c.base == nil {
 		return 0
 	}

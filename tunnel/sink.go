@@ -9,7 +9,12 @@ import "github.com/trunkline-edge/trunkline/wire"
 type Sink interface {
 	SessionSink
 	RoomSink
-	MoveSink
+	// RoomHandled is called with a client's last message that the room has handled before its move.
+	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
+	// RoomReleased is called when the backend releases a room.
+	RoomReleased(room wire.RoomID, epoch wire.Epoch)
+	// SaveFailed is called when the backend could not save a room, and keeps it.
+	SaveFailed(room wire.RoomID, epoch wire.Epoch)
 	// CloseUser closes all sessions of a user in a room (legacy only).
 	CloseUser(room wire.RoomID, user []byte)
 	// Load is called for each heartbeat with the backend's load report.
@@ -67,14 +72,4 @@ type SessionSink interface {
 type RoomSink interface {
 	RoomAccepted(room wire.RoomID, epoch wire.Epoch)
 	RoomRefused(room wire.RoomID, epoch wire.Epoch, code wire.Code, reason []byte)
-}
-
-// MoveSink handles a room that leaves its backend, of its own accord or after Downlink.SaveRoom.
-type MoveSink interface {
-	// RoomHandled is called with a client's last message that the room has handled before its move.
-	RoomHandled(room wire.RoomID, epoch wire.Epoch, h Handled)
-	// RoomReleased is called when the backend releases a room.
-	RoomReleased(room wire.RoomID, epoch wire.Epoch)
-	// SaveFailed is called when the backend could not save a room, and keeps it.
-	SaveFailed(room wire.RoomID, epoch wire.Epoch)
 }

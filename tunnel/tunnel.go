@@ -72,9 +72,8 @@ type Registration struct {
 	Holds []Held
 }
 
-// End is a node's handle for sending to a backend. It is a [Tunnel] if the backend is attached to this node, and a [Near]
-// otherwise. Its methods are safe for concurrent use.
-type End interface {
+// Tunnel is the node's end of a backend's connection. All methods except Run are safe for concurrent use.
+type Tunnel interface {
 	Kind() Kind
 	// Downlink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer
 	// epoch creates a new sender.
@@ -85,11 +84,6 @@ type End interface {
 	Queued() int
 	// Close ends the tunnel with the given reason. It keeps writing queued frames for up to Config.Linger.
 	Close(reason string)
-}
-
-// Tunnel is the node's end of a backend's connection. All methods except Run are safe for concurrent use.
-type Tunnel interface {
-	End
 	// Confirm queues the frame that accepts the registration. Call it once, before sending any other frame. It does nothing on a
 	// legacy tunnel.
 	Confirm(backend wire.BackendID, gen wire.Gen)
@@ -110,7 +104,7 @@ type Tunnel interface {
 }
 
 // Downlink queues one room's frames for the backend, in call order. Its methods copy their payloads and never block.
-// [End.Flush] writes the frames. See [Uplink] for the opposite direction.
+// [Tunnel.Flush] writes the frames. See [Uplink] for the opposite direction.
 type Downlink interface {
 	// New asks the backend to create the room (NEW_STATE on a legacy tunnel).
 	New(user string, data []byte)

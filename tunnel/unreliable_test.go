@@ -63,14 +63,14 @@ func TestUnreliableMessagesAreDroppedUnderCongestion(t *testing.T) {
 		l.Data(s, 0, make([]byte, 1000), true)
 		near.Flush()
 	}
-	if passed := 1000 - cfg.Counters.dropped(dropUnreliable).Load(); passed < 50 || passed > 150 {
+	if passed := 1000 - cfg.Counters.total().DroppedUnreliable.Load(); passed < 50 || passed > 150 {
 		t.Errorf("%d unreliable messages have passed the queue", passed)
 	}
 	if grown := near.Queued() - queued; grown > 2*highWater {
 		t.Errorf("%d more bytes are queued", grown)
 	}
 	l.Data(s, 0, make([]byte, wire.MaxFragment+1), true)
-	if n := cfg.Counters.dropped(dropTooBig).Load(); n != 1 {
+	if n := cfg.Counters.total().DroppedTooBig.Load(); n != 1 {
 		t.Errorf("%d messages were too big", n)
 	}
 }

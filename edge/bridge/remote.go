@@ -181,7 +181,7 @@ func (in *Inbound) Released(id wire.RoomID, epoch wire.Epoch) {
 
 func (in *Inbound) sendNotOwner(id wire.RoomID, epoch wire.Epoch) {
 	in.env.Stats.NotOwnerSent.Add(1)
-	in.far.NotOwner(id, epoch)
+	in.far.Downlink(id, epoch).NotOwner()
 	in.flushSoon()
 }
 

@@ -246,7 +246,7 @@ func (b *Bridge) Route(r *room.Room, row room.Row) room.Route {
 	// same client's new session.
 	if out.protocol.Traits().Sessions {
 		b.owner.Leaves.SendUnsent(out.Process, &r.ID, owner.Attachment{Backend: out.Backend, Gen: row.Gen}, func(s *tunnel.Session) {
-			owner.CloseLate(out.near, row.Gen, out.channels.Add(nil), s)
+			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), row.Gen, out.channels.Add(nil), s)
 			r.FlushLater(out.near)
 		})
 	}
@@ -351,7 +351,7 @@ func (b *Bridge) SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
 	if out := b.Connect(entry.ID); out != nil {
 		for _, s := range sessions {
 			out.mu.Lock() // keeps leaveIfUnused from ending the downlink between OPEN and CLOSE
-			owner.CloseLate(out.near, entry.Gen, out.channels.Add(nil), &s)
+			owner.CloseLate(out.near.Downlink(s.Room, s.Epoch), entry.Gen, out.channels.Add(nil), &s)
 			out.pendingReleases[s.Room] = s.Epoch
 			out.mu.Unlock()
 		}

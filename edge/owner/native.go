@@ -47,7 +47,7 @@ func (nativeTunnel) Attached()            {}
 func (nativeTunnel) Creating(wire.RoomID) {}
 
 func (n nativeTunnel) SendLeave(s *tunnel.Session) {
-	CloseLate(n.t.Conn, n.t.Gen, n.t.channels.Add(nil), s)
+	CloseLate(n.t.Conn.Downlink(s.Room, s.Epoch), n.t.Gen, n.t.channels.Add(nil), s)
 }
 
 func (nativeTunnel) DriveRoom(h *Host, _ *room.Room, _ wire.Epoch, _ tunnel.Downlink) RoomDriver {
@@ -79,9 +79,8 @@ func (nativeRoom) Stop() {}
 
 // CloseLate ends a session that was open on an earlier connection. It reopens the session first, because a CLOSE frame
 // must refer to an open channel.
-func CloseLate(conn tunnel.End, gen wire.Gen, channel uint32, s *tunnel.Session) {
+func CloseLate(downlink tunnel.Downlink, gen wire.Gen, channel uint32, s *tunnel.Session) {
 	s.Gen, s.Channel, s.Resumed = gen, channel, true
-	downlink := conn.Downlink(s.Room, s.Epoch)
 	downlink.Open(s)
 	downlink.Close(s, s.Next, wire.CodeGoingAway)
 }
