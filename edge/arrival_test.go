@@ -5,18 +5,19 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // transfer moves the room to the second backend, and returns a function that starts the wait for its arrival.
 func (m *moveFixture) transfer() (await func() <-chan error) {
-	q, moved := MoveRequest{Key: room7, Epoch: m.row().Epoch, To: m.ids[1]}, m.start(0)
+	q, moved := owner.MoveRequest{Key: room7, Epoch: m.row().Epoch, To: m.ids[1]}, m.start(0)
 	m.release(0, 0)
 	m.expectResult(moved, "<nil>")
 	return func() <-chan error {
 		arrived := make(chan error, 1)
-		go func() { arrived <- m.nodes[1].r.AwaitArrival(m.t.Context(), q) }()
+		go func() { arrived <- m.nodes[1].r.owner.AwaitArrival(m.t.Context(), q) }()
 		synctest.Wait()
 		return arrived
 	}
@@ -71,7 +72,7 @@ func TestSilentTargetFailsItsProbe(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		for _, responds := range []bool{false, true} {
 			m.backends[1].respondsToProbes = responds
-			if err := m.nodes[1].r.ProbeTarget(t.Context(), m.ids[1]); errors.Is(err, ErrTargetSilent) == responds {
+			if err := m.nodes[1].r.owner.ProbeTarget(t.Context(), m.ids[1]); errors.Is(err, owner.ErrTargetSilent) == responds {
 				t.Errorf("the probe of a target that responds (%v) returned %v", responds, err)
 			}
 		}

@@ -30,8 +30,8 @@ func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
 // AskBackendsToLeave sends GoAway to the backends that keep their tunnel until another node has accepted them. If onlyProbing is
 // set, it skips those that could pause by registering at a node without a leader.
 func (r *Router) AskBackendsToLeave(onlyProbing bool) {
-	for _, id := range r.owner.Backends() {
-		if t := r.owner.Tunnel(id); t != nil && t.CanRedirect() && (!onlyProbing || tunnel.Probes(t.Conn)) {
+	for _, t := range r.owner.Tunnels() {
+		if t.CanRedirect() && (!onlyProbing || tunnel.Probes(t.Conn)) {
 			tunnel.AskToLeave(t.Conn)
 		}
 	}

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -18,11 +19,10 @@ type AttachedBackend struct {
 
 // AttachedBackends returns the backends with a tunnel to this node, oldest first.
 func (r *Router) AttachedBackends() (list []AttachedBackend) {
-	for _, id := range slices.Sorted(slices.Values(r.owner.Backends())) {
-		if t := r.owner.Tunnel(id); t != nil {
-			list = append(list, AttachedBackend{id, t.CanRedirect()})
-		}
+	for _, t := range r.owner.Tunnels() {
+		list = append(list, AttachedBackend{t.Backend, t.CanRedirect()})
 	}
+	slices.SortFunc(list, func(a, b AttachedBackend) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -27,7 +28,7 @@ type followFixture struct {
 func withFollow(t *testing.T, allowed bool, features wire.Features, f func(*followFixture)) {
 	withCluster(t, 3, nil, func(c *testCluster, w []*testNode) {
 		m, app := &followFixture{t: c.t, nodes: w}, wire.AppIDOf(secret)
-		w[0].r.owner.Follow = func(ctx context.Context, q FollowRequest) error {
+		w[0].r.owner.Follow = func(ctx context.Context, q owner.FollowRequest) error {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			if m.requests = append(m.requests, q.Region); m.result == nil {
@@ -115,7 +116,7 @@ func TestFollowingIsPacedAndBacksOff(t *testing.T) {
 		for id := range wire.RoomID(3) {
 			m.nodes[2].join(secret, id+1, "ann")
 		}
-		m.setResult(ErrNoTarget)
+		m.setResult(owner.ErrNoTarget)
 		m.expect(61*time.Second, "region-3 region-3 region-3")
 		m.setResult(errors.New("disk full"))
 		m.expect(59*time.Second, "")

@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/trunkline-edge/trunkline/edge/api"
@@ -71,16 +72,8 @@ func (l *lobbyStore) makeSpaceLocked() {
 
 // pruneLocked drops the lobbies of the app's ended rooms and returns the rest.
 func (l *lobbyStore) pruneLocked(app wire.AppID) []api.Lobby {
-	list := l.byApp[app]
-	kept := list[:0]
-	for _, lobby := range list {
-		if l.roomExists(app, lobby.Room) {
-			kept = append(kept, lobby)
-		}
-	}
-	dropped := list[len(kept):]
+	kept := slices.DeleteFunc(l.byApp[app], func(lobby api.Lobby) bool { return !l.roomExists(app, lobby.Room) })
 	l.replaceLocked(app, kept)
-	clear(dropped)
 	return kept
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -69,9 +70,9 @@ func (m *moveFixture) join(request func(string, wire.RoomID, string, client.Out)
 func (m *moveFixture) start(from int) <-chan error { return m.startWithContext(m.t.Context(), from) }
 
 func (m *moveFixture) startWithContext(ctx context.Context, from int) <-chan error {
-	result, q := make(chan error, 1), MoveRequest{Key: room7, Epoch: m.row().Epoch, To: m.ids[1-from]}
+	result, q := make(chan error, 1), owner.MoveRequest{Key: room7, Epoch: m.row().Epoch, To: m.ids[1-from]}
 	go func() {
-		result <- m.nodes[from].r.MoveRoom(ctx, q, func(_ context.Context, h Handover) error { return m.nodes[1-from].r.AcceptHandover(h) })
+		result <- m.nodes[from].r.owner.Move(ctx, q, func(_ context.Context, h owner.Handover) error { return m.nodes[1-from].r.owner.AcceptHandover(h) })
 	}()
 	synctest.Wait()
 	return result

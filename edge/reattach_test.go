@@ -6,6 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -47,8 +48,8 @@ func TestMoveLeavesTheRoomWithABackendThatHasReattached(t *testing.T) {
 	withMove(t, func(t *testing.T, m *moveFixture) {
 		before, result := m.row(), make(chan error, 1)
 		go func() {
-			q := MoveRequest{Key: room7, Epoch: before.Epoch, To: m.ids[1]}
-			result <- m.nodes[0].r.MoveRoom(t.Context(), q, func(_ context.Context, h Handover) error {
+			q := owner.MoveRequest{Key: room7, Epoch: before.Epoch, To: m.ids[1]}
+			result <- m.nodes[0].r.owner.Move(t.Context(), q, func(_ context.Context, h owner.Handover) error {
 				if len(h.Handled) > 0 {
 					b, _ := m.nodes[0].r.env.Table.Backend(m.ids[0])
 					m.nodes[0].placer.apply(&placement.Register{App: b.App, BackendName: b.BackendName, Native: true, Incarnation: b.Incarnation, Node: b.Node})

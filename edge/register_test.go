@@ -16,6 +16,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -324,7 +325,7 @@ func TestBackendCanReceiveARoomOnceItIsReady(t *testing.T) {
 		attach := func() *fakeTunnel {
 			tun := newFakeTunnel(tunnel.Native)
 			tun.onFlush = sync.OnceFunc(func() { // the first flush sends the confirmation
-				if err := w.r.AcceptHandover(Handover{Key: room7, To: w.r.env.Table.Backends(room7.App)[0].ID}); err != nil {
+				if err := w.r.owner.AcceptHandover(owner.Handover{Key: room7, To: w.r.env.Table.Backends(room7.App)[0].ID}); err != nil {
 					w.t.Error(err)
 				}
 			})

@@ -28,7 +28,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/internal/hathora"
-	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/lease"
@@ -64,10 +63,8 @@ type Deps struct {
 	// OnHold, if set, is called when sessions start to wait for their backend, and when they are served again or end.
 	// It must not block.
 	OnHold func(Hold)
-	// Follow, if set, calls MoveRoom with a backend in the region of the room's users, or returns ErrNoTarget.
-	Follow func(context.Context, FollowRequest) error
-	// Links holds the limits and timeouts of links to peers. If it is nil, New uses link.Default.
-	Links *link.Config
+	// Follow, if set, calls Owner.Move with a backend in the region of the room's users, or returns owner.ErrNoTarget.
+	Follow func(context.Context, owner.FollowRequest) error
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *pipe.Budget
 }
@@ -116,12 +113,8 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	}
 	r.owner = owner.New(e, r.rooms)
 
-	peers := bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe, Links: link.Default()}
-	if deps.Links != nil {
-		peers.Links = *deps.Links
-	}
 	var err error
-	if r.bridge, err = bridge.New(e, r.rooms, r.owner, peers); err != nil {
+	if r.bridge, err = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe}); err != nil {
 		return nil, fmt.Errorf("set up links to peers: %w", err)
 	}
 	r.owner.Remote, r.owner.OnAttached, r.owner.Follow = r.bridge, deps.OnAttached, deps.Follow
@@ -142,6 +135,9 @@ func (b routeSelector) Route(rm *room.Room, row room.Row) room.Route {
 }
 
 func (b routeSelector) RoomRemoved(key room.Key, row room.Row) { b.owner.ExpireIfTentative(key, row) }
+
+// Owner returns the part that serves this node's backends, and moves their rooms.
+func (r *Router) Owner() *owner.Owner { return r.owner }
 
 // Run watches the table and serves the links until ctx is canceled. It then closes all tunnels and waits for all goroutines.
 func (r *Router) Run(ctx context.Context) error {

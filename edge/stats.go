@@ -89,3 +89,9 @@ func (r *Router) Collect(emit metrics.Emit) {
 	metrics.Collect(emit, &r.env.Stats)
 	r.bridge.Links.Collect(emit)
 }
+
+// Demand counts what waits for a backend of one app.
+type Demand = room.Demand
+
+// Demand returns the demand of each app that has any on this node.
+func (r *Router) Demand() map[wire.AppID]Demand { return r.rooms.Demand() }

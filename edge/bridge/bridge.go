@@ -47,7 +47,6 @@ type Deps struct {
 	Dial func(ctx context.Context, to wire.LeaseID) (net.Conn, error)
 	// Probe asks a peer whether a tunnel is alive. It may be nil.
 	Probe func(ctx context.Context, node wire.LeaseID, backend wire.BackendID, gen wire.Gen) (alive bool, err error)
-	Links link.Config
 }
 
 // Bridge holds the flows of a node. It implements owner.Remote and is safe for concurrent use.
@@ -95,7 +94,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, 
 		}
 	}
 	var err error
-	b.Links, err = link.New(deps.Links, link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})
+	b.Links, err = link.New(link.Default(), link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})
 	return b, err
 }
 

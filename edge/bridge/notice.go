@@ -2,8 +2,12 @@ package bridge
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/edge/room"
 
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -45,4 +49,52 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 // peers, and after each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
 	return sleep.Until(ctx, timeout, b.peersChanged, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
+}
+
+// An "in flight" notice lists the messages that a native backend had not acknowledged when its tunnel ended.
+//
+//	in flight  u8 3 | 32 bytes app | u64 backend | repeated: 16 bytes sender, u64 epoch, u64 first, u64 last
+const (
+	noticeInFlight byte = 3
+	// inFlightLevel is the feature level from which all nodes know the notice.
+	inFlightLevel = 3
+
+	inFlightHeader = 41
+	inFlightSize   = 40
+)
+
+// AnnounceInFlight implements owner.Remote.
+func (b *Bridge) AnnounceInFlight(app wire.AppID, backend wire.BackendID, report []room.InFlight) {
+	if b.env.Table.Level() < inFlightLevel {
+		return
+	}
+	peers := b.peers()
+	for part := range slices.Chunk(report, (link.MaxNotice-inFlightHeader)/inFlightSize) {
+		notice := appendInFlight(nil, app, backend, part)
+		for _, peer := range peers {
+			b.Notify(peer, backend, notice)
+		}
+	}
+}
+
+func appendInFlight(b []byte, app wire.AppID, backend wire.BackendID, report []room.InFlight) []byte {
+	b = binary.BigEndian.AppendUint64(append(append(b, noticeInFlight), app[:]...), uint64(backend))
+	for _, f := range report {
+		b = binary.BigEndian.AppendUint64(append(b, f.Sender[:]...), uint64(f.Epoch))
+		b = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, f.First), f.Last)
+	}
+	return b
+}
+
+func decodeInFlight(b []byte) (app wire.AppID, backend wire.BackendID, report []room.InFlight, ok bool) {
+	if len(b) < inFlightHeader || b[0] != noticeInFlight || (len(b)-inFlightHeader)%inFlightSize != 0 {
+		return app, 0, nil, false
+	}
+	for f := range slices.Chunk(b[inFlightHeader:], inFlightSize) {
+		report = append(report, room.InFlight{
+			Sender: room.Sender(f), Epoch: wire.Epoch(binary.BigEndian.Uint64(f[16:])),
+			First: binary.BigEndian.Uint64(f[24:]), Last: binary.BigEndian.Uint64(f[32:]),
+		})
+	}
+	return wire.AppID(b[1:]), wire.BackendID(binary.BigEndian.Uint64(b[33:])), report, true
 }

@@ -39,11 +39,9 @@ func (o *Owner) followPlayers() {
 		return
 	}
 	backends := map[wire.AppID][]*backend{}
-	for _, id := range o.Backends() {
-		if b := o.find(id); b != nil {
-			if app, _ := o.env.Table.App(b.App); app.Settings.FollowPlayers {
-				backends[b.App] = append(backends[b.App], b)
-			}
+	for _, b := range o.allBackends() {
+		if app, _ := o.env.Table.App(b.App); app.Settings.FollowPlayers {
+			backends[b.App] = append(backends[b.App], b)
 		}
 	}
 	for app, list := range backends {

@@ -137,10 +137,8 @@ func (o *Owner) Sweep() {
 	o.followPlayers()
 	o.Leaves.sweep()
 	o.handovers.sweep()
-	for _, id := range o.Backends() {
-		if b := o.find(id); b != nil {
-			b.departed.Sweep()
-		}
+	for _, b := range o.allBackends() {
+		b.departed.Sweep()
 	}
 }
 
@@ -174,6 +172,22 @@ func (o *Owner) Backends() []wire.BackendID {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Collect(maps.Keys(o.backends))
+}
+
+func (o *Owner) allBackends() []*backend {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Values(o.backends))
+}
+
+// Tunnels returns the current tunnel of each backend that has one to this node.
+func (o *Owner) Tunnels() (tunnels []*Tunnel) {
+	for _, b := range o.allBackends() {
+		if t := b.tunnel.Load(); t != nil {
+			tunnels = append(tunnels, t)
+		}
+	}
+	return tunnels
 }
 
 func (o *Owner) find(id wire.BackendID) *backend {

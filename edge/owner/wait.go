@@ -8,18 +8,14 @@ import (
 // ReportWaits passes each backend's reason to wait to its rooms on this node, and to announce for the other nodes. It repeats
 // the call of announce for as long as the backend waits.
 func (o *Owner) ReportWaits(announce func(wire.BackendID, wire.WaitReason)) {
-	for _, id := range o.Backends() {
-		b := o.find(id)
-		if b == nil {
-			continue
-		}
+	for _, b := range o.allBackends() {
 		reason := b.waitReason()
 		changed := b.reportedWait.Swap(uint32(reason)) != uint32(reason)
 		if changed {
 			b.updateRooms()
 		}
 		if changed || reason != wire.NotWaiting {
-			announce(id, reason)
+			announce(b.id, reason)
 		}
 	}
 }

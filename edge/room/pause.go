@@ -77,11 +77,6 @@ func (r *Room) markHeld(held bool) (changed []client.Out) {
 	return changed
 }
 
-// callOnHold reports the end of the wait for one session that leaves the room.
-func (r *Room) callOnHold(until time.Time, next wire.Epoch, out client.Out) {
-	r.report(Hold{Until: until, Next: next}, out)
-}
-
 // report completes hold, and passes it on after the room is unlocked, because Info makes a system call.
 func (r *Room) report(hold Hold, clients ...client.Out) {
 	hold.App, hold.Room, hold.Since, hold.Epoch = r.App, r.ID, r.pause.since, r.pause.epoch

@@ -274,9 +274,9 @@ func (s *Session) remove(why *client.Refusal) {
 	s.closeReason = why
 	s.room.removeSession(s)
 	if r := s.room; s.held && r.isServed(s) { // the room's hold lasts until its first session is served
-		r.callOnHold(time.Now(), r.row.Epoch, s.out)
+		r.report(Hold{Until: time.Now(), Next: r.row.Epoch}, s.out)
 	} else if s.held {
-		r.callOnHold(time.Now(), 0, s.out)
+		r.report(Hold{Until: time.Now()}, s.out)
 	}
 	env.Wake(s.wake)
 	if s.channel != nil { // the channel is nil if Route.Open panicked during the join

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -50,7 +50,7 @@ func (m *Mover) load(id wire.BackendID) uint32 {
 
 func (m *Mover) evacuateBackend(ctx context.Context, id wire.BackendID) {
 	from, _ := m.Cluster.Table().Backend(id)
-	rooms := m.Router.HostedRooms(id)
+	rooms := m.Router.Owner().Rooms(id)
 	hasTarget := slices.ContainsFunc(m.Cluster.Loads.Candidates(from.App), func(c placement.Candidate) bool {
 		return !c.Draining && c.ReportedLoad < wire.LoadDegraded
 	})
@@ -61,7 +61,7 @@ func (m *Mover) evacuateBackend(ctx context.Context, id wire.BackendID) {
 	var moves errgroup.Group
 	moves.SetLimit(evacuateMoves)
 	for _, room := range rooms {
-		moves.Go(func() error { return m.evacuateRoom(ctx, from, room) })
+		moves.Go(func() error { return m.evacuateRoom(ctx, from, room.ID) })
 	}
 	if err := moves.Wait(); err != nil && ctx.Err() == nil {
 		m.Log.Warn("a room failed to leave a backend that cannot serve it", "app", from.App.String(), "backend", uint64(id), "err", err)
@@ -82,7 +82,7 @@ func (m *Mover) evacuateRoom(ctx context.Context, from placement.Backend, room w
 			return err
 		}
 	}
-	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: "failed", DiscardState: true}
+	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: "failed", DiscardState: true}
 	q.App, q.ID = from.App, room
-	return m.Router.MoveRoom(ctx, q, m.handOver)
+	return m.Router.Owner().Move(ctx, q, m.handOver)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -27,12 +28,12 @@ const (
 )
 
 // unfitTarget lists the failures after which a move to another backend may succeed.
-var unfitTarget = map[rpc.Code]error{"other-store": edge.ErrOtherStore, "target-silent": edge.ErrTargetSilent}
+var unfitTarget = map[rpc.Code]error{"other-store": owner.ErrOtherStore, "target-silent": owner.ErrTargetSilent}
 
 var (
-	methodMove     = rpc.Method[edge.MoveRequest, struct{}]{Name: "move", Bulk: true, Failures: unfitTarget}
-	methodHandover = rpc.Method[edge.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
-	methodArrival  = rpc.Method[edge.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
+	methodMove     = rpc.Method[owner.MoveRequest, struct{}]{Name: "move", Bulk: true, Failures: unfitTarget}
+	methodHandover = rpc.Method[owner.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
+	methodArrival  = rpc.Method[owner.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
 )
 
 // Mover moves rooms. The router needs [Mover.Follow] when it is created, so Router may be set later, but before the router runs.
@@ -47,14 +48,14 @@ func (m *Mover) Handlers() []rpc.Handler {
 	return []rpc.Handler{methodMove.Action(m.moveLocal), methodHandover.Action(m.acceptHandover), methodArrival.Action(m.awaitLocalArrival)}
 }
 
-// Move makes the owner node of the backend from move a room. If it fails with [edge.ErrOtherStore] or [edge.ErrTargetSilent],
+// Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],
 // another target may succeed.
-func (m *Mover) Move(ctx context.Context, from wire.BackendID, q edge.MoveRequest) error {
+func (m *Mover) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
 	return peers.CallOwner(ctx, m.Cluster.Nodes(), from, methodMove, q)
 }
 
 // AwaitArrival waits until the target of a finished Move has loaded the room.
-func (m *Mover) AwaitArrival(ctx context.Context, q edge.MoveRequest) error {
+func (m *Mover) AwaitArrival(ctx context.Context, q owner.MoveRequest) error {
 	err := peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodArrival, q)
 	if errors.Is(err, rpc.ErrUnknownMethod) { // a node of version 0.2.0 cannot tell
 		return nil
@@ -82,7 +83,7 @@ func (m *Mover) ChooseTarget(from placement.Backend, row placement.Row, except .
 }
 
 // Follow moves a room from a backend of this node to the region of its users.
-func (m *Mover) Follow(ctx context.Context, q edge.FollowRequest) error {
+func (m *Mover) Follow(ctx context.Context, q owner.FollowRequest) error {
 	table := m.Cluster.Table()
 	row, _ := table.Lookup(q.App, q.ID)
 	// The target must be a native backend in that region, with the same version and spare capacity.
@@ -91,43 +92,43 @@ func (m *Mover) Follow(ctx context.Context, q edge.FollowRequest) error {
 		return c.Region != q.Region || c.Version != row.Version || !backend.Native || !c.HasCapacity()
 	}).Choose(placement.Inputs{})
 	if to == 0 {
-		return edge.ErrNoTarget
+		return owner.ErrNoTarget
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	if err := m.Cluster.Barrier(ctx); err != nil { // without a leader, the move would pause the room and then fail
 		return err
 	}
-	return m.Router.MoveRoom(ctx, edge.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, m.handOver)
+	return m.Router.Owner().Move(ctx, owner.MoveRequest{Key: q.Key, Epoch: q.Epoch, To: to, Cause: "follow"}, m.handOver)
 }
 
-func (m *Mover) moveLocal(ctx context.Context, q edge.MoveRequest) error {
+func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	if err := m.Cluster.Table().WaitIndex(ctx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
 		return err
 	}
-	if err := m.Router.MoveRoom(ctx, q, m.handOver); err != nil {
+	if err := m.Router.Owner().Move(ctx, q, m.handOver); err != nil {
 		return err
 	}
 	m.Log.Info("an operator moved a room", "app", q.App.String(), "room", q.ID.String(), "backend", uint64(q.To))
 	return nil
 }
 
-func (m *Mover) handOver(ctx context.Context, q edge.Handover) error {
+func (m *Mover) handOver(ctx context.Context, q owner.Handover) error {
 	ctx, cancel := context.WithTimeout(ctx, handoverTimeout)
 	defer cancel()
 	return peers.CallOwner(ctx, m.Cluster.Nodes(), q.To, methodHandover, q)
 }
 
-func (m *Mover) acceptHandover(ctx context.Context, q edge.Handover) error {
-	if err := m.Router.AcceptHandover(q); err != nil || !q.Probe {
+func (m *Mover) acceptHandover(ctx context.Context, q owner.Handover) error {
+	if err := m.Router.Owner().AcceptHandover(q); err != nil || !q.Probe {
 		return err
 	}
-	return m.Router.ProbeTarget(ctx, q.To)
+	return m.Router.Owner().ProbeTarget(ctx, q.To)
 }
 
-func (m *Mover) awaitLocalArrival(ctx context.Context, q edge.MoveRequest) error {
+func (m *Mover) awaitLocalArrival(ctx context.Context, q owner.MoveRequest) error {
 	if err := m.Cluster.Table().WaitIndex(ctx, q.Epoch.Index()); err != nil {
 		return err
 	}
-	return m.Router.AwaitArrival(ctx, q)
+	return m.Router.Owner().AwaitArrival(ctx, q)
 }

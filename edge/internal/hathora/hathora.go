@@ -38,7 +38,6 @@ type Protocol struct {
 
 	env        *env.Env
 	rooms      *room.Registry
-	leaves     *owner.Leaves
 	duplicates env.Expiring[owner.Process, time.Duration] // current backoff for rejecting each duplicate backend name
 
 	mu       sync.Mutex
@@ -53,11 +52,10 @@ type backend struct {
 
 // New returns the Protocol of a node. The caller must call Sweep once per second.
 func New(e *env.Env, rooms *room.Registry, leaves *owner.Leaves, peers Peers) *Protocol {
-	p := &Protocol{env: e, rooms: rooms, leaves: leaves, backends: make(map[wire.BackendID]*backend)}
-	p.users = users{leaves: leaves, sessions: make(map[userKey]int)}
-	p.notices.init(e, peers, &p.users)
+	p := &Protocol{users: users{leaves: leaves}, env: e, rooms: rooms, backends: make(map[wire.BackendID]*backend)}
+	p.notices = notices{env: e, peers: peers, users: &p.users}
 	p.crashLog.init(e)
-	p.duplicates.Limit = maxDuplicates
+	p.synced.Limit, p.duplicates.Limit = maxSyncNotices, maxDuplicates
 	p.duplicates.ShareBy(e, func(p owner.Process) wire.AppID { return p.App })
 	return p
 }

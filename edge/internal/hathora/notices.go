@@ -62,10 +62,6 @@ type notices struct {
 	early  atomic.Int64 // number of notices that wait for their backend to appear in the table
 }
 
-func (n *notices) init(e *env.Env, peers Peers, u *users) {
-	n.env, n.peers, n.users, n.synced.Limit = e, peers, u, maxSyncNotices
-}
-
 // SendSynced tells a backend's owner node that this node has reopened its sessions after the backend reconnected. While the
 // flow to that node is being replaced it does nothing, because the router calls it again afterwards.
 func (n *notices) SendSynced(entry *placement.Backend) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -21,7 +22,7 @@ type users struct {
 	leaves *owner.Leaves
 
 	mu       sync.Mutex // held while changing leaves, so that a user with a session has no notification
-	sessions map[userKey]int
+	sessions ratelimit.Quota[userKey]
 }
 
 type userKey struct {
@@ -33,14 +34,16 @@ type userKey struct {
 func (u *users) AddSession(p owner.Process, s *tunnel.Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.sessions[userKey{p, s.Room, s.User}]++
+	u.sessions.Acquire(userKey{p, s.Room, s.User}, 0)
 	u.leaves.Cancel(p, s.Room, s.User)
 }
 
 func (u *users) Leave(p owner.Process, s *tunnel.Session, sentTo owner.Attachment) (send bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if send = u.endSession(userKey{p, s.Room, s.User}); send {
+	key := userKey{p, s.Room, s.User}
+	u.sessions.Release(key)
+	if send = u.sessions.Used(key) == 0; send {
 		u.leaves.Add(p, &tunnel.Session{Room: s.Room, Epoch: s.Epoch, User: s.User}, sentTo) // omits the large join body
 	}
 	return send
@@ -51,24 +54,14 @@ func (u *users) QueueLeave(p owner.Process, s *tunnel.Session) { u.Leave(p, s, o
 func (u *users) Forget(p owner.Process, s *tunnel.Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.endSession(userKey{p, s.Room, s.User})
-}
-
-// endSession decrements a user's session count and reports whether it reached zero.
-func (u *users) endSession(key userKey) bool {
-	if u.sessions[key] > 1 {
-		u.sessions[key]--
-		return false
-	}
-	delete(u.sessions, key)
-	return true
+	u.sessions.Release(userKey{p, s.Room, s.User})
 }
 
 // importLeave queues a notification that another node has relayed, unless the user still has a session.
 func (u *users) importLeave(p owner.Process, s *tunnel.Session) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if u.sessions[userKey{p, s.Room, s.User}] == 0 {
+	if u.sessions.Used(userKey{p, s.Room, s.User}) == 0 {
 		u.leaves.Add(p, s, owner.Attachment{})
 	}
 }
