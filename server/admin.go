@@ -34,18 +34,7 @@ func (n *node) initAdmin() (err error) {
 		Listeners: n.adminListeners(), MetricsListeners: n.sockets.tcp["metrics"], Token: wire.Secret(token), NodeID: s.NodeID, Pprof: s.Pprof,
 		Version: n.proc.Version, Log: n.log, Checks: n.readinessChecks, Collect: n.collectMetrics, ClientURL: n.playgroundURL,
 	})
-	if err == nil {
-		n.admin = n.api.Port
-	}
 	return err
-}
-
-// adminServices returns the components that the admin API uses after the join.
-func (n *node) adminServices(p *dataPlane) adminapi.Services {
-	return adminapi.Services{
-		Router: p.router, Disconnects: &p.disconnects, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
-		Scaling: p.scaling, Usage: p.usage, DNS: p.dns,
-	}
 }
 
 func (n *node) readinessChecks() []admin.Check {

@@ -59,7 +59,7 @@ func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 func TestEmptyListsAreNotNull(t *testing.T) {
 	n, _ := startNode(t)
 	for _, path := range []string{"apps", "backends", "rooms", "rooms/1", "cluster", "members", "keys", "raft/peers"} {
-		if status, body := n.admin.ServeForwarded(t.Context(), "/v1/"+path); status != http.StatusOK || bytes.Contains(body, []byte("null")) {
+		if status, body := n.api.Port.ServeForwarded(t.Context(), "/v1/"+path); status != http.StatusOK || bytes.Contains(body, []byte("null")) {
 			t.Errorf("%s: %d %s", path, status, body)
 		}
 	}

@@ -147,10 +147,10 @@ func TestAppSecretOpensOnlyItsOwnApp(t *testing.T) {
 	n, c := startNode(t)
 	own, idle, v := startApp(t, n, c, "own"), createApp(t, c, "idle"), startVictim(t, n, c)
 	const token = "the token of the operator"
-	harness.Check(t, n.admin.SetToken(token))
+	harness.Check(t, n.api.Port.SetToken(token))
 	c = c.WithToken(token)
 	before, ownCredentials, idleCredentials := v.state(t, c), credentialsOf(t, n, c, own), credentialsOf(t, n, c, idle)
-	routes := slices.DeleteFunc(n.admin.Routes(), publicRoute.MatchString)
+	routes := slices.DeleteFunc(n.api.Port.Routes(), publicRoute.MatchString)
 	slices.Sort(routes)
 	slices.Reverse(routes) // DELETE comes last, because it closes the app's own room
 	for _, route := range routes {

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"net"
 	"path/filepath"
 	"time"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/server/mesh"
@@ -97,9 +99,9 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		mesh.MethodLogins.Handler(func(ctx context.Context, _ nodeport.Peer, body []byte) ([]byte, error) {
 			return n.logins.ServePoll(ctx, body)
 		}),
-		adminapi.ForwardHandler(func() *admin.Server { return n.admin }),
+		adminapi.ForwardHandler(func() *admin.Server { return n.api.Port }),
 	}
-	cfg.Starting, cfg.Link, cfg.ExtraStatus = errStarting, n.serveLink, n.extraStatus
+	cfg.Starting, cfg.Link, cfg.ExtraStatus = adminapi.ErrStarting, n.serveLink, n.extraStatus
 	cfg.DetachBackends = func(ctx context.Context, left time.Duration) {
 		if p := n.joined.Load(); p != nil {
 			p.router.DetachBackends(ctx, left)
@@ -138,4 +140,40 @@ func (n *node) openLogins() (err error) {
 // listedByHex returns [placement.Table.IsListed] for the packages that know an app by the text of its ID.
 func listedByHex(table *placement.Table) func(app string) bool {
 	return func(app string) bool { return adminapi.IsListed(table, app) }
+}
+
+// initTLS creates the TLS configuration that all listeners share.
+func (n *node) initTLS() (err error) {
+	s := n.cfg
+	var acme *certs.ACME
+	if len(s.ACMEDomain) > 0 {
+		cfg := certs.ACMEConfig{
+			Email: s.ACMEEmail, Domains: s.ACMEDomain, Server: s.ACMEServer, Zone: s.zone(), Table: n.cluster, Log: n.log,
+			TLSAddr: n.sockets.addr("client"),
+		}
+		if list := n.sockets.tcp["http"]; len(list) > 0 {
+			cfg.HTTPAddr = list[0].Addr().String()
+		}
+		if acme, err = certs.NewACME(cfg); err != nil {
+			return err
+		}
+	}
+	if n.certs = certs.NewSet(n.cert, acme); s.TLS != "off" {
+		n.tls = n.certs.Config
+	}
+	return nil
+}
+
+// startCertificates starts reloading and renewing certificates. It returns once the stored certificates are in use.
+func (n *node) startCertificates(ctx context.Context) error {
+	run, acme := n.components, n.certs.ACME
+	run.start(ctx, "certificate files", func(ctx context.Context) error { return n.certs.Run(ctx, n.cluster.Secrets()) })
+	if acme == nil {
+		return nil
+	}
+	run.start(ctx, "certificates", acme.Run)
+	startEach(ctx, run, "acme http", n.sockets.tcp["http"], func(ctx context.Context, ln net.Listener) error {
+		return serveShortRequests(ctx, ln, acme.Handler(), maxACMEConns, n.log)
+	})
+	return acme.WaitLoaded(ctx)
 }

@@ -44,7 +44,7 @@ func fillRoute(route, app, id string) string {
 
 func TestOtherSitesReachNoRoute(t *testing.T) {
 	n, _ := startNode(t)
-	for _, route := range n.admin.Routes() {
+	for _, route := range n.api.Port.Routes() {
 		headers := []http.Header{{"Host": {"rebound.example"}}}
 		if !strings.HasPrefix(route, "GET ") || route == "GET /v1/live" {
 			headers = append(headers, http.Header{"Sec-Fetch-Site": {"cross-site"}}, http.Header{"Sec-Fetch-Site": {"same-site"}})

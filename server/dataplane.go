@@ -77,15 +77,19 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 		}
 	}
 	p.scaling = scaling.New(s.NodeID, n.cluster, p.router.Demand)
-	p.drain = drain.New(drain.Deps{
+	p.drain = &drain.Drainer{
 		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, AnyNodeIsReady: p.regions.AnyNodeIsReady,
-	})
-	n.api.Join(n.adminServices(p), p.rpcHandlers(n.spread)...)
+	}
+	p.drain.PublishMark()
+	n.api.Join(adminapi.Services{
+		Router: p.router, Disconnects: &p.disconnects, Mover: p.mover, Tokens: p.tokens, Providers: p.providers, Logins: n.logins, Webhooks: n.webhooks,
+		Scaling: p.scaling, Usage: p.usage, DNS: p.dns,
+	}, p.rpcHandlers(n.spread)...)
 	n.joined.Store(p)
 	return p, nil
 }
 
-// rpcHandlers returns the handlers for the calls that fail with errStarting before the join.
+// rpcHandlers returns the handlers for the calls that fail with adminapi.ErrStarting before the join.
 func (p *dataPlane) rpcHandlers(topics *spread.Node) []rpc.Handler {
 	return slices.Concat(p.mover.Handlers(), routerHandlers(p.router), []rpc.Handler{
 		mesh.MethodSpread.Handler(func(_ context.Context, from nodeport.Peer, body []byte) ([]byte, error) {

@@ -10,7 +10,7 @@
 //	dataplane.go  the components that exist only afterwards
 //	node.go       readiness, and the order of start and shutdown
 //	hooks.go      the points at which a development node differs
-//	export.go     the consumers of events
+//	export.go     the consumers of events: usage, webhooks and OTLP
 //	metrics.go    the components that report metrics
 //
 // Each component runs in its own goroutine. Serve and Dev wait for all of them, unless the shutdown times out or is forced.

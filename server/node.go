@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/auth/logins"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
@@ -29,10 +28,7 @@ import (
 // stopTimeout is how long shutdown waits for the components to stop after the drain.
 const stopTimeout = 10 * time.Second
 
-var (
-	errStarting   = adminapi.ErrStarting
-	errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
-)
+var errWrongClock = errors.New("the node's clock is wrong; synchronize it with NTP")
 
 // node holds the sockets and components of a running node. Each in-process restart creates a new node value.
 type node struct {
@@ -53,7 +49,6 @@ type node struct {
 	events  *events.Source
 	logins  *logins.Store
 	spread  *spread.Node
-	admin   *admin.Server
 	api     *adminapi.API
 
 	webhooks *webhook.Sender
@@ -69,7 +64,7 @@ func (n *node) checkReady() error {
 	}
 	p := n.joined.Load()
 	if p == nil {
-		return errStarting
+		return adminapi.ErrStarting
 	}
 	// Readiness depends on the lease and not on having a leader. The lease outlasts an election, so load balancers keep
 	// using the node while a new leader is elected.
@@ -88,7 +83,7 @@ func (n *node) start(ctx context.Context) error {
 	run := n.components
 	run.start(ctx, "cluster", n.cluster.Run)
 	// The admin port starts early, so that operators can inspect a node that cannot join.
-	run.start(ctx, "admin", n.admin.Run)
+	run.start(ctx, "admin", n.api.Port.Run)
 	if n.otlp != nil {
 		run.start(ctx, "otlp", n.otlp.Run)
 	}

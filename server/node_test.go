@@ -68,7 +68,7 @@ func TestDrainingNodeIsNotReady(t *testing.T) {
 		r := httptest.NewRequest("GET", "/readyz?verbose", nil)
 		r.Host = "localhost"
 		w := httptest.NewRecorder()
-		n.admin.ServeHTTP(w, r)
+		n.api.Port.ServeHTTP(w, r)
 		if want := map[bool]int{false: 200, true: 503}[draining]; w.Code != want {
 			t.Errorf("admin port, draining %v: %d %s", draining, w.Code, w.Body)
 		}

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"encoding/json"
+	"net"
 	"slices"
 	"time"
 
@@ -51,4 +52,29 @@ func routerHandlers(router *edge.Router) []rpc.Handler {
 			return api.EncodeLobbies(router.Lobbies(q.App, q.Region, api.MaxPeerLobbies))
 		}),
 	}
+}
+
+// serveLink passes an inbound link connection to the router, and blocks until the connection is closed or ctx is done.
+func (n *node) serveLink(ctx context.Context, conn net.Conn, from wire.LeaseID) {
+	p := n.joined.Load()
+	if p == nil {
+		return // the peer will dial again
+	}
+	open, onClose := context.WithCancel(ctx)
+	p.router.ServeLink(ctx, &notifyingConn{conn, onClose}, from)
+	<-open.Done()
+}
+
+// notifyingConn lets serveLink wait until the router closes the connection.
+type notifyingConn struct {
+	net.Conn
+	onClose func()
+}
+
+// NetConn returns the underlying connection.
+func (c *notifyingConn) NetConn() net.Conn { return c.Conn }
+
+func (c *notifyingConn) Close() error {
+	c.onClose()
+	return c.Conn.Close()
 }

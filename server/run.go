@@ -196,7 +196,7 @@ func (n *node) reload() {
 	if file := n.cfg.AdminTokenFile; file != "" {
 		token, err := ReadSecret("--admin-token-file", file)
 		if err == nil {
-			err = n.admin.SetToken(wire.Secret(token))
+			err = n.api.Port.SetToken(wire.Secret(token))
 		}
 		failed = append(failed, err)
 	}

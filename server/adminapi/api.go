@@ -1,14 +1,15 @@
 // Package adminapi implements the endpoints of the admin API and of the console. Package admin serves them, checks the
 // credentials and has their JSON types.
 //
-// routes.go lists every endpoint with its access. Each resource has a handler type in a file of its own, which also holds the
-// calls with which it asks the other nodes. The package starts no goroutine that outlives a request.
+// routes.go lists every endpoint with its access. The cluster, the apps, the users and the rooms each have a handler type. The
+// file of a resource also holds the calls with which it asks the other nodes. The package starts no goroutine that outlives a request.
 package adminapi
 
 import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync/atomic"
 	"time"
 
@@ -84,92 +85,63 @@ type API struct {
 	// Live feeds the console. Run it after Join.
 	Live *live.Hub
 
-	id     string
-	log    *slog.Logger
-	node   Node
-	joined atomic.Bool
-
-	find    finder
-	cluster clusterHandler
-	members memberHandler
-	keys    keyHandler
-	bans    banHandler
-	shares  shareHandler
-	viewer  viewerHandler
+	id        string
+	log       *slog.Logger
+	clientURL func(*http.Request) string
+	node      Node
+	cluster   clusterHandler
+	joined    atomic.Bool
 
 	// Join fills in these handlers before it sets joined, so only routes marked afterJoin may use them.
 	apps     appHandler
-	tokens   tokenHandler
-	scaling  scalingHandler
-	webhooks webhookHandler
 	users    userHandler
 	rooms    roomHandler
-	sessions sessionHandler
-	why      whyHandler
-	moves    moveHandler
-	usage    usageHandler
-	dns      dnsHandler
 	overview overview
 }
 
 // New creates the admin port. cfg must describe the port, the node's checks and metrics, and ClientURL. New adds the rest.
 func New(node Node, cfg admin.Config) (_ *API, err error) {
-	id, c := cfg.NodeID, node.Cluster
-	a := &API{
-		id: id, log: cfg.Log, node: node,
-		find:    finder{table: c.Table(), history: node.History},
-		cluster: clusterHandler{node: id, cluster: c, maxVoters: node.MaxVoters},
-		members: memberHandler{node: id, cluster: c, leaveCluster: node.Leave},
-		keys:    keyHandler{node: id, table: c.Table(), rotation: c.Rotation},
-		bans:    banHandler{cluster: c},
-		shares:  shareHandler{cluster: c, log: cfg.Log},
-	}
-	a.viewer = viewerHandler{node: id, policy: node.Apps, find: &a.find, clientURL: cfg.ClientURL, dev: node.Dev, devApp: node.DevApp}
+	c := node.Cluster
+	a := &API{id: cfg.NodeID, log: cfg.Log, clientURL: cfg.ClientURL, node: node}
+	a.cluster = clusterHandler{node: a.id, cluster: c, maxVoters: node.MaxVoters, leaveCluster: node.Leave}
 	a.Live = live.NewHub(a.overview.observe)
 	if cfg.ConsoleFiles, err = readConsoleFiles(); err != nil {
 		return nil, err
 	}
 	cfg.Endpoints, cfg.AppRoutes = a.endpoints()
-	cfg.Snapshot, cfg.Forward, cfg.NextLive = a.cluster.writeSnapshot, forwarder{c.Nodes()}.forward, a.nextLive
-	cfg.AppBySecret, cfg.HasShare, cfg.CookieKeys = a.viewer.appBySecret, a.shares.exists, c.Secrets().CookieKeys
+	cfg.Snapshot, cfg.Forward, cfg.NextLive = a.cluster.writeSnapshot, a.cluster.forward, a.nextLive
+	cfg.AppBySecret, cfg.HasShare, cfg.CookieKeys = node.appBySecret, node.hasShare, c.Secrets().CookieKeys
 	cfg.IsListed = func(app string) bool { return IsListed(c.Table(), app) }
-	if a.Port, err = admin.New(cfg); err != nil {
-		return nil, err
-	}
-	a.shares.sign = a.Port.SignShare
-	return a, nil
+	a.Port, err = admin.New(cfg)
+	return a, err
 }
 
 // Join serves the calls between nodes that the handlers make, together with the given ones, and then opens the remaining routes.
 func (a *API) Join(s Services, calls ...rpc.Handler) {
-	id, c, policy, find := a.id, a.node.Cluster, a.node.Apps, &a.find
+	id, c, policy, log := a.id, a.node.Cluster, a.node.Apps, a.log
 	describe := describer{node: id, cluster: c, router: s.Router}
-	a.apps = appHandler{cluster: c, policy: policy, usage: s.Usage}
-	a.tokens = tokenHandler{policy: policy, providers: s.Providers, tokens: s.Tokens, dev: a.node.Dev, devApp: a.node.DevApp}
-	a.scaling = scalingHandler{table: c.Table(), signal: s.Scaling, checkCluster: a.node.CheckCluster}
-	a.webhooks = webhookHandler{node: id, cluster: c, sender: s.Webhooks, usageOff: s.Usage == nil}
+	a.cluster.dns = s.DNS
+	a.apps = appHandler{
+		node: id, cluster: c, policy: policy, providers: s.Providers, tokens: s.Tokens, webhooks: s.Webhooks, scaling: s.Scaling, usage: s.Usage,
+		dev: a.node.Dev, devApp: a.node.DevApp, log: log, checkCluster: a.node.CheckCluster, clientURL: a.clientURL, signShare: a.Port.SignShare,
+	}
 	a.users = userHandler{
 		node: id, cluster: c, policy: policy, providers: s.Providers, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
-		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: a.log,
+		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: log,
 	}
-	a.rooms = roomHandler{cluster: c, router: s.Router, find: find, describe: describe}
-	a.sessions = sessionHandler{node: id, nodes: c.Nodes(), router: s.Router, disconnects: s.Disconnects, find: find, log: a.log}
-	a.why = whyHandler{node: id, cluster: c, router: s.Router, history: a.node.History, find: find, describe: describe}
-	a.moves = moveHandler{cluster: c, mover: s.Mover, find: find, describe: describe}
-	a.usage = usageHandler{usage: s.Usage, find: find}
-	a.dns = dnsHandler{node: id, dns: s.DNS}
-	a.overview = overview{node: id, started: a.node.Started, cluster: c, router: s.Router, describe: describe, locations: a.node.Locations, localNodes: 1}
+	a.rooms = roomHandler{describer: describe, mover: s.Mover, history: a.node.History, disconnects: s.Disconnects, usage: s.Usage, log: log}
+	a.overview = overview{describer: describe, started: a.node.Started, locations: a.node.Locations, localNodes: 1}
 	if a.node.Dev != nil {
 		a.overview.localNodes = a.node.Dev.Nodes
 	}
 	c.Nodes().Serve(append(calls,
 		methodCountSessions.Answer(a.rooms.countLocalSessions),
-		methodListSessions.Answer(a.sessions.listLocal),
-		methodCloseSessions.Answer(a.sessions.closeLocal),
-		methodDisconnects.Answer(a.sessions.listLocalDisconnects),
+		methodListSessions.Answer(a.rooms.listLocalSessions),
+		methodCloseSessions.Answer(a.rooms.closeLocalSessions),
+		methodDisconnects.Answer(a.rooms.listLocalDisconnects),
 		methodForgetUser.Answer(a.users.forget),
-		methodRoomReport.Answer(a.why.reportRoom),
-		methodWebhookCounts.Answer(a.webhooks.countDeliveries),
+		methodRoomReport.Answer(a.rooms.reportRoom),
+		methodWebhookCounts.Answer(a.apps.countDeliveries),
 		methodLive.Answer(a.overview.reportLive),
 	)...)
 	a.joined.Store(true)

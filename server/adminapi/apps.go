@@ -1,24 +1,43 @@
 package adminapi
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/hex"
+	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/http"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge/apps"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/scaling"
 	"github.com/trunkline-edge/trunkline/server/usage"
+	"github.com/trunkline-edge/trunkline/server/webhook"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// appHandler serves the apps, their settings and their secrets.
+// appHandler serves the apps with their settings, secrets, tokens, share links and webhooks.
 type appHandler struct {
-	cluster *cluster.Node
-	policy  apps.Policy
-	usage   *usage.Recorder // nil with --usage off
+	node      string
+	cluster   *cluster.Node
+	policy    apps.Policy
+	providers *auth.Providers
+	tokens    *auth.Tokens
+	webhooks  *webhook.Sender
+	scaling   *scaling.Signal
+	usage     *usage.Recorder // nil with --usage off
+	dev       *Dev
+	devApp    wire.AppID
+	log       *slog.Logger
+
+	checkCluster func() error
+	clientURL    func(*http.Request) string
+	signShare    func(app, id string, expires time.Time) admin.Share
 }
 
 // IsListed reports whether an operator has created the app.
@@ -72,6 +91,15 @@ func tableSettings(s admin.Settings) placement.AppSettings {
 	}
 }
 
+// compactJSON removes the whitespace that would count toward a limit of the table. It returns nil for an absent value.
+func compactJSON(raw json.RawMessage) json.RawMessage {
+	var text bytes.Buffer
+	if json.Compact(&text, raw) != nil {
+		return nil
+	}
+	return text.Bytes()
+}
+
 func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
 	if s.FollowPlayers && h.cluster.Table().Level() < placement.FollowLevel {
 		return fmt.Errorf("--follow-players needs feature level %d; upgrade all nodes, and see 'trunkline status'", placement.FollowLevel)
@@ -100,11 +128,8 @@ func secretOrGenerated(given string) (secret, generated string) {
 	return cmp.Or(given, generated), generated
 }
 
-func (h *appHandler) create(r *http.Request) (any, error) {
-	var req admin.CreateAppRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+func (h *appHandler) create(r *http.Request, req admin.CreateAppRequest) (any, error) {
+	req.Settings.PinnedLogin = compactJSON(req.Settings.PinnedLogin)
 	text, generated := secretOrGenerated(req.Secret)
 	id, err := parseHexID("app ID", cmp.Or(req.AppID, wire.AppIDOf(text).String()))
 	if err != nil {
@@ -127,11 +152,8 @@ func (h *appHandler) create(r *http.Request) (any, error) {
 	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, appChangeError(err)
 }
 
-func (h *appHandler) set(r *http.Request, id wire.AppID) (any, error) {
-	var change admin.SettingsChange
-	if err := admin.Decode(r, &change); err != nil {
-		return nil, err
-	}
+func (h *appHandler) set(r *http.Request, id wire.AppID, change admin.SettingsChange) (any, error) {
+	change.PinnedLogin = compactJSON(change.PinnedLogin)
 	if err := h.checkSettings(id, change.Apply(admin.Settings{})); err != nil {
 		return nil, apiError(err)
 	}
@@ -143,7 +165,7 @@ func (h *appHandler) set(r *http.Request, id wire.AppID) (any, error) {
 }
 
 func (h *appHandler) remove(r *http.Request, id wire.AppID) (any, error) {
-	if _, err := endShares(r.Context(), h.cluster, id); err != nil { // a later app with the same ID must not inherit the links
+	if _, err := h.unshare(r, id); err != nil { // a later app with the same ID must not inherit the links
 		return nil, err
 	}
 	if err := h.cluster.DeleteApp(r.Context(), id); err != nil {
@@ -156,11 +178,7 @@ func (h *appHandler) remove(r *http.Request, id wire.AppID) (any, error) {
 	return nil, cmp.Or(err, appChangeError(deleteUnusedWebhooks(r.Context(), h.cluster)))
 }
 
-func (h *appHandler) addSecret(r *http.Request, id wire.AppID) (any, error) {
-	var req admin.AddSecretRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+func (h *appHandler) addSecret(r *http.Request, id wire.AppID, req admin.AddSecretRequest) (any, error) {
 	text, generated := secretOrGenerated(req.Secret)
 	if err := h.policy.CheckSecret(id, wire.Secret(text), req.AllowWeakSecret); err != nil {
 		return nil, apiError(err)
@@ -184,4 +202,42 @@ func (h *appHandler) removeSecret(r *http.Request, id wire.AppID) (any, error) {
 		return nil, admin.Refused.Errorf("cannot remove the app's last secret; add another one first, or delete the app")
 	}
 	return nil, appChangeError(h.cluster.RemoveSecret(r.Context(), id, fingerprint))
+}
+
+// mintToken issues a user token for tests and tools.
+func (h *appHandler) mintToken(r *http.Request, app wire.AppID, req admin.TokenRequest) (_ any, err error) {
+	if !h.policy.Allowed(app) {
+		return nil, admin.NotFound.Errorf("app %s not found; create it with 'trunkline apps create'", app)
+	}
+	id := auth.Identity{Type: auth.TypeNickname, ID: req.User, Name: cmp.Or(req.Name, req.User)}
+	if req.User == "" {
+		if id, err = h.providers.Login(r.Context(), auth.LoginRequest{Method: auth.TypeAnonymous}); err != nil {
+			return nil, err
+		}
+	}
+	var token string
+	if h.dev != nil && app == h.devApp {
+		token, err = h.dev.Mint(id)
+	} else {
+		token, err = h.tokens.Mint(app.String(), id)
+	}
+	if err != nil {
+		return nil, apiError(err)
+	}
+	claims, err := h.tokens.Verify([]byte(token))
+	if err != nil {
+		return nil, fmt.Errorf("verify new token: %w", err)
+	}
+	return admin.Created{Result: admin.Token{Token: token, AppID: app.String(), User: id.ID, Expires: claims.Expires}}, nil
+}
+
+// getScaling fails on a node without a lease, because an autoscaler should rather keep its backends than act on a stale table.
+func (h *appHandler) getScaling(r *http.Request, app wire.AppID) (any, error) {
+	if err := h.checkCluster(); err != nil {
+		return nil, admin.Unavailable.Errorf("read scaling signal: %v", err)
+	}
+	if _, ok := h.cluster.Table().App(app); !ok {
+		return nil, apiError(placement.ErrNoApp)
+	}
+	return h.scaling.Read(r.Context(), app), nil
 }

@@ -7,21 +7,25 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/netip"
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
 // ProfileNames has the values of --profile.
 var ProfileNames = []string{placement.OneRegion: "one-region", placement.MultiRegion: "multi-region"}
 
-// clusterHandler serves the state of Raft, and the cluster's profile.
+// clusterHandler serves the state of Raft, the cluster's profile, its members and its secrets.
 type clusterHandler struct {
-	node      string
-	cluster   *cluster.Node
-	maxVoters int
+	node         string
+	cluster      *cluster.Node
+	maxVoters    int
+	leaveCluster func(context.Context) error
+	dns          *dns.Server // nil if disabled; set by Join
 }
 
 func (h *clusterHandler) status(r *http.Request) (any, error) {
@@ -39,7 +43,7 @@ func (h *clusterHandler) status(r *http.Request) (any, error) {
 		}
 	}
 	for _, st := range h.cluster.Status(r.Context()) {
-		out.Nodes = append(out.Nodes, DescribeNode(st))
+		out.Nodes = append(out.Nodes, describeNode(st))
 	}
 	out.Nodes = append(out.Nodes, describeDeadServers(h.cluster.Members())...)
 	out.Summarize()
@@ -64,8 +68,8 @@ func describeDeadServers(members []cluster.Member) (out []admin.NodeStatus) {
 	return out
 }
 
-// DescribeNode converts the status that a node has reported.
-func DescribeNode(st cluster.NodeStatus) admin.NodeStatus {
+// describeNode converts the status that a node has reported.
+func describeNode(st cluster.NodeStatus) admin.NodeStatus {
 	var extra admin.NodeStatus
 	if len(st.Extra) > 0 && json.Unmarshal(st.Extra, &extra) != nil && st.Error == "" {
 		st.Error = "invalid status response; check the node's version"
@@ -90,11 +94,7 @@ func (h *clusterHandler) listPeers(*http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *clusterHandler) setProfile(r *http.Request) (any, error) {
-	var req admin.ProfileRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+func (h *clusterHandler) setProfile(r *http.Request, req admin.ProfileRequest) (any, error) {
 	profile := slices.Index(ProfileNames, req.Profile)
 	if profile < 0 {
 		return nil, admin.BadRequest.Errorf("invalid profile %.64q; use one-region or multi-region", req.Profile)
@@ -110,4 +110,15 @@ func (h *clusterHandler) setProfile(r *http.Request) (any, error) {
 func (h *clusterHandler) writeSnapshot(w io.Writer) error {
 	_, err := h.cluster.SnapshotSave(w)
 	return apiError(err)
+}
+
+func (h *clusterHandler) explainDNS(r *http.Request) (any, error) {
+	addr, err := netip.ParseAddr(r.PathValue("address"))
+	switch {
+	case err != nil || addr.Zone() != "":
+		return nil, admin.BadRequest.Errorf("invalid IP address %.64q; use an address such as 203.0.113.7", r.PathValue("address"))
+	case h.dns == nil:
+		return nil, admin.NotFound.Errorf("node %s serves no zone; start it with --dns-zone or use another node", h.node)
+	}
+	return admin.DNSRoute(h.dns.Explain(addr.Unmap())), nil
 }

@@ -2,12 +2,17 @@ package adminapi
 
 import (
 	"cmp"
+	"context"
+	"crypto/rand"
+	"fmt"
 	"io/fs"
 	"net/http"
+	"path"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/console"
-	"github.com/trunkline-edge/trunkline/edge/apps"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -22,28 +27,19 @@ func readConsoleFiles() (map[string][]byte, error) {
 	})
 }
 
-// viewerHandler tells the console who is logged in, and what they may see.
-type viewerHandler struct {
-	node      string
-	policy    apps.Policy
-	find      *finder
-	clientURL func(*http.Request) string
-	dev       *Dev
-	devApp    wire.AppID
-}
-
 // appBySecret accepts an unlisted app only if it is in the table. With --apps open, any text would otherwise be a valid secret.
-func (h *viewerHandler) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
-	table := h.policy.Table
+func (n Node) appBySecret(fingerprint wire.AppID) (wire.AppID, bool) {
+	table := n.Cluster.Table()
 	if id, ok := table.AppBySecret(fingerprint); ok {
 		return id, true
 	}
 	app, ok := table.App(fingerprint)
-	return app.ID, ok && !app.Listed && h.policy.Open
+	return app.ID, ok && !app.Listed && n.Apps.Open
 }
 
-func (h *viewerHandler) get(r *http.Request) (any, error) {
-	ids, err := h.find.selectedApps(r)
+// getViewer tells the console who is logged in, and what they may see.
+func (h *appHandler) getViewer(r *http.Request) (any, error) {
+	ids, err := selectedApps(r, h.policy.Table)
 	if err != nil {
 		return nil, err
 	}
@@ -65,4 +61,69 @@ func (h *viewerHandler) get(r *http.Request) (any, error) {
 		viewer.Apps = append(viewer.Apps, admin.ViewerApp{ID: id.String(), Name: name})
 	}
 	return viewer, nil
+}
+
+// Each share link has an empty record, named shares/APP/EXPIRY-RANDOM. Deleting the record ends the link.
+const (
+	shareRecords = "shares"
+	maxShares    = 256 // leaves most of placement.MaxRecords to certificates and invites
+)
+
+func (n Node) hasShare(app, id string) bool {
+	_, ok := n.Cluster.Table().Record(shareRecords + "/" + app + "/" + id)
+	return ok
+}
+
+func shareHasExpired(record string) bool {
+	var expiry int64
+	_, _ = fmt.Sscanf(path.Base(record), "%d-", &expiry) // a malformed name counts as expired
+	return time.Now().Unix() >= expiry
+}
+
+// share creates a link that lets anyone watch an app in the console.
+func (h *appHandler) share(r *http.Request, app wire.AppID, req admin.ShareRequest) (any, error) {
+	if req.DurationSeconds < 1 || req.DurationSeconds > int64(admin.MaxShareDuration/time.Second) {
+		return nil, admin.BadRequest.Errorf("share app: invalid duration of %d seconds; set --for or durationSeconds to between 1s and %dd",
+			req.DurationSeconds, admin.MaxShareDuration/(24*time.Hour))
+	}
+	if _, ok := h.cluster.Table().App(app); !ok {
+		return nil, apiError(placement.ErrNoApp)
+	}
+	if err := h.makeRoomForShare(r.Context()); err != nil {
+		return nil, err
+	}
+	expires := time.Unix(time.Now().Unix()+1+req.DurationSeconds, 0).UTC() // rounded up
+	id := fmt.Sprintf("%d-%s", expires.Unix(), rand.Text()[:8])
+	if err := h.cluster.PutRecord(r.Context(), path.Join(shareRecords, app.String(), id), nil); err != nil {
+		return nil, apiError(err)
+	}
+	h.log.Info("an operator created a share link", "app", app.String(), "expires", expires)
+	return admin.Created{Result: h.signShare(app.String(), id, expires)}, nil
+}
+
+// makeRoomForShare deletes the records of expired links, and fails if the remaining links have reached their limit.
+func (h *appHandler) makeRoomForShare(ctx context.Context) error {
+	active := 0
+	for _, record := range h.cluster.Records(shareRecords) {
+		if !shareHasExpired(record) {
+			active++
+		} else if err := h.cluster.DeleteRecords(ctx, record); err != nil {
+			return apiError(err)
+		}
+	}
+	if active >= maxShares {
+		return admin.Refused.Errorf("share app: the cluster has reached its limit of %d links; end some with 'trunkline apps unshare'", maxShares)
+	}
+	return nil
+}
+
+func (h *appHandler) unshare(r *http.Request, app wire.AppID) (any, error) {
+	var result admin.EndedShares
+	root := path.Join(shareRecords, app.String())
+	for _, record := range h.cluster.Records(root) {
+		if !shareHasExpired(record) {
+			result.Ended++
+		}
+	}
+	return result, apiError(h.cluster.DeleteRecords(r.Context(), root))
 }

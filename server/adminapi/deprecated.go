@@ -1,10 +1,8 @@
 package adminapi
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"io"
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -42,7 +40,7 @@ func findState(next admin.Endpoint) admin.Endpoint {
 	}
 }
 
-func createWithMaxStates(next admin.Endpoint) admin.Endpoint {
+func createWithMaxStates(next func(*http.Request, admin.CreateAppRequest) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		var body struct {
 			admin.CreateAppRequest
@@ -58,13 +56,13 @@ func createWithMaxStates(next admin.Endpoint) admin.Endpoint {
 		if request.Settings = body.Settings.Settings; request.Settings.MaxRooms == 0 {
 			request.Settings.MaxRooms = body.Settings.MaxStates
 		}
-		return callWithBody(next, r, request)
+		return next(r, request)
 	}
 }
 
 // changeWithMaxStates accepts maxStates for maxRooms. A program that edits the settings of a response sends both names, and
 // maxRooms then wins, so that repeating the request changes nothing.
-func changeWithMaxStates(next admin.Endpoint) admin.Endpoint {
+func changeWithMaxStates(next func(*http.Request, wire.AppID, admin.SettingsChange) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		var body struct {
 			admin.SettingsChange
@@ -74,19 +72,6 @@ func changeWithMaxStates(next admin.Endpoint) admin.Endpoint {
 			return nil, err
 		}
 		body.MaxRooms = cmp.Or(body.MaxRooms, body.MaxStates)
-		return callWithBody(next, r, body.SettingsChange)
+		return withApp(func(r *http.Request, app wire.AppID) (any, error) { return next(r, app, body.SettingsChange) })(r)
 	}
-}
-
-func callWithBody(next admin.Endpoint, r *http.Request, body any) (any, error) {
-	var text bytes.Buffer
-	enc := json.NewEncoder(&text)
-	enc.SetEscapeHTML(false)
-	if err := enc.Encode(body); err != nil {
-		return nil, err
-	}
-	r = r.Clone(r.Context())
-	r.Header.Set("Content-Type", "application/json")
-	r.Body, r.ContentLength = io.NopCloser(&text), int64(text.Len())
-	return next(r)
 }

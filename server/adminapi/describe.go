@@ -18,7 +18,7 @@ type describer struct {
 	router  *edge.Router
 }
 
-func (h *describer) backend(b placement.Backend) admin.Backend {
+func (h *describer) describeBackend(b placement.Backend) admin.Backend {
 	at := h.router.Attachment(b.ID)
 	load, _, _ := h.cluster.Loads.Of(b.ID)
 	if load >= wire.LoadDegraded {
@@ -37,7 +37,7 @@ func (h *describer) backend(b placement.Backend) admin.Backend {
 	}
 }
 
-func (h *describer) room(app wire.AppID, id wire.RoomID, row placement.Row) admin.Room {
+func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.Row) admin.Room {
 	out := admin.Room{
 		App: app.String(), Room: id.String(), Status: "firm", Backend: uint64(row.Backend), Epoch: uint64(row.Epoch),
 		Tainted: row.Taint, Name: h.router.RoomName(app, id),

@@ -9,24 +9,15 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
-	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// keyHandler rotates the cluster's secret.
-type keyHandler struct {
-	node     string
-	table    *placement.Table
-	rotation *cluster.Rotation
-}
-
-func (h *keyHandler) list(r *http.Request) (any, error) {
-	states, err := h.rotation.Status(r.Context())
+func (h *clusterHandler) listKeys(r *http.Request) (any, error) {
+	states, err := h.cluster.Rotation.Status(r.Context())
 	if err != nil {
 		return nil, apiError(err)
 	}
-	out := admin.KeyList{Cluster: h.table.Cluster().Name, Keys: []admin.Key{}, Members: []admin.KeyMember{}}
+	out := admin.KeyList{Cluster: h.cluster.Table().Cluster().Name, Keys: []admin.Key{}, Members: []admin.KeyMember{}}
 	members := make(map[string]*admin.KeyMember)
 	member := func(name string) *admin.KeyMember {
 		if members[name] == nil {
@@ -54,11 +45,7 @@ func (h *keyHandler) list(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *keyHandler) add(r *http.Request) (any, error) {
-	var req admin.AddKeyRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+func (h *clusterHandler) addKey(r *http.Request, req admin.AddKeyRequest) (any, error) {
 	var secret *trust.Secret
 	if req.Secret != "" {
 		s, err := trust.ParseSecret(req.Secret)
@@ -67,7 +54,7 @@ func (h *keyHandler) add(r *http.Request) (any, error) {
 		}
 		secret = &s
 	}
-	id, err := h.rotation.Add(r.Context(), secret)
+	id, err := h.cluster.Rotation.Add(r.Context(), secret)
 	return admin.Created{Result: admin.KeyID{ID: string(id)}}, apiError(err)
 }
 
@@ -84,10 +71,10 @@ func withKey(endpoint func(context.Context, trust.KeyID) (any, error)) admin.End
 	}
 }
 
-func (h *keyHandler) use(ctx context.Context, id trust.KeyID) (any, error) {
-	return admin.KeyID{ID: string(id)}, apiError(h.rotation.Use(ctx, id))
+func (h *clusterHandler) useKey(ctx context.Context, id trust.KeyID) (any, error) {
+	return admin.KeyID{ID: string(id)}, apiError(h.cluster.Rotation.Use(ctx, id))
 }
 
-func (h *keyHandler) drop(ctx context.Context, id trust.KeyID) (any, error) {
-	return nil, apiError(h.rotation.Drop(ctx, id))
+func (h *clusterHandler) dropKey(ctx context.Context, id trust.KeyID) (any, error) {
+	return nil, apiError(h.cluster.Rotation.Drop(ctx, id))
 }

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/server/drain"
 )
@@ -24,14 +23,7 @@ const drainStepTimeout = 15 * time.Second
 // NodeName matches the valid names of nodes.
 var NodeName = regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,62}[a-z0-9])?$`)
 
-// memberHandler lists, invites, drains and removes nodes.
-type memberHandler struct {
-	node         string
-	cluster      *cluster.Node
-	leaveCluster func(context.Context) error
-}
-
-func (h *memberHandler) list(*http.Request) (any, error) {
+func (h *clusterHandler) listMembers(*http.Request) (any, error) {
 	leader, _ := h.cluster.Leader()
 	var out []admin.Member
 	for _, m := range h.cluster.Members() {
@@ -51,11 +43,7 @@ func (h *memberHandler) list(*http.Request) (any, error) {
 	return admin.MemberList{Members: emptyIfNil(out)}, nil
 }
 
-func (h *memberHandler) invite(r *http.Request) (any, error) {
-	var req admin.InviteRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+func (h *clusterHandler) invite(r *http.Request, req admin.InviteRequest) (any, error) {
 	invite, expires, err := h.cluster.Invites.Create(r.Context(), time.Duration(req.TTLSeconds)*time.Second)
 	if err != nil {
 		return nil, apiError(err)
@@ -63,7 +51,7 @@ func (h *memberHandler) invite(r *http.Request) (any, error) {
 	return admin.Created{Result: admin.Invite{Invite: invite.Reveal(), Expires: expires.UTC().Truncate(time.Second)}}, nil
 }
 
-func (h *memberHandler) leave(r *http.Request) (any, error) {
+func (h *clusterHandler) leave(r *http.Request) (any, error) {
 	// Finish leaving the cluster even if the operator disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), membershipTimeout)
 	defer cancel()
@@ -83,12 +71,8 @@ func removeNode(remove func(ctx context.Context, node string) error) admin.Endpo
 	}
 }
 
-// drain passes one step of a drain to the named node.
-func (h *memberHandler) drain(r *http.Request) (any, error) {
-	var req admin.NodeDrainRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+// drainNode passes one step of a drain to the named node.
+func (h *clusterHandler) drainNode(r *http.Request, req admin.NodeDrainRequest) (any, error) {
 	name := strings.ToLower(r.PathValue("node"))
 	lease, err := leaseOf(h.cluster.Nodes(), name)
 	if err != nil {

@@ -11,24 +11,15 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// moveHandler moves rooms and drains backends.
-type moveHandler struct {
-	cluster  *cluster.Node
-	mover    *moves.Mover
-	find     *finder
-	describe describer
-}
-
-func (h *moveHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
+func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	var req admin.MoveRequest
-	if err := cmp.Or(admin.Decode(r, &req), h.checkLevel()); err != nil {
+	if err := cmp.Or(admin.Decode(r, &req), h.checkMoveLevel()); err != nil {
 		return nil, err
 	}
 	if req.Cause = cmp.Or(req.Cause, "move"); !slices.Contains([]string{"move", "drain", "rebalance"}, req.Cause) {
@@ -80,7 +71,7 @@ func (h *moveHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	}, nil
 }
 
-func (h *moveHandler) checkLevel() error {
+func (h *roomHandler) checkMoveLevel() error {
 	if h.cluster.Table().Level() < placement.TransferLevel {
 		return admin.NotYet.Errorf("moves need feature level %d; upgrade all nodes, and see 'trunkline status'", placement.TransferLevel)
 	}
@@ -88,7 +79,7 @@ func (h *moveHandler) checkLevel() error {
 }
 
 // findTarget checks the backend that the operator has named. Without a name, it chooses a backend.
-func (h *moveHandler) findTarget(from placement.Backend, row placement.Row, name string) (to placement.Backend, err error) {
+func (h *roomHandler) findTarget(from placement.Backend, row placement.Row, name string) (to placement.Backend, err error) {
 	if name == "" {
 		return h.mover.ChooseTarget(from, row)
 	}
@@ -127,10 +118,10 @@ func findBackend(list []placement.Backend, text string) (placement.Backend, erro
 	return placement.Backend{}, admin.BadRequest.Errorf("%d backends are named %.64q; use an ID from 'trunkline backends'", len(named), text)
 }
 
-func (h *moveHandler) drainBackend(r *http.Request) (any, error) {
+func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 	var req admin.DrainRequest
-	apps, err := h.find.selectedApps(r)
-	if err := cmp.Or(err, admin.Decode(r, &req), h.checkLevel()); err != nil {
+	apps, err := selectedApps(r, h.cluster.Table())
+	if err := cmp.Or(err, admin.Decode(r, &req), h.checkMoveLevel()); err != nil {
 		return nil, err
 	}
 	var list []placement.Backend
@@ -148,7 +139,7 @@ func (h *moveHandler) drainBackend(r *http.Request) (any, error) {
 		backend.Draining = !req.Cancel
 		err = h.cluster.SetDraining(r.Context(), backend.ID, backend.Draining)
 	}
-	return h.describe.backend(backend), apiError(err)
+	return h.describeBackend(backend), apiError(err)
 }
 
 func isUnfitTarget(err error) bool {

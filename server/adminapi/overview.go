@@ -25,11 +25,8 @@ const maxScannedRows = 5000
 
 // overview collects the state of all nodes for the console's stream.
 type overview struct {
-	node       string
+	describer
 	started    time.Time
-	cluster    *cluster.Node
-	router     *edge.Router
-	describe   describer
 	locations  *dns.Locations // nil without --geo-db
 	localNodes int            // the number of nodes in this process
 }
@@ -170,7 +167,7 @@ func liveLinks(reports map[string]liveReport) []admin.LiveLink {
 func (h *overview) liveBackends(backends []placement.Backend, reports map[string]liveReport) []admin.Backend {
 	out := make([]admin.Backend, len(backends))
 	for i, b := range backends {
-		out[i] = h.describe.backend(b)
+		out[i] = h.describeBackend(b)
 		out[i].RTTMillis = reports[out[i].NodeID].TunnelRTTMillis[b.ID]
 		for _, report := range reports {
 			out[i].Sessions += report.BackendSessions[b.ID]
@@ -204,7 +201,7 @@ func (h *overview) liveRooms(app *wire.AppID, reports map[string]liveReport) []a
 	out := []admin.Room{}
 	for _, room := range fullestRooms(slices.Collect(maps.Values(merged))) {
 		if row, ok := table.Lookup(room.App, room.ID); ok {
-			described := h.describe.room(room.App, room.ID, row)
+			described := h.describeRoom(room.App, room.ID, row)
 			described.Name, described.Sessions = room.Name, room.Sessions
 			out = append(out, described)
 		}

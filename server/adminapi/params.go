@@ -12,7 +12,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/placement"
-	"github.com/trunkline-edge/trunkline/server/history"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -49,6 +48,23 @@ func withApp(endpoint func(*http.Request, wire.AppID) (any, error)) admin.Endpoi
 	}
 }
 
+// withBody returns an endpoint that decodes the request's JSON body and passes it to the given function.
+func withBody[Body any](endpoint func(*http.Request, Body) (any, error)) admin.Endpoint {
+	return func(r *http.Request) (any, error) {
+		var body Body
+		if err := admin.Decode(r, &body); err != nil {
+			return nil, err
+		}
+		return endpoint(r, body)
+	}
+}
+
+func withAppAndBody[Body any](endpoint func(*http.Request, wire.AppID, Body) (any, error)) admin.Endpoint {
+	return withApp(func(r *http.Request, app wire.AppID) (any, error) {
+		return withBody(func(r *http.Request, body Body) (any, error) { return endpoint(r, app, body) })(r)
+	})
+}
+
 // roomID returns the ID for a room name or ID, or 0 if the text is invalid.
 func roomID(app wire.AppID, text string) wire.RoomID {
 	id, _ := wire.RoomOf(app, text)
@@ -72,20 +88,14 @@ func (f sessionFilter) matches(s client.SessionInfo) bool {
 // minGeneratedRoomID is the length of all but 1 in 180,000 random room IDs.
 const minGeneratedRoomID = 10
 
-// finder resolves the app and the room that a request names.
-type finder struct {
-	table   *placement.Table
-	history *history.History
-}
-
 // selectedApps returns the app ID from the ?app= parameter. If the parameter is missing, it returns all app IDs in sorted
 // order.
-func (h *finder) selectedApps(r *http.Request) (ids []wire.AppID, err error) {
+func selectedApps(r *http.Request, table *placement.Table) (ids []wire.AppID, err error) {
 	if text := r.URL.Query().Get("app"); text != "" {
 		id, err := parseHexID("app ID", text)
 		return []wire.AppID{id}, err
 	}
-	for _, a := range h.table.Apps() {
+	for _, a := range table.Apps() {
 		ids = append(ids, a.ID)
 	}
 	return ids, nil
@@ -95,7 +105,7 @@ func (h *finder) selectedApps(r *http.Request) (ids []wire.AppID, err error) {
 // the parameter, because a URL's path cannot hold every name.
 //
 // Room names are case-sensitive. A long ID in upper case selects the room with that ID, unless a room has it as its name.
-func (h *finder) requestedRoom(r *http.Request) string {
+func (h *roomHandler) requestedRoom(r *http.Request) string {
 	text, parameter := r.PathValue("room"), r.URL.Query().Get("room")
 	if text == "" || text == "-" {
 		text = cmp.Or(parameter, text)
@@ -104,10 +114,10 @@ func (h *finder) requestedRoom(r *http.Request) string {
 	if err != nil || len(id.String()) < minGeneratedRoomID || text != strings.ToUpper(text) {
 		return text
 	}
-	apps, _ := h.selectedApps(r) // the endpoint reports an invalid app
+	apps, _ := selectedApps(r, h.cluster.Table()) // the endpoint reports an invalid app
 	exists := func(room string) bool {
 		return slices.ContainsFunc(apps, func(app wire.AppID) bool {
-			_, found := h.table.Lookup(app, roomID(app, room))
+			_, found := h.cluster.Table().Lookup(app, roomID(app, room))
 			return found || len(h.history.Room(app, roomID(app, room)).Assignments) > 0
 		})
 	}
@@ -117,7 +127,7 @@ func (h *finder) requestedRoom(r *http.Request) string {
 	return text
 }
 
-func (h *finder) parseSessionFilter(r *http.Request) (f sessionFilter, err error) {
+func (h *roomHandler) parseSessionFilter(r *http.Request) (f sessionFilter, err error) {
 	query := r.URL.Query()
 	f.Room, f.User = h.requestedRoom(r), query.Get("user")
 	if text := query.Get("app"); text != "" {
@@ -139,15 +149,15 @@ func (h *finder) parseSessionFilter(r *http.Request) (f sessionFilter, err error
 }
 
 // withRoom wraps an endpoint for one existing room. Without an ?app= parameter, it selects the only app that has the room.
-func (h *finder) withRoom(endpoint func(*http.Request, sessionFilter) (any, error)) admin.Endpoint {
+func (h *roomHandler) withRoom(endpoint func(*http.Request, sessionFilter) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		f, filterErr := h.parseSessionFilter(r)
-		apps, appErr := h.selectedApps(r)
+		apps, appErr := selectedApps(r, h.cluster.Table())
 		if err := cmp.Or(filterErr, appErr); err != nil {
 			return nil, err
 		}
 		apps = slices.DeleteFunc(apps, func(app wire.AppID) bool {
-			_, found := h.table.Lookup(app, roomID(app, f.Room))
+			_, found := h.cluster.Table().Lookup(app, roomID(app, f.Room))
 			return !found
 		})
 		switch {
@@ -162,9 +172,9 @@ func (h *finder) withRoom(endpoint func(*http.Request, sessionFilter) (any, erro
 }
 
 // findRoomWithHistory is like withRoom, but also finds a room that has left the table.
-func (h *finder) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
+func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error) {
 	f, filterErr := h.parseSessionFilter(r)
-	apps, appErr := h.selectedApps(r)
+	apps, appErr := selectedApps(r, h.cluster.Table())
 	if err := cmp.Or(filterErr, appErr); err != nil {
 		return f, err
 	}

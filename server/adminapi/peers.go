@@ -40,17 +40,15 @@ func leaseOf(nodes *peers.Set, name string) (wire.LeaseID, error) {
 	return lease.ID, nil
 }
 
-// forwarder passes a read request to the node that its ?node= parameter names.
-type forwarder struct{ nodes *peers.Set }
-
-func (f forwarder) forward(ctx context.Context, node, path string) (status int, body []byte, err error) {
-	lease, err := leaseOf(f.nodes, node)
+// forward passes a read request to the node that its ?node= parameter names.
+func (h *clusterHandler) forward(ctx context.Context, node, path string) (status int, body []byte, err error) {
+	lease, err := leaseOf(h.cluster.Nodes(), node)
 	if err != nil {
 		return 0, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	response, err := peers.Call(ctx, f.nodes, lease, methodForward, []byte(path))
+	response, err := peers.Call(ctx, h.cluster.Nodes(), lease, methodForward, []byte(path))
 	if err != nil || len(response) < 2 {
 		return 0, nil, admin.Unreachable.Errorf("forward to node %s: %v; check the node with 'trunkline members'", node, cmp.Or(err, io.ErrUnexpectedEOF))
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"log/slog"
 	"math"
 	"net/http"
 	"net/url"
@@ -11,21 +12,25 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/server/events"
+	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/server/moves"
+	"github.com/trunkline-edge/trunkline/server/usage"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 var methodCountSessions = rpc.Method[sessionsRequest, sessionCounts]{Name: "sessions", Bulk: true}
 
-// roomHandler lists the backends and rooms, with their sessions on all nodes.
+// roomHandler serves the backends and rooms, with their sessions on all nodes, their moves and their past.
 type roomHandler struct {
-	cluster  *cluster.Node
-	router   *edge.Router
-	find     *finder
-	describe describer
+	describer
+	mover       *moves.Mover
+	history     *history.History
+	disconnects *events.Disconnects
+	usage       *usage.Recorder // nil with --usage off
+	log         *slog.Logger
 }
 
 func (h *roomHandler) listBackends(r *http.Request) (any, error) {
@@ -41,7 +46,7 @@ func (h *roomHandler) listBackends(r *http.Request) (any, error) {
 	out := make([]admin.Backend, len(list))
 	var counted []*admin.Backend
 	for i, b := range list {
-		out[i] = h.describe.backend(b)
+		out[i] = h.describeBackend(b)
 		counted = append(counted, &out[i])
 	}
 	for batch := range slices.Chunk(counted, maxCountedBackends) {
@@ -76,7 +81,7 @@ func parseRoomPage(query url.Values) (p roomPage, err error) {
 }
 
 func (h *roomHandler) listRooms(r *http.Request) (any, error) {
-	ids, appErr := h.find.selectedApps(r)
+	ids, appErr := selectedApps(r, h.cluster.Table())
 	page, pageErr := parseRoomPage(r.URL.Query())
 	if err := cmp.Or(appErr, pageErr); err != nil {
 		return nil, err
@@ -91,7 +96,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 			from = page.room + 1
 		}
 		for _, entry := range h.cluster.Table().Rooms(app, from, page.limit-len(out.Rooms)) {
-			out.Rooms = append(out.Rooms, h.describe.room(app, entry.Room, entry.Row))
+			out.Rooms = append(out.Rooms, h.describeRoom(app, entry.Room, entry.Row))
 		}
 		if len(out.Rooms) == page.limit {
 			out.Next = app.String() + "/" + out.Rooms[page.limit-1].Room
@@ -107,11 +112,11 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 }
 
 func (h *roomHandler) findRoom(r *http.Request) (any, error) {
-	ids, err := h.find.selectedApps(r)
+	ids, err := selectedApps(r, h.cluster.Table())
 	if err != nil {
 		return nil, err
 	}
-	name := h.find.requestedRoom(r)
+	name := h.requestedRoom(r)
 	if _, err := wire.RoomOf(wire.AppID{}, name); err != nil {
 		return nil, admin.BadRequest.Errorf("look up room: %v", err)
 	}
@@ -125,9 +130,9 @@ func (h *roomHandler) findRoom(r *http.Request) (any, error) {
 		if !ok {
 			continue
 		}
-		found := admin.RoomLocation{Room: h.describe.room(app, id, row)}
+		found := admin.RoomLocation{Room: h.describeRoom(app, id, row)}
 		if b, ok := table.Backend(row.Backend); ok && !b.Gone {
-			backend := h.describe.backend(b)
+			backend := h.describeBackend(b)
 			found.Owner = &backend
 			backends = append(backends, &backend)
 		}

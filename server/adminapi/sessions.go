@@ -3,14 +3,12 @@ package adminapi
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
@@ -24,29 +22,19 @@ var (
 	methodCloseSessions = rpc.Method[closeRequest, int]{Name: "close-sessions", Bulk: true}
 )
 
-// sessionHandler lists and closes the sessions of all nodes, and lists their recent disconnects.
-type sessionHandler struct {
-	node        string
-	nodes       *peers.Set
-	router      *edge.Router
-	disconnects *events.Disconnects
-	find        *finder
-	log         *slog.Logger
-}
-
 func oldestSessionFirst(a, b admin.Session) int {
 	return cmp.Or(a.JoinedAt.Compare(b.JoinedAt), cmp.Compare(a.SessionID, b.SessionID))
 }
 
 func newestDisconnectFirst(a, b admin.Disconnect) int { return b.Time.Compare(a.Time) }
 
-func (h *sessionHandler) list(r *http.Request, f sessionFilter) (any, error) {
-	lists, unresponsive := askAll(r.Context(), h.nodes, methodListSessions, f)
+func (h *roomHandler) listSessions(r *http.Request, f sessionFilter) (any, error) {
+	lists, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodListSessions, f)
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	return admin.SessionList{Sessions: sessions, Total: total, Unresponsive: unresponsive}, nil
 }
 
-func (h *sessionHandler) listLocal(_ context.Context, f sessionFilter) partialList[admin.Session] {
+func (h *roomHandler) listLocalSessions(_ context.Context, f sessionFilter) partialList[admin.Session] {
 	var list []admin.Session
 	for _, s := range localSessions(h.router, f.App, f.Room) {
 		if f.matches(s) {
@@ -67,17 +55,17 @@ func localSessions(router *edge.Router, app wire.AppID, room string) (sessions [
 	return sessions
 }
 
-func (h *sessionHandler) listDisconnects(r *http.Request) (any, error) {
-	f, err := h.find.parseSessionFilter(r)
+func (h *roomHandler) listDisconnects(r *http.Request) (any, error) {
+	f, err := h.parseSessionFilter(r)
 	if err != nil {
 		return nil, err
 	}
-	lists, unresponsive := askAll(r.Context(), h.nodes, methodDisconnects, f)
+	lists, unresponsive := askAll(r.Context(), h.cluster.Nodes(), methodDisconnects, f)
 	disconnects, total := mergeLists(lists, f.Limit, newestDisconnectFirst)
 	return admin.DisconnectList{Disconnects: disconnects, Total: total, Unresponsive: unresponsive}, nil
 }
 
-func (h *sessionHandler) listLocalDisconnects(_ context.Context, f sessionFilter) partialList[admin.Disconnect] {
+func (h *roomHandler) listLocalDisconnects(_ context.Context, f sessionFilter) partialList[admin.Disconnect] {
 	var list []admin.Disconnect
 	for _, d := range h.disconnects.All() {
 		if !f.matches(d.SessionInfo) {
@@ -103,11 +91,11 @@ type closeRequest struct {
 	WholeRoom bool
 }
 
-func (h *sessionHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
+func (h *roomHandler) closeRoom(r *http.Request, f sessionFilter) (any, error) {
 	return h.closeSessions(r.Context(), closeRequest{App: f.App, Room: roomID(f.App, f.Room), WholeRoom: true}), nil
 }
 
-func (h *sessionHandler) disconnect(r *http.Request, f sessionFilter) (any, error) {
+func (h *roomHandler) disconnect(r *http.Request, f sessionFilter) (any, error) {
 	text := r.PathValue("id")
 	id, err := strconv.ParseUint(text, 36, 64)
 	if err != nil {
@@ -124,8 +112,8 @@ func (h *sessionHandler) disconnect(r *http.Request, f sessionFilter) (any, erro
 	return nil, admin.NotFound.Errorf("session %.64q not found in room %q; use an ID from 'trunkline sessions ROOM'", text, f.Room)
 }
 
-func (h *sessionHandler) closeSessions(ctx context.Context, q closeRequest) admin.ClosedSessions {
-	counts, unresponsive := askAll(ctx, h.nodes, methodCloseSessions, q)
+func (h *roomHandler) closeSessions(ctx context.Context, q closeRequest) admin.ClosedSessions {
+	counts, unresponsive := askAll(ctx, h.cluster.Nodes(), methodCloseSessions, q)
 	result := admin.ClosedSessions{Unresponsive: unresponsive}
 	for _, count := range counts {
 		result.Closed += count
@@ -136,7 +124,7 @@ func (h *sessionHandler) closeSessions(ctx context.Context, q closeRequest) admi
 	return result
 }
 
-func (h *sessionHandler) closeLocal(_ context.Context, q closeRequest) (closed int) {
+func (h *roomHandler) closeLocalSessions(_ context.Context, q closeRequest) (closed int) {
 	if q.WholeRoom {
 		return h.router.CloseRoom(q.App, q.Room)
 	}

@@ -7,25 +7,18 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/server/usage"
 )
 
 // ErrUsageOff is the response of a node without a usage recorder.
 var ErrUsageOff = errors.New("this node runs with --usage off, so it has no usage and no events; restart it with --usage on")
 
-// usageHandler serves the queries of the usage file.
-type usageHandler struct {
-	usage *usage.Recorder // nil with --usage off
-	find  *finder
-}
-
 // withRange wraps an endpoint that reads the usage file, and parses the parameters that all of them have.
-func (h *usageHandler) withRange(endpoint func(r *http.Request, f sessionFilter, from, to time.Time) (any, error)) admin.Endpoint {
+func (h *roomHandler) withRange(endpoint func(r *http.Request, f sessionFilter, from, to time.Time) (any, error)) admin.Endpoint {
 	return func(r *http.Request) (any, error) {
 		if h.usage == nil {
 			return nil, admin.NotFound.Errorf("%v", ErrUsageOff)
 		}
-		f, err := h.find.parseSessionFilter(r)
+		f, err := h.parseSessionFilter(r)
 		if err != nil {
 			return nil, err
 		}
@@ -48,14 +41,14 @@ func parseRange(query url.Values) (from, to time.Time, err error) {
 	return from, to, nil
 }
 
-func (h *usageHandler) get(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
+func (h *roomHandler) getUsage(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
 	query := r.URL.Query()
 	return h.usage.Usage(r.Context(), f.App, admin.UsageQuery{
 		Metrics: splitList(query.Get("metric")), By: query.Get("by"), From: from, To: to, Step: query.Get("step"),
 	})
 }
 
-func (h *usageHandler) listEvents(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
+func (h *roomHandler) listEvents(r *http.Request, f sessionFilter, from, to time.Time) (any, error) {
 	query := r.URL.Query()
 	return h.usage.Events(r.Context(), f.App, admin.EventQuery{
 		User: f.User, Room: f.Room, Backend: query.Get("backend"), Kinds: splitList(query.Get("kind")),

@@ -25,13 +25,6 @@ const (
 
 var methodWebhookCounts = rpc.Method[webhookQuery, admin.WebhookNode]{Name: "webhook-counts", Bulk: true}
 
-type webhookHandler struct {
-	node     string
-	cluster  *cluster.Node
-	sender   *webhook.Sender
-	usageOff bool
-}
-
 func webhookRecord(app string) string { return path.Join(webhookRecords, app) }
 
 func readWebhook(c *cluster.Node, app string) (hook webhook.Hook, err error) {
@@ -67,11 +60,7 @@ func deleteUnusedWebhooks(ctx context.Context, c *cluster.Node) error {
 	return nil
 }
 
-func (h *webhookHandler) set(r *http.Request, id wire.AppID) (any, error) {
-	var req admin.WebhookRequest
-	if err := admin.Decode(r, &req); err != nil {
-		return nil, err
-	}
+func (h *appHandler) setWebhook(r *http.Request, id wire.AppID, req admin.WebhookRequest) (any, error) {
 	if err := h.cluster.Barrier(r.Context()); err != nil { // a stale table would replace the current secret
 		return nil, apiError(err)
 	}
@@ -96,21 +85,21 @@ func (h *webhookHandler) set(r *http.Request, id wire.AppID) (any, error) {
 	if err := h.cluster.PutRecord(r.Context(), webhookRecord(app), data); err != nil {
 		return nil, apiError(err)
 	}
-	out := h.describe(r.Context(), app, hook)
+	out := h.describeWebhook(r.Context(), app, hook)
 	out.Secret = generated
 	return out, nil
 }
 
-func (h *webhookHandler) get(r *http.Request, id wire.AppID) (any, error) {
+func (h *appHandler) getWebhook(r *http.Request, id wire.AppID) (any, error) {
 	hook, err := readWebhook(h.cluster, id.String())
 	if err != nil {
 		return nil, err
 	}
-	return h.describe(r.Context(), id.String(), hook), nil
+	return h.describeWebhook(r.Context(), id.String(), hook), nil
 }
 
-// describe also makes every responding node apply the webhook.
-func (h *webhookHandler) describe(ctx context.Context, app string, hook webhook.Hook) admin.Webhook {
+// describeWebhook also makes every responding node apply the webhook.
+func (h *appHandler) describeWebhook(ctx context.Context, app string, hook webhook.Hook) admin.Webhook {
 	out := admin.Webhook{App: app, Origin: hook.Origin(), Kinds: emptyIfNil(hook.Kinds)}
 	out.Nodes, out.Unresponsive = askAll(ctx, h.cluster.Nodes(), methodWebhookCounts, webhookQuery{app, h.cluster.Table().Index()})
 	slices.SortFunc(out.Nodes, func(a, b admin.WebhookNode) int { return cmp.Compare(a.NodeID, b.NodeID) })
@@ -122,30 +111,30 @@ type webhookQuery struct {
 	Index uint64 // of the caller's table
 }
 
-func (h *webhookHandler) countDeliveries(ctx context.Context, q webhookQuery) admin.WebhookNode {
+func (h *appHandler) countDeliveries(ctx context.Context, q webhookQuery) admin.WebhookNode {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 	if h.cluster.Table().WaitIndex(ctx, q.Index) == nil {
-		h.sender.Refresh(ctx)
+		h.webhooks.Refresh(ctx)
 	}
-	counts := h.sender.Counts(q.App)
-	counts.UsageOff = h.usageOff
+	counts := h.webhooks.Counts(q.App)
+	counts.UsageOff = h.usage == nil
 	return counts
 }
 
-func (h *webhookHandler) remove(r *http.Request, id wire.AppID) (any, error) {
+func (h *appHandler) removeWebhook(r *http.Request, id wire.AppID) (any, error) {
 	if _, err := readWebhook(h.cluster, id.String()); err != nil {
 		return nil, err
 	}
 	return nil, apiError(h.cluster.DeleteRecords(r.Context(), webhookRecord(id.String())))
 }
 
-func (h *webhookHandler) test(r *http.Request, id wire.AppID) (any, error) {
+func (h *appHandler) testWebhook(r *http.Request, id wire.AppID) (any, error) {
 	hook, err := readWebhook(h.cluster, id.String())
 	if err != nil {
 		return nil, err
 	}
-	if err := h.sender.Test(r.Context(), id.String(), hook); err != nil {
+	if err := h.webhooks.Test(r.Context(), id.String(), hook); err != nil {
 		return nil, admin.Unreachable.Errorf("send a test message from node %s: %v; check the receiver and its URL", h.node, err)
 	}
 	return nil, nil

@@ -9,23 +9,11 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
-	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/server/history"
 )
 
 var methodRoomReport = rpc.Method[sessionFilter, roomReport]{Name: "room-report", Bulk: true}
-
-// whyHandler explains a room: its former backends, and the path of each session.
-type whyHandler struct {
-	node     string
-	cluster  *cluster.Node
-	router   *edge.Router
-	history  *history.History
-	find     *finder
-	describe describer
-}
 
 // roomReport holds one node's history and round-trip times for a room. An unmeasured time is 0.
 type roomReport struct {
@@ -37,8 +25,9 @@ type roomReport struct {
 	TunnelRTT          time.Duration // set only by the owner node
 }
 
-func (h *whyHandler) explain(r *http.Request) (any, error) {
-	f, err := h.find.findRoomWithHistory(r)
+// explain serves the former backends of a room, and the path of each session.
+func (h *roomHandler) explain(r *http.Request) (any, error) {
+	f, err := h.findRoomWithHistory(r)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +43,7 @@ func (h *whyHandler) explain(r *http.Request) (any, error) {
 	id := roomID(f.App, f.Room)
 	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
 	if row, ok := h.cluster.Table().Lookup(f.App, id); ok {
-		out.Room = h.describe.room(f.App, id, row)
+		out.Room = h.describeRoom(f.App, id, row)
 	}
 	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
 	byNode := map[string]roomReport{}
@@ -73,7 +62,7 @@ func (h *whyHandler) explain(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *whyHandler) reportRoom(_ context.Context, f sessionFilter) roomReport {
+func (h *roomHandler) reportRoom(_ context.Context, f sessionFilter) roomReport {
 	id := roomID(f.App, f.Room)
 	report := roomReport{Node: h.node, History: h.history.Room(f.App, id)}
 	row, ok := h.cluster.Table().Lookup(f.App, id)

@@ -47,8 +47,8 @@ type Response struct {
 	Refusal string `json:"refusal,omitempty"`
 }
 
-// Deps holds the parts of the node that a [Drainer] uses.
-type Deps struct {
+// Drainer empties a node that has joined its cluster. It is safe for concurrent use.
+type Drainer struct {
 	Node    string
 	Mark    *Mark
 	Cluster *cluster.Node
@@ -59,18 +59,14 @@ type Deps struct {
 	AnyNodeIsReady func() bool
 }
 
-// Drainer empties a node that has joined its cluster. It is safe for concurrent use.
-type Drainer struct{ Deps }
-
-// New returns a drainer. From now on, the router and the other nodes follow the mark.
-func New(deps Deps) *Drainer {
-	deps.Mark.update(func() {
-		deps.Mark.publish = func(draining bool) {
-			deps.Router.SetDraining(draining)
-			deps.Cluster.AnnounceDraining(draining)
+// PublishMark makes the router and the other nodes follow the mark from now on.
+func (d *Drainer) PublishMark() {
+	d.Mark.update(func() {
+		d.Mark.publish = func(draining bool) {
+			d.Router.SetDraining(draining)
+			d.Cluster.AnnounceDraining(draining)
 		}
 	})
-	return &Drainer{deps}
 }
 
 // ForShutdown sends all clients and backends to other nodes, within timeout.

@@ -33,15 +33,11 @@ func (l *Disconnects) Add(e Event) {
 	}
 }
 
-// All returns the disconnects in no particular order.
-func (l *Disconnects) All() (all []client.Disconnect) {
+// All returns the disconnects in no particular order. The caller must not change them.
+func (l *Disconnects) All() []*client.Disconnect {
 	l.mu.Lock()
-	kept := slices.Concat(l.ended, l.rejected)
-	l.mu.Unlock()
-	for _, d := range kept {
-		all = append(all, *d)
-	}
-	return all
+	defer l.mu.Unlock()
+	return slices.Concat(l.ended, l.rejected)
 }
 
 // Forget removes the disconnects of a user.

@@ -179,7 +179,7 @@ func TestRejectedJoinsEvictOnlyOlderRejectedJoins(t *testing.T) {
 		recent.Add(Event{Disconnect: &client.Disconnect{SessionInfo: client.SessionInfo{ID: id}, Rejected: true}})
 	}
 	list := recent.All()
-	if len(list) != 1001 || slices.ContainsFunc(list, func(d client.Disconnect) bool { return d.Rejected && d.ID < 1500 }) {
+	if len(list) != 1001 || slices.ContainsFunc(list, func(d *client.Disconnect) bool { return d.Rejected && d.ID < 1500 }) {
 		t.Errorf("kept %d disconnects, want the ended session and the newest 1000 rejected joins", len(list))
 	}
 }
