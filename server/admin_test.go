@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -78,5 +79,22 @@ func TestClusterSecretIsRotated(t *testing.T) {
 	}
 	if after, err := c.Keys(ctx); err != nil || len(after.Keys) != 1 || after.Members[0].Primary != added.ID {
 		t.Errorf("keys after the rotation: %+v, %v", after, err)
+	}
+}
+
+func TestWhitespaceInAPinnedLoginDoesNotCountTowardItsLimit(t *testing.T) {
+	n, _ := startNode(t)
+	app := wire.AppIDOf(secretA)
+	padded := `{"pinnedLogin":{"anonymous":{` + strings.Repeat(" ", placement.MaxLogin) + `}}}`
+	for _, call := range [][2]string{
+		{"POST /v1/apps", `{"secret":"` + secretA + `","allowWeakSecret":true,"settings":` + padded + `}`},
+		{"PATCH /v1/apps/" + app.String(), padded},
+		{"PATCH /v1/apps/" + app.String(), `{"maxRooms":5}`},
+	} {
+		status, _, body := callAdmin(t, n, call[0], http.Header{}, call[1])
+		stored, _ := n.cluster.Table().App(app)
+		if status >= http.StatusBadRequest || string(stored.Settings.PinnedLogin) != `{"anonymous":{}}` {
+			t.Errorf("%s: got %d %s, and the table has %.64q", call[0], status, body, stored.Settings.PinnedLogin)
+		}
 	}
 }
