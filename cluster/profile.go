@@ -10,7 +10,13 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
-// This file changes the profile of a running cluster. docs/internals/design/leases.md argues why that is safe.
+// This file changes the profile of a running cluster. Each renewal names the profile whose lease the node will assume, and the
+// leader rejects a longer one than its table allows. A longer profile needs one step, because that table sets grants and limit.
+//
+// A shorter profile needs two. In LeavingMultiRegion, the leader grants short leases but keeps the long limit. It commits the last
+// step after it has seen that state for the long limit in its own term. Every long lease counts from a request that was sent
+// before this wait began: the same leader read its table after the request arrived, an earlier leader was confirmed after it
+// arrived, and a later leader has the middle state. The table rejects a return from that state, which keeps the wait valid.
 
 // Profile is a node's view of its cluster's profile.
 type Profile struct {
