@@ -25,26 +25,10 @@ func ParseAppID(s string) (AppID, error) {
 	if len(s) != 2*len(id) {
 		return AppID{}, ErrAppID
 	}
-	for i := range id {
-		hi, lo := hexDigit(s[2*i]), hexDigit(s[2*i+1])
-		if hi > 15 || lo > 15 {
-			return AppID{}, ErrAppID
-		}
-		id[i] = hi<<4 | lo
+	if _, err := hex.Decode(id[:], []byte(s)); err != nil {
+		return AppID{}, ErrAppID
 	}
 	return id, nil
-}
-
-func hexDigit(c byte) byte {
-	switch {
-	case c >= '0' && c <= '9':
-		return c - '0'
-	case c >= 'a' && c <= 'f':
-		return c - 'a' + 10
-	case c >= 'A' && c <= 'F':
-		return c - 'A' + 10
-	}
-	return 255
 }
 
 // AppIDOf returns the SHA-256 of secret. For an app's first secret, the result is the app's ID.
@@ -91,28 +75,9 @@ func checkRoomName[S ~string | ~[]byte](name S) error {
 // ParseRoomID parses a case-insensitive base-36 room ID of up to 64 characters, including leading zeros. It returns
 // ErrRoomID for any other input.
 func ParseRoomID(s string) (RoomID, error) {
-	if s == "" || len(s) > MaxRoomName {
+	v, err := strconv.ParseUint(s, 36, 64)
+	if err != nil || len(s) > MaxRoomName {
 		return 0, ErrRoomID
-	}
-	const cutoff = (1<<64 - 1) / 36
-	var v uint64
-	for i := range len(s) {
-		c := s[i]
-		var d uint64
-		switch {
-		case c >= '0' && c <= '9':
-			d = uint64(c - '0')
-		case c >= 'a' && c <= 'z':
-			d = uint64(c-'a') + 10
-		case c >= 'A' && c <= 'Z':
-			d = uint64(c-'A') + 10
-		default:
-			return 0, ErrRoomID
-		}
-		if v > cutoff || v*36+d < v*36 {
-			return 0, ErrRoomID
-		}
-		v = v*36 + d
 	}
 	return RoomID(v), nil
 }

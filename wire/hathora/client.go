@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -92,15 +91,9 @@ func ParseConnect(b []byte) (Connect, error) {
 	if len(b) > MaxConnect {
 		return Connect{}, ErrTooBig
 	}
-	if !utf8.Valid(b) {
-		return Connect{}, fmt.Errorf("%w: JSON is not valid UTF-8", ErrFirstMessage)
-	}
-	if exceedsMaxDepth(b) {
-		return Connect{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrFirstMessage, maxDepth)
-	}
 	var c Connect
-	if err := json.Unmarshal(b, &c); err != nil {
-		return Connect{}, fmt.Errorf("%w: %s", ErrFirstMessage, describeJSONError(err))
+	if err := decodeJSON(b, &c); err != nil {
+		return Connect{}, fmt.Errorf("%w: %v", ErrFirstMessage, err)
 	}
 	if len(c.Token) > MaxToken {
 		return Connect{}, ErrTooBig

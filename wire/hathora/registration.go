@@ -123,15 +123,9 @@ func ParseRegistration(text []byte) (Registration, error) {
 	if len(text) > MaxRegistration {
 		return Registration{}, ErrRegistrationTooBig
 	}
-	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
-		return Registration{}, fmt.Errorf("%w: JSON is not valid UTF-8", ErrRegistration)
-	}
-	if exceedsMaxDepth(text) {
-		return Registration{}, fmt.Errorf("%w: JSON is nested more than %d levels deep", ErrRegistration, maxDepth)
-	}
 	var r Registration
-	if err := json.Unmarshal(text, &r); err != nil {
-		return Registration{}, fmt.Errorf("%w: %s", ErrRegistration, describeJSONError(err))
+	if err := decodeJSON(text, &r); err != nil {
+		return Registration{}, fmt.Errorf("%w: %v", ErrRegistration, err)
 	}
 	if bytes.Equal(r.AuthInfo, []byte("null")) {
 		r.AuthInfo = nil
@@ -153,17 +147,23 @@ func ParseRegistration(text []byte) (Registration, error) {
 	return r, nil
 }
 
-// describeJSONError describes a JSON error without quoting the input, which contains a secret.
-func describeJSONError(err error) string {
-	var syntax *json.SyntaxError
-	var kind *json.UnmarshalTypeError
-	switch {
-	case errors.As(err, &syntax):
-		return fmt.Sprintf("JSON syntax error at byte %d", syntax.Offset)
-	case errors.As(err, &kind):
-		return fmt.Sprintf("field %q has the wrong type", kind.Field)
+// decodeJSON decodes untrusted JSON. Its errors never quote the input, which contains a secret.
+func decodeJSON(text []byte, v any) error {
+	if !utf8.Valid(text) { // encoding/json would replace each invalid byte with the 3-byte U+FFFD
+		return errors.New("JSON is not valid UTF-8")
 	}
-	return "invalid JSON"
+	if exceedsMaxDepth(text) {
+		return fmt.Errorf("JSON is nested more than %d levels deep", maxDepth)
+	}
+	switch err := json.Unmarshal(text, v).(type) {
+	case nil:
+		return nil
+	case *json.SyntaxError:
+		return fmt.Errorf("JSON syntax error at byte %d", err.Offset)
+	case *json.UnmarshalTypeError:
+		return fmt.Errorf("field %q has the wrong type", err.Field)
+	}
+	return errors.New("invalid JSON")
 }
 
 // Append appends the encoded registration to dst. The encoding matches the Hathora SDKs byte for byte.

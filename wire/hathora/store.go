@@ -186,10 +186,7 @@ func decodeStore(body []byte, hasData bool) (StoreFrame, error) {
 
 func (f *StoreFrame) decodeUser(b []byte) (rest []byte, err error) {
 	user, n, err := ParseString(b, len(b))
-	if err != nil {
-		return nil, ErrShort // the length exceeds the frame
-	}
-	if n == 0 {
+	if err != nil || n == 0 { // the length exceeds the frame
 		return nil, ErrShort
 	}
 	f.User = user
