@@ -11,7 +11,7 @@ func TestAddressesAndAppIDsAreTrimmed(t *testing.T) {
 		t.Errorf("backend: %v", err)
 	}
 	client, err := NewClient(ClientConfig{Addrs: []string{"ws://a", " ws://b\r\n", ""}, App: testApp + "\n", Room: "lobby", Token: "t"})
-	if err != nil || !slices.Equal(client.addrs, []string{"ws://a", "ws://b"}) {
+	if err != nil || !slices.Equal(client.cfg.Addrs, []string{"ws://a", "ws://b"}) {
 		t.Errorf("client: %v", err)
 	}
 }

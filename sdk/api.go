@@ -95,19 +95,12 @@ func (a API) Create(ctx context.Context, token string, data []byte) (room string
 	return response.Room, nil
 }
 
-func (a API) validate() error {
+func (a API) post(ctx context.Context, path string, header http.Header, body []byte, result any) error {
 	if u, err := url.Parse(a.URL); err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return fmt.Errorf("invalid API.URL %q: want http://HOST[:PORT] or https://HOST[:PORT]", a.URL)
 	}
 	if a.App == "" {
 		return errors.New("API.App is empty; set it to the app's ID")
-	}
-	return nil
-}
-
-func (a API) post(ctx context.Context, path string, header http.Header, body []byte, result any) error {
-	if err := a.validate(); err != nil {
-		return err
 	}
 	target := strings.TrimSuffix(a.URL, "/") + "/" + strings.ToLower(cleanText(a.App)) + "/" + path
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))

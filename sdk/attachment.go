@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -59,15 +60,12 @@ func (att *attachment) scheduleFlush() {
 // tunnel.
 func (att *attachment) serve(ctx context.Context) error {
 	ended := make(chan struct{})
-	loopDone := make(chan struct{})
-	go func() {
-		defer close(loopDone)
-		att.controlLoop(ctx, ended)
-	}()
+	var loop sync.WaitGroup
+	loop.Go(func() { att.controlLoop(ctx, ended) })
 	err := att.tun.Run(context.WithoutCancel(ctx), att)
 	att.flushTimer.Stop()
 	close(ended)
-	<-loopDone
+	loop.Wait()
 	return err
 }
 
@@ -216,38 +214,37 @@ func (att *attachment) Released(id wire.RoomID, epoch wire.Epoch) { att.evict(id
 func (att *attachment) NotOwner(id wire.RoomID, epoch wire.Epoch) { att.evict(id, epoch) }
 
 func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
-	r := att.b.findRoom(id, epoch)
-	if r == nil {
-		att.tun.Uplink(id, epoch).End()
-		return
+	if r := att.b.findRoom(id, epoch); r != nil {
+		for channel := range r.channels {
+			delete(att.inputs, channel)
+		}
+		r.channels = nil
+		att.b.removeRoom(r)
+		r.evict()
 	}
-	for channel := range r.channels {
-		delete(att.inputs, channel)
-	}
-	r.channels = nil
-	att.b.removeRoom(r)
-	r.evict()
 	att.tun.Uplink(id, epoch).End()
 }
 
 // GoAway makes Backend.awaitReplacement look for another node.
 func (att *attachment) GoAway() {
 	att.b.nodes.avoid(att.remote)
-	select {
-	case att.goAway <- struct{}{}:
-	default:
-	}
+	trySend(att.goAway, struct{}{})
 }
 
 // flushOutput flushes the tunnel. If other rooms are running handlers, controlLoop performs the flush instead, so that
 // several rooms share one write.
 func (att *attachment) flushOutput(otherRoomsBusy bool) {
-	if !otherRoomsBusy {
+	if otherRoomsBusy {
+		trySend(att.flushRequests, struct{}{})
+	} else {
 		att.tun.Flush()
-		return
 	}
+}
+
+// trySend sends v, unless the channel is full.
+func trySend[T any](c chan<- T, v T) {
 	select {
-	case att.flushRequests <- struct{}{}:
+	case c <- v:
 	default:
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
 )
 
 // measureTimeout is the timeout of each HTTP request that measures the latency to a region.
@@ -44,7 +46,8 @@ func (c *Client) findNearest(ctx context.Context, addr string) string {
 			best, least = at, rtt
 		}
 	}
-	if httpHost(best) == httpHost(u) && pathPrefix(best) == pathPrefix(u) {
+	// A QUIC URL always has a port, and nodes serve QUIC and HTTP on one port number.
+	if wsdial.Addr(best) == wsdial.Addr(u) && pathPrefix(best) == pathPrefix(u) {
 		return ""
 	}
 	return best.String()
@@ -88,15 +91,3 @@ func (c *Client) fetchRegions(ctx context.Context, u *url.URL) (nodes []*url.URL
 
 // pathPrefix returns the escaped path under which a proxy serves the node, without a final slash.
 func pathPrefix(u *url.URL) string { return strings.TrimRight(u.EscapedPath(), "/") }
-
-// httpHost returns the host and port of a node's HTTP API. It also works for QUIC URLs, because nodes serve both protocols
-// on one port number.
-func httpHost(u *url.URL) string {
-	switch {
-	case u.Port() != "":
-		return u.Host
-	case u.Scheme == "ws":
-		return u.Host + ":80"
-	}
-	return u.Host + ":443"
-}

@@ -3,7 +3,6 @@ package sdk
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -177,14 +176,3 @@ var (
 	// ErrTooBig means that the message exceeds MaxMessage, or 32 KiB for an unreliable message.
 	ErrTooBig = errors.New("message exceeds the size limit; split the message into smaller parts")
 )
-
-func (l *Login) encode() (json.RawMessage, error) {
-	if l == nil {
-		return nil, nil
-	}
-	b, err := json.Marshal(l)
-	if err != nil {
-		return nil, fmt.Errorf("encode login configuration: %w", err)
-	}
-	return b, nil
-}

@@ -1,10 +1,12 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -62,7 +64,6 @@ type Backend struct {
 	mu           sync.Mutex
 	rooms        map[wire.RoomID]*Room
 	closingRooms map[wire.RoomID]<-chan struct{} // Room.finished channels of removed rooms whose handlers are still running
-	att          *attachment                     // nil while detached
 }
 
 // NewBackend validates the configuration and returns a backend. Call [Backend.Run] to attach it to a node.
@@ -95,22 +96,12 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Store != nil && h.Save == nil {
 		return nil, errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
 	}
-	if cfg.MaxMessage == 0 {
-		cfg.MaxMessage = maxMessage
-	}
-	if cfg.Keep == 0 {
-		cfg.Keep = defaultKeep
-	}
+	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
+	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	if cfg.RejoinWait <= 0 {
 		cfg.RejoinWait = defaultRejoinWait
 	}
-	if cfg.Log == nil {
-		cfg.Log = slog.Default()
-	}
-	login, err := cfg.Login.encode()
-	if err != nil {
-		return nil, err
-	}
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
 	b := &Backend{
 		cfg: cfg, handlers: h, secret: newSecretSearch(cfg.Secret, secrets), tunnelConfig: tunnel.Default(),
 		rooms: make(map[wire.RoomID]*Room), closingRooms: make(map[wire.RoomID]<-chan struct{}),
@@ -119,12 +110,13 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
-		Capacity: uint32(cfg.Capacity), Login: login, SavesRooms: h.Save != nil,
+		Capacity: uint32(cfg.Capacity), SavesRooms: h.Save != nil,
+	}
+	if cfg.Login != nil {
+		b.reg.Login, _ = json.Marshal(cfg.Login) // cannot fail for strings
 	}
 	rand.Read(b.reg.Incarnation[:])
-	if b.reg.BackendName == "" {
-		b.reg.BackendName = hex.EncodeToString(b.reg.Incarnation[:])
-	}
+	b.reg.BackendName = cmp.Or(b.reg.BackendName, hex.EncodeToString(b.reg.Incarnation[:]))
 	if !cfg.Plain {
 		b.tlsConfig = tlsConfigOrDefault(cfg.TLS, cfg.RootCAs)
 	}
@@ -310,7 +302,6 @@ func (b *Backend) heldRooms() []tunnel.Held {
 func (b *Backend) resumeRooms(att *attachment) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.att = att
 	for _, r := range b.rooms {
 		r.resume(att)
 	}
@@ -318,9 +309,6 @@ func (b *Backend) resumeRooms(att *attachment) {
 
 // suspendRooms detaches all rooms from a closed tunnel. It drops the rooms that were loading or being released.
 func (b *Backend) suspendRooms() {
-	b.mu.Lock()
-	b.att = nil
-	b.mu.Unlock()
 	for _, r := range b.allRooms() {
 		if !r.suspend() {
 			b.removeRoom(r)

@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -132,8 +133,7 @@ type Client struct {
 	id         wire.ClientID
 	tlsConfig  *tls.Config
 	quicTokens quic.TokenStore // QUIC address validation tokens
-	addrs      []string
-	nodes      nodeDialer[clientEndpoint]
+	nodes      nodeDialer[transport]
 
 	lastReceived atomic.Uint64 // sequence number of the last received message
 	waiting      atomic.Uint32 // a wire.WaitReason
@@ -206,17 +206,11 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	if cfg.MaxMessage < 0 || cfg.MaxMessage > maxMessage {
 		return nil, fmt.Errorf("sdk: ClientConfig.MaxMessage must be between 0 and 15 MiB, got %d bytes", cfg.MaxMessage)
 	}
-	if cfg.MaxMessage == 0 {
-		cfg.MaxMessage = maxMessage
-	}
-	if cfg.Keep == 0 {
-		cfg.Keep = defaultKeep
-	}
-	if cfg.Log == nil {
-		cfg.Log = slog.Default()
-	}
-	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), addrs: cfg.Addrs, quicTokens: quic.NewLRUTokenStore(8, 2)}
-	c.flushed.L, c.nodes.connect = &c.mu, c.dialEndpoint
+	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
+	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
+	cfg.Log = cmp.Or(cfg.Log, slog.Default())
+	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), quicTokens: quic.NewLRUTokenStore(8, 2)}
+	c.flushed.L, c.nodes.connect = &c.mu, c.dial
 	rand.Read(c.id[:])
 	return c, nil
 }

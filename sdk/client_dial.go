@@ -22,7 +22,7 @@ type nodeSearch struct {
 func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	c := s.c
 	if c.nearest != "" {
-		s.retry.prefer(c.nearest, c.addrs)
+		s.retry.prefer(c.nearest, c.cfg.Addrs)
 		c.nearest = ""
 	}
 	for {
@@ -44,10 +44,20 @@ func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	}
 }
 
-// isFinal reports whether err forbids a retry. Otherwise it adjusts the backoff to err.
+// isFinal reports whether err forbids a retry. Otherwise it adjusts the backoff to err. If the token was rejected and
+// TokenSource is set, the client retries once with a new token.
 func (s *nodeSearch) isFinal(err error) bool {
 	closed, ok := errors.AsType[*CloseError](err)
-	return ok && !s.c.shouldReconnect(closed.Code, s.retry)
+	if !ok {
+		return false
+	}
+	policy := closed.Code.Reconnect()
+	if closed.Code.NewToken() && s.c.cfg.TokenSource != nil && !s.c.tokenRejected {
+		s.c.tokenRejected, policy = true, wire.ReconnectNow
+		s.retry.reset()
+	}
+	s.retry.applyPolicy(policy)
+	return policy == wire.ReconnectNever
 }
 
 // serveUntilReplaced serves conn until it ends. After GoAway, it runs the search in the background, and closes conn only once
@@ -68,7 +78,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 		searching.Go(func() {
 			if next, _ = search.run(searchCtx); next != nil { // after a final refusal, conn stays in use
 				close(replaced)
-				conn.t.close()
+				conn.t.Close()
 			}
 		})
 	}))
@@ -96,7 +106,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 		return next, nil
 	}
 	if next != nil {
-		next.t.close()
+		next.t.Close()
 	}
 	if ctx.Err() != nil || search.isFinal(err) {
 		return nil, err

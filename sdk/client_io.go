@@ -27,10 +27,7 @@ type outbox struct {
 }
 
 func (o *outbox) wake() {
-	select {
-	case o.ready <- struct{}{}:
-	default:
-	}
+	trySend(o.ready, struct{}{})
 }
 
 // sendControl queues a control frame ahead of all messages.
@@ -102,7 +99,7 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 		}
 		if len(b) > 0 {
 			if o.t.write(b) != nil {
-				o.t.close()
+				o.t.Close()
 				<-ended
 				return
 			}
@@ -114,7 +111,7 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 			o.watch.probe()
 		case <-ctx.Done():
 			_ = o.t.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Close, Code: wire.CodeNormal}))
-			o.t.close()
+			o.t.Close()
 			<-ended
 			return
 		case <-ended:
@@ -185,11 +182,8 @@ func (in *frameReader) fill() error {
 func (in *frameReader) readHello() (wire.Hello, error) {
 	for {
 		h, n, err := wire.ParseHello(in.buf[in.used:])
-		if err != nil {
+		if in.used += n; n > 0 || err != nil {
 			return h, err
-		}
-		if in.used += n; n > 0 {
-			return h, nil
 		}
 		if err := in.fill(); err != nil {
 			return h, err
@@ -200,12 +194,9 @@ func (in *frameReader) readHello() (wire.Hello, error) {
 // readFrame decodes the next frame into f. The payload is valid until the next call.
 func (in *frameReader) readFrame(f *wire.Frame) error {
 	for {
-		body, n, err := wire.SplitFrame(in.buf[in.used:], wire.MaxFrame)
-		if err != nil {
+		n, err := f.DecodeFirst(in.buf[in.used:])
+		if in.used += n; n > 0 || err != nil {
 			return err
-		}
-		if in.used += n; n > 0 {
-			return f.Decode(body)
 		}
 		if err := in.fill(); err != nil {
 			return err

@@ -1,31 +1,16 @@
 package sdk
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"net/url"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// clientEndpoint adapts a transport to a nodeDialer.
-type clientEndpoint struct{ transport }
-
-func (e clientEndpoint) Close() error {
-	e.close()
-	return nil
-}
-
-func (c *Client) dialEndpoint(ctx context.Context, origin string, at netip.AddrPort) (clientEndpoint, error) {
-	t, err := c.dial(ctx, origin, at)
-	return clientEndpoint{t}, err
-}
-
 // nodeURL returns the URL of the node that a dial has reached.
-func nodeURL(d dialed[clientEndpoint]) string {
+func nodeURL(d dialed[transport]) string {
 	u, err := url.Parse(d.origin)
 	if err != nil || !d.learned {
 		return d.origin

@@ -38,7 +38,7 @@ func (c *Client) Run(ctx context.Context) error {
 		c.mu.Unlock()
 	}()
 	defer c.nodes.stop()
-	search := nodeSearch{c: c, retry: newBackoff(c.addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
+	search := nodeSearch{c: c, retry: newBackoff(c.cfg.Addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
 	conn, err := search.run(ctx)
 	for err == nil {
 		if conn, err = c.serveUntilReplaced(ctx, conn, &search); conn == nil && err == nil {
@@ -49,18 +49,6 @@ func (c *Client) Run(ctx context.Context) error {
 		return nil
 	}
 	return err
-}
-
-// shouldReconnect reports whether to reconnect after a close code, and updates the backoff. If the token was rejected and
-// TokenSource is set, the client retries once with a new token.
-func (c *Client) shouldReconnect(code wire.Code, retry *backoff) bool {
-	policy := code.Reconnect()
-	if code.NewToken() && c.cfg.TokenSource != nil && !c.tokenRejected {
-		c.tokenRejected, policy = true, wire.ReconnectNow
-		retry.reset()
-	}
-	retry.applyPolicy(policy)
-	return policy != wire.ReconnectNever
 }
 
 // connection is a transport that a node has accepted.
@@ -91,11 +79,11 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 	if d.err != nil {
 		return nil, addPortHint(addr, d.err)
 	}
-	t := d.conn.transport
+	t := d.conn
 	conn := &connection{
 		t: t, in: &frameReader{t: t}, addr: nodeURL(d), seen: c.lastReceived.Load(), origin: d.origin, remote: d.remote, dialTime: d.took,
 	}
-	stop := context.AfterFunc(dialCtx, t.close)
+	stop := context.AfterFunc(dialCtx, func() { t.Close() })
 	conn.reply, err = c.handshake(conn, token)
 	if !stop() && err == nil {
 		err = dialCtx.Err()
@@ -103,7 +91,7 @@ func (c *Client) connect(ctx context.Context, addr string) (*connection, error) 
 	if err == nil {
 		return conn, nil
 	}
-	t.close()
+	t.Close()
 	c.withdrawNext()
 	if blamesNode(err) {
 		c.nodes.avoid(d.remote)
@@ -172,7 +160,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	out := &outbox{c: c, t: t, ready: make(chan struct{}, 1)}
 	out.watch.ping = func() time.Duration { return conn.dialTime + out.sendHeartbeat() }
 	if _, isQUIC := t.(*quicTransport); !isQUIC { // its monitor sees single packets, and so tells loss from silence
-		out.watch.onSilent = t.close
+		out.watch.onSilent = func() { t.Close() }
 	}
 	conn.in.watch = &out.watch
 	c.watchNodes(conn, out)
@@ -210,7 +198,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 		c.nodes.avoid(conn.remote)
 	}
 	close(ended)
-	t.close()
+	t.Close()
 	wg.Wait()
 	c.markDisconnected()
 	return err

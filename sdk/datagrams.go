@@ -18,8 +18,8 @@ func (c *Client) readDatagrams(t datagramTransport) {
 			return
 		}
 		var f wire.Frame
-		body, n, err := wire.SplitFrame(b, wire.MaxFrame)
-		if err == nil && n == len(b) && f.Decode(body) == nil && f.Type == wire.Data && f.Flags == wire.Unreliable {
+		n, err := f.DecodeFirst(b)
+		if err == nil && n == len(b) && f.Type == wire.Data && f.Flags == wire.Unreliable {
 			c.deliverUnreliable(&f)
 		}
 	}

@@ -1,11 +1,13 @@
 package sdk
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -47,9 +49,7 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("issue token: %w", err)
 	}
-	if t.Lifetime == 0 {
-		t.Lifetime = time.Hour
-	}
+	t.Lifetime = cmp.Or(t.Lifetime, time.Hour)
 	var data json.RawMessage
 	if t.Data != nil {
 		if data, err = json.Marshal(t.Data); err != nil {
@@ -107,8 +107,8 @@ func (t UserToken) signer(text Secret) (Secret, wire.AppID, error) {
 		if app, err = wire.ParseAppID(cleanText(t.App)); err != nil {
 			return "", app, fmt.Errorf("parse UserToken.App: %w", err)
 		}
-		if named, ok := readings.forApp(app); ok {
-			secret, known = named, true
+		if i := slices.IndexFunc(readings, func(s Secret) bool { return wire.AppIDOf(string(s)) == app }); i >= 0 {
+			secret, known = readings[i], true
 		}
 	}
 	if secret != text && !known {

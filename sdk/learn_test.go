@@ -141,8 +141,8 @@ func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conn, err := c.dialEndpoint(t.Context(), url, at)
-			if (dialed[clientEndpoint]{conn: conn, err: err}).discard(); valid != (err == nil) {
+			conn, err := c.dial(t.Context(), url, at)
+			if (dialed[transport]{conn: conn, err: err}).discard(); valid != (err == nil) {
 				t.Errorf("a client of %s: %v", url, err)
 			}
 		}

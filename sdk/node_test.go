@@ -130,7 +130,7 @@ func (w *wsServerTransport) extendWriteDeadline() error { return nil }
 
 func (w *wsServerTransport) RemoteAddr() net.Addr { return w.nc.RemoteAddr() }
 
-func (w *wsServerTransport) close() { w.nc.Close() }
+func (w *wsServerTransport) Close() error { return w.nc.Close() }
 
 // accept completes the handshake. The client's sequence numbers start at next, and the node's sequence numbers start at
 // down.

@@ -31,7 +31,7 @@ func TestWebSocketAddressKeepsItsPrefix(t *testing.T) {
 		if conn, err := dialWebSocket(t.Context(), u, "app", wsdial.Options{}); err != nil {
 			t.Errorf("the address with the path %q did not reach %s: %v", path, want, err)
 		} else {
-			conn.close()
+			conn.Close()
 		}
 		server.Close()
 	}

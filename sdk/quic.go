@@ -70,7 +70,7 @@ func (c *Client) dialQUIC(ctx context.Context, u *url.URL, tlsConfig *tls.Config
 		t.stream, err = t.conn.OpenStream()
 	}
 	if err != nil {
-		t.close()
+		t.Close()
 		return nil, fmt.Errorf("connect to %s: %w", u, err)
 	}
 	t.goroutines.Go(t.monitor)
@@ -116,7 +116,7 @@ func (t *quicTransport) extendWriteDeadline() error { return extendWriteDeadline
 
 func (t *quicTransport) RemoteAddr() net.Addr { return t.conn.RemoteAddr() }
 
-func (t *quicTransport) close() {
+func (t *quicTransport) Close() error {
 	t.closeOnce.Do(func() {
 		if t.conn != nil {
 			_ = t.conn.CloseWithError(0, "")
@@ -127,6 +127,7 @@ func (t *quicTransport) close() {
 			_ = socket.Conn.Close()
 		}
 	})
+	return nil
 }
 
 func (t *quicTransport) newCheckpoint() checkpoint {
@@ -138,10 +139,7 @@ func (t *quicTransport) packetsReceived() uint64 { return t.conn.ConnectionStats
 // requestPing asks the monitor goroutine to ping the node. Without these pings, a client that only reads would not detect a
 // dead node until the next heartbeat.
 func (t *quicTransport) requestPing() {
-	select {
-	case t.pingRequests <- struct{}{}:
-	default:
-	}
+	trySend(t.pingRequests, struct{}{})
 }
 
 // monitor closes the connection if the node stops responding to writes and pings. Unlike TCP, UDP gives no signal when the
@@ -185,10 +183,7 @@ func (t *quicTransport) ping() checkpoint {
 	default:
 	}
 	m := t.newCheckpoint()
-	select {
-	case t.datagrams <- nil:
-	default: // the queued datagrams serve as pings
-	}
+	trySend(t.datagrams, nil) // if the queue is full, its datagrams serve as pings
 	return m
 }
 
@@ -219,10 +214,7 @@ func (t *quicTransport) sendDatagram(f *wire.Frame) bool {
 		return false
 	}
 	t.requestPing()
-	select {
-	case t.datagrams <- b:
-	default: // drop the datagram if the queue is full
-	}
+	trySend(t.datagrams, b) // drop the datagram if the queue is full
 	return true
 }
 

@@ -100,7 +100,7 @@ func (n *quicNode) extendWriteDeadline() error    { return nil }
 
 func (n *quicNode) RemoteAddr() net.Addr { return nil }
 
-func (n *quicNode) close() {}
+func (n *quicNode) Close() error { return nil }
 
 // accept completes the handshake with the next client.
 func (n *quicNode) accept(ctx context.Context) {
@@ -231,7 +231,7 @@ func TestQUICClientMigratesAfterFailedAttempts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer dialled.close()
+	defer dialled.Close()
 	if n.conn, err = n.ln.Accept(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -306,7 +306,7 @@ func TestQUICClientLeavesADeadNodeWithoutAReliableMessage(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			defer dialled.close()
+			defer dialled.Close()
 			c := dialled.(*quicTransport)
 			_, _ = c.stream.Write([]byte{0}) // opens the stream without triggering the liveness check
 			if n.conn, err = n.ln.Accept(ctx); err != nil {
@@ -342,7 +342,7 @@ func TestQUICClientWithoutFurtherSocketsStillWaitsForItsNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer dialled.close()
+	defer dialled.Close()
 	if n.conn, err = n.ln.Accept(ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package sdk
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -18,12 +19,13 @@ func TestRefusedClientsAreForgotten(t *testing.T) {
 		Addrs: []string{c.addr()}, Plain: true,
 		OnAttached: func(string) { attached <- struct{}{} }, OnDetached: func(error) { detached <- struct{}{} },
 	}
-	b, _ := runBackend(t, cfg, Handlers{Load: func(*Room) error { return errors.New("no such room") }})
+	var loadedOn atomic.Pointer[attachment]
+	runBackend(t, cfg, Handlers{Load: func(r *Room) error {
+		loadedOn.Store(r.attachment())
+		return errors.New("no such room")
+	}})
 	a := c.nextTunnel(t)
 	<-attached
-	b.mu.Lock()
-	att := b.att
-	b.mu.Unlock()
 	for i := range uint32(100) {
 		room := wire.RoomID(i + 2)
 		l := a.Downlink(room, 1)
@@ -35,6 +37,7 @@ func TestRefusedClientsAreForgotten(t *testing.T) {
 		a.Flush()
 		l.End()
 	}
+	att := loadedOn.Load()
 	if err := a.Probe(t.Context()); err != nil { // waits until the backend has read all frames
 		t.Fatal(err)
 	}
@@ -90,4 +93,10 @@ func TestBackendReconnectsAfterItsOwnLateRegistration(t *testing.T) {
 	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{})
 	c.nextTunnel(t).Close(wire.CodeTakenOver.String())
 	c.nextTunnel(t)
+}
+
+func (r *Room) attachment() *attachment {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.att
 }

@@ -61,16 +61,6 @@ func readSecret(secret Secret, exact bool) (readings secretReadings) {
 	return readings
 }
 
-// forApp returns the reading from which an app's ID is derived. It returns false if there is none.
-func (s secretReadings) forApp(app wire.AppID) (Secret, bool) {
-	for _, secret := range s {
-		if wire.AppIDOf(string(secret)) == app {
-			return secret, true
-		}
-	}
-	return "", false
-}
-
 // secretSearch finds a backend's app among the readings of its secret. An app that exists under an unlikely reading stays in use.
 type secretSearch struct {
 	text Secret

@@ -46,8 +46,7 @@ type transport interface {
 	write(b []byte) error
 	// extendWriteDeadline restarts the timeout of a blocked write.
 	extendWriteDeadline() error
-	RemoteAddr() net.Addr
-	close()
+	endpoint
 }
 
 // dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
@@ -61,38 +60,32 @@ func (c *Client) dial(ctx context.Context, addr string, at netip.AddrPort) (tran
 		learned = at.String()
 	}
 	host := cmp.Or(learned, u.Host)
+	dialStream := new(net.Dialer).DialContext
 	switch u.Scheme {
 	case "quic":
 		return c.dialQUIC(ctx, &url.URL{Scheme: u.Scheme, Host: host}, tlsConfig)
-	case "tcp":
-		nc, err := new(net.Dialer).DialContext(ctx, "tcp", host)
-		if err != nil {
-			return nil, fmt.Errorf("connect to %s: %w", addr, err)
-		}
-		return &tcpTransport{nc}, nil
+	case "ws", "wss":
+		return dialWebSocket(ctx, u, c.cfg.App, wsdial.Options{TLS: tlsConfig, Addr: learned})
 	case "tls":
-		nc, err := (&tls.Dialer{Config: tlsConfig}).DialContext(ctx, "tcp", host)
-		if err != nil {
-			return nil, fmt.Errorf("connect to %s: %w", addr, err)
-		}
-		return &tcpTransport{nc}, nil
+		dialStream = (&tls.Dialer{Config: tlsConfig}).DialContext
 	}
-	return dialWebSocket(ctx, u, c.cfg.App, wsdial.Options{TLS: tlsConfig, Addr: learned})
+	nc, err := dialStream(ctx, "tcp", host)
+	if err != nil {
+		return nil, fmt.Errorf("connect to %s: %w", addr, err)
+	}
+	return &tcpTransport{nc}, nil
 }
 
 func (c *Client) tlsConfigFor(u *url.URL) *tls.Config {
-	if c.tlsConfig.ServerName != "" {
-		return c.tlsConfig
-	}
 	tlsConfig := c.tlsConfig.Clone()
-	tlsConfig.ServerName = u.Hostname()
+	tlsConfig.ServerName = cmp.Or(tlsConfig.ServerName, u.Hostname())
 	return tlsConfig
 }
 
 // tcpTransport is a TCP connection, with or without TLS.
-type tcpTransport struct{ nc net.Conn }
+type tcpTransport struct{ net.Conn }
 
-func (t *tcpTransport) read(b []byte) ([]byte, error) { return readSome(t.nc, t.nc, b) }
+func (t *tcpTransport) read(b []byte) ([]byte, error) { return readSome(t.Conn, t.Conn, b) }
 
 func readSome(r io.Reader, nc interface{ SetReadDeadline(t time.Time) error }, b []byte) ([]byte, error) {
 	if err := nc.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
@@ -108,7 +101,7 @@ func readSome(r io.Reader, nc interface{ SetReadDeadline(t time.Time) error }, b
 	return b[:len(b)+n], err
 }
 
-func (t *tcpTransport) write(b []byte) error { return writeAll(t.nc, b) }
+func (t *tcpTransport) write(b []byte) error { return writeAll(t.Conn, b) }
 
 // deadlineWriter is a net.Conn or a QUIC stream.
 type deadlineWriter interface {
@@ -133,15 +126,11 @@ func writeAll(nc deadlineWriter, b []byte) error {
 	return nil
 }
 
-func (t *tcpTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }
-
-func (t *tcpTransport) RemoteAddr() net.Addr { return t.nc.RemoteAddr() }
-
-func (t *tcpTransport) close() { t.nc.Close() }
+func (t *tcpTransport) extendWriteDeadline() error { return extendWriteDeadline(t.Conn) }
 
 // wsTransport is a WebSocket with the native subprotocol.
 type wsTransport struct {
-	nc        net.Conn
+	tcpTransport
 	r         io.Reader
 	remaining int64 // unread payload bytes of the current frame
 
@@ -168,13 +157,13 @@ func dialWebSocket(ctx context.Context, u *url.URL, app string, options wsdial.O
 		conn.Conn.Close()
 		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s; check that the address belongs to a Trunkline node", u, subprotocol)
 	}
-	return &wsTransport{nc: conn.Conn, r: bufio.NewReaderSize(conn.Reader, readChunk)}, nil
+	return &wsTransport{tcpTransport: tcpTransport{conn.Conn}, r: bufio.NewReaderSize(conn.Reader, readChunk)}, nil
 }
 
 // read appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.
 func (t *wsTransport) read(b []byte) ([]byte, error) {
 	for t.remaining == 0 {
-		if err := t.nc.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
+		if err := t.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 			return b, err
 		}
 		h, err := ws.ReadHeader(t.r)
@@ -199,7 +188,7 @@ func (t *wsTransport) read(b []byte) ([]byte, error) {
 		}
 	}
 	before := len(b)
-	b, err := readSome(io.LimitReader(t.r, t.remaining), t.nc, b)
+	b, err := readSome(io.LimitReader(t.r, t.remaining), t.Conn, b)
 	t.remaining -= int64(len(b) - before)
 	return b, err
 }
@@ -254,11 +243,5 @@ func (t *wsTransport) writeFrame(op ws.OpCode, payload []byte) error {
 	var mask [4]byte
 	rand.Read(mask[:])
 	t.out = wsframe.AppendMasked(t.out[:0], op, payload, mask)
-	return writeAll(t.nc, t.out)
+	return writeAll(t.Conn, t.out)
 }
-
-func (t *wsTransport) extendWriteDeadline() error { return extendWriteDeadline(t.nc) }
-
-func (t *wsTransport) RemoteAddr() net.Addr { return t.nc.RemoteAddr() }
-
-func (t *wsTransport) close() { t.nc.Close() }

@@ -30,7 +30,7 @@ var departureMutants = []mutant{
 	{"a client keeps its connection after GoAway", "sdk/client_run.go", "\t\t\tonGoAway()", "\t\t\treturn errGoAway", "sdk", "ClientKeepsItsConnection"},
 	{"a client keeps the messages that it has announced", "sdk/client.go", "c.announced == 0", "true", "sdk", "ClientKeepsItsConnection"},
 	{"a known gap sets no count back", "sdk/client_run.go", "known := conn.renumbered", "known := false && conn.renumbered", "sdk", "RoomMovesMeanwhile"},
-	{"a client leaves a silent node", "sdk/client_run.go", "out.watch.onSilent = t.close", "", "sdk", "LeavesASilentNode"},
+	{"a client leaves a silent node", "sdk/client_run.go", "out.watch.onSilent = func() { t.Close() }", "", "sdk", "LeavesASilentNode"},
 	{"a backend with rooms retries often", "sdk/backoff.go", "if b.urgent {", "if false {", "sdk", "RetriesOften"},
 }
 
