@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
-	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -45,7 +45,7 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if err != nil {
 		return nil, admin.Refused.Errorf("move room %q: %v", f.Room, err)
 	}
-	q := edge.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
+	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
 	q.App, q.ID = f.App, id
 	err = h.mover.Move(ctx, from.ID, q)
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
@@ -143,5 +143,5 @@ func (h *roomHandler) drainBackend(r *http.Request) (any, error) {
 }
 
 func isUnfitTarget(err error) bool {
-	return errors.Is(err, edge.ErrOtherStore) || errors.Is(err, edge.ErrTargetSilent)
+	return errors.Is(err, owner.ErrOtherStore) || errors.Is(err, owner.ErrTargetSilent)
 }
