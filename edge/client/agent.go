@@ -59,9 +59,6 @@ func (hs *handshake) requestAgentRoom(token, escapedRoom string) {
 	}
 	hs.c.room = name
 	hs.requestRoom(claims, room, "agent")
-	if name != room.String() {
-		hs.request.RoomName = name
-	}
 }
 
 // Ender is the Out of a client at /agent/.

@@ -166,13 +166,6 @@ type Authenticator interface {
 // AppPolicy reports whether the node serves an app, and returns the app's maximum message size in bytes. It must not block.
 type AppPolicy func(app wire.AppID) (allowed bool, maxMessage int)
 
-// Clock is the time source of a Server. The default is the system clock.
-type Clock interface {
-	Now() time.Time
-	// AfterFunc behaves like time.AfterFunc.
-	AfterFunc(d time.Duration, f func()) (stop func() bool)
-}
-
 // Deps holds the dependencies of a Server.
 type Deps struct {
 	Router  Router
@@ -181,7 +174,6 @@ type Deps struct {
 	Handler http.Handler // serves all requests except WebSocket upgrades
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
-	Clock   Clock
 	// Memory limits the total buffer memory of all connections. Nil means unlimited.
 	Memory *pipe.Budget
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
@@ -190,7 +182,7 @@ type Deps struct {
 	IsListed func(wire.AppID) bool
 	// Nodes, if set, has the addresses that SDK clients may learn.
 	Nodes *nodelist.Directory
-	// Recorder, if set, observes the sessions.
+	// Recorder observes the sessions.
 	Recorder Recorder
 	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
 	OnWrongPort func(local net.Addr)
@@ -212,13 +204,8 @@ type Config struct {
 	PathPrefix string
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
-	// MeasureTraffic enables Recorder.Measured, which costs a system call per session and ping interval. It requires Deps.Recorder.
+	// MeasureTraffic enables Recorder.Measured, which costs a system call per session and ping interval.
 	MeasureTraffic bool
-	// Handshake is how long a client has to send its request after connecting.
-	Handshake time.Duration
-	// MinRate is the slowest upload rate that the server accepts for an HTTP request body, in bytes per second. The timeout
-	// for reading a body is Handshake plus the body's transfer time at this rate.
-	MinRate int
 	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the server closes a random half-open connection
 	// for each new connection.
 	MaxHalfOpen int
@@ -244,61 +231,33 @@ type Config struct {
 	// FirstWait is how long the server waits for the backend's first message to a legacy TCP client. If no message arrives,
 	// the server confirms the join with a single zero byte.
 	FirstWait time.Duration
-	// FirstPause is the delay after the first write to a legacy TCP client. Hathora's SDK needs to read that unframed write
-	// separately from the frames that follow.
-	FirstPause time.Duration
 }
 
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
 		URLTokens:   true,
-		Handshake:   10 * time.Second,
-		MinRate:     1 << 10,
 		MaxHalfOpen: 10_000,
 		ConnsPerIP:  1_000,
 
 		MessagesPerSecond: 10_000,
 		BytesPerSecond:    16 << 20,
 
-		Ping:       15 * time.Second,
-		Stall:      10 * time.Second,
-		MaxDelay:   30 * time.Second,
-		Linger:     2 * time.Second,
-		FirstWait:  2 * time.Second,
-		FirstPause: 50 * time.Millisecond,
+		Ping:      15 * time.Second,
+		Stall:     10 * time.Second,
+		MaxDelay:  30 * time.Second,
+		Linger:    2 * time.Second,
+		FirstWait: 2 * time.Second,
 	}
 }
 
 // Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case c.Handshake <= 0:
-		return fmt.Errorf("client: Config.Handshake must be positive, got %v", c.Handshake)
-	case c.Ping <= 0:
-		return fmt.Errorf("client: Config.Ping must be positive, got %v", c.Ping)
-	case c.Stall <= 0:
-		return fmt.Errorf("client: Config.Stall must be positive, got %v", c.Stall)
-	case c.MaxDelay <= 0:
-		return fmt.Errorf("client: Config.MaxDelay must be positive, got %v", c.MaxDelay)
-	case c.Linger <= 0:
-		return fmt.Errorf("client: Config.Linger must be positive, got %v", c.Linger)
-	case c.FirstWait <= 0:
-		return fmt.Errorf("client: Config.FirstWait must be positive, got %v", c.FirstWait)
-	case c.FirstPause <= 0:
-		return fmt.Errorf("client: Config.FirstPause must be positive, got %v", c.FirstPause)
-	case c.MinRate <= 0:
-		return fmt.Errorf("client: Config.MinRate must be positive, got %v", c.MinRate)
-	case c.MaxHalfOpen <= 0:
-		return fmt.Errorf("client: Config.MaxHalfOpen must be positive, got %v", c.MaxHalfOpen)
-	case c.ConnsPerIP < 0:
-		return fmt.Errorf("client: Config.ConnsPerIP must not be negative, got %d", c.ConnsPerIP)
-	case c.ConnsPerApp < 0:
-		return fmt.Errorf("client: Config.ConnsPerApp must not be negative, got %d", c.ConnsPerApp)
-	case c.MessagesPerSecond < 0:
-		return fmt.Errorf("client: Config.MessagesPerSecond must not be negative, got %d", c.MessagesPerSecond)
-	case c.BytesPerSecond < 0:
-		return fmt.Errorf("client: Config.BytesPerSecond must not be negative, got %d", c.BytesPerSecond)
+	case min(c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait) <= 0 || c.MaxHalfOpen <= 0:
+		return fmt.Errorf("client: the times and MaxHalfOpen must be positive, got %+v", *c)
+	case min(c.ConnsPerIP, c.ConnsPerApp, c.MessagesPerSecond, c.BytesPerSecond) < 0:
+		return fmt.Errorf("client: the limits must not be negative, got %+v", *c)
 	}
 	return nil
 }

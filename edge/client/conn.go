@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"errors"
 	"net/netip"
 	"os"
@@ -55,12 +56,11 @@ type client struct {
 	repliesNeedFlush  bool // replies to the client are waiting for Flush
 
 	readState   atomic.Uint32
-	stackGrown  atomic.Bool   // the reader has forwarded a message, so its stack may have grown
-	wantRestart atomic.Bool   // the sweep has requested a new reader goroutine
-	midMessage  atomic.Bool   // part of an unfinished message arrived since the last sweep
-	sentGoAway  atomic.Bool   // the server has asked the client to connect to another node
-	closeCode   atomic.Uint32 // code from the first call to Close; 0 while the connection is open
-	closed      atomic.Pointer[closeDetails]
+	stackGrown  atomic.Bool                  // the reader has forwarded a message, so its stack may have grown
+	wantRestart atomic.Bool                  // the sweep has requested a new reader goroutine
+	midMessage  atomic.Bool                  // part of an unfinished message arrived since the last sweep
+	sentGoAway  atomic.Bool                  // the server has asked the client to connect to another node
+	closed      atomic.Pointer[closeDetails] // from the first call to Close; nil while the connection is open
 }
 
 // closeDetails records why the server closed a connection.
@@ -109,15 +109,12 @@ func (c *client) closeWithLabel(code wire.Code, reason, label string) {
 
 // close sends a close frame after the queued bytes. Only the first call has an effect.
 func (c *client) close(details *closeDetails) {
-	if details.reason == "" {
-		details.reason = details.code.Reason()
-	}
+	details.reason = cmp.Or(details.reason, details.code.Reason())
 	b := c.w.Acquire()
 	if !c.closed.CompareAndSwap(nil, details) {
 		c.w.Release(b)
 		return
 	}
-	c.closeCode.Store(uint32(details.code))
 	if t, ok := c.transport.(*legacyTCP); ok && len(t.delayed) > 0 {
 		c.w.Release(b)
 		c.Flush()
@@ -182,7 +179,7 @@ func (c *client) mayResume() bool {
 func (c *client) teardown() {
 	c.ahead.close()
 	c.recordDisconnect()
-	for c.closeCode.Load() != 0 {
+	for c.closed.Load() != nil {
 		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))
 		err := discardInput(c.rd)
@@ -228,7 +225,7 @@ func (c *client) closeReasonLabel() string {
 
 // transport encodes and decodes one client protocol.
 //
-// Only the reader calls read and partialSize. The append methods and sendDatagram run while the client's Writer is locked.
+// Only the reader calls read and partialSize. The append methods run while the client's Writer is locked.
 // They must not block or call any Writer method except Append.
 type transport interface {
 	// read handles the complete messages in b and returns the number of bytes consumed. If ok is false, the caller must stop
@@ -242,27 +239,11 @@ type transport interface {
 	appendJoined(b []byte) []byte
 	// appendMessage appends one message. If m is not nil, payload is m.Bytes() and need not be copied.
 	appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte
-	// sendDatagram sends an unreliable message as a datagram. It returns false if the message must use the stream instead.
-	sendDatagram(payload []byte) bool
-	// appendControl appends a native control frame. For a Heartbeat frame, it also fills in the sequence number.
-	appendControl(b []byte, f wire.Frame) []byte
 	// appendPing appends a frame that the client must reply to, if the protocol has pings.
 	appendPing(b []byte) []byte
 	// appendClose appends a close frame, if the protocol has close frames.
 	appendClose(b []byte, code wire.Code, reason string) []byte
 
-	// rewind makes the reader drop messages until it reads the one with sequence number next.
-	rewind(next uint64)
-	// repeatPending implements Out.RepeatPending.
-	repeatPending() bool
 	// release stops timers and recycles buffers after the connection has closed.
 	release()
 }
-
-// legacy provides no-op implementations of the native-only transport methods.
-type legacy struct{}
-
-func (legacy) sendDatagram([]byte) bool                    { return false }
-func (legacy) appendControl(b []byte, _ wire.Frame) []byte { return b }
-func (legacy) rewind(uint64)                               {}
-func (legacy) repeatPending() bool                         { return false }

@@ -129,23 +129,16 @@ func (c *client) recordDisconnect() {
 	if label := c.closeReasonLabel(); rejected && (label == "silent" || label == "bad_request" || label == labelClient) {
 		return
 	}
-	d, closed := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Rejected: rejected}, c.closed.Load()
+	d, closed := Disconnect{SessionInfo: c.Info(), Cause: c.cause(), Time: time.Now(), Rejected: rejected}, c.closed.Load()
 	d.ByBackend = closed != nil && closed.kicked && !c.leftAsAsked()
 	if !rejected {
 		total := c.measure()
 		d.MayResume, d.Loss = c.clientTag != 0 && c.mayResume(), float64(total.PacketsLost)/float64(max(total.PacketsOut, 1))
 	}
-	c.srv.record(d)
+	c.srv.deps.Recorder.Disconnected(d)
 }
 
 // recordRejection records a connection that was rejected before it named a verifiable app, room or user.
 func (hs *handshake) recordRejection(code wire.Code, reason string) {
-	hs.srv.record(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Rejected: true})
-}
-
-func (s *Server) record(d Disconnect) {
-	d.Time = s.deps.Clock.Now()
-	if s.deps.Recorder != nil {
-		s.deps.Recorder.Disconnected(d)
-	}
+	hs.srv.deps.Recorder.Disconnected(Disconnect{Cause: Cause{code, reason, FaultClient, code.Advice()}, Time: time.Now(), Rejected: true})
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -73,7 +74,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 				c.Close(wire.CodeGoingAway, "")
 			}
 		}
-		if len(all) > 0 && spread > 0 && !s.sleep(ctx, spread/redirectBatches) {
+		if len(all) > 0 && spread > 0 && !sleep.For(ctx, spread/redirectBatches) {
 			return ctx.Err()
 		}
 	}
@@ -81,7 +82,7 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 		return nil
 	}
 	for end := time.Now().Add(min(spread/2, maxRedirectGrace)); time.Now().Before(end) && slices.ContainsFunc(all, (*client).isOpen); {
-		if !s.sleep(ctx, drainPoll) {
+		if !sleep.For(ctx, drainPoll) {
 			return ctx.Err()
 		}
 	}
@@ -95,7 +96,7 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 		return err
 	}
 	for s.wheel.len() > 0 {
-		if !s.sleep(ctx, drainPoll) {
+		if !sleep.For(ctx, drainPoll) {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())

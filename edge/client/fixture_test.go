@@ -121,64 +121,6 @@ func (f *fakeRouter) Create(_ context.Context, r CreateRequest) (wire.RoomID, *R
 	return 46655, nil // 46655 is "zzz" in base 36
 }
 
-// manualClock is a Clock that moves only when the test calls advance.
-type manualClock struct {
-	mu     sync.Mutex
-	now    time.Time
-	timers map[*manualTimer]struct{}
-	armed  chan struct{}
-}
-
-type manualTimer struct {
-	at time.Time
-	f  func()
-}
-
-func newManualClock() *manualClock {
-	return &manualClock{now: time.Unix(1_700_000_000, 0), timers: map[*manualTimer]struct{}{}, armed: make(chan struct{}, 1)}
-}
-
-func (c *manualClock) Now() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
-}
-
-func (c *manualClock) AfterFunc(d time.Duration, f func()) func() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	t := &manualTimer{c.now.Add(d), f}
-	c.timers[t] = struct{}{}
-	select {
-	case c.armed <- struct{}{}:
-	default:
-	}
-	return func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		_, there := c.timers[t]
-		delete(c.timers, t)
-		return there
-	}
-}
-
-// advance moves the clock forward by d and runs the expired timers in the caller's goroutine.
-func (c *manualClock) advance(d time.Duration) {
-	c.mu.Lock()
-	c.now = c.now.Add(d)
-	var due []func()
-	for t := range c.timers {
-		if !t.at.After(c.now) {
-			due = append(due, t.f)
-			delete(c.timers, t)
-		}
-	}
-	c.mu.Unlock()
-	for _, f := range due {
-		f()
-	}
-}
-
 // fixture is a running Server with fake dependencies.
 type fixture struct {
 	t       testing.TB

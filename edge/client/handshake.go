@@ -17,6 +17,9 @@ import (
 )
 
 const (
+	// handshakeTimeout is how long a client has to send its request after connecting.
+	handshakeTimeout = 10 * time.Second
+
 	handshakeBufferSize = 4 << 10  // read buffer size during the handshake
 	sessionBufferSize   = 16 << 10 // read buffer size during the session
 )
@@ -45,7 +48,7 @@ type handshake struct {
 func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
 	defer hs.srv.running.Done()
 	defer hs.finish()
-	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Handshake))
+	_ = hs.pc.SetReadDeadline(time.Now().Add(handshakeTimeout))
 	serve(hs, ctx)
 }
 
@@ -54,7 +57,7 @@ func (hs *handshake) finish() {
 		hs.srv.LogPanic(r)
 		hs.countFailure(labelPanic)
 	}
-	hs.releaseHalfOpenSlot()
+	hs.srv.halfOpen.Remove(hs)
 	if hs.rd != nil {
 		hs.rd.Close()
 	}
@@ -72,10 +75,6 @@ func (hs *handshake) unregister() {
 	hs.srv.mu.Lock()
 	defer hs.srv.mu.Unlock()
 	delete(hs.srv.handshakes, hs)
-}
-
-func (hs *handshake) releaseHalfOpenSlot() {
-	hs.srv.halfOpen.Remove(hs)
 }
 
 func (hs *handshake) countFailure(reason string) { hs.srv.counters.Failed.Add(reason, 1) }
@@ -154,7 +153,7 @@ func (hs *handshake) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 
 // closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
 func (hs *handshake) closeGracefully() {
-	hs.releaseHalfOpenSlot()
+	hs.srv.halfOpen.Remove(hs)
 	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
 	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Linger))
 	_ = discardInput(hs.rd)
@@ -213,8 +212,8 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 		}
 		need, ok = c.handleBuffered()
 	}
-	hs.releaseHalfOpenSlot()
-	if c.closeCode.Load() == 0 && hs.startSession(ctx) {
+	hs.srv.halfOpen.Remove(hs)
+	if c.closed.Load() == nil && hs.startSession(ctx) {
 		return true
 	}
 	hs.countFailure(c.closeReasonLabel())
@@ -235,7 +234,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 			s.releaseSession(c)
 		}
 	}()
-	c.sessionID, c.joinedAt = rand.Uint64(), s.deps.Clock.Now().UnixNano()
+	c.sessionID, c.joinedAt = rand.Uint64(), time.Now().UnixNano()
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetOwner(c.app.Hash())
 	session, refusal := s.deps.Router.Join(ctx, hs.request)
@@ -274,9 +273,9 @@ func (hs *handshake) rejectAppFull() {
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
 func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
-	start := hs.srv.deps.Clock.Now()
+	start := time.Now()
 	claims, err := hs.srv.verifyToken(token)
-	hs.loginTime = hs.srv.deps.Clock.Now().Sub(start)
+	hs.loginTime = time.Since(start)
 	if err == nil && !hs.c.app.IsZero() && claims.App != hs.c.app {
 		err = errOtherApp
 	}
@@ -335,6 +334,9 @@ func (hs *handshake) requestRoom(claims Claims, room wire.RoomID, revision strin
 	hs.request = JoinRequest{
 		App: claims.App, Room: room, User: claims.User, Addr: hs.addr, Next: 1, Out: hs.c,
 		Name: claims.Name, Data: claims.Data, Transport: hs.c.transportName, RTT: hs.pc.RTT(),
+	}
+	if hs.c.room != room.String() {
+		hs.request.RoomName = hs.c.room
 	}
 	return false
 }

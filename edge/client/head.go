@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"net/http"
+	"slices"
 )
 
 // These limits apply to the head of an HTTP request, which is the request line plus the headers.
@@ -76,10 +77,8 @@ func (h *requestHead) parseRequestLine(line []byte) (status int) {
 		}
 		return http.StatusBadRequest
 	}
-	for _, c := range target {
-		if c <= ' ' || c == 0x7f {
-			return http.StatusBadRequest
-		}
+	if slices.ContainsFunc(target, func(c byte) bool { return c <= ' ' || c == 0x7f }) {
+		return http.StatusBadRequest
 	}
 	h.method = method
 	h.path, h.query, _ = bytes.Cut(target, []byte("?"))
@@ -114,9 +113,7 @@ func nextLine(b []byte) (line, rest []byte) {
 
 // hasToken reports whether a comma-separated list contains word, ignoring case.
 func hasToken(list []byte, word string) bool {
-	for len(list) > 0 {
-		var item []byte
-		item, list, _ = bytes.Cut(list, []byte(","))
+	for item := range bytes.SplitSeq(list, []byte(",")) {
 		if bytes.EqualFold(bytes.TrimSpace(item), []byte(word)) {
 			return true
 		}

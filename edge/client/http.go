@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -29,6 +30,9 @@ const (
 	// proxyIdleTimeout applies to the connections of an HTTP proxy instead. It outlasts the usual timeouts of their pools, because
 	// a proxy answers 502 if it sends a request while the server closes the connection.
 	proxyIdleTimeout = 11 * time.Minute
+	// minBodyRate is the slowest upload rate that the server accepts for an HTTP request body, in bytes per second. The timeout
+	// for reading a body is handshakeTimeout plus the body's transfer time at this rate.
+	minBodyRate = 1 << 10
 )
 
 // serveHTTP serves a new connection on the HTTP port.
@@ -121,10 +125,7 @@ func (hs *handshake) readHead() (n, status int) {
 
 // rejectHTTP sends an error response in the API's format and closes the connection.
 func (hs *handshake) rejectHTTP(status int, code, message string) {
-	if message == "" {
-		message = http.StatusText(status) + "."
-	}
-	body := fmt.Sprintf(`{"code":%q,"message":%q}`, code, message)
+	body := fmt.Sprintf(`{"code":%q,"message":%q}`, code, cmp.Or(message, http.StatusText(status)+"."))
 	_, _ = fmt.Fprintf(hs.nc, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
 		status, http.StatusText(status), len(body), body)
 	hs.closeGracefully()
@@ -155,7 +156,7 @@ func (hs *handshake) passToHTTPServer(ctx context.Context) {
 	if tc, ok := hs.nc.(*tls.Conn); ok {
 		c.tlsState = new(tc.ConnectionState())
 	}
-	hs.releaseHalfOpenSlot()
+	hs.srv.halfOpen.Remove(hs)
 	hs.reportRTT(hs.pc.RTT())
 	hs.handedOver, hs.isHTTP = true, true
 	if !hs.srv.handoff.enqueue(c) {
@@ -253,7 +254,7 @@ type connKey struct{}
 func (s *Server) newHTTPServer() *http.Server {
 	return &http.Server{
 		Handler:           http.HandlerFunc(s.serveRequest),
-		ReadHeaderTimeout: s.cfg.Handshake,
+		ReadHeaderTimeout: handshakeTimeout,
 		IdleTimeout:       httpIdleTimeout,
 		MaxHeaderBytes:    maxHead - 4<<10, // net/http adds 4 KiB of its own
 		ErrorLog:          slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
@@ -300,7 +301,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	if size < 0 {
 		size = maxBody
 	}
-	allowed := s.cfg.Handshake + time.Duration(min(size, maxBody))*time.Second/time.Duration(s.cfg.MinRate)
+	allowed := handshakeTimeout + time.Duration(min(size, maxBody))*time.Second/minBodyRate
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(allowed))
 	defer func() {
 		if p := recover(); p != nil {

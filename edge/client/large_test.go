@@ -51,13 +51,13 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 
 // The server must not ping a client that is receiving a large message, because the ping would be queued behind the message.
 func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock))
+	w := newFixture(t, withManualSweep)
 	c, s := w.joinD(origin)
+	w.awaitJoined()
 	s.out.Deliver(make([]byte, maxBackendMessage), false)
 	s.out.Flush()
 	for range 6 {
-		w.sweepAll(clock)
+		w.sweepAll(time.Now())
 	}
 	_ = c.SetDeadline(time.Now().Add(time.Minute))
 	if _, got := c.readFrame(); len(got) != maxBackendMessage {
@@ -70,8 +70,7 @@ func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 
 // The sweep disconnects a client that is more than MaxDelay behind, even if the backend sends no further messages.
 func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock), func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay = time.Millisecond })
+	w := newFixture(t, withManualSweep, func(c *Config, _ *Deps, _ *fakeRouter) { c.MaxDelay = time.Millisecond })
 	c, s := w.joinD(origin)
 	_ = c.Conn.(*net.TCPConn).SetReadBuffer(64 << 10)
 	for range 200 {
@@ -79,7 +78,7 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 	}
 	s.out.Flush()
 	eventually(t, "the slow client is disconnected", func() bool {
-		w.sweepAll(clock)
+		w.sweepAll(time.Now())
 		return w.metric("client_closed_total", "reason", "slow") > 0
 	})
 }

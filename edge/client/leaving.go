@@ -14,7 +14,7 @@ const leaveWait = time.Second
 func (c *client) handleGoAway(code wire.Code) {
 	if code == wire.CodeGoingAway && !c.leaving {
 		c.leaving = true
-		c.srv.deps.Clock.AfterFunc(leaveWait, c.finishLeaving)
+		time.AfterFunc(leaveWait, c.finishLeaving)
 	}
 }
 

@@ -9,26 +9,29 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
+// firstPause is the delay after the first write to a legacy TCP client. Hathora's SDK needs to read that unframed write
+// separately from the frames that follow.
+const firstPause = 50 * time.Millisecond
+
 // legacyTCP is the transport of the legacy TCP protocol. The protocol has no close frame, so clients never receive a close
 // code.
 //
 // Hathora's SDK treats the first chunk that it reads as one unframed message. The transport therefore waits up to
-// Config.FirstWait for a message and sends it alone. Framed messages follow after Config.FirstPause.
+// Config.FirstWait for a message and sends it alone. Framed messages follow after firstPause.
 type legacyTCP struct {
-	legacy
 	c *client
 
 	// Guarded by the client's Writer, between Acquire and Release.
-	phase     writePhase
-	delayed   []byte // pooled buffer of frames to send after Config.FirstPause
-	stopTimer func() bool
+	phase   writePhase
+	delayed []byte // pooled buffer of frames to send after firstPause
+	timer   *time.Timer
 }
 
 type writePhase uint8
 
 const (
 	phaseAwaitingFirstChunk writePhase = iota // nothing has been written
-	phasePaused                               // the first chunk was sent, and later frames wait for Config.FirstPause
+	phasePaused                               // the first chunk was sent, and later frames wait for firstPause
 	phaseFramed
 )
 
@@ -86,24 +89,24 @@ func (t *legacyTCP) appendJoined(b []byte) []byte {
 
 // startTimer schedules a call of f, followed by a flush of the connection.
 func (t *legacyTCP) startTimer(wait time.Duration, f func()) {
-	t.stopTimer = t.c.srv.deps.Clock.AfterFunc(wait, func() {
+	t.timer = time.AfterFunc(wait, func() {
 		defer t.c.closeOnPanic()
 		f()
 		t.c.Flush()
 	})
 }
 
-// appendFirstChunk appends the unframed first chunk and starts the Config.FirstPause timer. Later calls do nothing. sent
+// appendFirstChunk appends the unframed first chunk and starts the firstPause timer. Later calls do nothing. sent
 // reports whether the chunk carries message. If it does not, the caller must send message in a frame.
 func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 	if t.phase != phaseAwaitingFirstChunk {
 		return b, false
 	}
 	t.phase = phasePaused
-	if t.stopTimer != nil {
-		t.stopTimer()
+	if t.timer != nil {
+		t.timer.Stop()
 	}
-	t.startTimer(t.c.srv.cfg.FirstPause, t.endPause)
+	t.startTimer(firstPause, t.endPause)
 	chunk, sent := hathora.FirstChunk(message)
 	return append(pipe.Grow(b, len(chunk)), chunk...), sent
 }
@@ -111,7 +114,7 @@ func (t *legacyTCP) appendFirstChunk(b, message []byte) (_ []byte, sent bool) {
 // endPause queues the delayed frames. If Close was waiting for these frames, endPause also closes the connection.
 func (t *legacyTCP) endPause() {
 	b := t.c.w.Acquire()
-	closing := t.c.closeCode.Load() != 0 && len(t.delayed) > 0
+	closing := t.c.closed.Load() != nil && len(t.delayed) > 0
 	t.phase = phaseFramed
 	b = append(pipe.Grow(b, len(t.delayed)), t.delayed...)
 	t.releaseDelayed()
@@ -147,8 +150,8 @@ func (t *legacyTCP) appendClose(b []byte, _ wire.Code, _ string) []byte { return
 
 func (t *legacyTCP) release() {
 	b := t.c.w.Acquire()
-	if t.stopTimer != nil {
-		t.stopTimer()
+	if t.timer != nil {
+		t.timer.Stop()
 	}
 	t.releaseDelayed()
 	t.c.w.Release(b)

@@ -4,16 +4,20 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
 func TestLegacyTCP(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock))
+	w := newFixture(t)
 	hello := hathora.TCPHandshake{Token: []byte(goodToken), App: []byte(testApp.String()), State: 7}
-	read := func(c io.Reader, n int) string {
+	inFakeTime := func(name string, test func(*testing.T, *fixture)) {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, newMemoryFixture(t)) }) })
+	}
+	read := func(t *testing.T, c io.Reader, n int) string {
 		t.Helper()
 		b := make([]byte, n)
 		if n, err := io.ReadFull(c, b); err != nil {
@@ -21,7 +25,7 @@ func TestLegacyTCP(t *testing.T) {
 		}
 		return string(b)
 	}
-	t.Run("first message raw", func(t *testing.T) {
+	inFakeTime("first message raw", func(t *testing.T, w *fixture) {
 		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hathora.AppendClientData(hello.Append(nil), []byte("early")))
 		s := w.awaitSession()
@@ -36,8 +40,8 @@ func TestLegacyTCP(t *testing.T) {
 		if string(chunk[:n]) != "\x00snapshot" {
 			t.Errorf("first chunk %q", chunk[:n])
 		}
-		clock.advance(w.srv.cfg.FirstPause)
-		if got := read(c, 6); got != "\x00\x00\x00\x02hi" {
+		time.Sleep(firstPause)
+		if got := read(t, c, 6); got != "\x00\x00\x00\x02hi" {
 			t.Errorf("then %q", got)
 		}
 		_, _ = c.Write(hathora.AppendClientPong(nil))
@@ -51,7 +55,7 @@ func TestLegacyTCP(t *testing.T) {
 		}
 		s.awaitLeave(t)
 	})
-	t.Run("first message framed", func(t *testing.T) {
+	inFakeTime("first message framed", func(t *testing.T, w *fixture) {
 		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.awaitSession()
@@ -61,12 +65,12 @@ func TestLegacyTCP(t *testing.T) {
 		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
 			t.Errorf("first chunk %q", chunk[:n])
 		}
-		clock.advance(w.srv.cfg.FirstPause)
-		if got := read(c, 6); got != "\x00\x00\x00\x02{}" {
+		time.Sleep(firstPause)
+		if got := read(t, c, 6); got != "\x00\x00\x00\x02{}" {
 			t.Errorf("then %q", got)
 		}
 	})
-	t.Run("close during the pause", func(t *testing.T) {
+	inFakeTime("close during the pause", func(t *testing.T, w *fixture) {
 		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.awaitSession()
@@ -76,7 +80,7 @@ func TestLegacyTCP(t *testing.T) {
 		if n, _ := c.Read(chunk); string(chunk[:n]) != "\x00" {
 			t.Errorf("first chunk %q", chunk[:n])
 		}
-		clock.advance(w.srv.cfg.FirstPause)
+		time.Sleep(firstPause)
 		if b, err := io.ReadAll(c); err != nil || string(b) != "\x00\x00\x00\x02{}" {
 			t.Errorf("then %q %v", b, err)
 		}
@@ -86,12 +90,12 @@ func TestLegacyTCP(t *testing.T) {
 		c := w.dialRaw(w.tcp)
 		_, _ = c.Write(hello.Append(nil))
 		s := w.awaitSession()
-		if got := read(c, 1); got != "\x00" {
+		if got := read(t, c, 1); got != "\x00" {
 			t.Errorf("first chunk %q", got)
 		}
 		s.out.Deliver(nil, false)
 		s.out.Flush()
-		if got := read(c, 4); got != "\x00\x00\x00\x00" {
+		if got := read(t, c, 4); got != "\x00\x00\x00\x00" {
 			t.Errorf("then %q", got)
 		}
 	})

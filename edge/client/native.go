@@ -115,9 +115,6 @@ func (n *native) handleConnect(body *wire.ConnectBody, resumed bool) {
 	r := &hs.request
 	r.Native, r.Client, r.Next, r.Resumed, r.Version = true, body.Client, n.expectedSeq, resumed, string(body.Version)
 	r.BackendVersion, r.Seen, r.Resumes = string(body.BackendVersion), n.sent, n.resumes()
-	if c.room != room.String() {
-		r.RoomName = c.room
-	}
 }
 
 func (n *native) appendJoined(b []byte) []byte {

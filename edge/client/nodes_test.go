@@ -3,6 +3,7 @@ package client
 import (
 	"net/netip"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -38,7 +39,7 @@ func TestClientLearnsTheNodesAndTheirChanges(t *testing.T) {
 	eventually(t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })
 	c := w.srv.wheel.all()[0]
 	directory.Set([]nodelist.Node{self, node("10.0.0.2:1", false)})
-	w.srv.checkClient(c, w.srv.deps.Clock.Now())
+	w.srv.checkClient(c, time.Now())
 	expect("10.0.0.2:1 10.0.0.1:1")
 
 	directory.Set([]nodelist.Node{self, node("10.0.0.3:1", false)})

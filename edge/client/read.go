@@ -1,7 +1,6 @@
 package client
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"time"
@@ -36,7 +35,7 @@ func (c *client) readLoop() {
 // handleBuffered handles all complete messages in the buffer and returns the number of bytes needed to continue. If ok is
 // false, the caller must stop reading.
 func (c *client) handleBuffered() (need int, ok bool) {
-	if c.closeCode.Load() != 0 {
+	if c.closed.Load() != nil {
 		return 0, false
 	}
 	used, need, ok := c.transport.read(c.rd.Buffered())
@@ -45,14 +44,14 @@ func (c *client) handleBuffered() (need int, ok bool) {
 	c.chargePartial()
 	c.flushAfterRead()
 	if c.rateLimited && used > 0 {
-		if wait := c.throttle.charge(&c.srv.cfg, c.srv.deps.Clock.Now(), used); wait > 0 {
+		if wait := c.throttle.charge(&c.srv.cfg, time.Now(), used); wait > 0 {
 			c.pauseReading(wait)
 		}
 	}
 	if c.ahead != nil {
 		c.ahead.resume(need)
 	}
-	return need, ok && c.closeCode.Load() == 0
+	return need, ok && c.closed.Load() == nil
 }
 
 func (n *native) read(b []byte) (used, need int, ok bool) {
@@ -439,17 +438,11 @@ func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 // heartbeats and pongs in the meantime, because it would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.Throttled.Add(1)
-	for ; wait > 0 && c.closeCode.Load() == 0; wait -= time.Second {
+	for ; wait > 0 && c.closed.Load() == nil; wait -= time.Second {
 		if c.hs == nil { // reading ahead would clear the deadline of the handshake
 			c.Waiting()
 		}
-		c.srv.sleep(context.Background(), min(wait, time.Second))
+		time.Sleep(min(wait, time.Second))
 		_ = c.Heartbeat()
 	}
 }
-
-type systemClock struct{}
-
-func (systemClock) Now() time.Time { return time.Now() }
-
-func (systemClock) AfterFunc(d time.Duration, f func()) func() bool { return time.AfterFunc(d, f).Stop }

@@ -183,7 +183,7 @@ func TestPingsAreAnsweredWhileAJoinOutlastsTheHandshakeTimeout(t *testing.T) {
 			r.onJoin = func(q JoinRequest) { q.Out.Waiting(); <-admit }
 		})
 		c := w.dial("/abc?token=" + goodToken)
-		time.Sleep(Default().Handshake + time.Second)
+		time.Sleep(handshakeTimeout + time.Second)
 		c.ping("no backend yet")
 	})
 }

@@ -41,15 +41,12 @@ type measured struct {
 }
 
 func (hs *handshake) recordJoin() {
-	c, recorder := hs.c, hs.srv.deps.Recorder
-	if recorder == nil {
-		return
-	}
+	c := hs.c
 	info := c.infoWithRTT(hs.request.RTT)
 	c.measured.stats.RTT = info.RTT
-	recorder.Joined(Join{
+	hs.srv.deps.Recorder.Joined(Join{
 		SessionInfo: info, Resumed: hs.request.Resumed, Login: hs.loginTime,
-		Handshake: info.JoinedAt.Sub(hs.acceptedAt) - hs.loginTime, Backend: hs.srv.deps.Clock.Now().Sub(info.JoinedAt),
+		Handshake: info.JoinedAt.Sub(hs.acceptedAt) - hs.loginTime, Backend: time.Since(info.JoinedAt),
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -19,9 +20,9 @@ func (c *httpConn) upgradeReused(w http.ResponseWriter, r *http.Request) {
 	}
 	old := c.handshake
 	hs := &handshake{
-		srv: old.srv, pc: old.pc, nc: old.nc, sourceAddr: old.sourceAddr, addr: old.addr, acceptedAt: old.srv.deps.Clock.Now(),
+		srv: old.srv, pc: old.pc, nc: old.nc, sourceAddr: old.sourceAddr, addr: old.addr, acceptedAt: time.Now(),
 	}
-	if !hs.srv.replaceHandshake(old, hs) {
+	if !hs.srv.addHandshake(hs, old) {
 		_ = c.Close()
 		return
 	}
@@ -42,19 +43,4 @@ func encodeRequest(r *http.Request, rest *bufio.Reader) []byte {
 	b.WriteString("\r\n")
 	pipelined, _ := rest.Peek(rest.Buffered())
 	return append(b.Bytes(), pipelined...)
-}
-
-// replaceHandshake passes an open connection from old to hs. It returns false during shutdown.
-func (s *Server) replaceHandshake(old, hs *handshake) bool {
-	s.mu.Lock()
-	if s.stopping {
-		s.mu.Unlock()
-		return false
-	}
-	s.running.Add(1)
-	delete(s.handshakes, old)
-	s.handshakes[hs] = struct{}{}
-	s.mu.Unlock()
-	s.addHalfOpen(hs)
-	return true
 }

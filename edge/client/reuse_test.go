@@ -147,7 +147,7 @@ func TestTimeoutsOfReusedConnections(t *testing.T) {
 			time.Sleep(want - time.Second)
 			ws, _ := w.requestUpgrade(c, "/connect/"+testApp.String())
 			start := time.Now()
-			if ws.expectClose(wire.CodeGoingAway); time.Since(start) != w.srv.cfg.Handshake {
+			if ws.expectClose(wire.CodeGoingAway); time.Since(start) != handshakeTimeout {
 				t.Errorf("a silent WebSocket was closed after %v", time.Since(start))
 			}
 

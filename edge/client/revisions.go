@@ -40,7 +40,6 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 		}
 		app = claims.App
 	}
-	origin := h.hasOrigin
 	isNative, ok := hs.switchProtocols(raw, r == routeConnect)
 	if !ok {
 		return
@@ -65,7 +64,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	case r == routeConnect:
 		// Only browsers, which send an Origin header, are pinged. The WebSocket libraries of old game engines would pass
 		// pings to the application.
-		c.keepAliveOnly, t.joinAck = !origin, revisionDJoinAck
+		c.keepAliveOnly, t.joinAck = !h.hasOrigin, revisionDJoinAck
 		hs.onMessage = hs.handleRevisionD
 	case r == routeApp:
 		hs.onMessage = func(text bool, payload []byte) bool { return hs.handleRevisionABC(ctx, t, text, payload) }
@@ -169,7 +168,7 @@ func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Claims,
 		hs.c.Close(wire.CodeBadToken, reasonWrongRoom)
 		return false
 	}
-	hs.releaseHalfOpenSlot()
+	hs.srv.halfOpen.Remove(hs)
 	hs.c.Waiting()
 	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: claims.App, User: claims.User, Data: data, Addr: hs.addr})
 	if refusal != nil {

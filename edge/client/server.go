@@ -17,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -41,9 +42,8 @@ type Server struct {
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
 	openConns  int
 	stopping   bool
-	stopped    chan struct{} // closed when shutdown has closed the last connection
 
-	running sync.WaitGroup // counts handshake goroutines; call Add only under mu and before shutdown
+	running sync.WaitGroup // counts the HTTP server, handshake goroutines and open connections; it grows only before shutdown
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -52,23 +52,12 @@ func New(cfg Config, d Deps) (*Server, error) {
 		return nil, err
 	}
 	switch {
-	case d.Router == nil:
-		return nil, errors.New("client: Deps.Router is required")
-	case d.Auth == nil:
-		return nil, errors.New("client: Deps.Auth is required")
-	case d.Policy == nil:
-		return nil, errors.New("client: Deps.Policy is required")
-	case d.Handler == nil:
-		return nil, errors.New("client: Deps.Handler is required")
-	case d.Log == nil:
-		return nil, errors.New("client: Deps.Log is required")
+	case d.Router == nil || d.Auth == nil || d.Policy == nil || d.Handler == nil || d.Log == nil || d.Recorder == nil:
+		return nil, errors.New("client: Deps needs Router, Auth, Policy, Handler, Log and Recorder")
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
-	if d.Clock == nil {
-		d.Clock = systemClock{}
-	}
-	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{}), stopped: make(chan struct{})}
+	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{})}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
@@ -85,46 +74,20 @@ func New(cfg Config, d Deps) (*Server, error) {
 // Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
 // goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
-	served := make(chan error, 1)
-	go func() { served <- s.httpServer.Serve(s.handoff) }()
-	err := s.sweepLoop(ctx, served)
+	s.running.Go(func() { _ = s.httpServer.Serve(s.handoff) }) // the listener fails only when the server closes it
+	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
+		s.sweep(time.Now())
+	}
 	s.shutdown()
 	_ = s.httpServer.Close()
-	<-s.stopped
 	s.running.Wait()
-	if err == nil {
-		<-served
-	}
-	return err
-}
-
-// sweepLoop calls checkClient for every client once per ping interval, one slot of the timing wheel at a time. It returns when
-// ctx ends or the HTTP server fails.
-func (s *Server) sweepLoop(ctx context.Context, served <-chan error) error {
-	tick := make(chan struct{}, 1)
-	for {
-		stop := s.deps.Clock.AfterFunc(s.cfg.Ping/wheelSlots, func() { tick <- struct{}{} })
-		select {
-		case <-ctx.Done():
-			stop()
-			return nil
-		case err := <-served:
-			stop()
-			return fmt.Errorf("serve HTTP: %w", err)
-		case <-tick:
-			now := s.deps.Clock.Now()
-			s.wheel.advance(func(c *client) { s.checkClient(c, now) })
-		}
-	}
+	return nil
 }
 
 // shutdown rejects new connections and closes the existing ones.
 func (s *Server) shutdown() {
 	s.mu.Lock()
 	s.stopping = true
-	if s.openConns == 0 {
-		close(s.stopped)
-	}
 	for hs := range s.handshakes {
 		_ = hs.pc.Close()
 	}
@@ -179,7 +142,7 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 			// The process is probably out of file descriptors, so retry with backoff.
 			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
 			s.deps.Log.Warn("cannot accept a client", "err", err, "retry", wait)
-			s.sleep(ctx, wait)
+			sleep.For(ctx, wait)
 			continue
 		}
 		wait = 0
@@ -189,62 +152,54 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 	}
 }
 
-// sleep waits for d. It returns false if ctx ends first.
-func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
-	tick := make(chan struct{}, 1)
-	stop := s.deps.Clock.AfterFunc(d, func() { tick <- struct{}{} })
-	defer stop()
-	select {
-	case <-tick:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // admit registers a new connection. During shutdown it closes nc and returns nil.
 func (s *Server) admit(nc net.Conn) *handshake {
-	hs := &handshake{srv: s, acceptedAt: s.deps.Clock.Now()}
+	hs := &handshake{srv: s, acceptedAt: time.Now()}
 	hs.pc = pipe.NewConn(nc, pipe.Options{
 		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory,
 	})
 	hs.nc = hs.pc
-	s.mu.Lock()
-	if s.stopping {
-		s.mu.Unlock()
+	if !s.addHandshake(hs, nil) {
 		_ = nc.Close()
 		return nil
 	}
-	s.running.Add(1)
-	s.openConns++
-	s.handshakes[hs] = struct{}{}
-	s.mu.Unlock()
-	s.addHalfOpen(hs)
 	return hs
 }
 
-// addHalfOpen counts hs as unfinished. Above MaxHalfOpen it evicts a random handshake, so that idle connections cannot lock
-// out new clients.
-func (s *Server) addHalfOpen(hs *handshake) {
+// addHandshake registers hs, which takes its connection over from old, or has a new one if old is nil. It returns false during
+// shutdown. Above MaxHalfOpen it evicts a random handshake, so that idle connections cannot lock out new clients.
+func (s *Server) addHandshake(hs, old *handshake) bool {
+	s.mu.Lock()
+	if s.stopping {
+		s.mu.Unlock()
+		return false
+	}
+	if old == nil {
+		s.openConns++
+		s.running.Add(1) // until connClosed
+	}
+	s.running.Add(1) // until hs.run returns
+	delete(s.handshakes, old)
+	s.handshakes[hs] = struct{}{}
+	s.mu.Unlock()
 	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
 		s.counters.Refused.Add("half_open", 1)
 	}
+	return true
 }
 
 func (s *Server) appFull(app wire.AppID) bool {
 	return s.cfg.ConnsPerApp > 0 && s.perApp.Used(app) >= s.cfg.ConnsPerApp
 }
 
-// connClosed removes a connection from the total and per-address counts. During shutdown, the last call closes s.stopped.
+// connClosed removes a connection from the total and per-address counts.
 func (s *Server) connClosed(addr netip.Addr) {
 	s.perHost.Release(ratelimit.Host(addr))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.openConns--
-	if s.stopping && s.openConns == 0 {
-		close(s.stopped)
-	}
+	s.running.Done()
 }
 
 // LogPanic counts and logs a panic that has ended a client's connection. Call it from the deferred function that recovered r.
@@ -260,4 +215,33 @@ func (c *client) closeOnPanic() {
 		c.srv.LogPanic(p)
 		_ = c.pc.Close()
 	}
+}
+
+// Collect emits the server's connection and handshake metrics.
+func (s *Server) Collect(emit metrics.Emit) {
+	s.mu.Lock()
+	s.counters.HalfOpen.Store(int64(s.halfOpen.Len()))
+	s.counters.Sockets.Store(int64(s.openConns))
+	s.mu.Unlock()
+	metrics.Collect(emit, &s.counters)
+}
+
+// acquireSession counts a client's session against Config.ConnsPerApp and Config.UnlistedConns. It reports whether both allow it.
+func (s *Server) acquireSession(c *client) bool {
+	if !s.perApp.Acquire(c.app, s.cfg.ConnsPerApp) {
+		return false
+	}
+	c.unlisted = s.deps.IsListed != nil && !s.deps.IsListed(c.app)
+	if c.unlisted && !s.unlisted.Acquire(struct{}{}, s.cfg.UnlistedConns) {
+		s.perApp.Release(c.app)
+		return false
+	}
+	return true
+}
+
+func (s *Server) releaseSession(c *client) {
+	if c.unlisted {
+		s.unlisted.Release(struct{}{})
+	}
+	s.perApp.Release(c.app)
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -46,8 +47,11 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 	return receive
 }
 
-func (n *native) sendDatagram(payload []byte) bool {
-	if n.writeDatagram == nil || len(payload) > wire.MaxDatagram {
+// sendDatagram sends an unreliable message as a datagram, under the Writer's lock. It returns false if the message must use the
+// stream instead.
+func (c *client) sendDatagram(payload []byte) bool {
+	n, ok := c.transport.(*native)
+	if !ok || n.writeDatagram == nil || len(payload) > wire.MaxDatagram {
 		return false
 	}
 	f := n.nextDataFrame(true)
@@ -70,11 +74,11 @@ func (n *native) receiveDatagram(datagram []byte) {
 	if size, err := f.DecodeFirst(datagram); err != nil || size == 0 || size != len(datagram) {
 		return
 	}
-	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closeCode.Load() != 0 || !n.acceptUnreliableSeq(f.Seq) {
+	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != nil || !n.acceptUnreliableSeq(f.Seq) {
 		return
 	}
 	c.readState.CompareAndSwap(readerSilent, readerActive)
-	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, c.srv.deps.Clock.Now(), len(datagram)) {
+	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, time.Now(), len(datagram)) {
 		c.srv.counters.Throttled.Add(1)
 		return
 	}

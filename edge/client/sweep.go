@@ -60,14 +60,19 @@ func (w *timingWheel) all() []*client {
 	return slices.Concat(w.slots[:]...)
 }
 
-// advance calls f for each client in the next slot. f runs without the wheel's lock, so clients may be removed concurrently.
-func (w *timingWheel) advance(f func(*client)) {
+// advance returns a copy of the next slot, so that clients may be removed while the caller checks them.
+func (w *timingWheel) advance() []*client {
 	w.mu.Lock()
-	list := append([]*client(nil), w.slots[w.cursor]...)
+	defer w.mu.Unlock()
+	list := slices.Clone(w.slots[w.cursor])
 	w.cursor = (w.cursor + 1) % wheelSlots
-	w.mu.Unlock()
-	for _, c := range list {
-		f(c)
+	return list
+}
+
+// sweep checks the clients in one slot of the timing wheel.
+func (s *Server) sweep(now time.Time) {
+	for _, c := range s.wheel.advance() {
+		s.checkClient(c, now)
 	}
 }
 

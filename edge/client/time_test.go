@@ -11,76 +11,56 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// withClock installs a manual clock, so that the test decides when the server checks its clients.
-func withClock(clock *manualClock) option {
-	return func(c *Config, d *Deps, _ *fakeRouter) {
-		d.Clock = clock
-		c.Ping = 16 * time.Second // the sweep then checks one of its 16 slots per second
-	}
-}
+// withManualSweep lets the test decide when the server checks its clients.
+func withManualSweep(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = wheelSlots * 10 * time.Minute }
 
-// sweepAll advances the clock until the sweep has checked every session once.
-func (w *fixture) sweepAll(clock *manualClock) {
-	w.t.Helper()
+// sweepAll checks every session once, as if the time were now.
+func (w *fixture) sweepAll(now time.Time) {
 	for range wheelSlots {
-		hand := w.cursor()
-		// The sweep rearms its timer only after checking a slot, so wait for the timer before advancing the clock.
-		eventually(w.t, "the sweep has set its timer", func() bool {
-			clock.advance(0)
-			clock.mu.Lock()
-			armed := len(clock.timers) > 0
-			clock.mu.Unlock()
-			return armed
-		})
-		clock.advance(time.Second)
-		eventually(w.t, "the sweep has advanced", func() bool { return w.cursor() != hand })
+		w.srv.sweep(now)
 	}
-	eventually(w.t, "the sweep is idle", func() bool {
-		clock.mu.Lock()
-		defer clock.mu.Unlock()
-		return len(clock.timers) > 0
-	})
-}
-
-func (w *fixture) cursor() int {
-	w.srv.wheel.mu.Lock()
-	defer w.srv.wheel.mu.Unlock()
-	return w.srv.wheel.cursor
 }
 
 func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock))
-	c, s := w.joinD(origin)
-	eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
-	w.sweepAll(clock) // the join counts as activity
-	w.sweepAll(clock)
-	c.expect(0x89, "")
-	c.send(0x8a, "") // reply with a pong
-	eventually(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
-	w.sweepAll(clock)
-	w.sweepAll(clock)
-	c.expect(0x89, "")
-	w.sweepAll(clock)
-	c.expect(0x89, "")
-	w.sweepAll(clock)
-	c.expectClose(wire.CodeGoingAway)
-	s.awaitLeave(t)
-	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
+	synctest.Test(t, func(t *testing.T) {
+		const ping = wheelSlots * 10 * time.Millisecond
+		w := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = ping })
+		awaitSweep := func() {
+			time.Sleep(ping)
+			synctest.Wait()
+		}
+		c, s := w.joinD(origin)
+		eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		awaitSweep() // the join counts as activity
+		awaitSweep()
+		c.expect(0x89, "")
+		c.send(0x8a, "") // reply with a pong
+		eventually(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		awaitSweep()
+		awaitSweep()
+		c.expect(0x89, "")
+		awaitSweep()
+		c.expect(0x89, "")
+		awaitSweep()
+		c.expectClose(wire.CodeGoingAway)
+		s.awaitLeave(t)
+		eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
+	})
 }
 
 func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock))
+	w := newFixture(t, withManualSweep)
 	c, s := w.joinD()
+	w.awaitJoined()
 	for range 6 {
-		w.sweepAll(clock)
+		w.sweepAll(time.Now())
 	}
 	s.out.Deliver([]byte("x"), false)
 	s.out.Flush()
@@ -88,9 +68,8 @@ func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
 }
 
 func TestBlockedReaderIsNotPinged(t *testing.T) {
-	clock := newManualClock()
 	hold := make(chan struct{})
-	w := newFixture(t, withClock(clock), func(_ *Config, _ *Deps, r *fakeRouter) {
+	w := newFixture(t, withManualSweep, func(_ *Config, _ *Deps, r *fakeRouter) {
 		r.onDown = func(s *fakeSession, p []byte) error {
 			s.got <- string(p)
 			<-hold
@@ -101,7 +80,7 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 	c.send(0x82, "x")
 	s.nextMessage(t)
 	for range 6 {
-		w.sweepAll(clock)
+		w.sweepAll(time.Now())
 	}
 	close(hold)
 	eventually(t, "it reads again", func() bool { return s.out.(*client).readState.Load() == readerActive })
@@ -111,15 +90,14 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 }
 
 func TestSilentSessionGetsAFreshStack(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock))
+	w := newFixture(t, withManualSweep)
 	c, s := w.joinD()
 	for range 3 {
 		c.send(0x82, "x")
 		s.nextMessage(t)
 		eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
-		w.sweepAll(clock)
-		w.sweepAll(clock)
+		w.sweepAll(time.Now())
+		w.sweepAll(time.Now())
 		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
 	}
 	c.send(0x82, "y")
@@ -129,9 +107,9 @@ func TestSilentSessionGetsAFreshStack(t *testing.T) {
 }
 
 func TestNativeTokenExpires(t *testing.T) {
-	clock := newManualClock()
-	auth := &fakeAuth{expires: clock.Now().Add(10 * time.Minute)}
-	w := newFixture(t, withClock(clock), func(c *Config, d *Deps, _ *fakeRouter) {
+	now := time.Now()
+	auth := &fakeAuth{expires: now.Add(10 * time.Minute)}
+	w := newFixture(t, withManualSweep, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 		d.Auth = auth
 	})
@@ -154,18 +132,17 @@ func TestNativeTokenExpires(t *testing.T) {
 			_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq}))
 		}
 	}
-	clock.advance(9*time.Minute + 10*time.Second)
-	w.sweepAll(clock)
+	now = now.Add(9*time.Minute + 10*time.Second)
+	w.sweepAll(now)
 	if f := next(); f.Type != wire.Token || f.Size == 0 || f.Size > 60 {
 		t.Fatalf("warned by %v of %d s", f.Type, f.Size)
 	}
-	auth.expires = clock.Now().Add(time.Minute)
+	auth.expires = now.Add(time.Minute)
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte(goodToken)}))
 	eventually(t, "the session is extended", func() bool {
 		return s.out.(*client).expiry.expires.Load() == auth.expires.UnixMilli()
 	})
-	clock.advance(time.Minute)
-	w.sweepAll(clock)
+	w.sweepAll(now.Add(time.Minute))
 	for {
 		f := next()
 		if f.Type == wire.Token {
@@ -237,7 +214,7 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 	cancel()
 	_ = w.srv.Redirect(canceled, 5, time.Hour, false) // the first batch has one client
 	for _, c := range w.srv.wheel.all() {
-		if c.closeCode.Load() != 0 {
+		if c.closed.Load() != nil {
 			t.Error("Redirect closed a client")
 		}
 	}
@@ -383,8 +360,7 @@ func TestPanicOfTheSweepEndsOneClient(t *testing.T) {
 // While a client sends a large message, its heartbeats are queued behind that message and get no reply. The node must send
 // its own heartbeats, or the client would time out.
 func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
-	clock := newManualClock()
-	w := newFixture(t, withClock(clock))
+	w := newFixture(t, withManualSweep)
 	nc := w.dialRaw(w.tcp)
 	n := &nativeClient{t: t, r: nc}
 	b := connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)})
@@ -396,7 +372,7 @@ func TestClientGetsHeartbeatsWhileItSendsALargeMessage(t *testing.T) {
 	n.readHello()
 	for n.readFrame().Type != wire.HeartbeatAck {
 	}
-	w.sweepAll(clock)
+	w.sweepAll(time.Now())
 	w.awaitSession().out.Close(wire.CodeNormal, "")
 	if f := n.readFrame(); f.Type != wire.Heartbeat {
 		t.Errorf("got %v, want a heartbeat", f.Type)

@@ -89,7 +89,6 @@ func (s *webSocket) handleClose(payload []byte) {
 
 // legacyWS is the transport of Hathora revisions A to E. Each WebSocket message carries one application message.
 type legacyWS struct {
-	legacy
 	webSocket
 	joinAck []byte // the frame that confirms the join, if any
 }

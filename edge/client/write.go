@@ -34,8 +34,8 @@ func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.By
 func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
 	b := c.w.Acquire()
 	switch {
-	case c.closeCode.Load() != 0:
-	case unreliable && c.transport.sendDatagram(payload):
+	case c.closed.Load() != nil:
+	case unreliable && c.sendDatagram(payload):
 	case unreliable && len(b)+c.pc.Pending() > unreliableDropThreshold:
 		c.srv.counters.DroppedFull.Add(1)
 	default:
@@ -136,15 +136,16 @@ func (c *client) Charge(n int) { c.pc.Charge(n) }
 
 // Repeat rewinds the reader even if the client is closed, because the reader may still hold later messages.
 func (c *client) Repeat(next uint64) {
-	c.transport.rewind(next)
+	if n, ok := c.transport.(*native); ok {
+		n.repeatFrom.Store(next)
+	}
 	c.queueControl(wire.Frame{Type: wire.Repeat, Seq: next})
 }
 
-func (c *client) RepeatPending() bool { return c.transport.repeatPending() }
-
-func (n *native) rewind(next uint64) { n.repeatFrom.Store(next) }
-
-func (n *native) repeatPending() bool { return n.repeatFrom.Load() != 0 }
+func (c *client) RepeatPending() bool {
+	n, ok := c.transport.(*native)
+	return ok && n.repeatFrom.Load() != 0
+}
 
 func (c *client) Heartbeat() error {
 	c.RequestAck()
@@ -153,19 +154,22 @@ func (c *client) Heartbeat() error {
 
 // queueControl queues a control frame for a native client. It does nothing for legacy clients.
 func (c *client) queueControl(f wire.Frame) {
-	c.queue(func(b []byte) []byte { return c.transport.appendControl(b, f) })
+	if n, ok := c.transport.(*native); ok {
+		c.queue(func(b []byte) []byte { return n.appendControl(b, f) })
+	}
 }
 
 // queue calls add to append frames to the client's write buffer, unless the client is closed. The callback runs under the
 // Writer's lock and must not block.
 func (c *client) queue(add func(b []byte) []byte) {
 	b := c.w.Acquire()
-	if c.closeCode.Load() == 0 {
+	if c.closed.Load() == nil {
 		b = add(b)
 	}
 	c.w.Release(b)
 }
 
+// appendControl appends a control frame. For a Heartbeat frame, it also fills in the sequence number.
 func (n *native) appendControl(b []byte, f wire.Frame) []byte {
 	switch f.Type {
 	case wire.Ack:
