@@ -9,6 +9,8 @@
 package api
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/netip"
@@ -51,12 +53,11 @@ func (a *API) isUnlisted(app wire.AppID) bool { return a.deps.IsListed != nil &&
 
 // New validates cfg and deps, and returns an API with all endpoints registered.
 func New(cfg Config, deps Deps) (*API, error) {
-	if err := deps.validate(); err != nil {
-		return nil, err
+	if deps.Tokens == nil || deps.Providers == nil || deps.Logins == nil || deps.Apps == nil || deps.Rooms == nil || deps.Keys == nil ||
+		deps.Ready == nil || deps.Regions == nil || deps.Clock == nil || deps.Log == nil || deps.ClientJS == nil || deps.AutoJS == nil {
+		return nil, errors.New("api: Deps lacks a required field")
 	}
-	if cfg.LoginsPerSecond == 0 {
-		cfg.LoginsPerSecond = DefaultLogins
-	}
+	cfg.LoginsPerSecond = cmp.Or(cfg.LoginsPerSecond, DefaultLogins)
 	if cfg.LoginsPerSecond < 0 {
 		return nil, fmt.Errorf("api: Config.LoginsPerSecond must not be negative, got %v", cfg.LoginsPerSecond)
 	}
@@ -87,20 +88,20 @@ func (a *API) registerRoutes() {
 		handle        func(http.ResponseWriter, *http.Request) error
 	}{
 		{"POST /registerApp", "register_app", a.handleRegisterApp},
-		{"POST /{app}/login/{method}", "login", a.handleLogin},
-		{"POST /{app}/create", "create", a.handleCreate},
+		{"POST /{app}/login/{method}", "login", a.forApp(a.handleLogin)},
+		{"POST /{app}/create", "create", a.forApp(a.handleCreate)},
 		{"GET /users/{id}", "user", a.handleUser},
-		{"GET /{app}/users/{id}", "app_user", a.handleAppUser},
+		{"GET /{app}/users/{id}", "app_user", a.forApp(a.handleAppUser)},
 		{"GET /.well-known/jwks.json", "jwks", a.handleJWKS},
 		{"GET /trunkline.js", "script", serveScript(a.deps.ClientJS)},
 		{"GET /auto.js", "script", serveScript(a.deps.AutoJS)},
 		{"GET /webtransport.json", "webtransport", a.handleWebTransportInfo},
 		{"GET /livez", "livez", a.handleLivez},
 		{"GET /readyz", "readyz", a.handleReadyz},
-		{"POST /auth/v1/{app}/login/{method}", "login", a.handleLogin},
-		{"POST /lobby/v2/{app}/create", "lobby_create", a.handleCreateLobby},
-		{"GET /lobby/v2/{app}/list/public", "lobby_list", a.handleListLobbies},
-		{"GET /rooms/v1/{app}/connectioninfo/{room}", "connection_info", a.handleConnectionInfo},
+		{"POST /auth/v1/{app}/login/{method}", "login", a.forApp(a.handleLogin)},
+		{"POST /lobby/v2/{app}/create", "lobby_create", a.forApp(a.handleCreateLobby)},
+		{"GET /lobby/v2/{app}/list/public", "lobby_list", a.forApp(a.handleListLobbies)},
+		{"GET /rooms/v1/{app}/connectioninfo/{room}", "connection_info", a.forApp(a.handleConnectionInfo)},
 		{"GET /discovery/v1/ping", "ping", a.handlePing},
 		{"GET /discovery/v2/ping", "ping", a.handlePing},
 		{"GET /connect/{app}", "upgrade", a.handleMissingUpgrade},

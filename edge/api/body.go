@@ -1,9 +1,7 @@
 package api
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -64,18 +62,14 @@ func (a *API) readBody(w http.ResponseWriter, r *http.Request, app wire.AppID, m
 }
 
 func problemBodyLimit(limit int) *problem {
-	p := *problemTooLarge
-	p.message = fmt.Sprintf("The request body exceeds the limit of %d bytes.", limit)
-	return &p
+	return problemTooLarge.withMessage("The request body exceeds the limit of %d bytes.", limit)
 }
 
 // bodyText returns a JSON or form body as UTF-8, without a byte order mark and surrounding white space.
 func bodyText(body []byte) ([]byte, error) {
 	text, err := usertext.JSON(body)
 	if err != nil {
-		p := *problemJSON
-		p.message = fmt.Sprintf("The request body is unreadable: %v.", err)
-		return nil, &p
+		return nil, problemJSON.withMessage("The request body is unreadable: %v.", err)
 	}
 	return text, nil
 }
@@ -127,7 +121,3 @@ func (p *minRateReader) Read(b []byte) (int, error) {
 // clearDeadline removes the read deadline. Call it after reading the body, because net/http keeps reading the connection and
 // would cancel the request when the deadline expires.
 func (p *minRateReader) clearDeadline() { _ = p.control.SetReadDeadline(time.Time{}) }
-
-func isCanceled(err error) bool {
-	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
-}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -20,12 +19,15 @@ const (
 	lobbyTimestamp = "2006-01-02T15:04:05.000Z"
 )
 
-func (a *API) appFromPath(r *http.Request) (wire.AppID, error) {
-	app, err := wire.ParseAppID(r.PathValue("app"))
-	if err != nil || !a.deps.Apps.Allowed(app) {
-		return wire.AppID{}, problemApp
+// forApp adapts the handler of a route with {app} in its path. It rejects apps that the node does not serve.
+func (a *API) forApp(handle func(http.ResponseWriter, *http.Request, wire.AppID) error) func(http.ResponseWriter, *http.Request) error {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		app, err := wire.ParseAppID(r.PathValue("app"))
+		if err != nil || !a.deps.Apps.Allowed(app) {
+			return problemApp
+		}
+		return handle(w, r, app)
 	}
-	return app, nil
 }
 
 // requestCredential returns the token or secret in the Authorization header, after removing an optional "Bearer " prefix.
@@ -48,11 +50,7 @@ func (a *API) authenticateUser(r *http.Request, app wire.AppID, otherwise *probl
 }
 
 // handleCreate creates a room and forwards the request body to its backend.
-func (a *API) handleCreate(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.appFromPath(r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	user, err := a.authenticateUser(r, app, problemForbidden)
 	if err != nil {
 		return err
@@ -89,14 +87,13 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 		}
 		room, err := a.deps.Rooms.Create(ctx, q)
 		if errors.Is(err, ErrNoBackend) && q.BackendVersion != "" {
-			err = problemNoBackendWithVersion(q.BackendVersion)
+			err = problemNoBackend.withMessage("No backend with version %q accepts new rooms. Start such a backend, or update the client.", q.BackendVersion)
 		}
 		return createResult{room: room, at: at}, err
 	}
 	if key == "" {
 		return run(r.Context())
 	}
-	q.IdempotencyKey = key
 	attempts := a.attempts
 	if a.isUnlisted(q.App) {
 		attempts = a.unlistedAttempts
@@ -116,12 +113,6 @@ func (a *API) createOnce(r *http.Request, kind string, request []byte, q CreateR
 	return result, err
 }
 
-func problemNoBackendWithVersion(version string) *problem {
-	p := *problemNoBackend
-	p.message = fmt.Sprintf("No backend with version %q accepts new rooms. Start such a backend, or update the client.", version)
-	return &p
-}
-
 // lobbyJSON is the JSON form of a lobby that @hathora/client-sdk and cloud-sdk expect.
 type lobbyJSON struct {
 	RoomID        string          `json:"roomId"`
@@ -135,7 +126,7 @@ type lobbyJSON struct {
 	InitialConfig json.RawMessage `json:"initialConfig,omitempty"`
 }
 
-func (a *API) lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
+func lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
 	return lobbyJSON{
 		RoomID:     l.Room.String(),
 		AppID:      app.String(),
@@ -151,11 +142,7 @@ func (a *API) lobbyToJSON(app wire.AppID, l *Lobby) lobbyJSON {
 
 // handleCreateLobby creates a room, sends initialConfig to the room's backend, and records the room as a lobby. The lobby
 // keeps initialConfig only if the lobby is public and the value fits in MaxLobbyConfig bytes.
-func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.appFromPath(r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	user, err := a.authenticateUser(r, app, problemToken)
 	if err != nil {
 		return err
@@ -196,7 +183,7 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	l.Room, l.CreatedAt = result.room, result.at
-	out := a.lobbyToJSON(app, &l)
+	out := lobbyToJSON(app, &l)
 	out.InitialConfig = in.InitialConfig
 	writeJSON(w, http.StatusCreated, out)
 	return nil
@@ -205,23 +192,11 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request) error {
 // validRegion reports whether s has at most maxRegion bytes of printable ASCII without spaces. Region names are restricted
 // because lobby listings show them to other clients.
 func validRegion(s string) bool {
-	if len(s) > maxRegion {
-		return false
-	}
-	for i := range len(s) {
-		if s[i] <= ' ' || s[i] > '~' {
-			return false
-		}
-	}
-	return true
+	return len(s) <= maxRegion && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' })
 }
 
 // handleListLobbies lists the newest public lobbies. It requires no token.
-func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.appFromPath(r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	region := r.URL.Query().Get("region")
 	if !validRegion(region) {
 		return problemVisibility
@@ -229,7 +204,7 @@ func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request) error {
 	found := a.deps.Rooms.Lobbies(app, region, maxLobbies)
 	out := make([]lobbyJSON, 0, len(found))
 	for i := range found[:min(len(found), maxLobbies)] {
-		out = append(out, a.lobbyToJSON(app, &found[i]))
+		out = append(out, lobbyToJSON(app, &found[i]))
 	}
 	writeJSON(w, http.StatusOK, out)
 	return nil
@@ -237,11 +212,7 @@ func (a *API) handleListLobbies(w http.ResponseWriter, r *http.Request) error {
 
 // handleConnectionInfo responds with the address at which clients can join a room. It also succeeds for an unknown room, because
 // the first join assigns that room to a backend.
-func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.appFromPath(r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleConnectionInfo(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	room, err := wire.ParseRoomID(r.PathValue("room"))
 	if err != nil {
 		return problemRoom

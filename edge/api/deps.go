@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
@@ -80,7 +79,6 @@ type CreateRequest struct {
 	Region         string // optional
 	BackendVersion string // version that the backend must have, or empty for any version
 	Lobby          *Lobby // nil unless the room is a lobby; Lobby.Room is not set yet
-	IdempotencyKey string // informational; the API has already deduplicated the request
 }
 
 // Rooms creates and lists rooms.
@@ -98,7 +96,7 @@ type Rooms interface {
 // Region holds a region's name and the URL of one of its nodes. An empty URL means this node.
 type Region struct{ Name, URL string }
 
-// Deps holds the dependencies of the API. Only Memory and WebTransport are optional.
+// Deps holds the dependencies of the API. Only IsListed, Memory and WebTransport are optional.
 type Deps struct {
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool
@@ -121,29 +119,4 @@ type Deps struct {
 	// WebTransport returns the certificate hash that browsers must pin, or "" if pinning is unnecessary. The field is nil if
 	// WebTransport is disabled.
 	WebTransport func() (certificateHash string, err error)
-}
-
-func (d *Deps) validate() error {
-	for _, dep := range [...]struct {
-		name    string
-		missing bool
-	}{
-		{"Tokens", d.Tokens == nil},
-		{"Providers", d.Providers == nil},
-		{"Logins", d.Logins == nil},
-		{"Apps", d.Apps == nil},
-		{"Rooms", d.Rooms == nil},
-		{"Keys", d.Keys == nil},
-		{"Ready", d.Ready == nil},
-		{"Regions", d.Regions == nil},
-		{"Clock", d.Clock == nil},
-		{"Log", d.Log == nil},
-		{"ClientJS", d.ClientJS == nil},
-		{"AutoJS", d.AutoJS == nil},
-	} {
-		if dep.missing {
-			return fmt.Errorf("api: Deps.%s is required", dep.name)
-		}
-	}
-	return nil
 }

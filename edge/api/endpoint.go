@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -58,7 +59,7 @@ func requestedEndpoint(r *http.Request) (*endpoint, error) {
 }
 
 func badForwardedHeader(name, want string) error {
-	return &problem{status: problemHost.status, code: problemHost.code, message: "The proxy's " + name + " header must have " + want + "."}
+	return problemHost.withMessage("The proxy's %s header must have %s.", name, want)
 }
 
 var secureSchemes = map[string]bool{"https": true, "wss": true, "http": false, "ws": false}
@@ -117,6 +118,8 @@ func (a *API) withoutPrefix(r *http.Request) *http.Request {
 	return r
 }
 
+var hostNamePattern = regexp.MustCompile(`^[A-Za-z0-9.-]{1,253}$`)
+
 // parseHost parses a host with an optional port. Validation is strict, because the untrusted Host header is echoed in
 // responses.
 func parseHost(hostport string, secure bool) (*endpoint, bool) {
@@ -135,14 +138,5 @@ func parseHost(hostport string, secure bool) (*endpoint, bool) {
 		ip := net.ParseIP(strings.TrimSuffix(inner, "]"))
 		return e, strings.HasSuffix(inner, "]") && ip != nil && ip.To4() == nil
 	}
-	if e.host == "" || len(e.host) > 253 {
-		return nil, false
-	}
-	for i := range len(e.host) {
-		c := e.host[i] | 0x20
-		if (c < 'a' || c > 'z') && (e.host[i] < '0' || e.host[i] > '9') && e.host[i] != '.' && e.host[i] != '-' {
-			return nil, false
-		}
-	}
-	return e, true
+	return e, hostNamePattern.MatchString(e.host)
 }

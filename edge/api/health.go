@@ -13,21 +13,16 @@ func (a *API) handleJWKS(w http.ResponseWriter, _ *http.Request) error {
 	return nil
 }
 
-type healthResponse struct {
-	Status string `json:"status"`
-}
-
 func (a *API) handleLivez(w http.ResponseWriter, _ *http.Request) error {
-	writeJSON(w, http.StatusOK, healthResponse{"ok"})
+	writeRaw(w, http.StatusOK, []byte(`{"status":"ok"}`))
 	return nil
 }
 
-func (a *API) handleReadyz(w http.ResponseWriter, _ *http.Request) error {
+func (a *API) handleReadyz(w http.ResponseWriter, r *http.Request) error {
 	if err := a.deps.Ready(); err != nil {
-		return &problem{problemNotReady.status, problemNotReady.code, "The node is not ready: " + truncateForLog(err.Error()) + ".", problemNotReady.retryAfter}
+		return problemNotReady.withMessage("The node is not ready: %s.", truncateForLog(err.Error()))
 	}
-	writeJSON(w, http.StatusOK, healthResponse{"ok"})
-	return nil
+	return a.handleLivez(w, r)
 }
 
 // handlePing lists one node per region, so that clients can measure which region is nearest.

@@ -75,21 +75,15 @@ func (t *idempotencyCache) runOnce(ctx context.Context, key, request [sha256.Siz
 			return createResult{}, true, ctx.Err()
 		}
 	}
+	a.err = problemInternal // stays if run panics
 	defer func() {
-		a.result, a.err = result, err
-		if v := recover(); v != nil {
-			a.err = problemInternal
-			t.forget(a)
-			close(a.done)
-			panic(v)
-		}
-		if err != nil {
+		if a.err != nil {
 			t.forget(a)
 		}
 		close(a.done)
 	}()
-	result, err = run()
-	return result, false, err
+	a.result, a.err = run()
+	return a.result, false, a.err
 }
 
 // findOrAdd returns the attempt for a key, and reports whether the attempt is new. It fails if the key belongs to a

@@ -29,11 +29,7 @@ func (a *API) allowLogin(r *http.Request) bool {
 }
 
 // handleLogin authenticates a user and responds with a token.
-func (a *API) handleLogin(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.appFromPath(r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	if !a.allowLogin(r) {
 		return problemRate
 	}
@@ -110,34 +106,30 @@ type publicIdentity struct {
 	Name string `json:"name"`
 }
 
-func writeProfile(w http.ResponseWriter, id auth.Identity) {
-	writeJSON(w, http.StatusOK, publicIdentity{Type: id.Type, ID: id.ID, Name: id.Name})
-}
-
-// handleUser responds with a user's identity, and requires no token. A user ID that exists in several apps counts as not found.
-func (a *API) handleUser(w http.ResponseWriter, r *http.Request) error {
-	id := r.PathValue("id")
+// writeUser responds with the identity of an anonymous user, or else with the one that find returns.
+func (a *API) writeUser(w http.ResponseWriter, id, separator string, find func(id string) (auth.Identity, bool)) error {
 	if id == "" || len(id) > maxUserID {
 		return problemUserID
 	}
-	identity, ok := a.deps.Providers.LookupAnonymous(id, auth.Separator)
+	identity, ok := a.deps.Providers.LookupAnonymous(id, separator)
 	if !ok {
-		identity, ok = a.deps.Logins.Find(id)
+		identity, ok = find(id)
 	}
 	if !ok {
 		return problemUser
 	}
-	writeProfile(w, identity)
+	writeJSON(w, http.StatusOK, publicIdentity{Type: identity.Type, ID: identity.ID, Name: identity.Name})
 	return nil
+}
+
+// handleUser responds with a user's identity, and requires no token. A user ID that exists in several apps counts as not found.
+func (a *API) handleUser(w http.ResponseWriter, r *http.Request) error {
+	return a.writeUser(w, r.PathValue("id"), auth.Separator, a.deps.Logins.Find)
 }
 
 // handleAppUser responds with the identity of one of the app's users. The request must carry the app's secret or a token for the
 // app.
-func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request) error {
-	app, err := a.appFromPath(r)
-	if err != nil {
-		return err
-	}
+func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request, app wire.AppID) error {
 	given := requestCredential(r)
 	if given == "" || len(given) > auth.MaxToken {
 		return problemSecret
@@ -147,18 +139,7 @@ func (a *API) handleAppUser(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	id := r.PathValue("id")
-	if id == "" || len(id) > maxUserID {
-		return problemUserID
-	}
 	config := a.deps.Apps.Login(app)
-	identity, ok := a.deps.Providers.LookupAnonymous(id, config.NameSeparator())
-	if !ok {
-		identity, ok = a.deps.Logins.Get(app.String(), id)
-	}
-	if !ok {
-		return problemUser
-	}
-	writeProfile(w, identity)
-	return nil
+	find := func(id string) (auth.Identity, bool) { return a.deps.Logins.Get(app.String(), id) }
+	return a.writeUser(w, r.PathValue("id"), config.NameSeparator(), find)
 }

@@ -1,8 +1,10 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -21,6 +23,12 @@ type problem struct {
 }
 
 func (p *problem) Error() string { return p.code }
+
+// withMessage returns a copy of p with a more specific message.
+func (p problem) withMessage(format string, args ...any) *problem {
+	p.message = fmt.Sprintf(format, args...)
+	return &p
+}
 
 var (
 	problemNotFound    = &problem{404, "not_found", "Unknown endpoint.", 0}
@@ -116,7 +124,7 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 		p = problemIssuer
 	case errors.Is(err, auth.ErrCredential):
 		p = problemCredential
-	case isCanceled(err):
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
 		p = problemUnavailable
 	default:
 		p = problemInternal
@@ -125,12 +133,7 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	writeProblem(w, p)
 }
 
-func truncateForLog(s string) string {
-	if len(s) > 256 {
-		return s[:256]
-	}
-	return s
-}
+func truncateForLog(s string) string { return s[:min(len(s), 256)] }
 
 type statusRecorder struct {
 	http.ResponseWriter
