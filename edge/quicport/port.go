@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -22,6 +23,9 @@ import (
 
 // Native is the ALPN name of the native protocol.
 const Native = "trunkline/1"
+
+// idleTimeout is how long the port keeps a connection open without receiving a packet.
+const idleTimeout = 45 * time.Second
 
 // Application error codes with which the node closes a QUIC connection.
 const (
@@ -39,8 +43,6 @@ type Config struct {
 	Node string
 	// Handshake is the timeout for the TLS handshake. The client then has the same amount of time to open its first stream.
 	Handshake time.Duration
-	// Idle is how long the port keeps a connection open without receiving a packet.
-	Idle time.Duration
 	// MaxHalfOpen is the maximum number of unfinished handshakes. One address is limited to a third of that number, and one
 	// network to half.
 	MaxHalfOpen int
@@ -55,7 +57,6 @@ type Config struct {
 func Default() Config {
 	return Config{
 		Handshake:            10 * time.Second,
-		Idle:                 45 * time.Second,
 		MaxHalfOpen:          2_000,
 		UnvalidatedPerSecond: 100,
 		Window:               512 << 10,
@@ -92,34 +93,20 @@ type Port struct {
 // New validates cfg and d, and returns a Port.
 func New(cfg Config, d Deps) (*Port, error) {
 	switch {
-	case d.TLS == nil:
-		return nil, errors.New("quicport: Deps.TLS is required")
-	case d.ServeNative == nil:
-		return nil, errors.New("quicport: Deps.ServeNative is required")
-	case cfg.Handshake <= 0:
-		return nil, fmt.Errorf("quicport: Config.Handshake must be positive, got %v", cfg.Handshake)
-	case cfg.Idle <= 0:
-		return nil, fmt.Errorf("quicport: Config.Idle must be positive, got %v", cfg.Idle)
-	case cfg.MaxHalfOpen <= 0:
-		return nil, fmt.Errorf("quicport: Config.MaxHalfOpen must be positive, got %v", cfg.MaxHalfOpen)
-	case cfg.Window <= 0:
-		return nil, fmt.Errorf("quicport: Config.Window must be positive, got %v", cfg.Window)
-	case cfg.UnvalidatedPerSecond < 0:
-		return nil, fmt.Errorf("quicport: Config.UnvalidatedPerSecond must not be negative, got %d", cfg.UnvalidatedPerSecond)
+	case d.TLS == nil || d.ServeNative == nil:
+		return nil, errors.New("quicport: Deps needs TLS and ServeNative")
+	case cfg.Handshake <= 0 || cfg.MaxHalfOpen <= 0 || cfg.Window <= 0:
+		return nil, errors.New("quicport: Config.Handshake, MaxHalfOpen and Window must be positive")
 	}
 	// Double the rate, because the limiter counts packets and a post-quantum ClientHello spans two packets.
 	p := &Port{cfg: cfg, deps: d, tls: d.TLS.Clone(), rate: rate.NewLimiter(rate.Limit(2*cfg.UnvalidatedPerSecond), 2*cfg.UnvalidatedPerSecond)}
 	p.handshakes.byPrefix = make(map[netip.Prefix]int)
 	p.tls.MinVersion = tls.VersionTLS13
-	p.tls.NextProtos = []string{Native}
-	for name := range d.Handlers {
-		p.tls.NextProtos = append(p.tls.NextProtos, name)
-	}
-	slices.Sort(p.tls.NextProtos[1:])
+	p.tls.NextProtos = append([]string{Native}, slices.Sorted(maps.Keys(d.Handlers))...)
 	window := uint64(cfg.Window)
 	p.quic = &quic.Config{
 		HandshakeIdleTimeout: cfg.Handshake / 2, // quic-go allows twice this time for the whole handshake
-		MaxIdleTimeout:       cfg.Idle,
+		MaxIdleTimeout:       idleTimeout,
 
 		InitialStreamReceiveWindow: min(window, 64<<10), InitialConnectionReceiveWindow: min(window, 96<<10),
 		MaxStreamReceiveWindow: window, MaxConnectionReceiveWindow: window,

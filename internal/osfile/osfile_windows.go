@@ -32,3 +32,6 @@ func Unlock(*os.File) {}
 
 // SyncDir does nothing: Windows cannot sync a directory.
 func SyncDir(string) error { return nil }
+
+// IsMountedSecret always returns false, because Windows has no permission bits.
+func IsMountedSecret(fs.FileInfo) bool { return false }
