@@ -160,12 +160,26 @@ func (c *Client) readFailure(resp *http.Response) error {
 	return &body.Error
 }
 
-func appFilter(app string) url.Values {
-	q := url.Values{}
-	if app != "" {
-		q.Set("app", app)
+func appPath(app string) string { return "/v1/apps/" + url.PathEscape(app) }
+
+// queryOf omits the parameters that are empty.
+func queryOf(parameters map[string]string) url.Values {
+	values := url.Values{}
+	for name, value := range parameters {
+		if value != "" {
+			values.Set(name, value)
+		}
 	}
-	return q
+	return values
+}
+
+func appFilter(app string) url.Values { return queryOf(map[string]string{"app": app}) }
+
+func withLimit(query url.Values, limit int) url.Values {
+	if limit > 0 {
+		query.Set("limit", strconv.Itoa(limit))
+	}
+	return query
 }
 
 // Status returns the node's identity, addresses and usage counts.
@@ -209,13 +223,7 @@ func (c *Client) Backends(ctx context.Context, app string) ([]Backend, error) {
 // Rooms returns one page of an app's rooms. An empty app selects all apps. To get the next page, set after to the previous
 // page's [RoomList.Next].
 func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l RoomList, err error) {
-	q := appFilter(app)
-	if after != "" {
-		q.Set("after", after)
-	}
-	if limit > 0 {
-		q.Set("limit", strconv.Itoa(limit))
-	}
+	q := withLimit(queryOf(map[string]string{"app": app, "after": after}), limit)
 	return l, c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l)
 }
 
@@ -245,25 +253,25 @@ func (c *Client) CreateApp(ctx context.Context, req CreateAppRequest) (a Created
 
 // SetApp applies a partial update to an app's settings and returns the updated app.
 func (c *Client) SetApp(ctx context.Context, app string, change SettingsChange) (a App, err error) {
-	return a, c.do(ctx, http.MethodPatch, "/v1/apps/"+url.PathEscape(app), nil, change, &a)
+	return a, c.do(ctx, http.MethodPatch, appPath(app), nil, change, &a)
 }
 
 // AddSecret adds a secret to an app. If req.Secret is empty, the node generates a secret.
 func (c *Client) AddSecret(ctx context.Context, app string, req AddSecretRequest) (s AppSecret, err error) {
-	return s, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/secrets", nil, req, &s)
+	return s, c.do(ctx, http.MethodPost, appPath(app)+"/secrets", nil, req, &s)
 }
 
 // RemoveSecret removes an app's secret by its fingerprint.
 func (c *Client) RemoveSecret(ctx context.Context, app, fingerprint string) error {
-	return c.do(ctx, http.MethodDelete, "/v1/apps/"+url.PathEscape(app)+"/secrets/"+url.PathEscape(fingerprint), nil, nil, nil)
+	return c.do(ctx, http.MethodDelete, appPath(app)+"/secrets/"+url.PathEscape(fingerprint), nil, nil, nil)
 }
 
 // DeleteApp deletes an app, including its secrets and rooms.
 func (c *Client) DeleteApp(ctx context.Context, app string) error {
-	return c.do(ctx, http.MethodDelete, "/v1/apps/"+url.PathEscape(app), nil, nil, nil)
+	return c.do(ctx, http.MethodDelete, appPath(app), nil, nil, nil)
 }
 
 // MintToken issues a test token for an app.
 func (c *Client) MintToken(ctx context.Context, app string, req TokenRequest) (t Token, err error) {
-	return t, c.do(ctx, http.MethodPost, "/v1/apps/"+url.PathEscape(app)+"/tokens", nil, req, &t)
+	return t, c.do(ctx, http.MethodPost, appPath(app)+"/tokens", nil, req, &t)
 }

@@ -78,3 +78,13 @@ func (c *Client) UseKey(ctx context.Context, id string) (k KeyID, err error) {
 func (c *Client) DropKey(ctx context.Context, id string) error {
 	return c.do(ctx, http.MethodDelete, "/v1/keys/"+url.PathEscape(id), nil, nil, nil)
 }
+
+// SetProfile changes the cluster's profile, and returns the status after the change. A change to "one-region" takes about 15 seconds.
+func (c *Client) SetProfile(ctx context.Context, profile string) (s ClusterStatus, err error) {
+	return s, c.do(ctx, http.MethodPut, "/v1/cluster/profile", nil, ProfileRequest{profile}, &s)
+}
+
+// DrainNode takes one step of a node's drain, and returns what is left on the node.
+func (c *Client) DrainNode(ctx context.Context, node string, req NodeDrainRequest) (d NodeDrain, err error) {
+	return d, c.do(ctx, http.MethodPost, "/v1/members/"+url.PathEscape(node)+"/drain", nil, req, &d)
+}

@@ -156,6 +156,39 @@ type RemovedNode struct {
 	NodeID string `json:"nodeId"`
 }
 
+// ProfileRequest is the request body of PUT /v1/cluster/profile.
+type ProfileRequest struct {
+	Profile string `json:"profile"` // "one-region" or "multi-region"
+}
+
+// NodeDrainRequest is the body of POST /v1/members/{node}/drain. Each request marks the node as draining, transfers its
+// leadership, and takes at most one further step.
+type NodeDrainRequest struct {
+	Cancel  bool   `json:"cancel,omitempty"`  // lets the node accept clients and tunnels again
+	DryRun  bool   `json:"dryRun,omitempty"`  // checks the request and changes nothing
+	Clients int    `json:"clients,omitempty"` // redirects clients at this rate per second, for at most one second
+	Backend uint64 `json:"backend,omitempty"` // redirects the tunnel of this backend, and waits up to 5 s
+	Force   bool   `json:"force,omitempty"`   // closes those clients or that tunnel
+}
+
+// NodeDrain lists what is still on a node.
+type NodeDrain struct {
+	NodeID       string       `json:"nodeId"`
+	Draining     bool         `json:"draining"`
+	Leader       bool         `json:"leader"`
+	SDKClients   int          `json:"sdkClients"`
+	OtherClients int          `json:"otherClients"` // clients without an SDK, which only Force removes
+	Tunnels      []NodeTunnel `json:"tunnels"`
+}
+
+// NodeTunnel describes a tunnel in a NodeDrain.
+type NodeTunnel struct {
+	Backend     uint64 `json:"backend"`
+	BackendName string `json:"backendName"`
+	App         string `json:"appId"`
+	CanRedirect bool   `json:"canRedirect"` // false for a legacy backend and for an SDK of release 0.1.0
+}
+
 // Summarize computes each node's Lag and the Unreachable pairs from the nodes' reports.
 func (c *ClusterStatus) Summarize() {
 	var committed uint64

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -118,10 +117,7 @@ func (q EventQuery) Values() url.Values {
 	values := rangeValues(q.From, q.To, map[string]string{
 		"app": q.App, "user": q.User, "room": q.Room, "backend": q.Backend, "kind": strings.Join(q.Kinds, ","), "after": q.After,
 	})
-	if q.Limit > 0 {
-		values.Set("limit", strconv.Itoa(q.Limit))
-	}
-	return values
+	return withLimit(values, q.Limit)
 }
 
 // Events returns events of the whole cluster.

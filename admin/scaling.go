@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"net/http"
-	"net/url"
 )
 
 // Scaling is the response of GET /v1/apps/{app}/scaling. It covers the whole cluster.
@@ -28,5 +27,5 @@ type Scaling struct {
 
 // Scaling returns an app's signal for autoscalers.
 func (c *Client) Scaling(ctx context.Context, app string) (s Scaling, err error) {
-	return s, c.do(ctx, http.MethodGet, "/v1/apps/"+url.PathEscape(app)+"/scaling", nil, nil, &s)
+	return s, c.do(ctx, http.MethodGet, appPath(app)+"/scaling", nil, nil, &s)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -67,10 +66,7 @@ func (f Filter) query() url.Values {
 	query := appFilter(f.App)
 	query.Set("room", f.Room)
 	query.Set("user", f.User)
-	if f.Limit > 0 {
-		query.Set("limit", strconv.Itoa(f.Limit))
-	}
-	return query
+	return withLimit(query, f.Limit)
 }
 
 func roomPath(room string) string {

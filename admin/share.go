@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 )
@@ -45,16 +44,14 @@ func (s *Server) callerByShare(token string) (caller Caller, expires time.Time, 
 	return caller, expires, ok && caller.ReadOnly
 }
 
-func sharesPath(app string) string { return "/v1/apps/" + url.PathEscape(app) + "/shares" }
-
 // ShareApp creates a token that lets its holders read one app.
 func (c *Client) ShareApp(ctx context.Context, app string, req ShareRequest) (s Share, err error) {
-	return s, c.do(ctx, http.MethodPost, sharesPath(app), nil, req, &s)
+	return s, c.do(ctx, http.MethodPost, appPath(app)+"/shares", nil, req, &s)
 }
 
 // UnshareApp ends all share links of an app.
 func (c *Client) UnshareApp(ctx context.Context, app string) (e EndedShares, err error) {
-	return e, c.do(ctx, http.MethodDelete, sharesPath(app), nil, nil, &e)
+	return e, c.do(ctx, http.MethodDelete, appPath(app)+"/shares", nil, nil, &e)
 }
 
 // ShareURL returns the console's URL with the token in the fragment, like [Client.LoginURL].

@@ -96,12 +96,7 @@ func (q UsageQuery) Values() url.Values {
 }
 
 func rangeValues(from, to time.Time, parameters map[string]string) url.Values {
-	values := url.Values{}
-	for name, value := range parameters {
-		if value != "" {
-			values.Set(name, value)
-		}
-	}
+	values := queryOf(parameters)
 	for name, t := range map[string]time.Time{"from": from, "to": to} {
 		if !t.IsZero() {
 			values.Set(name, t.UTC().Format(time.RFC3339Nano))

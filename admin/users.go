@@ -45,18 +45,50 @@ type User struct {
 // FindUsers returns the recent users who have the text as their ID, or as their display name in any letter case.
 func (c *Client) FindUsers(ctx context.Context, app, text string) ([]User, error) {
 	var l UserList
-	err := c.do(ctx, http.MethodGet, usersPath(app), url.Values{"name": {text}}, nil, &l)
+	err := c.do(ctx, http.MethodGet, appPath(app)+"/users", url.Values{"name": {text}}, nil, &l)
 	return l.Users, err
 }
 
-func usersPath(app string) string { return "/v1/apps/" + url.PathEscape(app) + "/users" }
-
 // UserData returns the login record, the ban and the recent disconnects of a user ID.
 func (c *Client) UserData(ctx context.Context, app, user string) (d UserData, err error) {
-	return d, c.do(ctx, http.MethodGet, usersPath(app), url.Values{"user": {user}}, nil, &d)
+	return d, c.do(ctx, http.MethodGet, appPath(app)+"/users", url.Values{"user": {user}}, nil, &d)
 }
 
 // DeleteUser deletes the login record, the events and the recent disconnects of a user ID on every node.
 func (c *Client) DeleteUser(ctx context.Context, app, user string) (d DeletedUser, err error) {
-	return d, c.do(ctx, http.MethodDelete, usersPath(app), url.Values{"user": {user}}, nil, &d)
+	return d, c.do(ctx, http.MethodDelete, appPath(app)+"/users", url.Values{"user": {user}}, nil, &d)
+}
+
+// BanRequest is the body of POST /v1/apps/{app}/bans.
+type BanRequest struct {
+	User            string `json:"user"`
+	DurationSeconds int64  `json:"durationSeconds"`
+	Reason          string `json:"reason,omitempty"` // sent to the user's clients
+}
+
+// Ban describes a user who may neither join nor create the rooms of an app.
+type Ban struct {
+	User    string    `json:"user"`
+	Reason  string    `json:"reason,omitempty"`
+	Expires time.Time `json:"expires"`
+}
+
+// BanList is the response of GET /v1/apps/{app}/bans.
+type BanList struct {
+	Bans []Ban `json:"bans"`
+}
+
+// Bans returns an app's active bans, ordered by user ID.
+func (c *Client) Bans(ctx context.Context, app string) (l BanList, err error) {
+	return l, c.do(ctx, http.MethodGet, appPath(app)+"/bans", nil, nil, &l)
+}
+
+// BanUser makes every node disconnect and reject a user. The ban replaces the user's previous ban.
+func (c *Client) BanUser(ctx context.Context, app string, req BanRequest) (b Ban, err error) {
+	return b, c.do(ctx, http.MethodPost, appPath(app)+"/bans", nil, req, &b)
+}
+
+// UnbanUser lifts a user's ban. It fails with [NotFound] if the user has no ban.
+func (c *Client) UnbanUser(ctx context.Context, app, user string) error {
+	return c.do(ctx, http.MethodDelete, appPath(app)+"/bans", url.Values{"user": {user}}, nil, nil)
 }

@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"time"
 )
 
@@ -54,24 +53,22 @@ type WebhookData struct {
 	Events  []Event `json:"events"`
 }
 
-func webhookPath(app string) string { return "/v1/apps/" + url.PathEscape(app) + "/webhook" }
-
 // SetWebhook creates or replaces an app's webhook.
 func (c *Client) SetWebhook(ctx context.Context, app string, req WebhookRequest) (w Webhook, err error) {
-	return w, c.do(ctx, http.MethodPut, webhookPath(app), nil, req, &w)
+	return w, c.do(ctx, http.MethodPut, appPath(app)+"/webhook", nil, req, &w)
 }
 
 // Webhook returns an app's webhook, with the deliveries of each node.
 func (c *Client) Webhook(ctx context.Context, app string) (w Webhook, err error) {
-	return w, c.do(ctx, http.MethodGet, webhookPath(app), nil, nil, &w)
+	return w, c.do(ctx, http.MethodGet, appPath(app)+"/webhook", nil, nil, &w)
 }
 
 // RemoveWebhook removes an app's webhook. The nodes discard its queued events.
 func (c *Client) RemoveWebhook(ctx context.Context, app string) error {
-	return c.do(ctx, http.MethodDelete, webhookPath(app), nil, nil, nil)
+	return c.do(ctx, http.MethodDelete, appPath(app)+"/webhook", nil, nil, nil)
 }
 
 // TestWebhook makes the node send one test message. It fails with [Unreachable] unless the receiver accepts the message.
 func (c *Client) TestWebhook(ctx context.Context, app string) error {
-	return c.do(ctx, http.MethodPost, webhookPath(app)+"/test", nil, struct{}{}, nil)
+	return c.do(ctx, http.MethodPost, appPath(app)+"/webhook/test", nil, struct{}{}, nil)
 }
