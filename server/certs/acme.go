@@ -2,9 +2,6 @@ package certs
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -77,17 +74,13 @@ func (a *ACME) configFor(r *certmagicState, name string) *certmagic.Config {
 // NewACME returns an ACME client. The client serves a self-signed certificate until Run obtains a certificate from the ACME
 // server.
 func NewACME(cfg ACMEConfig) (*ACME, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("generate temporary certificate key: %w", err)
-	}
 	c := newCertTemplate("no certificate yet", time.Now())
 	c.DNSNames = cfg.Domains
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
+	temporary, err := newCertificate(c, nil)
 	if err != nil {
 		return nil, fmt.Errorf("create temporary certificate: %w", err)
 	}
-	return &ACME{cfg: cfg, temporaryCert: &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, loaded: make(chan struct{})}, nil
+	return &ACME{cfg: cfg, temporaryCert: temporary, loaded: make(chan struct{})}, nil
 }
 
 // Run loads, orders and renews certificates until ctx is canceled. It retries failed orders with backoff.

@@ -19,6 +19,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/metrics"
@@ -33,11 +34,11 @@ type Reloader struct {
 	certFile, keyFile string
 	log               *slog.Logger
 
-	mu        sync.RWMutex
-	pair      *tls.Certificate
+	pair            atomic.Pointer[tls.Certificate]
+	reloads, failed atomic.Uint64
+
+	mu        sync.Mutex     // held during a reload
 	fileInfos [2]fs.FileInfo // last observed state of the certificate and key files
-	reloads   uint64
-	failed    uint64
 }
 
 // isSameVersion reports whether a and b describe the same, unmodified file. It also compares file identity, because a
@@ -57,7 +58,8 @@ func Load(certFile, keyFile string, log *slog.Logger) (*Reloader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("load certificate %s with key %s: %w", certFile, keyFile, err)
 	}
-	r.pair, r.fileInfos = &pair, seen
+	r.fileInfos = seen
+	r.pair.Store(&pair)
 	return r, nil
 }
 
@@ -82,26 +84,20 @@ func (r *Reloader) stat() (out [2]fs.FileInfo, err error) {
 // Reload reloads the files if they have changed, and reports whether it replaced the certificate. If the new files are
 // invalid, Reload returns an error and keeps the old certificate. Invalid files are skipped until they change again.
 func (r *Reloader) Reload() (bool, error) {
-	seen, err := r.stat()
-	if err != nil {
-		return false, err
-	}
-	r.mu.RLock()
-	same := slices.EqualFunc(seen[:], r.fileInfos[:], isSameVersion)
-	r.mu.RUnlock()
-	if same {
-		return false, nil
-	}
-	pair, err := readKeyPair(r.certFile, r.keyFile)
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	seen, err := r.stat()
+	if err != nil || slices.EqualFunc(seen[:], r.fileInfos[:], isSameVersion) {
+		return false, err
+	}
 	r.fileInfos = seen
+	pair, err := readKeyPair(r.certFile, r.keyFile)
 	if err != nil {
-		r.failed++
+		r.failed.Add(1)
 		return false, fmt.Errorf("reload certificate %s: %w", r.certFile, err)
 	}
-	r.pair = &pair
-	r.reloads++
+	r.pair.Store(&pair)
+	r.reloads.Add(1)
 	return true, nil
 }
 
@@ -127,13 +123,6 @@ func (r *Reloader) Run(ctx context.Context, ticks <-chan time.Time) error {
 	}
 }
 
-// Certificate returns the current certificate.
-func (r *Reloader) Certificate() *tls.Certificate {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.pair
-}
-
 // Files is a list of file-based certificates in order of preference.
 type Files []*Reloader
 
@@ -154,11 +143,11 @@ func LoadFiles(certFiles, keyFiles []string, log *slog.Logger) (Files, error) {
 // matches, it returns the first certificate in f.
 func (f Files) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
 	for _, r := range f {
-		if pair := r.Certificate(); hello.SupportsCertificate(pair) == nil {
+		if pair := r.pair.Load(); hello.SupportsCertificate(pair) == nil {
 			return pair, nil
 		}
 	}
-	return f[0].Certificate(), nil
+	return f[0].pair.Load(), nil
 }
 
 // Reload calls [Reloader.Reload] on every certificate and joins the errors.
@@ -174,7 +163,7 @@ func (f Files) Reload() error {
 // Certificates returns the names and expiry time of each current certificate.
 func (f Files) Certificates() (out []Info) {
 	for _, r := range f {
-		leaf := r.Certificate().Leaf
+		leaf := r.pair.Load().Leaf
 		names := leaf.DNSNames
 		for _, ip := range leaf.IPAddresses {
 			names = append(names, ip.String())
@@ -197,9 +186,7 @@ type Info struct {
 func (f Files) Collect(emit metrics.Emit) {
 	var sum metrics.CertificateFiles
 	for _, r := range f {
-		r.mu.RLock()
-		sum.Reloads, sum.Failed = sum.Reloads+r.reloads, sum.Failed+r.failed
-		r.mu.RUnlock()
+		sum.Reloads, sum.Failed = sum.Reloads+r.reloads.Load(), sum.Failed+r.failed.Load()
 	}
 	metrics.Collect(emit, &sum)
 }

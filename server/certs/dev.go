@@ -1,7 +1,7 @@
 package certs
 
 import (
-	"crypto"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -13,7 +13,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -42,8 +41,7 @@ type DevCA struct {
 	File string
 
 	hosts []string
-	ca    *x509.Certificate
-	caKey crypto.PrivateKey
+	ca    *tls.Certificate
 	mu    sync.Mutex
 	pair  *tls.Certificate
 }
@@ -111,33 +109,25 @@ func (d *DevCA) load(keyFile string) bool {
 	if err != nil || !pair.Leaf.IsCA || time.Now().Before(pair.Leaf.NotBefore) || time.Until(pair.Leaf.NotAfter) < minCAValidity {
 		return false
 	}
-	d.ca, d.caKey = pair.Leaf, pair.PrivateKey
+	d.ca = &pair
 	return true
 }
 
 // create generates a CA and overwrites the previous files.
 func (d *DevCA) create(keyFile string) error {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return err
-	}
 	ca := newCertTemplate("Trunkline dev", time.Now())
 	ca.IsCA, ca.BasicConstraintsValid, ca.MaxPathLenZero = true, true, true
 	ca.KeyUsage = x509.KeyUsageCertSign
-	der, err := x509.CreateCertificate(rand.Reader, ca, ca, key.Public(), key)
+	pair, err := newCertificate(ca, nil)
 	if err != nil {
 		return err
 	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(writePEM(keyFile, "PRIVATE KEY", keyDER), writePEM(d.File, "CERTIFICATE", der)); err != nil {
-		return err
-	}
-	d.caKey = key
-	d.ca, err = x509.ParseCertificate(der) // the parsed form includes the key ID that leaf certificates refer to
-	return err
+	d.ca = pair
+	return errors.Join(writePEM(keyFile, "PRIVATE KEY", keyDER), writePEM(d.File, "CERTIFICATE", pair.Certificate[0]))
 }
 
 // writePEM writes a PEM file that only its owner can read. It replaces a symlink instead of following it.
@@ -175,10 +165,6 @@ func (d *DevCA) Hash() (string, error) {
 }
 
 func (d *DevCA) issueLeaf() (*tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("generate dev certificate key: %w", err)
-	}
 	leaf := newCertTemplate("localhost", time.Now())
 	leaf.NotAfter = leaf.NotBefore.Add(leafLifetime)
 	leaf.KeyUsage = x509.KeyUsageDigitalSignature
@@ -190,19 +176,28 @@ func (d *DevCA) issueLeaf() (*tls.Certificate, error) {
 			leaf.DNSNames = append(leaf.DNSNames, host)
 		}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, leaf, d.ca, key.Public(), d.caKey)
+	return newCertificate(leaf, d.ca)
+}
+
+// newCertificate generates a key and its certificate. The certificate is self-signed if ca is nil.
+func newCertificate(template *x509.Certificate, ca *tls.Certificate) (*tls.Certificate, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
-		return nil, fmt.Errorf("create dev certificate: %w", err)
+		return nil, fmt.Errorf("generate certificate key: %w", err)
 	}
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, nil
+	ca = cmp.Or(ca, &tls.Certificate{Leaf: template, PrivateKey: key})
+	der, err := x509.CreateCertificate(rand.Reader, template, ca.Leaf, key.Public(), ca.PrivateKey)
+	if err != nil {
+		return nil, fmt.Errorf("create certificate: %w", err)
+	}
+	leaf, err := x509.ParseCertificate(der) // the parsed form of a CA includes the key ID that leaf certificates refer to
+	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
 }
 
 func newCertTemplate(name string, now time.Time) *x509.Certificate {
-	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)) // rand.Reader never fails
 	return &x509.Certificate{
-		SerialNumber: serial,
-		Subject:      pkix.Name{CommonName: name},
-		NotBefore:    now.Add(-time.Hour),
-		NotAfter:     now.Add(caLifetime),
+		Subject:   pkix.Name{CommonName: name},
+		NotBefore: now.Add(-time.Hour),
+		NotAfter:  now.Add(caLifetime),
 	}
 }
