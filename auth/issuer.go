@@ -6,11 +6,12 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 	"golang.org/x/time/rate"
+
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 const (
@@ -45,13 +46,12 @@ type issuer struct {
 
 // issuerCache holds the key sets of up to maxCachedIssuers issuers, and verifies ID tokens with those keys.
 type issuerCache struct {
-	clock         func() time.Time
-	log           *slog.Logger
-	fetcher       *fetcher
-	limit         *rate.Limiter
-	parser        *jwt.Parser
-	fetches       atomic.Uint64
-	fetchFailures atomic.Uint64
+	clock   func() time.Time
+	log     *slog.Logger
+	fetcher *fetcher
+	limit   *rate.Limiter
+	parser  *jwt.Parser
+	stats   *metrics.Providers
 
 	mu        sync.Mutex
 	entries   map[string]*issuer
@@ -59,10 +59,11 @@ type issuerCache struct {
 	appLimits map[string]*rate.Limiter
 }
 
-func newIssuerCache(cfg ProvidersConfig) *issuerCache {
+func newIssuerCache(cfg ProvidersConfig, stats *metrics.Providers) *issuerCache {
 	return &issuerCache{
 		clock:     cfg.Clock,
 		log:       cfg.Log,
+		stats:     stats,
 		fetcher:   newFetcher(cfg.AllowHosts),
 		limit:     rate.NewLimiter(maxFetchRate, 2*maxFetchRate),
 		entries:   make(map[string]*issuer),
@@ -177,10 +178,10 @@ func (is *issuer) findKey(kid string) (issuerKey, bool) {
 // refreshKeys fetches the key set and wakes the logins that are waiting for it. Those logins share the result, so the fetch
 // continues even if ctx is canceled.
 func (s *issuerCache) refreshKeys(ctx context.Context, is *issuer, src issuerConfig) {
-	s.fetches.Add(1)
+	s.stats.Fetches.Add(1)
 	keys, err := s.fetcher.fetchKeySet(context.WithoutCancel(ctx), src.names[0], src.keysURL)
 	if err != nil {
-		s.fetchFailures.Add(1)
+		s.stats.FetchFailures.Add(1)
 		s.log.Warn("cannot fetch the keys of an issuer", "issuer", truncateForLog(src.names[0]), "err", truncateForLog(err.Error()))
 	}
 	is.mu.Lock()

@@ -519,7 +519,7 @@ func TestFetchesAreLimitedOverAllIssuers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if n := rig.issuers.fetches.Load(); n != 2*maxFetchRate {
+		if n := rig.stats.Fetches.Load(); n != 2*maxFetchRate {
 			t.Errorf("%d fetches at once, want %d", n, 2*maxFetchRate)
 		}
 	})

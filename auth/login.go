@@ -292,13 +292,6 @@ func checkURL(s string) error {
 }
 
 func isProviderName(s string) bool {
-	if s == "" || len(s) > 32 || s == TypeAnonymous || s == TypeNickname || s == TypeGoogle || s == "email" {
-		return false
-	}
-	for i := range len(s) {
-		if (s[i] < 'a' || s[i] > 'z') && (s[i] < '0' || s[i] > '9') && s[i] != '-' {
-			return false
-		}
-	}
-	return true
+	builtIn := s == TypeAnonymous || s == TypeNickname || s == TypeGoogle || s == "email"
+	return s != "" && len(s) <= 32 && !builtIn && strings.Trim(s, base36+"-") == ""
 }

@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -67,10 +68,10 @@ func NewProviders(cfg ProvidersConfig) (*Providers, error) {
 	if cfg.Log == nil {
 		return nil, errors.New("auth: ProvidersConfig.Log is required")
 	}
-	if cfg.GoogleKeys == "" {
-		cfg.GoogleKeys = googleKeys
-	}
-	return &Providers{cfg: cfg, issuers: newIssuerCache(cfg), unlistedIssuers: newIssuerCache(cfg)}, nil
+	cfg.GoogleKeys = cmp.Or(cfg.GoogleKeys, googleKeys)
+	p := &Providers{cfg: cfg}
+	p.issuers, p.unlistedIssuers = newIssuerCache(cfg, &p.stats), newIssuerCache(cfg, &p.stats)
+	return p, nil
 }
 
 // LoginRequest is one attempt to log in.
@@ -167,9 +168,6 @@ func (p *Providers) newNickname(name string) (Identity, error) {
 
 // Collect emits the login and key fetch counters.
 func (p *Providers) Collect(emit metrics.Emit) {
-	listed, unlisted := p.issuers, p.unlistedIssuers
-	p.stats.Issuers.Store(int64(listed.size() + unlisted.size()))
-	p.stats.Fetches.Store(listed.fetches.Load() + unlisted.fetches.Load())
-	p.stats.FetchFailures.Store(listed.fetchFailures.Load() + unlisted.fetchFailures.Load())
+	p.stats.Issuers.Store(int64(p.issuers.size() + p.unlistedIssuers.size()))
 	metrics.Collect(emit, &p.stats)
 }

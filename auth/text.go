@@ -1,9 +1,6 @@
 package auth
 
-import (
-	"unicode/utf16"
-	"unicode/utf8"
-)
+import "unicode/utf16"
 
 // appendPair appends "key":"value", and escapes the value with appendText.
 func appendPair(dst []byte, key, value string) []byte {
@@ -17,26 +14,17 @@ func appendPair(dst []byte, key, value string) []byte {
 // appendText appends s as the content of an ASCII JSON string. It also escapes > ? ~ and DEL, which makes the base64 and
 // base64url encodings identical. Clients can then decode a token with either alphabet. Invalid UTF-8 becomes U+FFFD.
 func appendText(dst []byte, s string) []byte {
-	for i := 0; i < len(s); {
-		c := s[i]
-		if c < utf8.RuneSelf {
-			i++
-			switch {
-			case c == '"' || c == '\\':
-				dst = append(dst, '\\', c)
-			case c < ' ' || c == '>' || c == '?' || c == '~' || c == 0x7f:
-				dst = appendEscape(dst, uint16(c))
-			default:
-				dst = append(dst, c)
-			}
-			continue
-		}
-		r, n := utf8.DecodeRuneInString(s[i:])
-		i += n
-		if high, low := utf16.EncodeRune(r); high != utf8.RuneError {
+	for _, r := range s {
+		switch {
+		case r == '"' || r == '\\':
+			dst = append(dst, '\\', byte(r))
+		case utf16.RuneLen(r) == 2:
+			high, low := utf16.EncodeRune(r)
 			dst = appendEscape(appendEscape(dst, uint16(high)), uint16(low))
-		} else {
+		case r < ' ' || r == '>' || r == '?' || r >= '~':
 			dst = appendEscape(dst, uint16(r))
+		default:
+			dst = append(dst, byte(r))
 		}
 	}
 	return dst

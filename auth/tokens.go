@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
@@ -57,6 +58,9 @@ type Config struct {
 }
 
 func (c *Config) checkAndSetDefaults() error {
+	c.TTL = cmp.Or(c.TTL, DefaultTTL)
+	c.MaxTTL = cmp.Or(c.MaxTTL, max(c.TTL, DefaultTTL))
+	c.CacheSize = cmp.Or(c.CacheSize, defaultCache)
 	switch {
 	case c.Issuer == "":
 		return errors.New("auth: Config.Issuer is required")
@@ -70,17 +74,6 @@ func (c *Config) checkAndSetDefaults() error {
 		return errors.New("auth: Config.Public is required")
 	case c.AppKeys == nil:
 		return errors.New("auth: Config.AppKeys is required")
-	}
-	if c.TTL == 0 {
-		c.TTL = DefaultTTL
-	}
-	if c.MaxTTL == 0 {
-		c.MaxTTL = max(c.TTL, DefaultTTL)
-	}
-	if c.CacheSize == 0 {
-		c.CacheSize = defaultCache
-	}
-	switch {
 	case c.TTL < time.Second:
 		return fmt.Errorf("auth: Config.TTL is %v, want at least 1s", c.TTL)
 	case c.MaxTTL < c.TTL:
@@ -337,13 +330,5 @@ func (t *Tokens) Collect(emit metrics.Emit) {
 
 // isAppID reports whether s is 64 lowercase hexadecimal digits.
 func isAppID(s string) bool {
-	if len(s) != hex.EncodedLen(sha256.Size) {
-		return false
-	}
-	for i := range len(s) {
-		if (s[i] < '0' || s[i] > '9') && (s[i] < 'a' || s[i] > 'f') {
-			return false
-		}
-	}
-	return true
+	return len(s) == hex.EncodedLen(sha256.Size) && strings.Trim(s, "0123456789abcdef") == ""
 }

@@ -2,6 +2,7 @@ package logins
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -112,15 +113,12 @@ func (b *boltFile) open() (err error) {
 }
 
 func (b *boltFile) initBuckets(tx *bbolt.Tx) error {
-	meta, err := tx.CreateBucketIfNotExists(bucketMeta)
-	if err != nil {
-		return err
-	}
-	for _, name := range [][]byte{bucketLogins, bucketOwners, bucketChanges, bucketPeers, bucketSegments, bucketOrigins} {
+	for _, name := range [][]byte{bucketMeta, bucketLogins, bucketOwners, bucketChanges, bucketPeers, bucketSegments, bucketOrigins} {
 		if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 			return err
 		}
 	}
+	meta := tx.Bucket(bucketMeta)
 	if v := meta.Get(keyVersion); v != nil {
 		if !bytes.Equal(v, fileVersion) {
 			return fmt.Errorf("file has format %x from a newer version of Trunkline; upgrade this node, or move the file out of the data directory", v)
@@ -131,10 +129,7 @@ func (b *boltFile) initBuckets(tx *bbolt.Tx) error {
 		return boltIndex{tx}.adoptUnindexed(b.id)
 	}
 	_, _ = rand.Read(b.id[:]) // never returns an error
-	if err := meta.Put(keyStoreID, b.id[:]); err != nil {
-		return err
-	}
-	return meta.Put(keyVersion, fileVersion)
+	return errors.Join(meta.Put(keyStoreID, b.id[:]), meta.Put(keyVersion, fileVersion))
 }
 
 func (b *boltFile) update(f func(*bbolt.Tx) error) (err error) {
@@ -145,9 +140,12 @@ func (b *boltFile) update(f func(*bbolt.Tx) error) (err error) {
 	})
 }
 
-func (b *boltFile) view(f func(*bbolt.Tx) error) (err error) {
+func (b *boltFile) view(f func(boltIndex)) (err error) {
 	defer b.recoverCorrupt(debug.SetPanicOnFault(true), &err)
-	return b.db.View(f)
+	return b.db.View(func(tx *bbolt.Tx) error {
+		f(boltIndex{tx})
+		return nil
+	})
 }
 
 // recoverCorrupt converts bbolt's panic on a corrupt file into *err, and renames the file. After a restart, the node creates
@@ -177,9 +175,8 @@ func (b *boltFile) removeIfTemporary() {
 
 // cursor returns the position up to which the peer's changes have been imported, or nil if no position is saved.
 func (b *boltFile) cursor(peer string) (cursor []byte) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
+	_ = b.view(func(tx boltIndex) { // fails only if the file is closed or corrupt
 		cursor = bytes.Clone(tx.Bucket(bucketPeers).Get([]byte(peer)))
-		return nil
 	})
 	return cursor
 }
@@ -201,8 +198,7 @@ func ownerKey(id string, app []byte) []byte {
 }
 
 func encodeValue(r *record, seq uint64) []byte {
-	v := binary.BigEndian.AppendUint64(nil, seq)
-	v = binary.BigEndian.AppendUint64(v, uint64(r.lastSeen))
+	v := numbers(seq, uint64(r.lastSeen))
 	v = append(append(v, byte(len(r.kind))), r.kind...)
 	return append(v, r.name...)
 }
@@ -259,7 +255,7 @@ func (b *boltFile) put(tx *bbolt.Tx, r *record) error {
 		if !shouldOverwrite(&old.record, r) {
 			return nil
 		}
-		if err := changes.Delete(binary.BigEndian.AppendUint64(nil, old.seq)); err != nil {
+		if err := changes.Delete(numbers(old.seq)); err != nil {
 			return err
 		}
 	}
@@ -267,30 +263,24 @@ func (b *boltFile) put(tx *bbolt.Tx, r *record) error {
 	if err != nil {
 		return err
 	}
-	if err := changes.Put(binary.BigEndian.AppendUint64(nil, seq), k); err != nil {
-		return err
-	}
-	if err := tx.Bucket(bucketOwners).Put(ownerKey(r.id, r.app[:]), []byte{}); err != nil {
-		return err
-	}
-	return logins.Put(k, encodeValue(r, seq))
+	return errors.Join(
+		changes.Put(numbers(seq), k),
+		tx.Bucket(bucketOwners).Put(ownerKey(r.id, r.app[:]), []byte{}),
+		logins.Put(k, encodeValue(r, seq)),
+	)
 }
 
-func (b *boltFile) get(k key) (r record, ok bool) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
-		name := k.bytes()
-		var p sequencedRecord
-		p, ok = decodeValue(name, tx.Bucket(bucketLogins).Get(name))
-		r = p.record
-		return nil
-	})
-	return r, ok
+func (b *boltFile) get(k key) (_ record, ok bool) {
+	var p sequencedRecord
+	name := k.bytes()
+	_ = b.view(func(tx boltIndex) { p, ok = decodeValue(name, tx.Bucket(bucketLogins).Get(name)) }) // fails only if the file is closed or corrupt
+	return p.record, ok
 }
 
 // appsWithUser returns the apps that have a user with this ID, and ignores tombstones. It stops at two, which is enough to
 // detect an ambiguous ID.
 func (b *boltFile) appsWithUser(id string) (apps [][32]byte) {
-	_ = b.view(func(tx *bbolt.Tx) error { // fails only if the file is closed or corrupt
+	_ = b.view(func(tx boltIndex) { // fails only if the file is closed or corrupt
 		prefix := ownerKey(id, nil)
 		c := tx.Bucket(bucketOwners).Cursor()
 		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix) && len(apps) < 2; k, _ = c.Next() {
@@ -300,7 +290,6 @@ func (b *boltFile) appsWithUser(id string) (apps [][32]byte) {
 				apps = append(apps, [32]byte(app))
 			}
 		}
-		return nil
 	})
 	return apps
 }
@@ -308,34 +297,27 @@ func (b *boltFile) appsWithUser(id string) (apps [][32]byte) {
 // changesSince returns up to max records changed after seq, oldest first, and the last sequence number read.
 func (b *boltFile) changesSince(seq uint64, max int) (out []record, reached uint64, err error) {
 	reached = seq
-	err = b.view(func(tx *bbolt.Tx) error {
+	err = b.view(func(tx boltIndex) {
 		logins := tx.Bucket(bucketLogins)
 		c := tx.Bucket(bucketChanges).Cursor()
-		for k, name := c.Seek(binary.BigEndian.AppendUint64(nil, seq+1)); k != nil && len(out) < max; k, name = c.Next() {
+		for k, name := c.Seek(numbers(seq + 1)); k != nil && len(out) < max; k, name = c.Next() {
 			if p, ok := decodeValue(name, logins.Get(name)); ok {
 				out = append(out, p.record)
 			}
 			reached = binary.BigEndian.Uint64(k)
 		}
-		return nil
 	})
 	return out, reached, err
 }
 
 // removeExpired also removes the segments that have become empty. It uses short transactions, to avoid blocking writes.
 func (b *boltFile) removeExpired(ctx context.Context, expired func(*record) bool) (removed int, err error) {
-	var from []byte
-	for done := false; !done; {
-		if ctx.Err() != nil {
-			return removed, nil
-		}
+	for from := []byte{}; from != nil && ctx.Err() == nil; {
 		err := b.update(func(tx *bbolt.Tx) error {
-			old, next := findExpired(tx, from, expired)
-			from, done = next, next == nil
-			for i := range old {
-				if err := deleteLogin(tx, &old[i]); err != nil {
-					return fmt.Errorf("remove expired login: %w", err)
-				}
+			var old []sequencedRecord
+			old, from = findExpired(tx, from, expired)
+			if err := deleteLogins(tx, old); err != nil {
+				return fmt.Errorf("remove expired login: %w", err)
 			}
 			removed += len(old)
 			return nil
@@ -363,10 +345,13 @@ func findExpired(tx *bbolt.Tx, from []byte, expired func(*record) bool) (old []s
 	return old, nil
 }
 
-func deleteLogin(tx *bbolt.Tx, p *sequencedRecord) error {
-	return errors.Join(
-		tx.Bucket(bucketLogins).Delete(p.bytes()),
-		tx.Bucket(bucketOwners).Delete(ownerKey(p.id, p.app[:])),
-		tx.Bucket(bucketChanges).Delete(binary.BigEndian.AppendUint64(nil, p.seq)),
-	)
+func deleteLogins(tx *bbolt.Tx, old []sequencedRecord) (err error) {
+	for _, p := range old {
+		err = cmp.Or(err,
+			tx.Bucket(bucketLogins).Delete(p.bytes()),
+			tx.Bucket(bucketOwners).Delete(ownerKey(p.id, p.app[:])),
+			tx.Bucket(bucketChanges).Delete(numbers(p.seq)),
+		)
+	}
+	return err
 }

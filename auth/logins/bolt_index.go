@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 
 	"go.etcd.io/bbolt"
 
@@ -30,13 +31,6 @@ func numberAt(b []byte, i int) uint64 {
 
 func decodeSegment(k, v []byte) segment {
 	return segment{numberAt(k, 0), numberAt(k, 1), numberAt(v, 0), numberAt(v, 1)}
-}
-
-func (b *boltFile) read(f func(boltIndex)) error {
-	return b.view(func(tx *bbolt.Tx) error {
-		f(boltIndex{tx})
-		return nil
-	})
 }
 
 func (x boltIndex) seen(origin uint64) uint64 {
@@ -70,13 +64,11 @@ func (x boltIndex) records(s segment) (records []record) {
 func (x boltIndex) add(s segment) error {
 	segments := x.Bucket(bucketSegments)
 	segments.FillPercent = 0.9 // each origin appends
-	if err := segments.Put(numbers(s.origin, s.seq), numbers(s.from, s.to)); err != nil {
-		return err
-	}
-	if err := segments.SetSequence(s.to); err != nil {
-		return err
-	}
-	return x.Bucket(bucketOrigins).Put(numbers(s.origin), numbers(s.seq))
+	return errors.Join(
+		segments.Put(numbers(s.origin, s.seq), numbers(s.from, s.to)),
+		segments.SetSequence(s.to),
+		x.Bucket(bucketOrigins).Put(numbers(s.origin), numbers(s.seq)),
+	)
 }
 
 // adoptUnindexed adds segments for what a release up to 0.2.0 has written, before an upgrade or during a rollback. The origin of

@@ -51,10 +51,8 @@ func (b *boltFile) evictOldest(tx *bbolt.Tx, count int) error {
 	if len(old) == 0 {
 		old, _ = findOldest(tx, nil, count, func([32]byte) bool { return false })
 	}
-	for i := range old {
-		if err := deleteLogin(tx, &old[i]); err != nil {
-			return fmt.Errorf("evict old logins: %w", err)
-		}
+	if err := deleteLogins(tx, old); err != nil {
+		return fmt.Errorf("evict old logins: %w", err)
 	}
 	tx.OnCommit(func() { b.evicted.Add(uint64(len(old))) })
 	return nil

@@ -23,7 +23,7 @@ func (s *Store) Delete(app, id string) error {
 	}
 	old, _ := s.newest(k) // may be dated by a node whose clock is ahead
 	tombstone := []record{{key: k, kind: kindDeleted, lastSeen: max(s.cfg.Clock().UnixMilli(), old.lastSeen+1)}}
-	if _, err := s.writeOwn(tombstone); err != nil {
+	if err := s.writeOwn(tombstone); err != nil {
 		return fmt.Errorf("delete login: %w", err)
 	}
 	s.mu.Lock()

@@ -1,8 +1,8 @@
 package logins
 
 import (
+	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -69,20 +69,14 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 func (s *Store) nextChange() <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.changed == nil {
-		s.changed = make(chan struct{})
-	}
 	return s.changed
 }
 
 func (s *Store) notifyChange() {
 	s.mu.Lock()
-	changed := s.changed
-	s.changed = nil
-	s.mu.Unlock()
-	if changed != nil {
-		close(changed)
-	}
+	defer s.mu.Unlock()
+	close(s.changed)
+	s.changed = make(chan struct{})
 }
 
 // Follow copies identities from the stores of other nodes until ctx is done. The peers function returns the live peers, and a
@@ -92,11 +86,6 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	followed := map[string]context.CancelFunc{}
-	defer func() {
-		for _, stop := range followed {
-			stop()
-		}
-	}()
 	for {
 		list, changed := peers()
 		alive := make(map[string]bool, len(list))
@@ -163,8 +152,7 @@ func (s *Store) pollOnce(ctx context.Context, p Peer, cursor []byte) ([]byte, er
 		if _, err := s.Import(batch, next); err != nil {
 			return nil, err
 		}
-	} else if len(cursor) == cursorLength && string(cursor[:16]) == string(next[:16]) &&
-		binary.BigEndian.Uint64(cursor[16:]) == binary.BigEndian.Uint64(next[16:]) {
+	} else if bytes.Equal(cursor, next) {
 		return next, nil
 	}
 	if err := s.file.saveCursor(p.Name, next); err != nil {

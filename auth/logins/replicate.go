@@ -44,19 +44,19 @@ const (
 func (r replica) Origin() uint64 { return r.origin }
 
 func (r replica) Seen(origin uint64) (seq uint64) {
-	_ = r.file.read(func(x boltIndex) { seq = x.seen(origin) }) // fails only if the file is closed or corrupt
+	_ = r.file.view(func(x boltIndex) { seq = x.seen(origin) }) // fails only if the file is closed or corrupt
 	return seq
 }
 
 func (r replica) Vector() (v spread.Vector, err error) {
-	err = r.file.read(func(x boltIndex) { v = x.vector() })
+	err = r.file.view(func(x boltIndex) { v = x.vector() })
 	return v, err
 }
 
 // Read returns the segments in the order in which this store has written them. Two origins can have the same record, and only
 // the earlier segment holds it. In this order, a peer that continues at another store has missed no such record.
 func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
-	err = r.file.read(func(x boltIndex) {
+	err = r.file.view(func(x boltIndex) {
 		origins, heads := spread.Vector{r.origin: 0}, map[uint64]segment{}
 		if all {
 			origins = x.vector()
@@ -100,7 +100,7 @@ func earliest(segments map[uint64]segment) (first segment) {
 
 func appendEntry(data []byte, b batch) []byte {
 	records := encodeRecords(b.records)
-	data = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(data, b.origin), b.seq)
+	data = append(data, numbers(b.origin, b.seq)...)
 	return append(binary.BigEndian.AppendUint32(data, uint32(len(records))), records...)
 }
 

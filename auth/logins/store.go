@@ -9,6 +9,7 @@
 package logins
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -102,7 +103,7 @@ type Store struct {
 	queued  queue // identities that Run has yet to write
 	writing queue // identities that flush is currently writing
 	closed  bool
-	changed chan struct{} // created on demand, closed at the next change
+	changed chan struct{} // closed and replaced at each change
 
 	warnedAt time.Time
 	warnedOf fill
@@ -113,9 +114,7 @@ type Store struct {
 
 // Open opens or creates the store at path. With an empty path, the store lasts only until it is closed.
 func Open(path string, cfg Config) (*Store, error) {
-	if cfg.Retention == 0 {
-		cfg.Retention = DefaultRetention
-	}
+	cfg.Retention = cmp.Or(cfg.Retention, DefaultRetention)
 	switch {
 	case cfg.Retention < time.Hour:
 		return nil, fmt.Errorf("open login store: Config.Retention is %v, want at least 1h", cfg.Retention)
@@ -132,6 +131,7 @@ func Open(path string, cfg Config) (*Store, error) {
 	}
 	file.isListed = cfg.IsListed
 	s := &Store{cfg: cfg, file: file, wake: make(chan struct{}, 1), origin: rand.Uint64(), queued: newQueue(), writing: newQueue()}
+	s.changed = make(chan struct{})
 	s.topic = cfg.Spread.Add("logins", replica{s})
 	return s, nil
 }
@@ -140,12 +140,8 @@ func Open(path string, cfg Config) (*Store, error) {
 func (s *Store) Put(app string, id auth.Identity) bool {
 	k, ok := keyOf(app, id.ID)
 	r := record{key: k, kind: id.Type, name: id.Name, lastSeen: s.cfg.Clock().UnixMilli()}
-	if !ok || !r.valid() {
-		s.stats.Refused.Add(1)
-		return false
-	}
 	s.mu.Lock()
-	ok = !s.closed && s.queued.add(r)
+	ok = ok && r.valid() && !s.closed && s.queued.add(r)
 	s.mu.Unlock()
 	if !ok {
 		s.stats.Refused.Add(1)
@@ -210,13 +206,8 @@ func (s *Store) Find(id string) (auth.Identity, bool) {
 		return auth.Identity{}, false
 	}
 	owners = append(owners, s.file.appsWithUser(id)...)
-	if len(owners) == 0 {
+	if len(slices.Compact(owners)) != 1 {
 		return auth.Identity{}, false
-	}
-	for _, app := range owners[1:] {
-		if app != owners[0] {
-			return auth.Identity{}, false
-		}
 	}
 	r, ok := s.lookup(key{app: owners[0], id: id})
 	return r.identity(), ok
@@ -286,7 +277,7 @@ func (s *Store) flush() error {
 		if len(batch) == 0 {
 			return nil
 		}
-		if _, err := s.writeOwn(batch); err != nil {
+		if err := s.writeOwn(batch); err != nil {
 			s.stats.Failed.Add(1)
 			return err
 		}
@@ -298,17 +289,18 @@ func (s *Store) flush() error {
 }
 
 // writeOwn writes records as this node's own, and sends those that have changed to the peers.
-func (s *Store) writeOwn(records []record) (changed int, err error) {
+func (s *Store) writeOwn(records []record) error {
 	var batches []batch
 	for part := range slices.Chunk(records, maxExportRecords) {
 		batches = append(batches, batch{origin: s.origin, records: part})
 	}
-	if changed, err = s.file.write(batches...); err == nil && changed > 0 {
+	changed, err := s.file.write(batches...)
+	if err == nil && changed > 0 {
 		s.topic.Publish()
 		s.notifyChange()
 		s.warnIfFull()
 	}
-	return changed, err
+	return err
 }
 
 // removeExpired deletes the identities that have exceeded their retention. It returns an error only if the file is
