@@ -28,13 +28,12 @@ func TestSlowQueryDuringADeletionLosesNoRecords(t *testing.T) {
 		c.advance(day, day)
 	}
 	before, deleted := n.store.usedBytes(), make(chan error, 1)
-	c.check(n.store.view(func(tx) error {
+	c.check(n.store.view(func(tx) {
 		go func() { deleted <- n.DeleteUser(game, "regular") }()
 		// The limit ends the query if the deletion waits inside bbolt instead.
 		for start := time.Now(); len(deleted) == 0 && !n.store.waitsForReaders() && time.Since(start) < 10*time.Second; {
 			time.Sleep(time.Millisecond)
 		}
-		return nil
 	}))
 	c.check(<-deleted)
 	if after := n.store.usedBytes(); after < before*9/10 {

@@ -104,7 +104,7 @@ func (s *store) enforce(written []record) error {
 			return err
 		}
 		var raised *record
-		err := s.view(func(t tx) error {
+		err := s.view(func(t tx) {
 			for _, r := range written {
 				budget := budgetOf(r.At)
 				if r.Kind != kindEvents || numberOf(t.Bucket(bucketBudgets).Get(keyOf(r.App[:], budget))) <= s.budgetBytes(budget) {
@@ -114,7 +114,6 @@ func (s *store) enforce(written []record) error {
 					raised = &record{App: r.App, Kind: kindHalvings, At: budget, Data: []byte{byte(halvings + 1)}}
 				}
 			}
-			return nil
 		})
 		if err != nil || raised == nil {
 			return errors.Join(err, s.trim(s.maxBytes*fillPercent/100))
@@ -130,7 +129,7 @@ func (s *store) applyRules() error {
 	for {
 		var group []byte
 		var ats []uint64 // all deleted users of an app share one scan
-		err := s.view(func(t tx) error {
+		err := s.view(func(t tx) {
 			c := t.Bucket(bucketRules).Cursor()
 			for key, _ := c.First(); key != nil && bytes.HasPrefix(key, group); key, _ = c.Next() {
 				group, ats = bytes.Clone(key[:groupSize]), append(ats, numberOf(key[groupSize:]))
@@ -138,7 +137,6 @@ func (s *store) applyRules() error {
 					break
 				}
 			}
-			return nil
 		})
 		if err != nil || group == nil {
 			return err
@@ -225,7 +223,7 @@ func (s *store) rewrite(app wire.AppID, k kind, from, to uint64, f func(tx, reco
 		var changed []record
 		size := int64(0)
 		more = false
-		err := s.view(func(t tx) error {
+		err := s.view(func(t tx) {
 			for r := range t.records(app, k, from, to) {
 				if more = size >= s.batchBytes(); more {
 					from = r.At
@@ -237,7 +235,6 @@ func (s *store) rewrite(app wire.AppID, k kind, from, to uint64, f func(tx, reco
 					changed = append(changed, r)
 				}
 			}
-			return nil
 		})
 		if err == nil && len(changed) > 0 {
 			err = s.updateOrTrim(func(t tx) error { return t.putAll(changed) })

@@ -75,11 +75,10 @@ func TestEventsAreTrimmedBeforeDailyUsers(t *testing.T) {
 		c.replicate()
 		c.advance(day, day)
 	}
-	c.check(n.store.view(func(x tx) error {
+	c.check(n.store.view(func(x tx) {
 		if x.trimmedUntil(game, kindUsers) > 0 || x.trimmedUntil(game, kindEvents) == 0 {
 			t.Error("the node did not trim the events alone")
 		}
-		return nil
 	}))
 }
 

@@ -14,6 +14,7 @@ import (
 
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -142,12 +143,10 @@ func (r *Recorder) every(ctx context.Context, interval time.Duration, f func(at 
 	for {
 		now := r.cfg.Now()
 		next := now.Truncate(interval).Add(interval)
-		select {
-		case <-time.After(next.Sub(now)):
-			f(next)
-		case <-ctx.Done():
+		if !sleep.For(ctx, next.Sub(now)) {
 			return
 		}
+		f(next)
 	}
 }
 
@@ -278,13 +277,12 @@ func (r *Recorder) takeTotals(id wire.AppID, a *app, scope flushScope) (records 
 // copies this node's records.
 func (r *Recorder) DeleteUser(app wire.AppID, user string) error {
 	hash, until := r.userHash(app, user), nanosOf(r.cfg.Now())
-	_ = r.store.view(func(t tx) error { // delete reports a damaged file
+	_ = r.store.view(func(t tx) { // delete reports a damaged file
 		for chunk := range t.records(app, kindEvents, until, math.MaxUint64) { // also from a peer whose clock is ahead
 			if hasUser(chunk, hash) {
 				until = chunk.At
 			}
 		}
-		return nil
 	})
 	return r.delete(record{App: app, Kind: kindDeletedUser, At: hash, Data: keyOf(nil, until)})
 }

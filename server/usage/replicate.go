@@ -98,10 +98,10 @@ func (r *Recorder) Serve(ctx context.Context, body []byte) ([]byte, error) {
 // since returns the records after seen that fit into one response, starting with this node's own.
 func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
 	response, budget := pullResponse{Origin: s.origin}, maxPullBytes
-	err := s.view(func(t tx) error {
+	err := s.view(func(t tx) {
 		response.Records = t.since(s.origin, seen[s.origin], &budget)
 		if !all {
-			return nil
+			return
 		}
 		response.Trimmed = t.allTrimmed()
 		for origin, seq := range t.allSeen() {
@@ -109,7 +109,6 @@ func (s *store) since(seen map[uint64]uint64, all bool) (pullResponse, error) {
 				response.Records = append(response.Records, t.since(origin, seen[origin], &budget)...)
 			}
 		}
-		return nil
 	})
 	response.More = budget <= 0
 	return response, err
@@ -140,15 +139,14 @@ func (t tx) allSeen() map[uint64]uint64 {
 // which records this node has.
 func (r *Recorder) pull(ctx context.Context, peer Peer, request pullRequest) error {
 	for more := true; more; request.Flush = flushNothing {
-		err := r.store.view(func(t tx) error {
+		err := r.store.view(func(t tx) {
 			if origin, known := r.origins.Load(peer.Node); known && !request.All {
 				request.Seen = map[uint64]uint64{origin.(uint64): t.seen(origin.(uint64))}
 			} else {
 				request.Seen = t.allSeen()
 			}
-			return ctx.Err()
 		})
-		if err != nil {
+		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		body, _ := json.Marshal(request) // cannot fail, because the request has only numbers and strings
@@ -208,7 +206,9 @@ func (r *Recorder) read(ctx context.Context, app wire.AppID, scope flushScope, f
 	if err := ctx.Err(); err != nil {
 		return admin.Unavailable.Errorf("read usage: %v", err)
 	}
-	return r.store.view(func(t tx) error { return f(t, failed) })
+	var err error
+	viewErr := r.store.view(func(t tx) { err = f(t, failed) })
+	return cmp.Or(viewErr, err)
 }
 
 // sync writes and copies the latest records. Concurrent queries share a sync, and all syncs write for a small share of the time.
@@ -273,4 +273,39 @@ func (r *Recorder) handOver(ctx context.Context) {
 		})
 	}
 	calls.Wait()
+}
+
+// replica implements [spread.Log]. The data of a page is a pullResponse.
+type replica struct{ *Recorder }
+
+func (r replica) Origin() uint64 { return r.store.origin }
+
+func (r replica) Seen(origin uint64) (seq uint64) {
+	_ = r.store.view(func(t tx) { seq = t.seen(origin) }) // the next write reports a damaged file
+	return seq
+}
+
+func (r replica) Vector() (v spread.Vector, err error) {
+	err = r.store.view(func(t tx) { v = t.allSeen() })
+	return v, err
+}
+
+func (r replica) Read(seen spread.Vector, all bool) (page spread.Page, err error) {
+	response, err := r.store.since(seen, all)
+	if err != nil || len(response.Records)+len(response.Trimmed) == 0 {
+		return page, err
+	}
+	for _, record := range response.Records {
+		if record.Origin == r.store.origin {
+			page.Last = record.Seq
+		}
+	}
+	page.More = response.More
+	page.Data, err = json.Marshal(response)
+	return page, err
+}
+
+func (r replica) Write(peer string, data []byte) error {
+	_, err := r.merge(peer, data)
+	return err
 }

@@ -175,10 +175,13 @@ func (s *store) update(f func(tx) error) error {
 }
 
 // view runs f in a read transaction. f must not start another transaction.
-func (s *store) view(f func(tx) error) error {
+func (s *store) view(f func(tx)) error {
 	s.reading.RLock()
 	defer s.reading.RUnlock()
-	return s.transact(s.db.View, f)
+	return s.transact(s.db.View, func(t tx) error {
+		f(t)
+		return nil
+	})
 }
 
 func (s *store) transact(begin func(func(*bbolt.Tx) error) error, f func(tx) error) (err error) {

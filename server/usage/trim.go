@@ -14,10 +14,7 @@ import (
 )
 
 func (s *store) usedBytes() (size int64) {
-	_ = s.view(func(t tx) error { // a damaged file counts as empty
-		size = t.Size() - int64(s.db.Stats().FreeAlloc)
-		return nil
-	})
+	_ = s.view(func(t tx) { size = t.Size() - int64(s.db.Stats().FreeAlloc) }) // a damaged file counts as empty
 	return size
 }
 
@@ -77,10 +74,9 @@ func (t tx) allTrimmed() map[string]uint64 {
 
 // adoptTrimmed notes which records a peer could not supply, so that their absence does not count as zero.
 func (s *store) adoptTrimmed(trimmed map[string]uint64) error {
-	err := s.view(func(t tx) error {
+	err := s.view(func(t tx) {
 		own := t.allTrimmed()
 		maps.DeleteFunc(trimmed, func(group string, at uint64) bool { return at <= own[group] })
-		return nil
 	})
 	if err != nil || len(trimmed) == 0 {
 		return err
@@ -119,10 +115,7 @@ func (s *store) expire(now time.Time) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	var apps []wire.AppID
-	err := s.view(func(t tx) error {
-		apps = append(t.apps(wire.AppID{}), wire.AppID{})
-		return nil
-	})
+	err := s.view(func(t tx) { apps = append(t.apps(wire.AppID{}), wire.AppID{}) })
 	for _, app := range apps {
 		for k, retention := range map[kind]time.Duration{
 			kindMinute: minuteStep.retention, kindHour: hourStep.retention, kindDay: dayStep.retention, kindUsers: dayStep.retention,
