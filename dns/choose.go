@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/admin"
 )
 
 // Source maps client addresses to regions.
@@ -119,7 +121,7 @@ func (s *Server) buildView() *view {
 			live = append(live, n)
 		}
 		if _, known := v.regionCoords[n.Region]; !known && s.cfg.Locations != nil {
-			if at, _, ok := s.cfg.Locations.lookup(n.primaryAddr()); ok {
+			if at, _, ok := s.cfg.Locations.lookup(cmp.Or(n.IPv4, n.IPv6)); ok {
 				v.regionCoords[n.Region] = at
 			}
 		}
@@ -133,13 +135,6 @@ func (s *Server) buildView() *view {
 		v.ipv4 = s.newPool(slices.DeleteFunc(slices.Clone(live), func(n *Node) bool { return !n.IPv4.IsValid() || !n.WrongClock }))
 	}
 	return v
-}
-
-func (n *Node) primaryAddr() netip.Addr {
-	if n.IPv4.IsValid() {
-		return n.IPv4
-	}
-	return n.IPv6
 }
 
 func (s *Server) newPool(nodes []*Node) pool {
@@ -221,25 +216,15 @@ func (s *Server) chooseRegion(v *view, p pool, addr netip.Addr, explain bool) (c
 	return c
 }
 
-// Route describes where DNS sends a client, and why.
-type Route struct {
-	Address netip.Addr
-	Network netip.Prefix // all addresses in this network get the same route
-	Region  string
-	Nodes   []string // each DNS answer contains one of these nodes
-	By      string   // the rule that chose Region: "override", "learned", "location" or "asked"
-	Why     []string
-}
-
 // Explain returns the region and nodes that DNS would choose for addr, with the reasons for that choice.
-func (s *Server) Explain(addr netip.Addr) Route {
+func (s *Server) Explain(addr netip.Addr) admin.DNSRoute {
 	v := s.currentView()
 	p := v.all
 	if addr.Is4() {
 		p = v.ipv4
 	}
 	c := s.chooseRegion(v, p, addr, true)
-	r := Route{Address: addr, Region: c.region, By: c.by.String(), Why: c.why, Nodes: []string{}}
+	r := admin.DNSRoute{Address: addr, Region: c.region, By: c.by.String(), Why: c.why, Nodes: []string{}}
 	r.Network, _ = addr.Prefix(min(c.scopeBits, addr.BitLen()))
 	for _, n := range c.nodes {
 		r.Nodes = append(r.Nodes, n.Name)

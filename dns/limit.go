@@ -3,7 +3,6 @@ package dns
 import (
 	"hash/maphash"
 	"net/netip"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -18,11 +17,11 @@ const (
 	limiterBuckets = 1 << 16
 )
 
+var hashSeed = maphash.MakeSeed()
+
 // limiter rate-limits the UDP answers to each IPv4 /24 or IPv6 /56. Otherwise an attacker could flood a victim with answers
 // by forging the victim's source address.
 type limiter struct {
-	seedOnce sync.Once
-	hashSeed maphash.Seed
 	// refilledAt holds the Unix time, in nanoseconds, at which each bucket regains its full burst.
 	refilledAt [limiterBuckets]atomic.Int64
 }
@@ -30,9 +29,8 @@ type limiter struct {
 // allow reports whether the sender's network is within its rate limit. If so, it counts one answer against the limit.
 func (l *limiter) allow(from netip.Addr, now time.Time) bool {
 	const each = int64(time.Second / answersPerSecond)
-	l.seedOnce.Do(func() { l.hashSeed = maphash.MakeSeed() })
 	network := ratelimit.Network(from, 24, 56)
-	due, at := &l.refilledAt[maphash.Comparable(l.hashSeed, network)%limiterBuckets], now.UnixNano()
+	due, at := &l.refilledAt[maphash.Comparable(hashSeed, network)%limiterBuckets], now.UnixNano()
 	for {
 		was := due.Load()
 		next := max(was, at) + each

@@ -3,6 +3,7 @@ package dns
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"strings"
@@ -89,6 +90,7 @@ func (s *Server) resolve(q *query) {
 	label := strings.TrimSuffix(strings.TrimSuffix(name, s.zone), ".")
 	parent, isChallenge := strings.CutPrefix(label+".", acmeChallengeLabel+".")
 	isChallenge = isChallenge && v.exists[strings.TrimSuffix(parent, ".")]
+	nameServer := slices.IndexFunc(v.ns, func(ns NameServer) bool { return ns.Name == label })
 	switch {
 	case !isChallenge && !v.exists[label]:
 		q.answer.Rcode = dns.RcodeNameError
@@ -98,8 +100,8 @@ func (s *Server) resolve(q *query) {
 		s.answerChallenge(q, name)
 	case label == "":
 		s.answerApex(q, v)
-	case v.findNameServer(label) != nil:
-		q.addAddresses(v.findNameServer(label).Addrs, longTTL)
+	case nameServer >= 0:
+		q.addAddresses(v.ns[nameServer].Addrs, longTTL)
 	case v.names[label] != nil: // a node's own name resolves even if the node is not ready
 		q.addAddresses(v.names[label].addrs(), ttl)
 	case v.regions[label]:
@@ -111,15 +113,6 @@ func (s *Server) resolve(q *query) {
 			q.subnet.SourceScope = 0 // RFC 7871 §7.4: resolvers cache a negative answer for all clients
 		}
 	}
-}
-
-func (v *view) findNameServer(label string) *NameServer {
-	for i := range v.ns {
-		if v.ns[i].Name == label {
-			return &v.ns[i]
-		}
-	}
-	return nil
 }
 
 // addName adds name and all of its parent names to v.exists. Names are relative to the zone.
@@ -170,7 +163,7 @@ func (s *Server) answerWithNode(q *query, v *view, region string) {
 		}
 	}
 	if len(nodes) > 0 {
-		n := randomNode(nodes)
+		n := nodes[rand.IntN(len(nodes))]
 		s.warnOfPrivateAddrs(q, n)
 		q.addAddresses(n.addrs(), ttl)
 	}
