@@ -23,13 +23,9 @@ import (
 )
 
 func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
-	return &row{Name: "bare server, " + tr.name, measure: func(ctx context.Context, e *environment) (sample, error) {
-		t, err := e.startBaseline(ctx, tr, broadcast)
-		if err != nil {
-			return sample{}, err
-		}
-		return measure(ctx, t)
-	}}
+	return targetRow("bare server, "+tr.name, measure, func(ctx context.Context, e *environment) (*target, error) {
+		return e.startBaseline(ctx, tr, broadcast)
+	})
 }
 
 // baselineCommand runs a bare echo server without tokens, rooms or a backend. Measuring this server shows the cost of the

@@ -90,7 +90,7 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 	defer e.group.Kill() // nodes that stop together would each wait for the others
 	otherLoad := trackOtherLoad()
 	defer func() { r.OtherLoad = otherLoad() }()
-	nodes, err := startRegionalCluster(ctx, e, (&commonFlags{Binary: c.Binary}).binaryPath(), r.Nodes)
+	nodes, err := startRegionalCluster(ctx, e, binaryPath(c.Binary), r.Nodes)
 	if err != nil {
 		return err
 	}

@@ -39,13 +39,10 @@ type regionalCluster struct {
 }
 
 func startRegionalCluster(ctx context.Context, e *environment, binary string, size int) (*regionalCluster, error) {
-	group, key := e.group.WithProgram(binary), filepath.Join(e.dir, "cluster.key")
-	keygen, err := group.Start(ctx, process.Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "bench"}})
+	e.group.Trunkline = binary
+	key, err := e.group.CreateKeyFile(ctx, e.dir, "bench")
 	if err != nil {
 		return nil, err
-	}
-	if err := keygen.Wait(); err != nil {
-		return nil, fmt.Errorf("create a key file: %w: %s", err, keygen.Tail())
 	}
 	c := &regionalCluster{secret: rand.Text(), client: &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}}
 	for i := range size {
@@ -59,7 +56,7 @@ func startRegionalCluster(ctx context.Context, e *environment, binary string, si
 		if i > 0 {
 			args = append(args, "--join", c.nodes[0].Node)
 		}
-		p, err := group.Start(ctx, process.Command{Name: name, Args: args})
+		p, err := e.group.Start(ctx, process.Command{Name: name, Path: binary, Args: args})
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +106,7 @@ func (c *regionalCluster) api(i int) sdk.API {
 func (c *regionalCluster) leader(ctx context.Context) (leader *process.Dev, term float64, err error) {
 	err = retry(ctx, setupTimeout, func() error {
 		for _, n := range c.nodes {
-			metrics, err := httpGet(ctx, "http://"+n.Admin+"/metrics")
+			metrics, err := process.Get(ctx, "http://"+n.Admin+"/metrics")
 			if err != nil {
 				return fmt.Errorf("%w; output of the node: %s", err, n.Tail())
 			}

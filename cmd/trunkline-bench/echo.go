@@ -33,7 +33,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 			return fmt.Errorf("transport %s requires a native backend; add --native", tr.name)
 		}
 		if c.Target != "" {
-			rows = append(rows, c.remoteFlags.targetRow(tr, backend, c.measure))
+			rows = append(rows, c.remoteRow(tr, backend, c.measure))
 			continue
 		}
 		if tr.baseline != "" {

@@ -23,25 +23,17 @@ const setupTimeout = time.Minute
 type environment struct {
 	name  string // label of the measurement in the report
 	dir   string
-	group *process.Group
-	close func()
+	group process.Group
 }
 
 func newEnvironment(name string) (*environment, error) {
 	dir, err := os.MkdirTemp("", "trunkline-bench-")
-	if err != nil {
-		return nil, err
-	}
-	e := &environment{name: name, dir: dir, group: process.NewGroup()}
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan error)
-	go func() { done <- e.group.Run(ctx) }()
-	e.close = func() {
-		cancel()
-		<-done
-		os.RemoveAll(dir)
-	}
-	return e, nil
+	return &environment{name: name, dir: dir}, err
+}
+
+func (e *environment) close() {
+	e.group.Stop()
+	os.RemoveAll(e.dir)
 }
 
 // server is a running cluster, baseline server or proxy.
@@ -67,11 +59,8 @@ type clusterConfig struct {
 func (e *environment) startCluster(ctx context.Context, cfg clusterConfig) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	start := e.group.WithProgram(cfg.binary).StartNodes
-	if cfg.disk {
-		start = e.group.WithProgram(cfg.binary).StartPersistentNodes
-	}
-	nodes, err := start(ctx, e.dir, cfg.nodes, "--pprof", "--log-level=warn", "--drain=1ms")
+	e.group.Trunkline = cfg.binary
+	nodes, err := e.group.StartNodes(ctx, e.dir, cfg.nodes, cfg.disk, "--pprof", "--log-level=warn", "--drain=1ms")
 	if err != nil {
 		return nil, err
 	}

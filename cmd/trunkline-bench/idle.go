@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
@@ -56,7 +57,7 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 // Left alone, an idle Go process would collect garbage only every two minutes.
 func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, error) {
 	for _, admin := range s.adminURLs {
-		if _, err := httpGet(ctx, admin+"/debug/pprof/heap?gc=1"); err != nil {
+		if _, err := process.Get(ctx, admin+"/debug/pprof/heap?gc=1"); err != nil {
 			return 0, err
 		}
 	}

@@ -80,18 +80,14 @@ func proxyRows(measure measureFunc) []*row {
 			fmt.Fprintf(os.Stderr, "skipping %s: not installed\n", p.name)
 			continue
 		}
-		rows = append(rows, &row{Name: p.name, measure: func(ctx context.Context, e *environment) (sample, error) {
-			s, err := p.start(ctx, e, path)
-			if err != nil {
-				return sample{}, err
-			}
-			return measure(ctx, newTarget(s, legacyTransport, ""))
-		}})
+		rows = append(rows, targetRow(p.name, measure, func(ctx context.Context, e *environment) (*target, error) {
+			return p.start(ctx, e, path)
+		}))
 	}
 	return rows
 }
 
-func (p proxy) start(ctx context.Context, e *environment, path string) (*server, error) {
+func (p proxy) start(ctx context.Context, e *environment, path string) (*target, error) {
 	upstream, err := e.startBaseline(ctx, legacyTransport, false)
 	if err != nil {
 		return nil, err
@@ -118,5 +114,5 @@ func (p proxy) start(ctx context.Context, e *environment, path string) (*server,
 		}
 		return nc.Close()
 	})
-	return &server{clientAddr: addr, pids: []int{proc.PID()}}, err
+	return newTarget(&server{clientAddr: addr, pids: []int{proc.PID()}}, legacyTransport, ""), err
 }

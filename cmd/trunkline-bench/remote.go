@@ -35,23 +35,19 @@ func (f *remoteFlags) checkConflicts(common commonFlags) error {
 	return nil
 }
 
-func (f *remoteFlags) targetRow(tr transport, backend backendCommand, measure measureFunc) *row {
-	return &row{Name: "target, " + tr.name, measure: func(ctx context.Context, e *environment) (sample, error) {
+func (f *remoteFlags) remoteRow(tr transport, backend backendCommand, measure measureFunc) *row {
+	return targetRow("target, "+tr.name, measure, func(ctx context.Context, e *environment) (*target, error) {
 		s, err := f.targetServer(tr)
 		if err != nil {
-			return sample{}, err
+			return nil, err
 		}
 		s.name = e.name
 		if f.App != "" {
-			return measure(ctx, newTarget(s, tr, f.App))
+			return newTarget(s, tr, f.App), nil
 		}
 		backend.Secret = cmp.Or(os.Getenv("BENCH_SECRET"), "dev-secret")
-		t, err := e.startApp(ctx, s, tr, backend)
-		if err != nil {
-			return sample{}, err
-		}
-		return measure(ctx, t)
-	}}
+		return e.startApp(ctx, s, tr, backend)
+	})
 }
 
 func (f *remoteFlags) targetServer(tr transport) (*server, error) {

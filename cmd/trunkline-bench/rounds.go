@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -20,6 +21,17 @@ type row struct {
 
 type measureFunc func(context.Context, *target) (sample, error)
 
+// targetRow returns a row that measures the target which start sets up.
+func targetRow(name string, measure measureFunc, start func(context.Context, *environment) (*target, error)) *row {
+	return &row{Name: name, measure: func(ctx context.Context, e *environment) (sample, error) {
+		t, err := start(ctx, e)
+		if err != nil {
+			return sample{}, err
+		}
+		return measure(ctx, t)
+	}}
+}
+
 // nodeRows returns a row for each combination of cluster size and binary.
 func (f *commonFlags) nodeRows(label string, measure func(context.Context, *environment, clusterConfig) (sample, error)) []*row {
 	newRow := func(name string, cfg clusterConfig) *row {
@@ -37,7 +49,7 @@ func (f *commonFlags) nodeRows(label string, measure func(context.Context, *envi
 	}
 	var rows []*row
 	for _, nodes := range sizes {
-		r := newRow("trunkline", clusterConfig{binary: f.binaryPath(), nodes: nodes, disk: f.Disk})
+		r := newRow("trunkline", clusterConfig{binary: binaryPath(f.Binary), nodes: nodes, disk: f.Disk})
 		rows = append(rows, r)
 		if f.Against != "" {
 			r.against = newRow("against", clusterConfig{binary: f.Against, nodes: nodes, disk: f.Disk})
@@ -61,12 +73,10 @@ func (f *commonFlags) appRows(tr transport, backend backendCommand, measure meas
 	})
 }
 
-func (f *commonFlags) binaryPath() string {
-	if f.Binary != "" {
-		return f.Binary
-	}
+// binaryPath applies the default of --binary.
+func binaryPath(flag string) string {
 	self, _ := os.Executable() // on failure, the binary is looked up in PATH
-	return filepath.Join(filepath.Dir(self), "trunkline")
+	return cmp.Or(flag, filepath.Join(filepath.Dir(self), "trunkline"))
 }
 
 // run measures all rows and writes the report. Each round starts with a different row, so that drift in the machine's speed

@@ -61,13 +61,9 @@ func transportNames() string {
 }
 
 func (f *protocolFlags) transports() []transport {
-	var selected []transport
-	for _, tr := range transports {
-		if slices.Contains(f.Transport, tr.name) || slices.Contains(f.Transport, "all") {
-			selected = append(selected, tr)
-		}
-	}
-	return selected
+	return slices.DeleteFunc(slices.Clone(transports), func(tr transport) bool {
+		return !slices.Contains(f.Transport, tr.name) && !slices.Contains(f.Transport, "all")
+	})
 }
 
 // scheme returns the URL scheme that the transport's clients use for the HTTP API.

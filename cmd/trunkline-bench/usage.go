@@ -4,14 +4,14 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/process"
 )
 
 // ticksPerSecond is USER_HZ, the unit of CPU times in /proc.
@@ -33,7 +33,7 @@ func (s *server) readUsage(ctx context.Context) (usage, error) {
 	if len(s.pids) > 0 || len(s.adminURLs) == 0 {
 		return u, nil
 	}
-	metrics, err := httpGet(ctx, s.adminURLs[0]+"/metrics")
+	metrics, err := process.Get(ctx, s.adminURLs[0]+"/metrics")
 	u.cpuSeconds = numberAfter(metrics, "\nprocess_cpu_seconds_total ")
 	u.memoryBytes = numberAfter(metrics, "\nprocess_resident_memory_bytes ")
 	return u, err
@@ -96,26 +96,10 @@ func numberAfter(text []byte, label string) float64 {
 func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration) error {
 	prefix := strings.NewReplacer(",", "", " ", "-").Replace(s.name)
 	return runParallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {
-		profile, err := httpGet(ctx, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", s.adminURLs[i], max(d.Seconds(), 1)))
+		profile, err := process.Get(ctx, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", s.adminURLs[i], max(d.Seconds(), 1)))
 		if err != nil {
 			return err
 		}
 		return os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s.%d.pprof", prefix, i+1)), profile, 0o644)
 	})
-}
-
-func httpGet(ctx context.Context, url string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := http.DefaultClient.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET %s: unexpected status %s", url, resp.Status)
-	}
-	return io.ReadAll(resp.Body)
 }

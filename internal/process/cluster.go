@@ -18,7 +18,7 @@ func WaitForCluster(ctx context.Context, nodes []*Dev) error {
 	defer cancel()
 	for _, node := range nodes {
 		for {
-			_, err := node.getAdmin(ctx, "/readyz")
+			_, err := Get(ctx, "http://"+node.Admin+"/readyz")
 			if err == nil && len(nodes) >= 3 {
 				err = node.checkVoters(ctx, 3)
 			}
@@ -34,7 +34,7 @@ func WaitForCluster(ctx context.Context, nodes []*Dev) error {
 }
 
 func (d *Dev) checkVoters(ctx context.Context, want int) error {
-	body, err := d.getAdmin(ctx, "/v1/raft/peers")
+	body, err := Get(ctx, "http://"+d.Admin+"/v1/raft/peers")
 	if err != nil {
 		return err
 	}
@@ -54,8 +54,9 @@ func (d *Dev) checkVoters(ctx context.Context, want int) error {
 	return nil
 }
 
-func (d *Dev) getAdmin(ctx context.Context, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+d.Admin+path, nil)
+// Get returns the body of a successful response from a node's admin port.
+func Get(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}

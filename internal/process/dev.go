@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -38,30 +39,30 @@ func DevArgs(portsFile string) []string {
 	return args
 }
 
-// StartNodes starts a cluster of n nodes with StartDev. Each node gets the given flags.
-func (g *Group) StartNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
-	return g.startNodes(ctx, dir, n, false, flags)
+// CreateKeyFile runs `trunkline keygen` for a new cluster, and returns the path of the key file in dir.
+func (g *Group) CreateKeyFile(ctx context.Context, dir, cluster string) (string, error) {
+	key := filepath.Join(dir, "cluster.key")
+	p, err := g.Start(ctx, Command{Name: "trunkline keygen", Path: g.Trunkline, Args: []string{"keygen", "-o", key, cluster}})
+	if err != nil {
+		return "", err
+	}
+	defer context.AfterFunc(ctx, p.Kill)()
+	if err := p.Wait(); err != nil {
+		return "", fmt.Errorf("create a key file: %w%s", cmp.Or(ctx.Err(), err), p.tail.errorSuffix())
+	}
+	return key, nil
 }
 
-// StartPersistentNodes is like StartNodes, but each node stores its data on disk, in a subdirectory of dir.
-func (g *Group) StartPersistentNodes(ctx context.Context, dir string, n int, flags ...string) ([]*Dev, error) {
-	return g.startNodes(ctx, dir, n, true, flags)
-}
-
-func (g *Group) startNodes(ctx context.Context, dir string, n int, stored bool, flags []string) ([]*Dev, error) {
+// StartNodes starts a cluster of n nodes with StartDev. Each node gets the given flags. If stored is set, each node stores its
+// data on disk, in a subdirectory of dir.
+func (g *Group) StartNodes(ctx context.Context, dir string, n int, stored bool, flags ...string) ([]*Dev, error) {
 	subdir, err := os.MkdirTemp(dir, "nodes-")
 	if err != nil {
 		return nil, fmt.Errorf("create cluster directory: %w", err)
 	}
-	key := filepath.Join(subdir, "cluster.key")
-	p, err := g.Start(ctx, Command{Name: "trunkline keygen", Args: []string{"keygen", "-o", key, "local-cluster"}})
+	key, err := g.CreateKeyFile(ctx, subdir, "local-cluster")
 	if err != nil {
 		return nil, err
-	}
-	select {
-	case <-p.Done():
-	case <-ctx.Done():
-		return nil, ctx.Err()
 	}
 	var nodes []*Dev
 	for i := range n {
@@ -93,8 +94,8 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 	}
 	file := filepath.Join(subdir, "ports.json")
 	p, err := g.Start(ctx, Command{
-		Name: "trunkline dev", WaitReady: true, Env: []string{"HOME=" + subdir, "XDG_CACHE_HOME=" + subdir}, // keeps the dev CA out of the user's cache directory
-		Args: append(DevArgs(file), flags...),
+		Name: "trunkline dev", Path: g.Trunkline, Args: append(DevArgs(file), flags...), WaitReady: true,
+		Env: []string{"HOME=" + subdir, "XDG_CACHE_HOME=" + subdir}, // keeps the dev CA out of the user's cache directory
 	})
 	if err != nil {
 		return nil, err

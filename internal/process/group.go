@@ -1,7 +1,6 @@
 package process
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,36 +20,21 @@ const killAfter = 3 * time.Second
 // Command describes a child process of a Group.
 type Command struct {
 	Name      string   // identifies the child in errors
-	Path      string   // the program; defaults to the group's program
+	Path      string   // the program; defaults to the current executable
 	Args      []string // arguments, excluding the program name
 	Env       []string // added to the parent's environment
 	Dir       string   // the working directory; defaults to the parent's
 	WaitReady bool     // whether Start waits for the first line of standard output
 }
 
-// Group starts child processes and stops them together.
+// Group starts child processes and stops them together. The zero value is an empty group.
 type Group struct {
-	*children
-	path string // the default program; empty means the current executable
-}
+	// Trunkline is the program of the group's nodes. It defaults to the current executable.
+	Trunkline string
 
-type children struct {
 	mu      sync.Mutex
 	all     []*Process
 	stopped bool
-}
-
-// NewGroup returns an empty group. By default, its children run the current executable.
-func NewGroup() *Group { return &Group{children: new(children)} }
-
-// WithProgram returns a Group that shares g's children but runs path by default.
-func (g *Group) WithProgram(path string) *Group { return &Group{g.children, path} }
-
-// Run blocks until ctx is canceled and then stops all child processes.
-func (g *Group) Run(ctx context.Context) error {
-	<-ctx.Done()
-	g.Stop()
-	return nil
 }
 
 // Stop terminates all children and waits for them to exit. It kills any child that is still running after 3 seconds.
@@ -108,7 +92,7 @@ func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 }
 
 func (g *Group) startChild(c Command, onLine func(string)) (p *Process, err error) {
-	path := cmp.Or(c.Path, g.path)
+	path := c.Path
 	if path == "" {
 		if path, err = os.Executable(); err != nil {
 			return nil, err

@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "port 80 is taken")
 		os.Exit(3)
 	case "middle":
-		p, err := NewGroup().Start(context.Background(), childCommand("stubborn", true))
+		p, err := new(Group).Start(context.Background(), childCommand("stubborn", true))
 		fmt.Println(p.PID(), err)
 		time.Sleep(time.Hour)
 	case "dev":
@@ -50,7 +50,7 @@ func TestMain(m *testing.M) {
 }
 
 func newGroup(t *testing.T) *Group {
-	g := NewGroup()
+	g := new(Group)
 	t.Cleanup(g.Stop)
 	return g
 }

@@ -58,13 +58,13 @@ func withCluster(ctx context.Context, load Load, progress io.Writer, f func(cont
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	cl := &cluster{Load: load, progress: progress, start: time.Now(), secret: rand.Text(), backends: map[string]*process.Process{}}
-	group := process.NewGroup()
+	group := new(process.Group)
 	defer group.Kill()
 	ctx, cl.fail = context.WithCancelCause(ctx)
 	defer cl.goroutines.Wait()
 	defer cl.fail(nil)
 
-	nodes, err := group.StartNodes(ctx, dir, nodeCount, "--log-level=warn")
+	nodes, err := group.StartNodes(ctx, dir, nodeCount, false, "--log-level=warn")
 	if err != nil {
 		return err
 	}
