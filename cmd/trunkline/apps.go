@@ -110,12 +110,9 @@ func (c *appCreateCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	}
 	req := admin.CreateAppRequest{AppID: c.ID, Secret: secret, AllowWeakSecret: c.AllowWeakSecret, Settings: change.Apply(admin.Settings{})}
 	app, err := client.CreateApp(ctx, req)
-	if err != nil {
-		return err
-	}
-	return c.print(w, app, func(t io.Writer) {
+	return c.printResult(w, app, err, func(t io.Writer) {
 		writeRow(t, "appId", app.ID)
-		writeSecretRows(t, app.Secret)
+		writeSecretRows(t, "appSecret", app.Secret)
 	})
 }
 
@@ -125,10 +122,7 @@ type appListCommand struct {
 
 func (c *appListCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	apps, err := client.Apps(ctx)
-	if err != nil {
-		return err
-	}
-	return c.print(w, admin.AppList{Apps: apps}, func(t io.Writer) {
+	return c.printResult(w, admin.AppList{Apps: apps}, err, func(t io.Writer) {
 		writeRow(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "FOLLOW PLAYERS", "LOGIN")
 		for _, a := range apps {
 			login := "as registered"
@@ -143,23 +137,24 @@ func (c *appListCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 
 func formatLimit(n int) string { return formatOr("%d", n, "default") }
 
-func writeSecretRows(t io.Writer, generated string) {
+func writeSecretRows(t io.Writer, label, generated string) {
 	if generated != "" {
-		writeRow(t, "appSecret", generated)
+		writeRow(t, label, generated)
 		writeRow(t, "The secret is not shown again.")
 	}
 }
 
-type appArg struct {
+// appFlags holds the flags and the argument of the commands for one app.
+type appFlags struct {
+	adminFlags
+	outputFlags
 	App string `arg:"" help:"Name, ID or ID prefix of the app."`
 }
 
-func (a *appArg) selectedApp() string { return a.App }
+func (f *appFlags) selectedApp() string { return f.App }
 
 type appSetCommand struct {
-	adminFlags
-	outputFlags
-	appArg
+	appFlags
 	appSettings
 }
 
@@ -173,10 +168,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players, --rooms-end-with-backend, --without-quorum or --login")
 	}
 	app, err := client.SetApp(ctx, id, change)
-	if err != nil {
-		return err
-	}
-	return c.print(w, app, func(t io.Writer) {
+	return c.printResult(w, app, err, func(t io.Writer) {
 		writeRow(t, "appId", app.ID)
 		writeRow(t, "name", orDash(app.Settings.Name))
 		writeRow(t, "max rooms", formatLimit(app.Settings.MaxRooms))
@@ -192,9 +184,7 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 }
 
 type secretAddCommand struct {
-	adminFlags
-	outputFlags
-	appArg
+	appFlags
 	secretFlags
 }
 
@@ -207,27 +197,20 @@ func (c *secretAddCommand) Run(ctx context.Context, w *cli, client *admin.Client
 		return err
 	}
 	added, err := client.AddSecret(ctx, id, admin.AddSecretRequest{Secret: file.Text, AllowWeakSecret: c.AllowWeakSecret})
-	if err != nil {
-		return err
-	}
-	return c.print(w, added, func(t io.Writer) {
+	return c.printResult(w, added, err, func(t io.Writer) {
 		writeRow(t, "fingerprint", added.Fingerprint)
-		writeSecretRows(t, added.Secret)
+		writeSecretRows(t, "appSecret", added.Secret)
 	})
 }
 
 type secretRemoveCommand struct {
-	adminFlags
-	outputFlags
-	appArg
+	appFlags
 	Fingerprint string `arg:"" help:"Fingerprint of the secret, as shown by 'trunkline apps list --json'."`
 }
 
 func (c *secretRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
-	if err := client.RemoveSecret(ctx, id, c.Fingerprint); err != nil {
-		return err
-	}
-	return c.print(w, map[string]string{"appId": id, "removed": c.Fingerprint}, func(t io.Writer) {
+	err := client.RemoveSecret(ctx, id, c.Fingerprint)
+	return c.printResult(w, map[string]string{"appId": id, "removed": c.Fingerprint}, err, func(t io.Writer) {
 		writeRow(t, "removed", c.Fingerprint)
 	})
 }
@@ -284,10 +267,8 @@ func (c *appKeyCommand) Run(ctx context.Context, w *cli) error {
 }
 
 type appDeleteCommand struct {
-	adminFlags
-	outputFlags
+	appFlags
 	confirmFlag
-	appArg
 }
 
 func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, id appID) error {
@@ -297,8 +278,31 @@ func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if err := c.confirm(w, "This deletes the app "+id+" with its secrets, rooms, usage and webhook.", "the first 6 digits", id[:6]); err != nil {
 		return err
 	}
-	if err := client.DeleteApp(ctx, id); err != nil {
+	err := client.DeleteApp(ctx, id)
+	return c.printResult(w, map[string]string{"deleted": id}, err, func(t io.Writer) { writeRow(t, "deleted", id) })
+}
+
+type appScalingCommand struct {
+	queryFlags
+	appSecretFlag
+	App string `arg:"" optional:"" help:"Name, ID or ID prefix of the app. Required without --app-secret-file."`
+}
+
+func (c *appScalingCommand) selectedApp() string { return c.App }
+
+func (c *appScalingCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if app == "" {
+		return usageErrorf("missing app; name one from 'trunkline apps list', or use --app-secret-file")
+	}
+	s, err := client.Scaling(ctx, app)
+	if err != nil {
 		return err
 	}
-	return c.print(w, map[string]string{"deleted": id}, func(t io.Writer) { writeRow(t, "deleted", id) })
+	if s.Partial {
+		writeRow(w.stderr, "warning: the waiting clients of other nodes are missing; see the leader and the feature level in 'trunkline status'")
+	}
+	return c.print(w, s, func(t io.Writer) {
+		writeRow(t, "WANTED", "BACKENDS", "LOAD", "ROOMS", "CAPACITY", "WAITING SESSIONS", "WAITING CREATES", "RECENTLY REJECTED")
+		writeRow(t, s.WantedBackends, s.Backends, s.Load, s.Rooms, s.Capacity, s.WaitingSessions, s.WaitingCreates, yesNo(s.RecentlyRejected))
+	})
 }

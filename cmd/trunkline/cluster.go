@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -58,10 +59,7 @@ type peersCommand struct {
 
 func (c *peersCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	peers, err := client.Peers(ctx)
-	if err != nil {
-		return err
-	}
-	return c.print(w, peers, func(t io.Writer) {
+	return c.printResult(w, peers, err, func(t io.Writer) {
 		writeRow(t, "NODE", "SERVER", "ADDRESS", "ROLE", "CONTACT")
 		for _, p := range peers.Peers {
 			role := "non-voter"
@@ -117,10 +115,7 @@ func (c *leaveCommand) Run(ctx context.Context, w *cli, client *admin.Client) er
 		return err
 	}
 	left, err := client.Leave(ctx)
-	if err != nil {
-		return err
-	}
-	return c.print(w, left, func(t io.Writer) {
+	return c.printResult(w, left, err, func(t io.Writer) {
 		writeRow(t, "left", left.NodeID)
 		writeRow(t, "The node is shutting down. Do not restart it. You can delete its data directory.")
 	})
@@ -156,10 +151,7 @@ func (c *forceRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 		return err
 	}
 	removed, err := client.ForceRemove(ctx, c.Node)
-	if err != nil {
-		return err
-	}
-	return c.print(w, removed, func(t io.Writer) {
+	return c.printResult(w, removed, err, func(t io.Writer) {
 		writeRow(t, "removed", removed.NodeID)
 		if live {
 			writeRow(t, "The node was live: stop it, or it joins again.")
@@ -180,8 +172,36 @@ func (c *revokeCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		return err
 	}
 	revoked, err := client.Revoke(ctx, c.Node)
-	if err != nil {
-		return err
+	return c.printResult(w, revoked, err, func(t io.Writer) { writeRow(t, "revoked", revoked.NodeID) })
+}
+
+type profileCommand struct {
+	Set profileSetCommand `cmd:"" help:"Change the profile of a running cluster."`
+}
+
+type profileSetCommand struct {
+	adminFlags
+	outputFlags
+	Profile string `arg:"" help:"Preset for cluster timeouts: one-region or multi-region." enum:"one-region,multi-region"`
+}
+
+func (c *profileSetCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
+	status, err := client.SetProfile(ctx, c.Profile)
+	return c.printResult(w, status, err, func(t io.Writer) {
+		writeRow(t, "profile", status.Profile)
+		writeRestartRow(t, &status)
+	})
+}
+
+// writeRestartRow names the nodes whose Raft and gossip still have the timeouts of an earlier profile.
+func writeRestartRow(t io.Writer, c *admin.ClusterStatus) {
+	var nodes []string
+	for _, n := range c.Nodes {
+		if n.NeedsRestart {
+			nodes = append(nodes, n.NodeID)
+		}
 	}
-	return c.print(w, revoked, func(t io.Writer) { writeRow(t, "revoked", revoked.NodeID) })
+	if len(nodes) > 0 {
+		writeRow(t, "restart", strings.Join(nodes, " ")+", one at a time, so that Raft and gossip get the timeouts of "+c.Profile)
+	}
 }

@@ -108,10 +108,7 @@ type instancesCommand struct{ backendsCommand }
 func (c *instancesCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	warnDeprecated(w, "'trunkline instances'", "'trunkline backends'")
 	list, err := client.Backends(ctx, app)
-	if err != nil {
-		return err
-	}
-	return c.print(w, oldjson.Common.Replace(admin.BackendList{Backends: list}), func(t io.Writer) {
+	return c.printResult(w, oldjson.Common.Replace(admin.BackendList{Backends: list}), err, func(t io.Writer) {
 		writeRow(t, "INSTANCE", "APP", "STORE", "KIND", "NODE", "REGION", "TUNNEL", "STATES", "SESSIONS", "LOAD", "RTT", "CAPACITY")
 		for _, b := range list {
 			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
@@ -128,10 +125,7 @@ func (c *statesCommand) Run(ctx context.Context, w *cli, client *admin.Client, a
 		return err
 	}
 	list, err := client.Rooms(ctx, app, c.After, c.Limit)
-	if err != nil {
-		return err
-	}
-	return c.print(w, oldjson.Common.Replace(list), func(t io.Writer) {
+	return c.printResult(w, oldjson.Common.Replace(list), err, func(t io.Writer) {
 		writeRow(t, "STATE", "APP", "STATUS", "STORE", "INSTANCE", "NODE", "REGION", "SESSIONS", "EPOCH")
 		for _, s := range list.Rooms {
 			writeRow(t, s.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)

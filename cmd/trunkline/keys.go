@@ -64,10 +64,7 @@ type keyStatusCommand struct {
 
 func (c *keyStatusCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	list, err := client.Keys(ctx)
-	if err != nil {
-		return err
-	}
-	return c.print(w, list, func(t io.Writer) {
+	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "KEY", "PRIMARY", "MISSING AT")
 		for _, k := range list.Keys {
 			writeRow(t, k.ID, yesNo(k.Primary), cmp.Or(strings.Join(k.Missing, " "), "-"))
@@ -104,10 +101,7 @@ func (c *keyAddCommand) Run(ctx context.Context, w *cli, client *admin.Client) e
 		req.Secret = secret.Reveal()
 	}
 	added, err := client.AddKey(ctx, req)
-	if err != nil {
-		return err
-	}
-	return c.print(w, added, func(t io.Writer) {
+	return c.printResult(w, added, err, func(t io.Writer) {
 		writeRow(t, "added", added.ID)
 		writeRow(t, "Next: `trunkline key use "+added.ID+"`, once `trunkline key status` shows the secret on all nodes.")
 	})
@@ -125,10 +119,7 @@ type keyUseCommand struct {
 
 func (c *keyUseCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	used, err := client.UseKey(ctx, c.ID)
-	if err != nil {
-		return err
-	}
-	return c.print(w, used, func(t io.Writer) {
+	return c.printResult(w, used, err, func(t io.Writer) {
 		writeRow(t, "primary", used.ID)
 		writeRow(t, "Next: `trunkline key drop OLD`, once `trunkline key status` shows this one as primary on all nodes.")
 	})
@@ -146,8 +137,6 @@ func (c *keyDropCommand) Run(ctx context.Context, w *cli, client *admin.Client) 
 	if err := c.confirm(w, warning, "its fingerprint", c.ID); err != nil {
 		return err
 	}
-	if err := client.DropKey(ctx, c.ID); err != nil {
-		return err
-	}
-	return c.print(w, map[string]string{"dropped": c.ID}, func(t io.Writer) { writeRow(t, "dropped", c.ID) })
+	err := client.DropKey(ctx, c.ID)
+	return c.printResult(w, map[string]string{"dropped": c.ID}, err, func(t io.Writer) { writeRow(t, "dropped", c.ID) })
 }

@@ -46,10 +46,7 @@ func (c *roomMoveCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 	move, err := client.MoveRoom(ctx, app, c.Room, admin.MoveRequest{To: c.To, DiscardState: c.DiscardState})
-	if err != nil {
-		return err
-	}
-	return c.print(w, move, func(t io.Writer) { writeRow(t, describeMove(move)) })
+	return c.printResult(w, move, err, func(t io.Writer) { writeRow(t, describeMove(move)) })
 }
 
 func describeMove(m admin.Move) string {

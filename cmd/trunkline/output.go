@@ -32,21 +32,24 @@ func (l *outputFlags) print(w *cli, v any, rows func(table io.Writer)) error {
 	return t.Flush()
 }
 
+// printResult prints the result of a request, or returns the request's error.
+func (l *outputFlags) printResult(w *cli, v any, err error, rows func(table io.Writer)) error {
+	if err != nil {
+		return err
+	}
+	return l.print(w, v, rows)
+}
+
 func printJSON(w io.Writer, v any) error { return writeJSON(w, withDeprecatedFields(v), "  ") }
 
 // terminalControls matches the control characters that package json leaves unescaped.
 var terminalControls = regexp.MustCompile(`[\x{7f}-\x{9f}\x{61c}\x{200e}\x{200f}\x{202a}-\x{202e}\x{2066}-\x{2069}]`)
 
 func writeJSON(w io.Writer, v any, indent string) error {
-	var text bytes.Buffer
-	enc := json.NewEncoder(&text)
+	enc := json.NewEncoder(terminalSafeJSON{w})
 	enc.SetIndent("", indent)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(v); err != nil {
-		return err
-	}
-	_, err := terminalSafeJSON{w}.Write(text.Bytes())
-	return err
+	return enc.Encode(v)
 }
 
 // terminalSafeJSON escapes the terminalControls in JSON. Each write must have whole characters.

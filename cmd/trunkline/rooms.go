@@ -22,10 +22,7 @@ type backendsCommand struct {
 
 func (c *backendsCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	list, err := client.Backends(ctx, app)
-	if err != nil {
-		return err
-	}
-	return c.print(w, admin.BackendList{Backends: list}, func(t io.Writer) {
+	return c.printResult(w, admin.BackendList{Backends: list}, err, func(t io.Writer) {
 		writeRow(t, "BACKEND", "APP", "NAME", "KIND", "NODE", "REGION", "TUNNEL", "ROOMS", "SESSIONS", "LOAD", "RTT", "CAPACITY", "VERSION")
 		for _, b := range list {
 			writeRow(t, b.ID, shortID(b.App), b.BackendName, b.Kind, orDash(b.NodeID), orDash(b.Region), tunnelState(b), b.Rooms, b.Sessions,
@@ -65,10 +62,7 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 		return err
 	}
 	list, err := client.Rooms(ctx, app, c.After, c.Limit)
-	if err != nil {
-		return err
-	}
-	return c.print(w, list, func(t io.Writer) {
+	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH")
 		for _, s := range list.Rooms {
 			writeRow(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
@@ -131,8 +125,5 @@ func (f *devAppFlag) selectedApp() string { return f.App }
 
 func (c *tokenCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	token, err := client.MintToken(ctx, app, admin.TokenRequest{User: c.User, Name: c.Name})
-	if err != nil {
-		return err
-	}
-	return c.print(w, token, func(t io.Writer) { writeRow(t, token.Token) })
+	return c.printResult(w, token, err, func(t io.Writer) { writeRow(t, token.Token) })
 }

@@ -19,8 +19,7 @@ func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	if err := c.CheckServe(); err != nil {
 		return usageError{err}
 	}
-	proc := w.serverProcess(c.LogFormat)
-	logWarnings(proc, c.LogLevel, c.Warnings(givenFlags(k)))
+	proc := w.serverProcess(c.LogFormat, c.LogLevel, c.Warnings(givenFlags(k)))
 	if !slices.Contains(givenFlags(k), "profile") {
 		c.Profile = "" // the default is no reason for a warning
 	}
@@ -44,15 +43,19 @@ func (c *devCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	if err := c.Check(); err != nil {
 		return usageError{err}
 	}
-	proc := w.serverProcess(c.LogFormat)
-	logWarnings(proc, c.LogLevel, c.Warnings(givenFlags(k)))
+	proc := w.serverProcess(c.LogFormat, c.LogLevel, c.Warnings(givenFlags(k)))
 	return server.Dev(ctx, &c.DevConfig, proc)
 }
 
-func (w *cli) serverProcess(logFormat string) server.Process {
+// serverProcess sets up the log of a node, which begins with the warnings about its configuration.
+func (w *cli) serverProcess(logFormat, logLevel string, warnings []string) server.Process {
 	log := slog.New(slog.NewTextHandler(w.stderr, &slog.HandlerOptions{Level: &w.level, ReplaceAttr: shortenAppID}))
 	if logFormat == "json" {
 		log = slog.New(slog.NewJSONHandler(terminalSafeJSON{w.stderr}, &slog.HandlerOptions{Level: &w.level}))
+	}
+	_ = w.level.UnmarshalText([]byte(logLevel)) // the flag parser accepts only valid levels
+	for _, warning := range warnings {
+		log.Warn(warning)
 	}
 	return server.Process{
 		Version: currentBuild().String(), Stdout: w.stdout, Log: log, LogLevel: &w.level,
@@ -134,4 +137,34 @@ func describeSetting(name, origin string, value any) string {
 		return line
 	}
 	return fmt.Sprintf("%s (%v)", line, value)
+}
+
+// givenFlags returns the names of the flags that the command line, the environment or the configuration file has set.
+func givenFlags(k *kong.Context) (names []string) {
+	for _, p := range k.Path {
+		if p.Flag != nil {
+			names = append(names, p.Flag.Name)
+		}
+	}
+	return names
+}
+
+// flagValues holds the values of a command's flags as text, by name.
+type flagValues map[string]string
+
+func valuesOf(k *kong.Context) flagValues {
+	values := flagValues{}
+	for _, flag := range k.Flags() {
+		values[flag.Name] = fmt.Sprint(flag.Target.Interface())
+	}
+	return values
+}
+
+// warnOfChanges names the flags whose new values a reload ignores. It omits the values, because --join may hold an invite.
+func (v flagValues) warnOfChanges(reloaded *kong.Context, log *slog.Logger) {
+	for _, flag := range reloaded.Flags() {
+		if old, ok := v[flag.Name]; ok && flag.Name != "log-level" && old != fmt.Sprint(flag.Target.Interface()) {
+			log.Warn("the new value of --" + flag.Name + " is ignored until the node restarts")
+		}
+	}
 }

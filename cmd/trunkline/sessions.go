@@ -106,10 +106,7 @@ func (c *disconnectCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 		return usageErrorf("the session ID is empty; use an ID from 'trunkline sessions ROOM'")
 	}
 	result, err := client.DisconnectSession(ctx, app, c.Room, c.Session)
-	if err != nil {
-		return err
-	}
-	return c.print(w, result, func(t io.Writer) { writeRow(t, "disconnected session "+c.Session) })
+	return c.printResult(w, result, err, func(t io.Writer) { writeRow(t, "disconnected session "+c.Session) })
 }
 
 type closeRoomCommand struct{ roomFlags }

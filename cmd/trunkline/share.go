@@ -12,9 +12,7 @@ import (
 )
 
 type appShareCommand struct {
-	adminFlags
-	outputFlags
-	appArg
+	appFlags
 	For server.Duration `help:"Lifetime of the link, at most 90d." default:"7d" placeholder:"TIME"`
 }
 
@@ -45,15 +43,10 @@ func (c *appShareCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 }
 
 type appUnshareCommand struct {
-	adminFlags
-	outputFlags
-	appArg
+	appFlags
 }
 
 func (c *appUnshareCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	result, err := client.UnshareApp(ctx, app)
-	if err != nil {
-		return err
-	}
-	return c.print(w, result, func(t io.Writer) { writeRow(t, fmt.Sprint("ended links: ", result.Ended)) })
+	return c.printResult(w, result, err, func(t io.Writer) { writeRow(t, fmt.Sprint("ended links: ", result.Ended)) })
 }

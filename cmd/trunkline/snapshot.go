@@ -129,10 +129,7 @@ type snapshotInspectCommand struct {
 
 func (c *snapshotInspectCommand) Run(w *cli) error {
 	out, err := inspectSnapshot(c.File)
-	if err != nil {
-		return err
-	}
-	return c.print(w, out, func(t io.Writer) { writeSnapshotRows(t, out) })
+	return c.printResult(w, out, err, func(t io.Writer) { writeSnapshotRows(t, out) })
 }
 
 func inspectSnapshot(path string) (snapshotOutput, error) {
@@ -247,10 +244,7 @@ func (c *recoverCommand) Run(w *cli) error {
 		return err
 	}
 	done, err := cluster.Recover(cluster.RecoverConfig{DataDir: c.DataDir, Apply: true})
-	if err != nil {
-		return err
-	}
-	return c.print(w, done, func(t io.Writer) {
+	return c.printResult(w, done, err, func(t io.Writer) {
 		writeRow(t, "recovered", fmt.Sprintf("%s, generation %d", done.Node, done.NewGeneration))
 		writeRow(t, restartHint)
 	})

@@ -233,10 +233,7 @@ type dnsExplainCommand struct {
 
 func (c *dnsExplainCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	route, err := client.ExplainDNS(ctx, c.Address)
-	if err != nil {
-		return err
-	}
-	return c.print(w, route, func(t io.Writer) {
+	return c.printResult(w, route, err, func(t io.Writer) {
 		writeRow(t, "address", route.Address)
 		writeRow(t, "region", route.Region)
 		writeRow(t, "nodes", strings.Join(route.Nodes, " "))

@@ -64,10 +64,8 @@ func (c *unbanCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 	if c.User, err = match.resolve(w); err != nil {
 		return err
 	}
-	if err := client.UnbanUser(ctx, app, c.User); err != nil {
-		return err
-	}
-	return c.print(w, map[string]string{"unbanned": c.User}, func(t io.Writer) { writeRow(t, "unbanned", c.User) })
+	err = client.UnbanUser(ctx, app, c.User)
+	return c.printResult(w, map[string]string{"unbanned": c.User}, err, func(t io.Writer) { writeRow(t, "unbanned", c.User) })
 }
 
 type banListCommand struct {
@@ -77,10 +75,7 @@ type banListCommand struct {
 
 func (c *banListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	list, err := client.Bans(ctx, app)
-	if err != nil {
-		return err
-	}
-	return c.print(w, list, func(t io.Writer) { writeBans(t, list.Bans...) })
+	return c.printResult(w, list, err, func(t io.Writer) { writeBans(t, list.Bans...) })
 }
 
 func writeBans(t io.Writer, bans ...admin.Ban) {

@@ -90,8 +90,8 @@ func TestErrorsAndLogsEscapeControlCharacters(t *testing.T) {
 	const name = "a\u202eb\u009bc\x1b[2Jd\u200f"
 	term := newTestCLI("")
 	reportError(&term.cli, usageErrorf("backend %s is gone", name))
-	term.serverProcess("json").Log.Info("joined", "name", name)
-	term.serverProcess("text").Log.Info("joined", "name", name)
+	term.serverProcess("json", "info", nil).Log.Info("joined", "name", name)
+	term.serverProcess("text", "info", nil).Log.Info("joined", "name", name)
 	if out := term.err.String(); strings.ContainsAny(out, "\u202e\u009b\x1b\u200f") || strings.Count(out, `a\u202eb`) != 3 {
 		t.Errorf("got %q", out)
 	}

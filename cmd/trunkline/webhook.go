@@ -17,14 +17,8 @@ type webhookCommand struct {
 	Remove webhookRemoveCommand `cmd:"" help:"Remove an app's webhook, and discard its queued events."`
 }
 
-type webhookFlags struct {
-	adminFlags
-	outputFlags
-	appArg
-}
-
 type webhookSetCommand struct {
-	webhookFlags
+	appFlags
 	URL        string   `arg:"" optional:"" name:"url" help:"URL of the receiver."`
 	URLFile    string   `name:"url-file" help:"File (mode 0600) with the URL, for a URL that contains a token." placeholder:"FILE"`
 	Kind       []string `help:"Kinds of events to send, such as joined,left. Default: all." placeholder:"KIND"`
@@ -51,10 +45,7 @@ func (c *webhookSetCommand) Run(ctx context.Context, w *cli, client *admin.Clien
 func writeWebhook(t io.Writer, hook admin.Webhook) {
 	writeRow(t, "receiver", hook.Origin)
 	writeRow(t, "kinds", cmp.Or(strings.Join(hook.Kinds, ","), "all"))
-	if hook.Secret != "" {
-		writeRow(t, "secret", hook.Secret)
-		writeRow(t, "The secret is not shown again.")
-	}
+	writeSecretRows(t, "secret", hook.Secret)
 }
 
 func warnOfWebhookGaps(w *cli, hook admin.Webhook) {
@@ -68,7 +59,7 @@ func warnOfWebhookGaps(w *cli, hook admin.Webhook) {
 	}
 }
 
-type webhookShowCommand struct{ webhookFlags }
+type webhookShowCommand struct{ appFlags }
 
 func (c *webhookShowCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
 	hook, err := client.Webhook(ctx, app)
@@ -90,20 +81,16 @@ func (c *webhookShowCommand) Run(ctx context.Context, w *cli, client *admin.Clie
 	})
 }
 
-type webhookTestCommand struct{ webhookFlags }
+type webhookTestCommand struct{ appFlags }
 
 func (c *webhookTestCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if err := client.TestWebhook(ctx, app); err != nil {
-		return err
-	}
-	return c.print(w, map[string]bool{"accepted": true}, func(t io.Writer) { writeRow(t, "The receiver has accepted the test message.") })
+	err := client.TestWebhook(ctx, app)
+	return c.printResult(w, map[string]bool{"accepted": true}, err, func(t io.Writer) { writeRow(t, "The receiver has accepted the test message.") })
 }
 
-type webhookRemoveCommand struct{ webhookFlags }
+type webhookRemoveCommand struct{ appFlags }
 
 func (c *webhookRemoveCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
-	if err := client.RemoveWebhook(ctx, app); err != nil {
-		return err
-	}
-	return c.print(w, map[string]string{"removed": app}, func(t io.Writer) { writeRow(t, "removed the webhook of", app) })
+	err := client.RemoveWebhook(ctx, app)
+	return c.printResult(w, map[string]string{"removed": app}, err, func(t io.Writer) { writeRow(t, "removed the webhook of", app) })
 }
