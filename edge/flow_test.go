@@ -128,7 +128,7 @@ func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
 	var all sync.WaitGroup
 	cfg := link.Default()
 	cfg.Redial, cfg.MaxRedial = time.Millisecond, 20*time.Millisecond
-	r.links[0], err = link.New(cfg, link.Deps{
+	r.links[0] = link.New(cfg, link.Deps{
 		Self: 1, Accept: func(wire.LeaseID, wire.BackendID, wire.Gen, *link.Flow) link.Receiver { return nil },
 		Dial: func(ctx context.Context, _ wire.LeaseID) (net.Conn, error) {
 			nc, err := new(net.Dialer).DialContext(ctx, "tcp", ln.Addr().String())
@@ -141,10 +141,7 @@ func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
 			return tls.Client(countingConn{nc, &r.bytes[0]}, client), nil
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.links[1], err = link.New(cfg, link.Deps{
+	r.links[1] = link.New(cfg, link.Deps{
 		Self: 2, Dial: func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed },
 		Accept: func(_ wire.LeaseID, _ wire.BackendID, _ wire.Gen, flow *link.Flow) link.Receiver {
 			e := &flowEnd{far: tunnel.NewFar(unmeteredFlow{flow}, tunnel.Default()), handler: hookHandler{r: r}, ended: make(chan error, 1)}
@@ -153,9 +150,6 @@ func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
 			return e
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, l := range r.links {
 		all.Go(func() { _ = l.Run(ctx) })
 	}

@@ -113,10 +113,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	}
 	r.owner = owner.New(e, r.rooms)
 
-	var err error
-	if r.bridge, err = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe}); err != nil {
-		return nil, fmt.Errorf("set up links to peers: %w", err)
-	}
+	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe})
 	r.owner.Remote, r.owner.OnAttached, r.owner.Follow = r.bridge, deps.OnAttached, deps.Follow
 	r.hathora = hathora.New(e, r.rooms, &r.owner.Leaves, r.bridge)
 	r.owner.Legacy, r.owner.RoomsEnd, r.bridge.OnNotice = r.hathora, r.hathora.RoomsEnd, r.hathora.HandleNotice

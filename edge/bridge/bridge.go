@@ -73,7 +73,7 @@ type Bridge struct {
 }
 
 // New returns a Bridge. The caller must call Links.Run on the result.
-func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, error) {
+func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 	self, _ := e.Table.Lease(e.Node)
 	b := &Bridge{
 		env: e, deps: deps, rooms: rooms, owner: o, name: self.Node, postponed: postponed{env: e},
@@ -93,9 +93,8 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) (*Bridge, 
 			b.postponed.inOrder(notice, func(notice []byte) { b.HandleNotice(from, notice) })
 		}
 	}
-	var err error
-	b.Links, err = link.New(link.Default(), link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})
-	return b, err
+	b.Links = link.New(link.Default(), link.Deps{Self: e.Node, Dial: dial, Accept: accept, OnNotice: onNotice, Log: e.Log})
+	return b
 }
 
 // IsPeer implements owner.Remote.

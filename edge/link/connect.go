@@ -49,9 +49,9 @@ func (s *stream) dialLoop(ctx context.Context) {
 	}
 }
 
-// connect dials the peer once and performs the handshake. It times out after Config.Handshake.
+// connect dials the peer once and performs the handshake. It times out after handshakeTimeout.
 func (s *stream) connect(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.Handshake)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	if err := s.detach(ctx); err != nil { // Read may still be using the previous connection
 		return err
@@ -69,13 +69,13 @@ func (s *stream) connect(ctx context.Context) error {
 
 // handshake sends the hello on nc. If the peer accepts the hello, nc becomes the stream's connection.
 func (s *stream) handshake(nc net.Conn) error {
-	if err := nc.SetDeadline(time.Now().Add(s.links.cfg.Handshake)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	ever := s.everConnected
 	s.mu.Unlock()
-	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.self, to: s.peer, received: s.received.Load()}
+	h := hello{fresh: !ever, link: uint8(s.number), id: s.id, from: s.links.deps.Self, to: s.peer, received: s.received.Load()}
 	if _, err := nc.Write(h.encode()); err != nil {
 		return err
 	}
@@ -109,9 +109,9 @@ func (l *Links) Serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 }
 
 func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error {
-	ctx, cancel := context.WithTimeout(ctx, l.cfg.Handshake)
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	if err := nc.SetDeadline(time.Now().Add(l.cfg.Handshake)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return err
 	}
 	h, err := readHello(nc)
@@ -122,7 +122,7 @@ func (l *Links) serve(ctx context.Context, nc net.Conn, from wire.LeaseID) error
 		return fmt.Errorf("node lease mismatch: hello has lease %d, but peer authenticated as lease %d", uint64(h.from), uint64(from))
 	case int(h.link) >= l.cfg.Links:
 		return fmt.Errorf("invalid link number %d in hello: must be less than %d", h.link, l.cfg.Links)
-	case h.to != l.self:
+	case h.to != l.deps.Self:
 		_, err := nc.Write(encodeAnswer(statusWrongLease, 0))
 		return errors.Join(ErrWrongLease, err)
 	}

@@ -26,8 +26,7 @@ type network struct {
 	conns       []net.Conn // the dialer's end of each connection
 	partitioned bool
 
-	tlsConfig *tls.Config      // if set, the nodes use TLS over a pipe.Conn
-	now       func() time.Time // if set, replaces time.Now in all nodes
+	tlsConfig *tls.Config // if set, the nodes use TLS over a pipe.Conn
 }
 
 type node struct {
@@ -63,12 +62,9 @@ func (w *network) newNode(self wire.LeaseID, change func(*Config), deps Deps) *n
 		change(&cfg)
 	}
 	n := &node{incoming: make(chan *stream, 16)}
-	deps.Self, deps.Now = self, w.now
+	deps.Self = self
 	deps.Dial = func(ctx context.Context, to wire.LeaseID) (net.Conn, error) { return w.dial(ctx, self, to) }
-	var err error
-	if n.Links, err = New(cfg, deps); err != nil {
-		w.t.Fatal(err)
-	}
+	n.Links = New(cfg, deps)
 	return n
 }
 

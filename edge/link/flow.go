@@ -43,7 +43,7 @@ type Receiver interface {
 // A Flow carries one backend's frames between two nodes. Each node has a Flow for its own end. The methods never block and
 // are safe for concurrent use.
 type Flow struct {
-	link *link // nil if the flow was opened after shutdown
+	link *link
 	id   uint32
 
 	receiver Receiver // guarded by link.mu
@@ -55,18 +55,8 @@ type Flow struct {
 // Flow opens a flow to a backend on another node. The link buffers frames until that node is reachable. If the flow ends,
 // the caller should back off before opening another.
 func (l *Links) Flow(to wire.LeaseID, backend wire.BackendID, gen wire.Gen, receiver Receiver) *Flow {
-	for {
-		s := l.outgoingStream(to, l.linkIndex(backend))
-		f := s.link.openFlow(backend, gen, receiver)
-		if f != nil {
-			return f
-		}
-		l.mu.Lock()
-		closed := l.closed
-		l.mu.Unlock()
-		if closed {
-			f = new(Flow)
-			f.closed.Store(true)
+	for { // an ended link is no longer registered, so the next attempt gets a new one
+		if f := l.outgoingStream(to, l.linkIndex(backend)).link.openFlow(backend, gen, receiver); f != nil {
 			return f
 		}
 	}
@@ -94,7 +84,7 @@ func (l *Links) Notify(to wire.LeaseID, backend wire.BackendID, body []byte) err
 // Close ends the flow. Frames that are already queued are still sent. Close does not wait for a running Receiver.Receive
 // call, and Receiver.Flush is still called afterwards.
 func (f *Flow) Close() {
-	if f.closed.Swap(true) || f.link == nil {
+	if f.closed.Swap(true) {
 		return
 	}
 	f.link.remove(f)
@@ -136,8 +126,6 @@ type link struct {
 
 	unflushed []*Flow // flows that need a flush; owned by the reader
 }
-
-func newLink(s *stream) *link { return &link{s: s, flows: make(map[uint32]*Flow)} }
 
 func (l *link) flowCount() int {
 	l.mu.Lock()
@@ -205,7 +193,7 @@ func (l *link) notifyResumed() {
 
 // logPanic logs a panic and returns it as an error.
 func (l *link) logPanic(where string, p any) error {
-	l.s.links.log.Error("panic in "+where, "peer", uint64(l.s.peer), panics.Attr(p))
+	l.s.links.deps.Log.Error("panic in "+where, "peer", uint64(l.s.peer), panics.Attr(p))
 	return errors.New("link: recovered from panic: " + panics.Text(p))
 }
 

@@ -14,13 +14,10 @@ import (
 
 // unstartedLink returns a link without goroutines. Sent bytes stay in the ring buffer, where the test can inspect them.
 func unstartedLink(t testing.TB, accept func(wire.LeaseID, wire.BackendID, wire.Gen, *Flow) Receiver, notified func(wire.LeaseID, []byte)) (*Links, *link) {
-	l, err := New(Default(), Deps{
+	l := New(Default(), Deps{
 		Self: 1, Dial: func(context.Context, wire.LeaseID) (net.Conn, error) { return nil, net.ErrClosed },
 		Accept: accept, OnNotice: notified,
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l, l.newStream(streamID{}, 1, 2).link

@@ -29,7 +29,7 @@ func (k rawDialer) startHandshake(fresh bool) (nc net.Conn, served <-chan error)
 	_ = near.SetDeadline(time.Now().Add(testTimeout))
 	done := make(chan error, 1)
 	go func() { done <- k.l.Serve(context.Background(), far, 9) }()
-	h := hello{fresh: fresh, id: k.id, from: 9, to: k.l.self}
+	h := hello{fresh: fresh, id: k.id, from: 9, to: k.l.deps.Self}
 	if _, err := near.Write(h.encode()); err != nil {
 		k.t.Fatal(err)
 	}
@@ -69,10 +69,7 @@ func startLinks(t *testing.T, deps Deps) *Links {
 	if deps.Accept == nil {
 		deps.Accept = refuseAll
 	}
-	l, err := New(Default(), deps)
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := New(Default(), deps)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {
@@ -163,7 +160,7 @@ func (panicOnFlush) Flush() { panic("a bug") }
 func TestDialerBacksOffIfThePeerClosesAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dials atomic.Int32
-		l, err := New(Default(), Deps{Self: 1, Accept: refuseAll, Dial: func(ctx context.Context, _ wire.LeaseID) (net.Conn, error) {
+		l := New(Default(), Deps{Self: 1, Accept: refuseAll, Dial: func(ctx context.Context, _ wire.LeaseID) (net.Conn, error) {
 			if dials.Add(1) > 100 {
 				<-ctx.Done()
 				return nil, ctx.Err()
@@ -176,9 +173,6 @@ func TestDialerBacksOffIfThePeerClosesAtOnce(t *testing.T) {
 			}()
 			return near, nil
 		}})
-		if err != nil {
-			t.Fatal(err)
-		}
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		l.outgoingStream(2, 0)

@@ -9,7 +9,6 @@ import (
 	"net"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -377,15 +376,12 @@ func TestBadHellosAreRefused(t *testing.T) {
 // An accepted stream expires if its dialer never reconnects.
 func TestOrphanedStreamsEnd(t *testing.T) {
 	w := newNetwork(t)
-	var elapsed atomic.Int64
-	w.now = func() time.Time { return time.Unix(0, elapsed.Load()) }
-	_, b, _, in := connectedPair(t, w, func(c *Config) { c.Heartbeat = 5 * time.Millisecond })
+	_, _, _, in := connectedPair(t, w, func(c *Config) { c.Heartbeat, c.Orphan = 5*time.Millisecond, 300*time.Millisecond })
 	w.mu.Lock()
 	w.partitioned = true
 	w.mu.Unlock()
 	c := in.currentConn()
 	in.dropConn(c, io.EOF)
-	elapsed.Add(int64(b.cfg.Orphan + time.Second))
 	if _, err := in.Read(make([]byte, 1)); !errors.Is(err, ErrLost) {
 		t.Errorf("it ended with %v", err)
 	}

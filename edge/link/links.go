@@ -1,10 +1,9 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
 	"log/slog"
 	"maps"
 	"net"
@@ -16,22 +15,24 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+const (
+	ackBytes         = 64 << 10         // unacknowledged input that triggers an immediate acknowledgement; at most half of Config.Ring
+	handshakeTimeout = 10 * time.Second // for one connection attempt
+)
+
 // Config holds the limits and timeouts of links.
 type Config struct {
-	// Links is how many links this node opens to each other node.
+	// Links is how many links this node opens to each other node, at most 255.
 	Links int
-	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow.
+	// Ring is the maximum number of unacknowledged bytes per link. A link that exceeds Ring ends with ErrOverflow. It must
+	// hold the largest record.
 	Ring int
-	// AckBytes is the number of unacknowledged input bytes that triggers an immediate acknowledgement.
-	AckBytes int
 	// AckDelay is the longest time that a link waits before it acknowledges input.
 	AckDelay time.Duration
-	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout.
+	// Heartbeat is the ping interval of an idle connection, and Silence is its read timeout, at least twice as long.
 	Heartbeat, Silence time.Duration
 	// Redial and MaxRedial are the initial and maximum reconnect backoff.
 	Redial, MaxRedial time.Duration
-	// Handshake is the timeout for one connection attempt.
-	Handshake time.Duration
 	// Orphan is how long this node waits for a peer to reconnect an incoming link, before ending the link.
 	Orphan time.Duration
 }
@@ -39,36 +40,9 @@ type Config struct {
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
-		Links: 2, Ring: 8 << 20, AckBytes: 64 << 10, AckDelay: 20 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
-		Redial: 50 * time.Millisecond, MaxRedial: 2 * time.Second, Handshake: 10 * time.Second, Orphan: 2 * time.Minute,
+		Links: 2, Ring: 8 << 20, AckDelay: 20 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
+		Redial: 50 * time.Millisecond, MaxRedial: 2 * time.Second, Orphan: 2 * time.Minute,
 	}
-}
-
-// Validate returns an error if the configuration is invalid.
-func (c *Config) Validate() error {
-	switch {
-	case c.Links < 1 || c.Links > 255:
-		return fmt.Errorf("link: Config.Links must be between 1 and 255, got %d", c.Links)
-	case c.Ring < maxRecord:
-		return fmt.Errorf("link: Config.Ring must be at least %d bytes, got %d", maxRecord, c.Ring)
-	case c.AckBytes < 1 || c.AckBytes > c.Ring/2:
-		return fmt.Errorf("link: Config.AckBytes must be between 1 and %d (half of Ring), got %d", c.Ring/2, c.AckBytes)
-	case c.AckDelay <= 0:
-		return fmt.Errorf("link: Config.AckDelay must be positive, got %v", c.AckDelay)
-	case c.Heartbeat <= 0:
-		return fmt.Errorf("link: Config.Heartbeat must be positive, got %v", c.Heartbeat)
-	case c.Redial <= 0:
-		return fmt.Errorf("link: Config.Redial must be positive, got %v", c.Redial)
-	case c.Handshake <= 0:
-		return fmt.Errorf("link: Config.Handshake must be positive, got %v", c.Handshake)
-	case c.Orphan <= 0:
-		return fmt.Errorf("link: Config.Orphan must be positive, got %v", c.Orphan)
-	case c.MaxRedial < c.Redial:
-		return fmt.Errorf("link: Config.MaxRedial must be at least Redial (%v), got %v", c.Redial, c.MaxRedial)
-	case c.Silence < 2*c.Heartbeat:
-		return fmt.Errorf("link: Config.Silence must be at least %v (twice Heartbeat), got %v", 2*c.Heartbeat, c.Silence)
-	}
-	return nil
 }
 
 // Deps holds the dependencies of Links. Self, Dial and Accept are required.
@@ -86,17 +60,12 @@ type Deps struct {
 	OnNotice func(from wire.LeaseID, body []byte)
 	// Log, if set, records errors and broken connections.
 	Log *slog.Logger
-	// Now returns the current time. The default is time.Now.
-	Now func() time.Time
 }
 
 // Links manages the links between this node and its peers.
 type Links struct {
 	cfg  Config
 	deps Deps
-	self wire.LeaseID
-	log  *slog.Logger
-	now  func() time.Time
 
 	stats metrics.Links
 
@@ -120,33 +89,17 @@ type streamKey struct {
 	link int
 }
 
-// New validates cfg and deps and returns a Links. It starts no goroutines.
-func New(cfg Config, deps Deps) (*Links, error) {
-	if err := cfg.Validate(); err != nil {
-		return nil, err
-	}
-	switch {
-	case deps.Self == 0:
-		return nil, errors.New("link: Deps.Self is required")
-	case deps.Dial == nil:
-		return nil, errors.New("link: Deps.Dial is required")
-	case deps.Accept == nil:
-		return nil, errors.New("link: Deps.Accept is required")
-	}
+// New returns a Links. It starts no goroutines.
+func New(cfg Config, deps Deps) *Links {
+	deps.Log = cmp.Or(deps.Log, slog.New(slog.DiscardHandler))
 	l := &Links{
-		cfg: cfg, deps: deps, self: deps.Self, log: deps.Log, now: deps.Now,
+		cfg: cfg, deps: deps,
 		opened: make(map[streamKey]*stream), accepted: make(map[streamKey]*stream),
 		counts: make(map[wire.LeaseID]*peerCounters),
 	}
 	l.startReader = func(s *stream) bool { return l.spawn(s.link.readLoop) }
-	if l.log == nil {
-		l.log = slog.New(slog.DiscardHandler)
-	}
-	if l.now == nil {
-		l.now = time.Now
-	}
 	l.ctx, l.stop = context.WithCancel(context.Background())
-	return l, nil
+	return l
 }
 
 // Run blocks until ctx ends. It then closes all streams and waits for their goroutines.

@@ -27,7 +27,7 @@ func (l *link) readLoop(context.Context) {
 		used, err := l.handleItems(buf[:n])
 		if err != nil {
 			l.s.links.stats.Faults.Add(1)
-			l.s.links.log.Warn("closing link after malformed data", "peer", uint64(l.s.peer), "link", l.s.number, "err", err)
+			l.s.links.deps.Log.Warn("closing link after malformed data", "peer", uint64(l.s.peer), "link", l.s.number, "err", err)
 			l.s.fail(err)
 			l.endFlows(err)
 			return
@@ -183,7 +183,7 @@ func (s *stream) recordReceived(n int) {
 	received := s.received.Add(uint64(n))
 	unacked := received - s.ackSent.Load()
 	switch {
-	case unacked >= uint64(s.links.cfg.AckBytes):
+	case unacked >= ackBytes:
 		s.wakeWriter()
 	case unacked == uint64(n): // these are the first unacknowledged bytes, so start the timer
 		s.ackTimer.Reset(s.links.cfg.AckDelay)

@@ -18,9 +18,6 @@ import (
 // Send sends a batch of complete frames, and does not retain the slice. The link buffers any bytes that it cannot write
 // immediately.
 func (f *Flow) Send(batch []byte) error {
-	if f.link == nil {
-		return net.ErrClosed
-	}
 	s, n := f.link.s, int64(len(batch))
 	s.reserved.Add(n) // makes the bytes visible to Pending before they are queued
 	err := f.queue(batch)
@@ -79,9 +76,6 @@ func putItemHeader(b *[itemHeaderSize]byte, kind byte, n int, flow uint32) {
 // Pending returns the link's backlog in bytes. If the result is 64 KiB or more, the caller must stop sending until
 // Receiver.Writable is called.
 func (f *Flow) Pending() int {
-	if f.link == nil {
-		return 0
-	}
 	s := f.link.s
 	if n := int(s.pending.Load() + s.reserved.Load()); n < pauseThreshold {
 		return n
@@ -98,7 +92,7 @@ func (f *Flow) Pending() int {
 
 // Connected reports whether the link has a connection. Frames sent while the link is disconnected are lost if the peer's
 // lease expires before the link reconnects.
-func (f *Flow) Connected() bool { return f.link != nil && f.link.s.hasConn.Load() }
+func (f *Flow) Connected() bool { return f.link.s.hasConn.Load() }
 
 func (s *stream) queueAndWakeWriter(head, p []byte) error {
 	err := s.queue(head, p)

@@ -50,19 +50,15 @@ func (l *Links) peerCountersLocked(peer wire.LeaseID) *peerCounters {
 // Peers returns the statistics of all current peers, in no particular order.
 func (l *Links) Peers() []Peer {
 	l.mu.Lock()
-	found := make(map[wire.LeaseID]*Peer, len(l.counts))
+	out := make([]Peer, 0, len(l.counts))
 	for lease, c := range l.counts {
-		found[lease] = c.snapshot(lease)
+		out = append(out, *c.snapshot(lease))
 	}
 	l.mu.Unlock()
 	for _, s := range l.streams() {
-		if p := found[s.peer]; p != nil {
-			s.addStatsTo(p)
+		if i := slices.IndexFunc(out, func(p Peer) bool { return p.Lease == s.peer }); i >= 0 {
+			s.addStatsTo(&out[i])
 		}
-	}
-	out := make([]Peer, 0, len(found))
-	for _, p := range found {
-		out = append(out, *p)
 	}
 	return out
 }
@@ -87,7 +83,7 @@ func (s *stream) addStatsTo(p *Peer) {
 func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 	var out []wire.LeaseID
 	for _, s := range l.streams() {
-		if connected, since := s.connState(); s.outgoing && !connected && l.now().Sub(since) >= d && !slices.Contains(out, s.peer) {
+		if connected, since := s.connState(); s.outgoing && !connected && time.Since(since) >= d && !slices.Contains(out, s.peer) {
 			out = append(out, s.peer)
 		}
 	}

@@ -81,10 +81,10 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	s := &stream{
 		links: l, id: id, number: number, peer: peer, counts: l.peerCountersLocked(peer),
 		wake: make(chan struct{}, 1), attachSem: make(chan struct{}, 1), done: make(chan struct{}),
-		connChanged: make(chan struct{}), disconnectedAt: l.now(), idle: true,
+		connChanged: make(chan struct{}), disconnectedAt: time.Now(), idle: true,
 	}
 	s.out.latency = &l.stats.ForwardTime
-	s.link = newLink(s)
+	s.link = &link{s: s, flows: make(map[uint32]*Flow)}
 	s.ackTimer = time.AfterFunc(time.Hour, s.wakeWriter)
 	s.ackTimer.Stop()
 	return s
@@ -128,7 +128,7 @@ func (s *stream) dropConn(c *connection, cause error) {
 	s.mu.Lock()
 	current := s.conn == c
 	if current {
-		s.conn, s.disconnectedAt = nil, s.links.now()
+		s.conn, s.disconnectedAt = nil, time.Now()
 		s.hasConn.Store(false)
 		close(c.dropped)
 		close(s.connChanged)
@@ -139,7 +139,7 @@ func (s *stream) dropConn(c *connection, cause error) {
 	s.wakeWriter() // shutdown may be waiting for the connection
 	if current {
 		s.counts.breaks.Add(1)
-		s.links.log.Debug("link connection lost", "peer", uint64(s.peer), "link", s.number, "err", cause)
+		s.links.deps.Log.Debug("link connection lost", "peer", uint64(s.peer), "link", s.number, "err", cause)
 	}
 }
 
@@ -259,7 +259,7 @@ func (s *stream) finishedSending() bool {
 // expireOrphan ends an accepted stream that has been disconnected for Config.Orphan.
 func (s *stream) expireOrphan() {
 	connected, since := s.connState()
-	if !s.outgoing && !connected && s.links.now().Sub(since) > s.links.cfg.Orphan {
+	if !s.outgoing && !connected && time.Since(since) > s.links.cfg.Orphan {
 		s.fail(ErrLost)
 	}
 }
