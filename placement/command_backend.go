@@ -195,3 +195,103 @@ func (d *Drain) apply(c *tableState, _ uint64) Result {
 	c.recordChange(Change{Kind: BackendChanged, App: backend.App, Backend: backend.ID})
 	return Result{Outcome: Done}
 }
+
+// VersionsLevel is the feature level from which the table stores the versions of backends.
+const VersionsLevel = 2
+
+// RegisterVersioned is a Register that also stores the version of the backend's program. A backend that reattaches cannot
+// change a stored version.
+type RegisterVersioned struct {
+	Register
+	Version string
+}
+
+func (*RegisterVersioned) Kind() Kind { return KindRegisterVersioned }
+
+func (*RegisterVersioned) NeedsLevel() uint16 { return VersionsLevel }
+
+func (g *RegisterVersioned) append(dst []byte) []byte {
+	return appendText(g.Register.append(dst), g.Version)
+}
+
+func (g *RegisterVersioned) decode(r *reader) {
+	g.Register.decode(r)
+	g.Version = r.text(wire.MaxVersionText)
+}
+
+func (g *RegisterVersioned) apply(c *tableState, index uint64) Result {
+	if c.level < VersionsLevel {
+		return Result{Outcome: Refused}
+	}
+	return g.attach(c, index, g.Version, 0)
+}
+
+// AttemptsLevel is the feature level from which the table orders the registrations of a backend.
+const AttemptsLevel = 2
+
+// RegisterAttempt is a RegisterVersioned for a backend that numbers its registrations. Attempt becomes the backend's Gen. The
+// outcome is Stale if a later attempt is registered.
+//
+// A slow node may commit a registration that the backend has abandoned. Without the number, that node would become the owner
+// node and free the backend's rooms. Meanwhile the node with the tunnel could still renew the backend's lease.
+type RegisterAttempt struct {
+	RegisterVersioned
+	Attempt wire.Gen
+}
+
+func (*RegisterAttempt) Kind() Kind { return KindRegisterAttempt }
+
+func (*RegisterAttempt) NeedsLevel() uint16 { return AttemptsLevel }
+
+func (g *RegisterAttempt) append(dst []byte) []byte {
+	return appendU32(g.RegisterVersioned.append(dst), g.Attempt)
+}
+
+func (g *RegisterAttempt) decode(r *reader) {
+	g.RegisterVersioned.decode(r)
+	g.Attempt = wire.Gen(r.u32())
+}
+
+func (g *RegisterAttempt) apply(c *tableState, index uint64) Result {
+	if c.level < AttemptsLevel {
+		return Result{Outcome: Refused}
+	}
+	return g.attach(c, index, g.Version, g.Attempt)
+}
+
+// EndBackendLevel is the feature level from which the log records why a backend has ended.
+const EndBackendLevel = 2
+
+// EndReason is the owner node's reason for ending a backend. The values are stored on disk.
+type EndReason uint8
+
+// These are the valid values of EndBackend.Reason.
+const (
+	EndDisconnected EndReason = iota // the tunnel closed without notice, and the backend did not return in time
+	EndSilent                        // the backend stopped sending or reading, and did not return in time
+	EndShutdown                      // the backend announced its shutdown
+)
+
+// EndBackend is a MarkGone with a reason. The table does not store the reason, and only passes it to its observer.
+type EndBackend struct {
+	MarkGone
+	Reason EndReason
+}
+
+func (*EndBackend) Kind() Kind { return KindEndBackend }
+
+func (*EndBackend) NeedsLevel() uint16 { return EndBackendLevel }
+
+func (e *EndBackend) append(dst []byte) []byte { return append(e.MarkGone.append(dst), byte(e.Reason)) }
+
+func (e *EndBackend) decode(r *reader) {
+	e.MarkGone.decode(r)
+	e.Reason = EndReason(r.u8AtMost(uint8(EndShutdown)))
+}
+
+func (e *EndBackend) apply(c *tableState, index uint64) Result {
+	if c.level < EndBackendLevel {
+		return Result{Outcome: Refused}
+	}
+	return e.MarkGone.apply(c, index)
+}

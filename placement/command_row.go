@@ -327,3 +327,31 @@ func (e *appEntry) roomLimit() int {
 	}
 	return int(min(e.settings.MaxRooms, maxRooms))
 }
+
+// RequireVersion sets Row.VersionRequired. The outcome is Stale if the row is missing or has another epoch.
+type RequireVersion struct {
+	App   wire.AppID
+	Room  wire.RoomID
+	Epoch wire.Epoch
+}
+
+func (*RequireVersion) Kind() Kind { return KindRequireVersion }
+
+func (*RequireVersion) NeedsLevel() uint16 { return VersionsLevel }
+
+func (v *RequireVersion) append(dst []byte) []byte { return appendKey(dst, v.App, v.Room, v.Epoch) }
+
+func (v *RequireVersion) decode(r *reader) { v.App, v.Room, v.Epoch = r.app(), r.room(), r.epoch() }
+
+func (v *RequireVersion) apply(c *tableState, _ uint64) Result {
+	_, row, known := c.findRow(v.App, v.Room)
+	switch {
+	case c.level < VersionsLevel:
+		return Result{Outcome: Refused}
+	case !known || row.epoch != v.Epoch:
+		return Result{Outcome: Stale}
+	}
+	row.flags |= flagVersionRequired
+	c.putRow(row)
+	return Result{Outcome: Done}
+}

@@ -30,11 +30,7 @@ func (t *Table) Restore(r io.Reader) error {
 	if t.observer != nil {
 		t.observer(Event{Kind: Skipped})
 	}
-	woken := t.publishIndex(c.index)
-	t.mu.Unlock()
-	if woken != nil {
-		close(woken)
-	}
+	t.publishAndUnlock(c.index)
 	return nil
 }
 

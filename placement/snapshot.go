@@ -80,10 +80,9 @@ func (t *Table) Snapshot() *Snapshot {
 	c := t.state.Load()
 	s := &Snapshot{
 		Index: c.index, level: c.level, head: c.appendHead(nil), leases: slices.Clone(c.leases),
-		nodes: maps.Clone(c.nodes), keys: slices.Collect(maps.Values(c.keys)),
+		nodes: maps.Clone(c.nodes), keys: c.sortedKeys(),
 		backends: c.backends.values(), taints: c.taints.values(), rows: c.rows,
 	}
-	slices.SortFunc(s.keys, func(a, b Key) int { return strings.Compare(a.ID, b.ID) })
 	for _, e := range c.apps.values() {
 		var f snapshotApp
 		if e != nil {

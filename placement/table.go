@@ -70,21 +70,19 @@ func (t *Table) decodeAndApply(index uint64, entry []byte, dst []Result, decode 
 	c.endGroup()
 	t.history.add(c.changes)
 	c.changes = c.changes[:0]
-	woken := t.publishIndex(index)
+	t.publishAndUnlock(index)
+	return dst, nil
+}
+
+// publishAndUnlock makes index visible to readers, releases t.mu and then wakes the callers of Changed.
+func (t *Table) publishAndUnlock(index uint64) {
+	t.index.Store(index)
+	woken := t.changed
+	t.changed = nil
 	t.mu.Unlock()
 	if woken != nil {
 		close(woken)
 	}
-	return dst, nil
-}
-
-// publishIndex makes index visible to readers. It returns the channel on which callers of Changed wait, or nil. The caller
-// must close that channel after releasing t.mu.
-func (t *Table) publishIndex(index uint64) chan struct{} {
-	t.index.Store(index)
-	woken := t.changed
-	t.changed = nil
-	return woken
 }
 
 // Lookup returns a room's row, including the current state of its backend. It is lock-free and does not allocate.
@@ -418,9 +416,6 @@ func (r *reader) bytes(limit int) []byte {
 	n := int(r.u16())
 	if n > limit {
 		r.fail()
-		return nil
-	}
-	if n == 0 {
 		return nil
 	}
 	return append([]byte(nil), r.next(n)...)

@@ -6,6 +6,7 @@ import (
 	"container/heap"
 	"encoding/json"
 	"iter"
+	"maps"
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -173,17 +174,12 @@ func mergeLogins(parts []json.RawMessage) json.RawMessage {
 		if json.Unmarshal(p, &one) != nil {
 			continue
 		}
-		for name, conf := range one {
-			all[name] = conf
-		}
+		maps.Copy(all, one)
 	}
 	if len(all) == 0 {
 		return nil
 	}
-	out, err := json.Marshal(all)
-	if err != nil {
-		return nil // unreachable, because every part is valid JSON
-	}
+	out, _ := json.Marshal(all) // cannot fail, because every part is valid JSON
 	return out
 }
 

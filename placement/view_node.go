@@ -2,6 +2,7 @@ package placement
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -73,12 +74,11 @@ func (t *Table) Key(kid string) (Key, bool) {
 func (t *Table) Keys() []Key {
 	c, done := t.readLock()
 	defer done()
-	out := make([]Key, 0, len(c.keys))
-	for _, k := range c.keys {
-		out = append(out, k)
-	}
-	slices.SortFunc(out, func(a, b Key) int { return strings.Compare(a.ID, b.ID) })
-	return out
+	return c.sortedKeys()
+}
+
+func (c *tableState) sortedKeys() []Key {
+	return slices.SortedFunc(maps.Values(c.keys), func(a, b Key) int { return strings.Compare(a.ID, b.ID) })
 }
 
 // MACKey returns the cluster's key for signing anonymous IDs, or zero before the cluster is formed.
@@ -89,18 +89,10 @@ func (t *Table) MACKey() [32]byte {
 }
 
 // Generation returns the cluster generation, or 0 before Form.
-func (t *Table) Generation() uint32 {
-	c, done := t.readLock()
-	defer done()
-	return c.cluster.Generation
-}
+func (t *Table) Generation() uint32 { return t.Cluster().Generation }
 
 // Incarnation returns the cluster's random ID, or zero before Form.
-func (t *Table) Incarnation() [16]byte {
-	c, done := t.readLock()
-	defer done()
-	return c.cluster.Incarnation
-}
+func (t *Table) Incarnation() [16]byte { return t.Cluster().Incarnation }
 
 // Record returns the record with the given name.
 func (t *Table) Record(name string) (Record, bool) {
