@@ -136,7 +136,7 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	if len(public) != ed25519.PublicKeySize {
 		return fmt.Errorf("publish key %q: public key has %d bytes, want %d", kid, len(public), ed25519.PublicKeySize)
 	}
-	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.node.LeaseID()}
+	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.leaseID()}
 	err := outcomeError(p.commit(ctx, put))
 	for errors.Is(err, placement.ErrFull) {
 		evict, ok := keyToEvict(p.table.Keys())

@@ -32,7 +32,7 @@ func newNode(cfg Config) *Node {
 		table: n.table, state: n.state, roster: n.roster, leaseID: n.holder.leaseID, now: cfg.Now,
 		local: map[wire.BackendID]loadReport{}, remote: map[wire.BackendID]loadReport{}, forwarded: map[wire.BackendID]loadReport{},
 	}
-	p := &Proposer{node: n, roster: n.roster, table: n.table, log: n.log, stopped: n.stopped}
+	p := &Proposer{leaseID: n.holder.leaseID, roster: n.roster, table: n.table, log: n.log, stopped: n.stopped}
 	l := &Leader{
 		cfg: &n.cfg, log: n.log, state: n.state, roster: n.roster, loads: n.Loads, table: n.table, replica: n.replica.Load, proposer: p,
 		announce: make(chan uint64, 1), serversLock: semaphore.NewWeighted(1),
@@ -49,6 +49,7 @@ func (n *Node) openMembership() error {
 	if err != nil {
 		return err
 	}
+	n.Proposer.keys = n.keys
 	n.gate = &gate{table: n.table, state: n.state, holder: n.holder, keys: n.keys, identity: identity, invited: n.cfg.Invite != nil}
 	n.Invites = &Invites{
 		table: n.table, proposer: n.Proposer, keys: n.keys, state: n.state, addr: n.roster.addr, leaseID: n.holder.leaseID,
@@ -73,7 +74,7 @@ func (n *Node) openPort() error {
 		self: n.cfg.NodeID, table: n.table, gossip: n.gossip.Load, members: n.Members, leaseID: n.holder.leaseID, accept: n.cfg.Link,
 		stopped: n.stopped, log: n.log,
 	}
-	n.relay = &relay{self: n.cfg.NodeID, network: n.cfg.Network, log: n.log, byPeer: map[string]int{}}
+	n.relay = &relay{self: n.cfg.NodeID, network: n.cfg.Network, log: n.log}
 	n.port = nodeport.New(nodeport.Config{
 		Listener: n.cfg.Listener, Network: n.cfg.Network, Log: n.log,
 		Identity: n.gate.identity, Keys: n.keys, Invite: n.Invites.secret, Claims: n.gate.claims, Authorize: n.gate.authorize,

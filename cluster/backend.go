@@ -48,7 +48,7 @@ func (p *Proposer) register(ctx context.Context, r *placement.RegisterRequest) (
 	}
 	cmd := placement.Register{
 		App: r.App, Key: r.Key, BackendName: r.BackendName, Native: r.Native, Incarnation: r.Incarnation, Region: r.Region,
-		Capacity: r.Capacity, Login: r.Login, Node: p.node.LeaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
+		Capacity: r.Capacity, Login: r.Login, Node: p.leaseID(), Replace: r.Replace, ReplaceGen: r.ReplaceGen,
 	}
 	if r.Attempt != 0 && p.table.Level() >= placement.AttemptsLevel {
 		versioned := placement.RegisterVersioned{Register: cmd, Version: r.Version}

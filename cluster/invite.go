@@ -134,10 +134,8 @@ func invalidInviteError(reason string) error {
 }
 
 func (v *Invites) cancelAll(ctx context.Context) error {
-	if _, err := v.proposer.commit(ctx, &placement.DeleteRecords{Name: inviteRecordPrefix}); err != nil {
-		return fmt.Errorf("cancel invites: %w", err)
-	}
-	return nil
+	_, err := v.proposer.commit(ctx, &placement.DeleteRecords{Name: inviteRecordPrefix})
+	return wrapf(err, "cancel invites")
 }
 
 // removeExpired removes unreadable invites and those that expired more than inviteRetention ago.

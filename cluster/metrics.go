@@ -22,11 +22,10 @@ func (n *Node) Collect(emit metrics.Emit) {
 			Index: n.table.Index(), Waiting: n.leader.commits.queueLen() + n.forwards.queueLen(),
 		},
 		&metrics.NodePort{Open: port.Open, Accepted: port.Accepted, Dialed: port.Dialed, DialFailed: port.DialFailed, Cut: port.Cut, Rejected: rejected},
-		&members, &n.Proposer.stats, &n.leader.stats, &n.keeper.stats, &n.roster.client.Stats,
+		&members, &n.Proposer.stats, &n.leader.stats, &n.keeper.stats, &n.roster.client.Stats, &n.relay.stats,
 	} {
 		metrics.Collect(emit, set)
 	}
-	n.relay.collect(emit)
 	if r := n.replica.Load(); r != nil {
 		r.Collect(emit)
 	}

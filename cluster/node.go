@@ -58,7 +58,6 @@ type Node struct {
 
 	draining atomic.Bool // set by AnnounceStop and AnnounceDraining
 	leaving  atomic.Bool // set by HandOver and Leave
-	left     atomic.Bool // set when Leave has succeeded
 
 	joined   chan struct{} // closed once the node holds a lease that appears in the local table
 	stopped  chan struct{} // closed by Close, which Run calls before it returns
@@ -150,10 +149,7 @@ func (n *Node) Deadline() *lease.Deadline { return &n.holder.Deadline }
 func (n *Node) Leader() (node string, ok bool) { return n.roster.leader() }
 
 // IsLeader reports whether this node leads. It takes no lock, so an observer of the table may call it.
-func (n *Node) IsLeader() bool {
-	r := n.replica.Load()
-	return r != nil && r.IsLeader()
-}
+func (n *Node) IsLeader() bool { return n.leader.isLeader() }
 
 // Close releases the node's ports and files. Run calls it on exit, so callers need it only for a Node that was never run.
 func (n *Node) Close() error {

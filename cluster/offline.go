@@ -37,8 +37,6 @@ type RecoverConfig struct {
 	// Apply performs the recovery. Without it, Recover only reports the node's state. Even such a dry run undoes
 	// consensus.SetAside on a node that has no table.
 	Apply bool
-	Log   *slog.Logger
-	Now   func() time.Time
 }
 
 // RecoverReport describes a data directory and the result of its recovery.
@@ -60,7 +58,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 	if dir := (dataDir{root: cfg.DataDir}); !dir.has(nodeDir, stateFile) {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %s is not the data directory of a node; check --data-dir", cfg.DataDir)
 	}
-	o, err := openOffline(cfg.DataDir, cfg.Log, cfg.Now)
+	o, err := openOffline(cfg.DataDir)
 	if err != nil {
 		return RecoverReport{}, fmt.Errorf("recover cluster: %w", err)
 	}
@@ -82,10 +80,7 @@ func Recover(cfg RecoverConfig) (RecoverReport, error) {
 		err = o.recoverLog()
 		report.NewGeneration = o.state.Cluster.Generation
 	}
-	if err != nil {
-		return report, fmt.Errorf("recover cluster: %w", err)
-	}
-	return report, nil
+	return report, wrapf(err, "recover cluster")
 }
 
 // RestoreConfig configures RestoreSnapshot.
@@ -126,7 +121,7 @@ func restoreSnapshot(cfg RestoreConfig, src io.Reader) (report RestoreReport, er
 	if err != nil {
 		return report, err
 	}
-	o, err := openOffline(cfg.DataDir, nil, nil)
+	o, err := openOffline(cfg.DataDir)
 	if err != nil {
 		return report, err
 	}
@@ -202,14 +197,10 @@ type offlineNode struct {
 	state *nodeState
 	old   *migration // set if the directory has format 1
 	log   *slog.Logger
-	now   func() time.Time
 }
 
-func openOffline(root string, log *slog.Logger, now func() time.Time) (*offlineNode, error) {
-	o := &offlineNode{dir: dataDir{root: root}, log: cmp.Or(log, slog.New(slog.DiscardHandler)), now: now}
-	if now == nil {
-		o.now = time.Now
-	}
+func openOffline(root string) (*offlineNode, error) {
+	o := &offlineNode{dir: dataDir{root: root}, log: slog.New(slog.DiscardHandler)}
 	err := o.dir.open()
 	if err == nil {
 		o.old, err = o.dir.readFormat1(o.log)
@@ -281,10 +272,10 @@ func (o *offlineNode) position() (term, index uint64, err error) {
 // nextGeneration advances o.state to a generation above last, and returns the command that starts this generation.
 func (o *offlineNode) nextGeneration(last uint32) placement.Recover {
 	c := o.state.Cluster
-	c.Generation, c.Incarnation = max(last+1, c.Generation+1, generationAt(o.now())), randomID()
+	c.Generation, c.Incarnation = max(last+1, c.Generation+1, generationAt(time.Now())), randomID()
 	o.state.startGeneration(c)
 	o.state.Recovered, o.state.Copy, o.state.Left = true, false, false
-	return placement.Recover{Generation: c.Generation, Incarnation: c.Incarnation, At: o.now().Unix()}
+	return placement.Recover{Generation: c.Generation, Incarnation: c.Incarnation, At: time.Now().Unix()}
 }
 
 func (o *offlineNode) recoverLog() error {

@@ -16,7 +16,7 @@ func (p *Proposer) commitOnce(ctx context.Context, cmd placement.Command) (place
 	}
 	defer p.requests.release(counter)
 	prop := newProposal(cmd)
-	prop.Request = placement.Request{Lease: p.node.LeaseID(), Counter: counter}
+	prop.Request = placement.Request{Lease: p.leaseID(), Counter: counter}
 	resp, err := p.submit(ctx, prop)
 	if err != nil {
 		return placement.Result{}, err

@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster/trust"
@@ -38,7 +39,8 @@ var (
 // If a method returns the context's error or placement.ErrStopped, its proposal was not committed.
 // If the outcome cannot be determined, it returns placement.ErrUnknown.
 type Proposer struct {
-	node        proposerNode
+	leaseID     func() wire.LeaseID
+	keys        *trust.Keys
 	roster      *roster
 	localLeader *Leader // commits the proposals while this node leads
 	table       *placement.Table
@@ -47,17 +49,11 @@ type Proposer struct {
 
 	forwards batcher
 	requests requestWindow
+	left     atomic.Bool // set when Node.Leave has succeeded
 
 	unreadable sync.Map // names of the records that were logged as unreadable
 
 	stats metrics.Proposer
-}
-
-// proposerNode is the part of Node that a Proposer uses.
-type proposerNode interface {
-	LeaseID() wire.LeaseID
-	Left() bool
-	Secrets() *trust.Keys
 }
 
 // A proposal is one requested change: a room that needs a backend, or a list of commands.

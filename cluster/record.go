@@ -22,7 +22,7 @@ func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) erro
 	case len(data) > MaxRecordSize:
 		err = fmt.Errorf("data has %d bytes, want at most %d", len(data), MaxRecordSize)
 	default:
-		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Data: p.node.Secrets().Seal(name, data)})
+		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Data: p.keys.Seal(name, data)})
 	}
 	if errors.Is(err, placement.ErrFull) {
 		err = fmt.Errorf("%w: certificates, invites, share links and webhooks have at most %d records, of %d bytes together",
@@ -34,7 +34,7 @@ func (p *Proposer) PutRecord(ctx context.Context, name string, data []byte) erro
 // commitRecord commits a change to records or locks at most once. It returns placement.ErrStale if the node has left the
 // cluster.
 func (p *Proposer) commitRecord(ctx context.Context, cmd placement.Command) error {
-	if p.node.Left() { // the node has lost its locks and can no longer reach a leader
+	if p.left.Load() { // the node has lost its locks and can no longer reach a leader
 		return placement.ErrStale
 	}
 	return outcomeError(p.commitOnce(ctx, cmd))
@@ -46,7 +46,7 @@ func (p *Proposer) Record(name string) (data []byte, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	data, err := p.node.Secrets().Open(name, r.Data)
+	data, err := p.keys.Open(name, r.Data)
 	if err == nil {
 		return data, true
 	}
@@ -72,7 +72,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 		changed := p.table.Changed()
 		err := placement.ErrHeld
 		if _, held := p.table.LockHolder(name); !held {
-			err = p.commitRecord(ctx, &placement.TakeLock{Name: name, Lease: p.node.LeaseID()})
+			err = p.commitRecord(ctx, &placement.TakeLock{Name: name, Lease: p.leaseID()})
 		}
 		switch {
 		case errors.Is(err, placement.ErrStale):
@@ -95,7 +95,7 @@ func (p *Proposer) Lock(ctx context.Context, name string) error {
 
 // Unlock releases a lock, even if ctx has ended. It returns nil if this node no longer holds the lock.
 func (p *Proposer) Unlock(ctx context.Context, name string) error {
-	err := p.commitRecord(context.WithoutCancel(ctx), &placement.DropLock{Name: name, Lease: p.node.LeaseID()})
+	err := p.commitRecord(context.WithoutCancel(ctx), &placement.DropLock{Name: name, Lease: p.leaseID()})
 	if errors.Is(err, placement.ErrStale) {
 		return nil
 	}
@@ -104,17 +104,16 @@ func (p *Proposer) Unlock(ctx context.Context, name string) error {
 
 // reencryptRecords switches all records from secret id to the primary secret, so that id can be dropped.
 func (p *Proposer) reencryptRecords(ctx context.Context, id trust.KeyID) error {
-	keys := p.node.Secrets()
 	for _, name := range p.table.Records("") {
 		r, ok := p.table.Record(name)
 		if !ok || trust.SealingKeyID(r.Data) != id {
 			continue
 		}
-		data, err := keys.Open(name, r.Data)
+		data, err := p.keys.Open(name, r.Data)
 		if err != nil {
 			continue // readers treat a corrupt record as missing
 		}
-		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Expect: r.Version, Data: keys.Seal(name, data)})
+		err = p.commitRecord(ctx, &placement.PutRecord{Name: name, Expect: r.Version, Data: p.keys.Seal(name, data)})
 		if err != nil && !errors.Is(err, placement.ErrStale) { // ErrStale means that another writer has replaced the record
 			return fmt.Errorf("re-encrypt record %s: %w", name, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -32,47 +33,18 @@ type relay struct {
 	log     *slog.Logger
 
 	stats  metrics.Relay
-	mu     sync.Mutex
-	byPeer map[string]int // open connections by the dialer's node ID
-}
-
-// acquire counts a connection, unless the peer has reached maxRelayedPerPeer.
-func (r *relay) acquire(peer string) bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byPeer[peer] >= maxRelayedPerPeer {
-		return false
-	}
-	r.byPeer[peer]++
-	return true
-}
-
-func (r *relay) release(peer string) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byPeer[peer]--; r.byPeer[peer] == 0 {
-		delete(r.byPeer, peer)
-	}
-}
-
-func (r *relay) collect(emit metrics.Emit) {
-	open := 0
-	r.mu.Lock()
-	for _, count := range r.byPeer {
-		open += count
-	}
-	r.mu.Unlock()
-	r.stats.Connections.Store(int64(open))
-	metrics.Collect(emit, &r.stats)
+	byPeer ratelimit.Quota[string] // open connections by the dialer's node ID
 }
 
 // serve connects a member to the node that it names, and copies bytes until either side ends.
 func (r *relay) serve(ctx context.Context, conn net.Conn, peer nodeport.Peer) {
-	if !r.acquire(peer.NodeID) {
+	if !r.byPeer.Acquire(peer.NodeID, maxRelayedPerPeer) {
 		r.log.Debug("relay request rejected: connection limit reached", "peer", peer.NodeID)
 		return
 	}
-	defer r.release(peer.NodeID)
+	defer r.byPeer.Release(peer.NodeID)
+	r.stats.Connections.Add(1)
+	defer r.stats.Connections.Add(-1)
 	target, err := r.dialTarget(ctx, conn)
 	if err != nil {
 		r.log.Debug("relay request failed", "peer", peer.NodeID, "err", err)

@@ -80,9 +80,9 @@ func (g *staleGuard) arm() error {
 func (g *staleGuard) disarm()       { g.start.Store(nil) }
 func (g *staleGuard) isArmed() bool { return g.start.Load() != nil }
 
-func (g *staleGuard) needsComparison(node string) bool {
+func (g *staleGuard) hasCompared(node string) bool {
 	_, done := g.compared.Load(node)
-	return g.isArmed() && !done
+	return done
 }
 
 // compareLog checks the local log against other, the position of a peer's last entry. It returns an error if this node
@@ -90,7 +90,7 @@ func (g *staleGuard) needsComparison(node string) bool {
 func (g *staleGuard) compareLog(node string, other logPosition) error {
 	start := g.start.Load() // read once, because the guard may be disarmed at any time
 	switch {
-	case node == g.roster.self || start == nil || !g.needsComparison(node):
+	case node == g.roster.self || start == nil || g.hasCompared(node):
 		return nil
 	case cmp.Or(cmp.Compare(other.Term, start.Term), cmp.Compare(other.Index, start.Index)) > 0:
 		return fmt.Errorf("node %s has newer data: %w", node, consensus.ErrStaleLog)
@@ -115,8 +115,8 @@ func (g *staleGuard) stopIfStale(err error) {
 func (n *Node) dialReplica(ctx context.Context, server string) (net.Conn, error) {
 	node := nodeOf(server)
 	addr := n.roster.addrOf(node)
-	if n.stale.needsComparison(node) {
-		if err := n.callJoin(ctx, addr, node, true).err; n.stale.needsComparison(node) {
+	if n.stale.isArmed() && !n.stale.hasCompared(node) {
+		if err := n.callJoin(ctx, addr, node, true).err; !n.stale.hasCompared(node) { // err counts even if the guard was disarmed meanwhile
 			n.stale.stopIfStale(err)
 			return nil, fmt.Errorf("compare logs with node %s: %w", node, cmp.Or(err, ErrNoLeader))
 		}

@@ -41,7 +41,7 @@ type NodeStatus struct {
 	CommitIndex  uint64 `json:"commit_index,omitempty"`
 	AppliedIndex uint64 `json:"applied_index,omitempty"`
 	// LastContact is the time since the node last heard from the leader, or -1 if unknown. LeaseLeft is the time until the
-	// lease expires, and is negative without a valid lease. Both are in milliseconds.
+	// lease expires: 0 without a valid lease, and -1 if Error is set. Both are in milliseconds.
 	LastContact int64 `json:"last_contact_ms"`
 	LeaseLeft   int64 `json:"lease_left_ms"`
 
@@ -58,9 +58,6 @@ func (n *Node) OwnStatus() NodeStatus {
 		Node: n.cfg.NodeID, Lease: n.LeaseID(), Region: n.cfg.Region, Version: n.cfg.Version, Level: n.cfg.Level, Draining: n.isStopping(),
 		Server: n.state.get().Server, Role: n.role(), AppliedIndex: n.table.Index(), LastContact: -1,
 		LeaseLeft: until.Sub(now).Milliseconds(), Keys: n.keys.List(),
-	}
-	if until.IsZero() {
-		st.LeaseLeft = -1
 	}
 	st.Leader, _ = n.Leader()
 	if r := n.replica.Load(); r != nil {

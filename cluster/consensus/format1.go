@@ -49,7 +49,7 @@ func (f *Format1) readSnapshot(r *Replica) error {
 		return err
 	}
 	f.Term, f.Index = meta.Term, meta.Index
-	f.setServers(meta.Configuration)
+	f.Servers = serversOf(meta.Configuration)
 	return r.fsm.Restore(body)
 }
 
@@ -62,7 +62,7 @@ func (f *Format1) replayLog(r *Replica) error {
 		case l.Type == raft.LogCommand:
 			err = f.table.ApplyFormat1(l.Index, l.Data)
 		case l.Type == raft.LogConfiguration:
-			f.setServers(raft.DecodeConfiguration(l.Data))
+			f.Servers = serversOf(raft.DecodeConfiguration(l.Data))
 		}
 		if errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, placement.ErrEntry) {
 			err = fmt.Errorf("%w: %w", ErrCorrupt, err)
@@ -73,13 +73,6 @@ func (f *Format1) replayLog(r *Replica) error {
 		return fmt.Errorf("read log entry %d: %w", f.Index, err)
 	}
 	return nil
-}
-
-func (f *Format1) setServers(conf raft.Configuration) {
-	f.Servers = nil
-	for _, s := range conf.Servers {
-		f.Servers = append(f.Servers, Server{ID: string(s.ID), Voter: s.Suffrage == raft.Voter})
-	}
 }
 
 // Write stores the table as the first snapshot of the empty replica in cfg.Dir. It raises the table to the highest feature

@@ -38,7 +38,7 @@ type logStore struct {
 }
 
 func openLog(dir string, open func(string, int64) (File, error), disk *diskMonitor) (*logStore, error) {
-	s := &logStore{dir: dir, open: open, disk: disk}
+	s := &logStore{dir: dir, open: open, disk: disk, mu: make(diskLock, 1)}
 	if err := s.load(); err != nil {
 		s.close()
 		return nil, err

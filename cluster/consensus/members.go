@@ -33,9 +33,12 @@ func (r *Replica) Servers() []Server {
 	if rf == nil {
 		return nil
 	}
-	servers := rf.GetConfiguration().Configuration().Servers
-	out := slices.Grow([]Server(nil), len(servers))
-	for _, s := range servers {
+	return serversOf(rf.GetConfiguration().Configuration())
+}
+
+func serversOf(conf raft.Configuration) []Server {
+	out := slices.Grow([]Server(nil), len(conf.Servers))
+	for _, s := range conf.Servers {
 		out = append(out, Server{string(s.ID), s.Suffrage == raft.Voter})
 	}
 	return out

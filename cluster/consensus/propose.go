@@ -163,10 +163,6 @@ func applyEntries(rf *raft.Raft, entries [][]byte) (out commitResult, err error)
 // CommitIndex returns the highest index that this replica knows to be committed.
 func (r *Replica) CommitIndex() uint64 { return r.raftValue((*raft.Raft).CommitIndex) }
 
-// AppliedIndex returns the index of the last entry that Raft has handed to the table. The table may still be applying that
-// entry.
-func (r *Replica) AppliedIndex() uint64 { return r.raftValue((*raft.Raft).AppliedIndex) }
-
 // LastIndex returns the index of the last entry in the log, committed or not.
 func (r *Replica) LastIndex() uint64 { return r.raftValue((*raft.Raft).LastIndex) }
 

@@ -276,8 +276,8 @@ func TestTickIsCommittedEverywhereAndChangesNothing(t *testing.T) {
 		if _, err := g.peers[g.follower()].CommitNoop(t.Context()); !errors.Is(err, ErrNotLeader) {
 			t.Errorf("a follower's tick: %v", err)
 		}
-		if lead.LastIndex() < second || lead.CommitIndex() < second || lead.AppliedIndex() < second {
-			t.Errorf("last %d, committed %d, applied %d after tick %d", lead.LastIndex(), lead.CommitIndex(), lead.AppliedIndex(), second)
+		if lead.LastIndex() < second || lead.CommitIndex() < second || lead.raft.Load().AppliedIndex() < second {
+			t.Errorf("last %d, committed %d, applied %d after tick %d", lead.LastIndex(), lead.CommitIndex(), lead.raft.Load().AppliedIndex(), second)
 		}
 	})
 }

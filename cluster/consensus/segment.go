@@ -184,6 +184,22 @@ type diskFile struct{ *os.File }
 // Sync flushes only the data. The file is preallocated, so its size never changes.
 func (f diskFile) Sync() error { return osfile.SyncData(f.File) }
 
+// diskLock is a mutex that may be held during a sync. Tests simulate a slow disk in virtual time, and testing/synctest never
+// advances that time while a goroutine waits for a sync.Mutex. The channel has a capacity of 1.
+type diskLock chan struct{}
+
+func (l diskLock) Lock()   { l <- struct{}{} }
+func (l diskLock) Unlock() { <-l }
+
+func (l diskLock) TryLock() bool {
+	select {
+	case l <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 // diskMonitor times writes for the watchdog and the metrics.
 type diskMonitor struct {
 	stallTimer

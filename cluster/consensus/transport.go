@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 // transport extends raft's network transport with larger batches and faster retries.
@@ -189,10 +191,7 @@ func (s *streamLayer) acceptLoop() {
 			s.enqueue(conn)
 			continue
 		}
-		select {
-		case <-s.ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
+		sleep.For(s.ctx, 50*time.Millisecond)
 	}
 }
 

@@ -45,7 +45,7 @@ func openStable(dir string, open func(string, int64) (File, error), disk *diskMo
 	if err != nil {
 		return nil, fmt.Errorf("open vote file: %w", err)
 	}
-	s := &stableStore{file: f, disk: disk, abort: abort}
+	s := &stableStore{file: f, disk: disk, abort: abort, mu: make(diskLock, 1)}
 	if err := errors.Join(osfile.SyncDir(dir), s.read()); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("read vote file: %w", err)

@@ -27,6 +27,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -212,9 +213,7 @@ func (g *Gossip) rejoinLoop(ctx context.Context, list *memberlist.Memberlist) {
 				log.Warn("gossip: cannot join any peer; retrying", "err", err)
 			}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
 		}
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -140,10 +141,7 @@ func (t *transport) receiveLoop(receive func() error) {
 			continue
 		}
 		backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
-		select {
-		case <-time.After(backoff):
-		case <-t.ctx.Done():
-		}
+		sleep.For(t.ctx, backoff)
 	}
 }
 

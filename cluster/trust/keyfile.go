@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -139,10 +140,5 @@ func (r *keyring) parseLine(line string) error {
 }
 
 func (r *keyring) index(id KeyID) int {
-	for i, s := range r.secrets {
-		if s.ID() == id {
-			return i
-		}
-	}
-	return -1
+	return slices.IndexFunc(r.secrets, func(s Secret) bool { return s.ID() == id })
 }
