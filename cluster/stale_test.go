@@ -335,10 +335,9 @@ func TestSeparatelyRecoveredNodesKeepTheirData(t *testing.T) {
 		for _, n := range c.All() {
 			n.Kill()
 		}
-		now := time.Now()
 		apart := []*clustertest.Node{c.Node("n1"), c.Node("n2")}
 		for i, n := range apart {
-			cfg := cluster.RecoverConfig{DataDir: n.Dir, Apply: true, Now: func() time.Time { return now }}
+			cfg := cluster.RecoverConfig{DataDir: n.Dir, Apply: true} // the fake clock stands still, so both get the same generation
 			if _, err := cluster.Recover(cfg); err != nil {
 				t.Fatal(err)
 			}
