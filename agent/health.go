@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -30,6 +31,8 @@ type serverHealth struct {
 	report func(sdk.Health)            // called for each change
 	failed chan struct{}               // wakes run
 
+	recovered chans.Signal // when the server recovers from being down
+
 	mu         sync.Mutex
 	health     sdk.Health
 	open       int       // established connections
@@ -37,7 +40,6 @@ type serverHealth struct {
 	failedAt   time.Time // when a dial last failed
 	answeredAt time.Time // when the server last answered a handshake
 	portClosed bool      // that dial did not reach the server's port
-	recovered  chan struct{}
 }
 
 func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
@@ -48,7 +50,7 @@ func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
 		}
 		return err
 	}
-	return &serverHealth{probe: probe, report: report, failed: make(chan struct{}, 1), recovered: make(chan struct{})}
+	return &serverHealth{probe: probe, report: report, failed: make(chan struct{}, 1)}
 }
 
 // meansDown reports whether the result of dialServer concerns the whole server. Of the statuses, only a proxy's do.
@@ -78,23 +80,13 @@ func (h *serverHealth) dialed(err error) {
 	}
 	h.failedAt, h.portClosed = time.Now(), ok && op.Op == "dial"
 	h.setDown()
-	select {
-	case h.failed <- struct{}{}:
-	default:
-	}
+	chans.Wake(h.failed)
 }
 
 func (h *serverHealth) disconnected() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.open, h.closedAt = h.open-1, time.Now()
-}
-
-// recovery returns a channel that is closed when the server next recovers from being down.
-func (h *serverHealth) recovery() <-chan struct{} {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.recovered
 }
 
 // hasAnswered reports whether the server has answered a handshake within the last d.
@@ -112,12 +104,7 @@ func (h *serverHealth) isFailed() bool {
 
 // run checks the server while it is down, until ctx ends.
 func (h *serverHealth) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-h.failed:
-		}
+	for chans.Wait(ctx, h.failed) {
 		for down := true; down && sleep.For(ctx, probeInterval); {
 			down = h.check(ctx)
 		}
@@ -153,8 +140,7 @@ func (h *serverHealth) set(health sdk.Health) {
 		return
 	}
 	if h.health = health; health == sdk.Healthy {
-		close(h.recovered)
-		h.recovered = make(chan struct{})
+		h.recovered.Broadcast()
 	}
 	h.report(health)
 }

@@ -60,7 +60,7 @@ func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
 		h.disconnected()
 		h.expectAfter(restartGrace - probeInterval)
 		h.expectAfter(time.Minute, sdk.Failed)
-		recovery := h.recovery()
+		recovery := h.recovered.Next()
 		h.portOpen.Store(true)
 		h.expectAfter(probeInterval, sdk.Healthy)
 		<-recovery

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -39,10 +40,7 @@ func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
 // prepareMove delivers the room's queued messages, or closes their sessions.
 func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
-	select {
-	case a.moveRequest(room) <- struct{}{}:
-	default:
-	}
+	chans.Wake(a.moveRequest(room))
 	_ = room.Do(func() { // fails if the room is already released
 		wait := flushTimeout
 		if a.server.isFailed() {

@@ -7,6 +7,8 @@ import (
 
 	"github.com/gobwas/ws"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // Limits of the queues, in bytes.
@@ -53,10 +55,7 @@ func (q *queue) push(ctx context.Context, m message) error {
 		return err
 	}
 	q.messages = append(q.messages, message{m.op, slices.Clone(m.data)})
-	select {
-	case q.pushed <- struct{}{}:
-	default:
-	}
+	chans.Wake(q.pushed)
 	return nil
 }
 

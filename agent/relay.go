@@ -16,6 +16,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -67,10 +68,7 @@ type relay struct {
 func (r *relay) enqueue(data []byte) {
 	var isBinary bool
 	if kind, payload := wire.CutAgentControl(data); kind != 0 && r.usesControl {
-		select {
-		case r.keepAlives <- message{ws.OpCode(kind), slices.Clone(payload)}:
-		default:
-		}
+		chans.TrySend(r.keepAlives, message{ws.OpCode(kind), slices.Clone(payload)})
 		return
 	}
 	if r.usesMarker {
@@ -91,18 +89,9 @@ func (r *relay) enqueue(data []byte) {
 
 func (r *relay) leave() { close(r.left) }
 
-func (r *relay) hasLeft() bool {
-	select {
-	case <-r.left:
-		return true
-	default:
-		return false
-	}
-}
-
 // finished reports whether the client has left and all of its messages were written to the server.
 func (r *relay) finished() bool {
-	if !r.hasLeft() {
+	if !chans.IsClosed(r.left) {
 		return false
 	}
 	_, pending := r.queue.peek()
@@ -117,7 +106,7 @@ func (r *relay) run() {
 	if ok {
 		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
 	}
-	for ok && !r.hasLeft() && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
+	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
 		ok = sleep.For(r.session.Room().Context(), maxRetryDelay)
 	}
 }
@@ -129,14 +118,14 @@ func (r *relay) connectLoop() error {
 	isRejoin := r.session.Resumed()
 	var writeDelay time.Duration
 	for {
-		recovery := r.agent.server.recovery()
+		recovery := r.agent.server.recovered.Next()
 		conn, err := r.dial()
 		if err == nil {
 			connectedAt := time.Now()
 			if err = r.explainEnd(r.serve(conn, writeDelay, isRejoin)); time.Since(connectedAt) >= stableAfter {
 				downSince, delay = time.Now(), minRetryDelay
 			}
-			isRejoin, recovery = true, r.agent.server.recovery()
+			isRejoin, recovery = true, r.agent.server.recovered.Next()
 		}
 		if _, final := errors.AsType[*sdk.CloseError](err); final {
 			return err
@@ -168,7 +157,7 @@ func (r *relay) dial() (*serverConn, error) {
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		// A paused server answers once it continues. So the handshake stays open while the client waits, unless later ones succeed.
-		for slow := r.agent.slowHandshake; sleep.For(ctx, slow) && !r.hasLeft() && !r.agent.server.hasAnswered(slow/2); {
+		for slow := r.agent.slowHandshake; sleep.For(ctx, slow) && !chans.IsClosed(r.left) && !r.agent.server.hasAnswered(slow/2); {
 			r.agent.server.dialed(context.DeadlineExceeded)
 		}
 		cancel()
@@ -183,10 +172,7 @@ func (r *relay) dial() (*serverConn, error) {
 		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
 	}
 	if r.agent.server.dialed(err); !meansDown(err) {
-		select {
-		case r.responded <- struct{}{}:
-		default:
-		}
+		chans.Wake(r.responded)
 	}
 	return conn, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -43,10 +44,7 @@ func (a *Agent) flushAll() {
 	for key := range a.activeRelays.Range {
 		r := key.(*relay)
 		flushes.Go(func() {
-			select {
-			case <-r.awaitHandlers():
-			case <-ctx.Done():
-			}
+			chans.Wait(ctx, r.awaitHandlers())
 			if r.flush(ctx, undelivered) {
 				closedAny.Store(true)
 			}

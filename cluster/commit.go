@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -193,10 +194,7 @@ func (l *Leader) writeBatch(b *batch) error {
 		return fmt.Errorf("commit proposals: %w", err)
 	}
 	if l.commits.queueLen() == 0 {
-		select {
-		case l.announce <- number:
-		default:
-		}
+		chans.TrySend(l.announce, number)
 	}
 	l.stats.Batches.Add(1)
 	l.stats.Commands.Add(uint64(len(results)))

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -21,7 +22,7 @@ type leaseHolder struct {
 	sentAt   time.Time // send time of the newest granted renewal
 	index    uint64    // the leader's table index at the newest granted renewal
 	failure  error     // why a renewal has failed that was sent after sentAt, or nil
-	extended condition
+	extended chans.Signal
 }
 
 // leaseID returns 0 before the lease is open.
@@ -40,7 +41,7 @@ func (h *leaseHolder) extend(sent time.Time, duration time.Duration, index uint6
 	if sent.After(h.sentAt) && !h.resigned {
 		h.Extend(sent, duration)
 		h.sentAt, h.index, h.failure = sent, index, nil
-		h.extended.broadcast()
+		h.extended.Broadcast()
 	}
 }
 
@@ -69,7 +70,7 @@ func (h *leaseHolder) waitForRenewal(ctx context.Context, after time.Time) (inde
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for err == nil && !h.sentAt.After(after) {
-		err = h.extended.wait(ctx, &h.mu)
+		err = h.extended.Await(ctx, &h.mu)
 	}
 	return h.index, err
 }

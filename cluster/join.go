@@ -82,11 +82,7 @@ func (j *joiner) run(ctx context.Context) error {
 		case !j.admitted && backoff > 2*minJoinBackoff:
 			j.logFailure(results)
 		}
-		select {
-		case <-changed:
-		case <-time.After(backoff):
-		case <-ctx.Done():
-		}
+		waitForChange(ctx, changed, backoff)
 	}
 }
 
@@ -190,7 +186,7 @@ func (n *Node) waitForOtherLeader(ctx context.Context, previous string) {
 		if leader, ok := n.Leader(); ok && leader != previous {
 			return
 		}
-		waitForChange(ctx, changed)
+		waitForChange(ctx, changed, checkInterval)
 	}
 }
 

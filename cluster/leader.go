@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/consensus"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 )
@@ -58,16 +59,16 @@ func (l *Leader) run(ctx context.Context) error {
 		if term, ok := l.catchUp(ctx); ok {
 			l.runTerm(ctx, term)
 		} else {
-			waitForChange(ctx, changed)
+			waitForChange(ctx, changed, checkInterval)
 		}
 	}
 	return ctx.Err()
 }
 
-func waitForChange(ctx context.Context, changed <-chan struct{}) {
+func waitForChange(ctx context.Context, changed <-chan struct{}, limit time.Duration) {
 	select {
 	case <-changed:
-	case <-time.After(checkInterval):
+	case <-time.After(limit):
 	case <-ctx.Done():
 	}
 }
@@ -101,18 +102,13 @@ func (l *Leader) runTerm(ctx context.Context, term uint64) {
 			l.log.Info("this node no longer leads the cluster", "term", term)
 			return
 		}
-		waitForChange(ctx, changed)
+		waitForChange(ctx, changed, checkInterval)
 	}
 }
 
 // runPeriodically calls task once per interval until ctx ends. It logs the task's errors at the given level.
 func (l *Leader) runPeriodically(ctx context.Context, interval time.Duration, level slog.Level, name string, task func(context.Context) error) {
-	for tick := time.Tick(interval); ; {
-		select {
-		case <-tick:
-		case <-ctx.Done():
-			return
-		}
+	for tick := time.Tick(interval); chans.Wait(ctx, tick); {
 		if err := task(ctx); err != nil && ctx.Err() == nil {
 			l.log.Log(ctx, level, name+" failed; retrying", "err", err)
 		}

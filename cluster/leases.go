@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -115,9 +116,7 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 		} else {
 			renew()
 		}
-		select {
-		case <-tick:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, tick) {
 			return cmp.Or(g.Wait(), ctx.Err())
 		}
 	}
@@ -126,12 +125,7 @@ func (k *leaseKeeper) renewLoop(ctx context.Context, id wire.LeaseID) error {
 // renewAfterElections calls renew as soon as a new leader is known. A leader grants nothing before its first commit, so the call
 // is repeated with backoff, until a renewal is granted or the next regular one is due.
 func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) error {
-	for changed := k.roster.leaderChanged(); ; {
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	for changed := k.roster.leaderChanged(); chans.Wait(ctx, changed); {
 		changed = k.roster.leaderChanged()
 		elected := k.holder.Now()
 		for wait := retryInterval; wait < k.state.times().Renew; wait *= 2 {
@@ -146,6 +140,7 @@ func (k *leaseKeeper) renewAfterElections(ctx context.Context, renew func()) err
 			}
 		}
 	}
+	return ctx.Err()
 }
 
 // tableStall detects a node that reaches the leader but cannot apply its log, for example because its disk is full. Such a

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -34,7 +35,7 @@ type requestWindow struct {
 	mu       sync.Mutex
 	last     uint64
 	inFlight []uint64 // ascending
-	released condition
+	released chans.Signal
 }
 
 // acquire returns the next counter, waiting until that counter fits in the window.
@@ -42,7 +43,7 @@ func (w *requestWindow) acquire(ctx context.Context) (uint64, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.inFlight) > 0 && w.last+1-w.inFlight[0] >= windowSize {
-		if err := w.released.wait(ctx, &w.mu); err != nil {
+		if err := w.released.Await(ctx, &w.mu); err != nil {
 			return 0, err
 		}
 	}
@@ -55,30 +56,5 @@ func (w *requestWindow) release(counter uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.inFlight = slices.DeleteFunc(w.inFlight, func(c uint64) bool { return c == counter })
-	w.released.broadcast()
-}
-
-// condition is like sync.Cond, but supports cancellation. Callers of wait and broadcast must hold the associated mutex.
-type condition struct{ signal chan struct{} }
-
-func (c *condition) wait(ctx context.Context, mu *sync.Mutex) error {
-	if c.signal == nil {
-		c.signal = make(chan struct{})
-	}
-	signal := c.signal
-	mu.Unlock()
-	defer mu.Lock()
-	select {
-	case <-signal:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (c *condition) broadcast() {
-	if c.signal != nil {
-		close(c.signal)
-		c.signal = nil
-	}
+	w.released.Broadcast()
 }

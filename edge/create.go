@@ -9,9 +9,9 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -77,7 +77,7 @@ func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, 
 // backendSignal is a room.Subscriber that wakes a waiting Create call when the app's backends change.
 type backendSignal chan struct{}
 
-func (s backendSignal) BackendsChanged() { env.Wake(s) }
+func (s backendSignal) BackendsChanged() { chans.Wake(s) }
 
 // tryBackends tries up to createAttempts times to create the room. Each attempt commits a pending row with a new room ID,
 // and avoids the backend of the previous attempt.

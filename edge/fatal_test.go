@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -80,7 +80,7 @@ type resendingClient struct {
 
 func (c *resendingClient) Repeat(next uint64) {
 	c.resendFrom.Store(next)
-	env.Wake(c.wake)
+	chans.Wake(c.wake)
 }
 
 func (c *resendingClient) RepeatPending() bool { return c.resendFrom.Load() != 0 }

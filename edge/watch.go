@@ -5,11 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/internal/sleep"
-
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -132,7 +131,7 @@ func (c *changedBackends) add(app wire.AppID, id wire.BackendID) {
 		c.apps = make(map[wire.BackendID]wire.AppID)
 	}
 	c.apps[id] = app
-	env.Wake(c.wake)
+	chans.Wake(c.wake)
 }
 
 func (c *changedBackends) take() map[wire.BackendID]wire.AppID {

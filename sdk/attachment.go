@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -228,23 +229,15 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 // GoAway makes Backend.awaitReplacement look for another node.
 func (att *attachment) GoAway() {
 	att.b.nodes.avoid(att.remote)
-	trySend(att.goAway, struct{}{})
+	chans.Wake(att.goAway)
 }
 
 // flushOutput flushes the tunnel. If other rooms are running handlers, controlLoop performs the flush instead, so that
 // several rooms share one write.
 func (att *attachment) flushOutput(otherRoomsBusy bool) {
 	if otherRoomsBusy {
-		trySend(att.flushRequests, struct{}{})
+		chans.Wake(att.flushRequests)
 	} else {
 		att.tun.Flush()
-	}
-}
-
-// trySend sends v, unless the channel is full.
-func trySend[T any](c chan<- T, v T) {
-	select {
-	case c <- v:
-	default:
 	}
 }

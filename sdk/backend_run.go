@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
@@ -350,9 +351,7 @@ func (b *Backend) removeRoomLocked(r *Room) {
 		return
 	}
 	delete(b.rooms, r.id)
-	select {
-	case <-r.finished:
-	default:
+	if !chans.IsClosed(r.finished) {
 		b.closingRooms[r.id] = r.finished
 	}
 }

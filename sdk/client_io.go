@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -27,7 +28,7 @@ type outbox struct {
 }
 
 func (o *outbox) wake() {
-	trySend(o.ready, struct{}{})
+	chans.Wake(o.ready)
 }
 
 // sendControl queues a control frame ahead of all messages.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -139,7 +140,7 @@ func (t *quicTransport) packetsReceived() uint64 { return t.conn.ConnectionStats
 // requestPing asks the monitor goroutine to ping the node. Without these pings, a client that only reads would not detect a
 // dead node until the next heartbeat.
 func (t *quicTransport) requestPing() {
-	trySend(t.pingRequests, struct{}{})
+	chans.Wake(t.pingRequests)
 }
 
 // monitor closes the connection if the node stops responding to writes and pings. Unlike TCP, UDP gives no signal when the
@@ -183,7 +184,7 @@ func (t *quicTransport) ping() checkpoint {
 	default:
 	}
 	m := t.newCheckpoint()
-	trySend(t.datagrams, nil) // if the queue is full, its datagrams serve as pings
+	chans.TrySend(t.datagrams, nil) // if the queue is full, its datagrams serve as pings
 	return m
 }
 
@@ -214,7 +215,7 @@ func (t *quicTransport) sendDatagram(f *wire.Frame) bool {
 		return false
 	}
 	t.requestPing()
-	trySend(t.datagrams, b) // drop the datagram if the queue is full
+	chans.TrySend(t.datagrams, b) // drop the datagram if the queue is full
 	return true
 }
 

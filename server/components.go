@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // components runs the long-lived parts of a node. Each component has its own context, so that stop can cancel them one at a
@@ -38,10 +40,7 @@ func (s *components) start(ctx context.Context, name string, run func(ctx contex
 			err = errors.New("component exited before shutdown")
 		}
 		c.err = fmt.Errorf("run %s: %w", name, err)
-		select {
-		case s.failed <- c.err:
-		default:
-		}
+		chans.TrySend(s.failed, c.err)
 	}()
 }
 

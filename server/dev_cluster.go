@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/server/dev"
 )
 
@@ -129,10 +130,7 @@ func (c *DevConfig) runNodes(ctx context.Context, base runner) error {
 			}
 			stopBots()
 			for _, stop := range signals {
-				select {
-				case stop <- sig:
-				default: // two signals are already pending
-				}
+				chans.TrySend(stop, sig) // unless two signals are already pending
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -93,10 +94,7 @@ func (c *conn) Charge(n int) {
 }
 
 func (c *conn) flushWhenWritable() bool {
-	select {
-	case c.pollDrain <- struct{}{}:
-	default:
-	}
+	chans.Wake(c.pollDrain)
 	return true
 }
 

@@ -98,7 +98,7 @@ func (s *Store) merge(batches ...batch) (changed int, err error) {
 	}
 	s.stats.Imported.Add(uint64(changed))
 	if changed > 0 {
-		s.notifyChange()
+		s.changed.Broadcast()
 		s.warnIfFull()
 	}
 	return changed, nil

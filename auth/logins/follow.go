@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
@@ -46,7 +47,7 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 	timer := time.NewTimer(pollWait)
 	defer timer.Stop()
 	for over := false; ; {
-		changed := s.nextChange()
+		changed := s.changed.Next()
 		batch, next, err := s.Export(request)
 		if err != nil {
 			return nil, err
@@ -63,20 +64,6 @@ func (s *Store) ServePoll(ctx context.Context, request []byte) ([]byte, error) {
 			return nil, ctx.Err()
 		}
 	}
-}
-
-// nextChange returns a channel that is closed when the store next writes or imports an identity.
-func (s *Store) nextChange() <-chan struct{} {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.changed
-}
-
-func (s *Store) notifyChange() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	close(s.changed)
-	s.changed = make(chan struct{})
 }
 
 // Follow copies identities from the stores of other nodes until ctx is done. The peers function returns the live peers, and a
@@ -104,9 +91,7 @@ func (s *Store) Follow(ctx context.Context, peers func() ([]Peer, <-chan struct{
 				delete(followed, name)
 			}
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, changed) {
 			return nil
 		}
 	}

@@ -60,7 +60,7 @@ func startFollowing(t *testing.T, s *Store, o *peerList) (stop func()) {
 func awaitLogin(t *testing.T, s *Store, id string) {
 	t.Helper()
 	for {
-		changed := s.nextChange()
+		changed := s.changed.Next()
 		if got, ok := s.Get(appA, id); ok {
 			if got != storedIdentity(id) {
 				t.Errorf("login %s was replicated as %+v", id, got)

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
@@ -93,17 +94,17 @@ func shouldOverwrite(old, r *record) bool {
 
 // Store holds the identities of all apps. It is safe for concurrent use.
 type Store struct {
-	cfg    Config
-	file   *boltFile
-	wake   chan struct{} // signals that identities are queued
-	origin uint64        // random for each start
-	topic  *spread.Topic
+	cfg     Config
+	file    *boltFile
+	wake    chan struct{} // signals that identities are queued
+	origin  uint64        // random for each start
+	topic   *spread.Topic
+	changed chans.Signal // when the store writes or imports an identity
 
 	mu      sync.Mutex
 	queued  queue // identities that Run has yet to write
 	writing queue // identities that flush is currently writing
 	closed  bool
-	changed chan struct{} // closed and replaced at each change
 
 	warnedAt time.Time
 	warnedOf fill
@@ -131,7 +132,6 @@ func Open(path string, cfg Config) (*Store, error) {
 	}
 	file.isListed = cfg.IsListed
 	s := &Store{cfg: cfg, file: file, wake: make(chan struct{}, 1), origin: rand.Uint64(), queued: newQueue(), writing: newQueue()}
-	s.changed = make(chan struct{})
 	s.topic = cfg.Spread.Add("logins", replica{s})
 	return s, nil
 }
@@ -147,7 +147,7 @@ func (s *Store) Put(app string, id auth.Identity) bool {
 		s.stats.Refused.Add(1)
 		return false
 	}
-	s.wakeWriter()
+	chans.Wake(s.wake)
 	return true
 }
 
@@ -251,16 +251,9 @@ func (s *Store) Run(ctx context.Context) error {
 			} else if err != nil {
 				s.cfg.Log.Error("cannot write logins; they stay queued", "err", err)
 				sleep.For(ctx, writeRetryDelay)
-				s.wakeWriter()
+				chans.Wake(s.wake)
 			}
 		}
-	}
-}
-
-func (s *Store) wakeWriter() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
 	}
 }
 
@@ -297,7 +290,7 @@ func (s *Store) writeOwn(records []record) error {
 	changed, err := s.file.write(batches...)
 	if err == nil && changed > 0 {
 		s.topic.Publish()
-		s.notifyChange()
+		s.changed.Broadcast()
 		s.warnIfFull()
 	}
 	return err

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -221,7 +223,7 @@ func (h *Host) handshake(to *Host, at netip.AddrPort) (*conn, time.Time, error) 
 	from := netip.AddrPortFrom(h.ip, h.freePort(func(uint16) bool { return false }))
 	s := newStream(n, h, to, net.TCPAddrFromAddrPort(from), l.addr)
 	l.waiting = append(l.waiting, s.ends[1])
-	l.changed.broadcast()
+	l.changed.Broadcast()
 	return s.ends[0], replyAt, nil
 }
 
@@ -256,16 +258,8 @@ func (h *Host) Start() {
 }
 
 func sleepUntil(ctx context.Context, until time.Time) error {
-	d := time.Until(until)
-	if d <= 0 {
+	if !sleep.For(ctx, time.Until(until)) {
 		return context.Cause(ctx)
 	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return nil
 }

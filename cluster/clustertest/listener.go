@@ -3,6 +3,8 @@ package clustertest
 import (
 	"net"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // listener implements net.Listener. The network's lock guards its mutable fields.
@@ -11,7 +13,7 @@ type listener struct {
 	addr    *net.TCPAddr
 	waiting []*conn
 	err     error
-	changed signal
+	changed chans.Signal
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -29,7 +31,7 @@ func (l *listener) Accept() (net.Conn, error) {
 			n.mu.Unlock()
 			return c, nil
 		}
-		changed := l.changed.wait()
+		changed := l.changed.Next()
 		n.mu.Unlock()
 		waitForChange(changed, time.Time{})
 	}
@@ -54,7 +56,7 @@ func (l *listener) Close() error {
 func (l *listener) closeWithError(err error) {
 	l.err, l.waiting = err, nil
 	delete(l.host.listeners, uint16(l.addr.Port))
-	l.changed.broadcast()
+	l.changed.Broadcast()
 }
 
 func (l *listener) Addr() net.Addr { return l.addr }

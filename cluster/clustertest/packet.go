@@ -6,6 +6,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -25,7 +27,7 @@ type packetConn struct {
 	addr         *net.UDPAddr
 	in           []packet // sorted by arrival time
 	err          error
-	changed      signal
+	changed      chans.Signal
 	readDeadline time.Time
 }
 
@@ -53,7 +55,7 @@ func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 			}
 			until = earliest(until, p.at)
 		}
-		changed := c.changed.wait()
+		changed := c.changed.Next()
 		n.mu.Unlock()
 		waitForChange(changed, until)
 	}
@@ -97,7 +99,7 @@ func (c *packetConn) enqueue(p packet) {
 		return -1
 	})
 	c.in = slices.Insert(c.in, i, p)
-	c.changed.broadcast()
+	c.changed.Broadcast()
 }
 
 // Close closes the socket. Packets that were already sent are still delivered.
@@ -114,7 +116,7 @@ func (c *packetConn) Close() error {
 func (c *packetConn) closeWithError(err error) {
 	c.err, c.in = err, nil
 	delete(c.host.packets, uint16(c.addr.Port))
-	c.changed.broadcast()
+	c.changed.Broadcast()
 }
 
 func (c *packetConn) LocalAddr() net.Addr { return c.addr }
@@ -129,7 +131,7 @@ func (c *packetConn) SetReadDeadline(t time.Time) error {
 		return net.ErrClosed
 	}
 	c.readDeadline = t
-	c.changed.broadcast()
+	c.changed.Broadcast()
 	return nil
 }
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -43,7 +45,7 @@ type conn struct {
 	closed        bool
 	fin           bool // this end has finished writing
 	err           error
-	changed       signal
+	changed       chans.Signal
 	readDeadline  time.Time
 	writeDeadline time.Time
 }
@@ -78,7 +80,7 @@ func (s *stream) blockInFlight(from, to string) {
 func (c *conn) markBlocked(now time.Time) {
 	if c.blockedSince.IsZero() {
 		c.blockedSince = now
-		c.peer.changed.broadcast()
+		c.peer.changed.Broadcast()
 	}
 }
 
@@ -113,7 +115,7 @@ func (s *stream) resume() {
 			}
 		}
 		c.lastArrival = at
-		c.changed.broadcast()
+		c.changed.Broadcast()
 	}
 }
 
@@ -151,7 +153,7 @@ func (c *conn) fail(err error) {
 	if c.err == nil {
 		c.err = err
 	}
-	c.changed.broadcast()
+	c.changed.Broadcast()
 }
 
 // enqueue queues a chunk for delivery to this end. The caller holds the network's lock.
@@ -171,7 +173,7 @@ func (c *conn) enqueue(p chunk) {
 	}
 	c.in = append(c.in, p)
 	c.size += len(p.data)
-	c.changed.broadcast()
+	c.changed.Broadcast()
 }
 
 // sendTimeout returns the deadline for delivering this end's blocked data, and whether the deadline has passed. It returns
@@ -221,7 +223,7 @@ func (c *conn) Read(b []byte) (int, error) {
 		if len(c.in) > 0 && !c.in[0].blocked {
 			until = earliest(until, c.in[0].at)
 		}
-		changed := c.changed.wait()
+		changed := c.changed.Next()
 		n.mu.Unlock()
 		if err != nil {
 			return 0, &net.OpError{Op: "read", Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
@@ -250,7 +252,7 @@ func (c *conn) readArrived(b []byte) (int, error) {
 	if got == 0 && len(b) > 0 {
 		return 0, io.EOF
 	}
-	c.peer.changed.broadcast()
+	c.peer.changed.Broadcast()
 	return got, nil
 }
 
@@ -269,7 +271,7 @@ func (c *conn) Write(b []byte) (int, error) {
 			c.sendSegment(b[written : written+k])
 			written += k
 		}
-		changed := c.changed.wait()
+		changed := c.changed.Next()
 		n.mu.Unlock()
 		if err != nil {
 			return written, &net.OpError{Op: "write", Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
@@ -327,8 +329,8 @@ func (c *conn) Close() error {
 	}
 	c.sendFIN()
 	c.closed, c.in, c.size = true, nil, 0
-	c.changed.broadcast()
-	c.peer.changed.broadcast()
+	c.changed.Broadcast()
+	c.peer.changed.Broadcast()
 	c.stream.removeIfClosed()
 	return nil
 }
@@ -352,6 +354,6 @@ func (c *conn) setDeadlines(t time.Time, read, write bool) error {
 	if write {
 		c.writeDeadline = t
 	}
-	c.changed.broadcast()
+	c.changed.Broadcast()
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -51,10 +52,7 @@ func (m *fsm) Apply(l *raft.Log) any {
 	}
 	if m.appliedBytes += int64(len(l.Data)); m.appliedBytes >= m.snapshotBytes {
 		m.appliedBytes = 0
-		select {
-		case m.snapshotDue <- struct{}{}:
-		default:
-		}
+		chans.Wake(m.snapshotDue)
 	}
 	return applyResult{results, err}
 }
@@ -80,12 +78,10 @@ func (m *fsm) fail(err error) {
 
 // fatalError returns the error that stopped the replica, or nil.
 func (m *fsm) fatalError() error {
-	select {
-	case <-m.failed:
+	if chans.IsClosed(m.failed) {
 		return m.err
-	default:
-		return nil
 	}
+	return nil
 }
 
 // Snapshot captures the table. It returns an error once the replica has failed, because raft would otherwise drop unapplied

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/placement"
 )
@@ -80,7 +81,8 @@ type Replica struct {
 	trans          *transport
 	handedOver     atomic.Uint64 // see WasHandedOver
 	stopped        chan struct{} // closed when the replica has shut down
-	running        atomic.Bool   // raft has started its goroutines
+	leadership     chans.Signal
+	running        atomic.Bool // raft has started its goroutines
 	disk           diskMonitor
 	progress       stallTimer
 	contacts       contactTracker
@@ -93,7 +95,6 @@ type Replica struct {
 	mu       sync.Mutex
 	closing  bool
 	requests sync.WaitGroup // pending requests to raft
-	changed  chan struct{}  // created on demand, closed at the next leadership change
 	shutOnce sync.Once
 }
 
@@ -235,25 +236,9 @@ func (r *Replica) Close() error {
 	return nil
 }
 
-func (r *Replica) notifyChanged() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.changed != nil {
-		close(r.changed)
-		r.changed = nil
-	}
-}
-
 // LeadershipChanged returns a channel that is closed at the next leadership change. To avoid missing a change, get the
 // channel before calling IsLeader or Leader.
-func (r *Replica) LeadershipChanged() <-chan struct{} {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.changed == nil {
-		r.changed = make(chan struct{})
-	}
-	return r.changed
-}
+func (r *Replica) LeadershipChanged() <-chan struct{} { return r.leadership.Next() }
 
 // Collect emits the replica's metrics.
 func (r *Replica) Collect(emit metrics.Emit) {

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const shutdownTimeout = 5 * time.Second
@@ -22,7 +24,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	if err := r.start(); err != nil {
 		return errors.Join(err, r.Close())
 	}
-	r.notifyChanged()
+	r.leadership.Broadcast()
 	var helpers sync.WaitGroup
 	helpers.Go(func() { r.snapshotLoop(ctx) })
 	helpers.Go(func() { r.proposeWhenIdle(ctx) })
@@ -72,14 +74,14 @@ func (r *Replica) observe(o *raft.Observation) bool {
 	case raft.RaftState:
 		r.contacts.reset(r.cfg.Now())
 		r.appends.reset(r.cfg.Now())
-		r.notifyChanged()
+		r.leadership.Broadcast()
 	case raft.RequestPreVoteRequest:
 		r.preVotes.record(raft.ServerID(o.ID), r.cfg.Now())
 	case raft.LeaderObservation:
 		if o.LeaderID != "" && string(o.LeaderID) != r.cfg.ID && r.IsOnlyVoter() {
 			r.Fail(ErrStaleLog)
 		}
-		r.notifyChanged()
+		r.leadership.Broadcast()
 	}
 	return false
 }
@@ -156,17 +158,12 @@ func (r *Replica) drainRequests() {
 
 func (r *Replica) markStopped() {
 	r.shutOnce.Do(func() { close(r.stopped) })
-	r.notifyChanged()
+	r.leadership.Broadcast()
 }
 
 func (r *Replica) snapshotLoop(ctx context.Context) {
-	for {
-		select {
-		case <-r.fsm.snapshotDue:
-			r.takeSnapshot()
-		case <-ctx.Done():
-			return
-		}
+	for chans.Wait(ctx, r.fsm.snapshotDue) {
+		r.takeSnapshot()
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // A raft leader keeps sending heartbeats while its disk hangs, so it would lead forever without committing. An idle leader
@@ -33,14 +35,7 @@ const (
 // proposeWhenIdle proposes empty entries on an idle leader, so that a hung disk shows on the leader and on its followers. It
 // proposes nothing while this replica is the only one.
 func (r *Replica) proposeWhenIdle(ctx context.Context) {
-	tick := time.NewTicker(idleInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for tick := time.Tick(idleInterval); chans.Wait(ctx, tick); {
 		if r.IsLeader() && r.progress.isIdle(idleInterval/2) && len(r.Servers()) > 1 {
 			_, _ = r.CommitNoop(ctx) // the watchdog detects a stalled proposal, so the error is not needed
 		}

@@ -26,6 +26,7 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
@@ -156,10 +157,7 @@ func (g *Gossip) UpdateMeta(m Meta) error {
 		return fmt.Errorf("update gossip metadata: %w", ErrIncarnation)
 	}
 	g.meta = m
-	select {
-	case g.metaChanged <- struct{}{}:
-	default:
-	}
+	chans.Wake(g.metaChanged)
 	return nil
 }
 

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const keySize = 32
@@ -19,9 +21,7 @@ func (g *Gossip) watchKeys(ctx context.Context) {
 		if err := g.loadKeys(); err != nil {
 			g.log.Warn("gossip: keeping the previous keys", "err", err)
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, changed) {
 			return
 		}
 	}

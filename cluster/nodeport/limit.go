@@ -1,10 +1,11 @@
 package nodeport
 
 import (
-	"net"
 	"net/netip"
 	"slices"
 	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
 // pendingSet tracks connections from peers that are not known to be members. It holds at most maxPending connections in
@@ -16,7 +17,7 @@ type pendingSet struct {
 
 type pendingConn struct {
 	conn   *Conn
-	source netip.Prefix
+	source netip.Prefix // non-IP addresses share the zero prefix
 }
 
 // add inserts c into the set. If the set then exceeds a limit, add removes and returns the oldest connection of the busiest
@@ -24,7 +25,7 @@ type pendingConn struct {
 func (s *pendingSet) add(c *Conn) (evicted *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.conns = append(s.conns, pendingConn{c, sourcePrefix(c.raw.RemoteAddr())})
+	s.conns = append(s.conns, pendingConn{c, ratelimit.Host(ratelimit.Addr(c.raw.RemoteAddr()))})
 	counts, busiest := map[netip.Prefix]int{}, 0
 	for _, p := range s.conns {
 		counts[p.source]++
@@ -49,13 +50,4 @@ func (s *pendingSet) len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.conns)
-}
-
-// sourcePrefix returns the prefix that a connection counts against: its IPv4 address or its IPv6 /64. Non-IP addresses share the
-// zero prefix.
-func sourcePrefix(a net.Addr) netip.Prefix {
-	addr, _ := netip.ParseAddrPort(a.String())
-	ip := addr.Addr().Unmap()
-	prefix, _ := ip.Prefix(min(ip.BitLen(), 64))
-	return prefix
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/osfile"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 )
@@ -32,11 +33,11 @@ type Keys struct {
 
 	mu      sync.Mutex
 	ring    *keyring
-	changed chan struct{}
+	changed chans.Signal
 }
 
 func makeKeys(path string, r *keyring) *Keys {
-	return &Keys{path: path, ring: r, changed: make(chan struct{})}
+	return &Keys{path: path, ring: r}
 }
 
 // NewKeys returns in-memory keys with one random secret. The name must pass CheckName.
@@ -103,11 +104,7 @@ func (k *Keys) Primary() Secret {
 
 // Changed returns a channel that is closed when the keys next change. To avoid missing a change, get the channel before
 // reading the keys.
-func (k *Keys) Changed() <-chan struct{} {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.changed
-}
+func (k *Keys) Changed() <-chan struct{} { return k.changed.Next() }
 
 // GossipKeys returns the AES-256 keys for gossip: the encryption key and all decryption keys.
 func (k *Keys) GossipKeys() (primary []byte, all [][]byte) {
@@ -211,11 +208,9 @@ func (k *Keys) update(step func(*keyring) (*keyring, error)) error {
 
 func (k *Keys) setKeyring(next *keyring) {
 	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.ring = next
-	changed := k.changed
-	k.changed = make(chan struct{})
-	k.mu.Unlock()
-	close(changed)
+	k.changed.Broadcast()
 }
 
 // writeFile stores next in the key file. Nodes on one machine may share the file, so it may be up to date already. To

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
@@ -45,10 +46,7 @@ func (c *connectCommand) Run(ctx context.Context, w *cli, nodes []*admin.Client,
 	}
 	cfg.OnConnected = func(at sdk.Connected) {
 		_, _ = fmt.Fprintf(w.stderr, "connected to %s at %s\n", escapeForTerminal([]byte(c.Room)), at.Addr)
-		select {
-		case connected <- struct{}{}:
-		default:
-		}
+		chans.Wake(connected)
 	}
 	cfg.OnGap = func(g sdk.Gap) {
 		if words := describeGap(g); words != reported {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -101,7 +102,7 @@ func (t *idempotencyCache) findOrAdd(key, request [sha256.Size]byte, now time.Ti
 	}
 	if t.order.Len() >= t.max {
 		oldest := t.order.Front()
-		if !isFinished(oldest.Value.(*attempt)) {
+		if !chans.IsClosed(oldest.Value.(*attempt).done) {
 			return nil, false, problemBusy
 		}
 		t.remove(oldest)
@@ -113,7 +114,7 @@ func (t *idempotencyCache) findOrAdd(key, request [sha256.Size]byte, now time.Ti
 
 func (t *idempotencyCache) expire(now time.Time) {
 	for e := t.order.Front(); e != nil; e = t.order.Front() {
-		if a := e.Value.(*attempt); now.Sub(a.startedAt) < idempotencyTTL || !isFinished(a) {
+		if a := e.Value.(*attempt); now.Sub(a.startedAt) < idempotencyTTL || !chans.IsClosed(a.done) {
 			return
 		}
 		t.remove(e)
@@ -137,13 +138,4 @@ func (t *idempotencyCache) size() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.order.Len()
-}
-
-func isFinished(a *attempt) bool {
-	select {
-	case <-a.done:
-		return true
-	default:
-		return false
-	}
 }

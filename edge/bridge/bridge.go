@@ -28,6 +28,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/link"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -62,14 +63,14 @@ type Bridge struct {
 	name   string         // this node's name, which stays the same across leases
 	leases []wire.LeaseID // the peers at the last call of NodesChanged
 
-	postponed postponed
-	inbound   sync.Map // set of *Inbound
-	creates   sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
+	peersChanged chans.Signal // at each lease change or call of OnNotice
+	postponed    postponed
+	inbound      sync.Map // set of *Inbound
+	creates      sync.Map // rooms that peers are creating here; maps room.Key to *remoteCreate
 
 	mu          sync.Mutex
 	outbound    map[wire.BackendID]*Outbound
 	unreachable []wire.LeaseID
-	changed     chan struct{} // closed and replaced at each lease change or call of OnNotice
 }
 
 // New returns a Bridge. The caller must call Links.Run on the result.
@@ -77,7 +78,7 @@ func New(e *env.Env, rooms *room.Registry, o *owner.Owner, deps Deps) *Bridge {
 	self, _ := e.Table.Lease(e.Node)
 	b := &Bridge{
 		env: e, deps: deps, rooms: rooms, owner: o, name: self.Node, postponed: postponed{env: e},
-		outbound: make(map[wire.BackendID]*Outbound), changed: make(chan struct{}),
+		outbound: make(map[wire.BackendID]*Outbound),
 	}
 	b.leases = b.peers()
 	dial := deps.Dial
@@ -170,21 +171,7 @@ func (b *Bridge) NodesChanged() {
 		}
 	}
 	b.leases = current
-	b.signalPeersChanged()
-}
-
-// peersChanged returns a channel that is closed at the next lease change or call of OnNotice.
-func (b *Bridge) peersChanged() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.changed
-}
-
-func (b *Bridge) signalPeersChanged() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	close(b.changed)
-	b.changed = make(chan struct{})
+	b.peersChanged.Broadcast()
 }
 
 // Sweep closes idle flows and the links to expired peers. It also records which peers are unreachable, and rechecks the

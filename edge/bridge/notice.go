@@ -42,13 +42,13 @@ func (b *Bridge) HandleNotice(from wire.LeaseID, notice []byte) {
 		return
 	}
 	b.OnNotice(from, notice)
-	b.signalPeersChanged()
+	b.peersChanged.Broadcast()
 }
 
 // AwaitPeers waits until no peer is missing, and returns false after the timeout. It checks again after each change of the
 // peers, and after each call of OnNotice.
 func (b *Bridge) AwaitPeers(ctx context.Context, timeout time.Duration, missing func(wire.LeaseID) bool) bool {
-	return sleep.Until(ctx, timeout, b.peersChanged, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
+	return sleep.Until(ctx, timeout, b.peersChanged.Next, func() bool { return !slices.ContainsFunc(b.peers(), missing) })
 }
 
 // An "in flight" notice lists the messages that a native backend had not acknowledged when its tunnel ended.

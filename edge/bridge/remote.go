@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -97,7 +97,7 @@ func (in *Inbound) Ended(err error) {
 		return
 	}
 	in.env.Go(func(ctx context.Context) {
-		sleep.Until(ctx, reopenTimeout, b.peersChanged, func() bool { return !b.IsPeer(in.node) })
+		sleep.Until(ctx, reopenTimeout, b.peersChanged.Next, func() bool { return !b.IsPeer(in.node) })
 		if ctx.Err() == nil {
 			for rr := range in.allRooms() {
 				rr.close()
@@ -207,7 +207,7 @@ func (rr *remoteRoom) close() {
 	in := rr.in
 	rr.closed.Store(true)
 	rr.confirmDrains()
-	env.Wake(rr.wake)
+	chans.Wake(rr.wake)
 	in.mu.Lock()
 	if in.rooms[rr.id] == rr {
 		delete(in.rooms, rr.id)
@@ -267,7 +267,7 @@ func (s *remoteSession) leave(code wire.Code) {
 		rr.host.RemoveAudience(rr)
 	}
 	rr.in.env.Stats.RemoteSessions.Add(-1)
-	env.Wake(rr.wake)
+	chans.Wake(rr.wake)
 	if rr.handover {
 		s.member.Discard()
 	} else {
@@ -332,7 +332,7 @@ func (s *remoteSession) mayBeNumbered() bool {
 func (s *remoteSession) Resume() {
 	s.parent.uplink.Resume(s.channel)
 	s.parent.in.flushSoon()
-	env.Wake(s.parent.wake)
+	chans.Wake(s.parent.wake)
 }
 
 // ResendToBackend implements owner.Client.

@@ -65,7 +65,7 @@ func (s *stream) Read(p []byte) (int, error) {
 func (s *stream) beginRead() (*connection, error) {
 	for {
 		s.mu.Lock()
-		c, changed, err := s.conn, s.connChanged, s.err
+		c, changed, err := s.conn, s.connChanged.Next(), s.err
 		if err == nil && c != nil {
 			s.reading = c
 		}
@@ -89,12 +89,8 @@ func (s *stream) endRead(c *connection) {
 	if s.reading == c {
 		s.reading = nil
 	}
-	idle := s.readDone
-	s.readDone = nil
 	s.mu.Unlock()
-	if idle != nil {
-		close(idle)
-	}
+	s.readDone.Broadcast()
 }
 
 // readFrom handles control records until it finds data, and copies that data to p.

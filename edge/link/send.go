@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -126,12 +127,7 @@ func (s *stream) pendingLocked() int {
 	return max(int(s.out.end-max(s.sent, s.out.acked)), s.out.len()-s.links.cfg.Ring/2)
 }
 
-func (s *stream) wakeWriter() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
-	}
-}
+func (s *stream) wakeWriter() { chans.Wake(s.wake) }
 
 // writeLoop flushes queued items, delayed acknowledgements and heartbeats until the stream ends.
 func (s *stream) writeLoop(ctx context.Context) {

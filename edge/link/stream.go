@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -56,9 +57,9 @@ type stream struct {
 	idle           bool   // no writes since the last heartbeat tick
 	shuttingDown   bool   // the node is shutting down, so kindEnd follows the queued bytes
 	conn           *connection
-	connChanged    chan struct{} // closed when conn changes
-	reading        *connection   // the connection that Read is using, or nil
-	readDone       chan struct{} // lets detach wait for Read; closed by endRead
+	connChanged    chans.Signal
+	reading        *connection  // the connection that Read is using, or nil
+	readDone       chans.Signal // lets detach wait for Read
 	err            error
 	pausedFlows    []*Flow // oldest first
 	disconnectedAt time.Time
@@ -81,7 +82,7 @@ func (l *Links) newStream(id streamID, number int, peer wire.LeaseID) *stream {
 	s := &stream{
 		links: l, id: id, number: number, peer: peer, counts: l.peerCountersLocked(peer),
 		wake: make(chan struct{}, 1), attachSem: make(chan struct{}, 1), done: make(chan struct{}),
-		connChanged: make(chan struct{}), disconnectedAt: time.Now(), idle: true,
+		disconnectedAt: time.Now(), idle: true,
 	}
 	s.out.latency = &l.stats.ForwardTime
 	s.link = &link{s: s, flows: make(map[uint32]*Flow)}
@@ -114,10 +115,8 @@ func (s *stream) attach(nc net.Conn, peerReceived uint64) error {
 	s.everConnected = true
 	s.hasConn.Store(true)
 	s.ackSent.Store(s.received.Load()) // the handshake carried this count
-	changed := s.connChanged
-	s.connChanged = make(chan struct{})
 	s.mu.Unlock()
-	close(changed)
+	s.connChanged.Broadcast()
 	s.wakeWriter()
 	s.link.notifyResumed()
 	return nil
@@ -131,8 +130,7 @@ func (s *stream) dropConn(c *connection, cause error) {
 		s.conn, s.disconnectedAt = nil, time.Now()
 		s.hasConn.Store(false)
 		close(c.dropped)
-		close(s.connChanged)
-		s.connChanged = make(chan struct{})
+		s.connChanged.Broadcast()
 	}
 	s.mu.Unlock()
 	c.nc.Close()
@@ -148,23 +146,14 @@ func (s *stream) detach(ctx context.Context) error {
 	if c := s.currentConn(); c != nil {
 		s.dropConn(c, errors.New("replaced by a new connection"))
 	}
-	for {
-		s.mu.Lock()
-		if s.reading == nil {
-			s.mu.Unlock()
-			return nil
-		}
-		if s.readDone == nil {
-			s.readDone = make(chan struct{})
-		}
-		idle := s.readDone
-		s.mu.Unlock()
-		select {
-		case <-idle:
-		case <-ctx.Done():
-			return ctx.Err()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for s.reading != nil {
+		if err := s.readDone.Await(ctx, &s.mu); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
 // fail ends the stream with err, unless the stream has already ended. It unregisters the stream first, so that a caller that

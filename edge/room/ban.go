@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -35,7 +35,7 @@ func (r *Room) CloseBanned() {
 		why := r.registry.CheckBan(r.App, s.Info.User)
 		if why != nil {
 			s.closeReason = why
-			env.Wake(s.wake)
+			chans.Wake(s.wake)
 		}
 		return why != nil
 	})

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -217,7 +217,7 @@ func (s *Session) open(previous Channel) {
 	if s.backendVersion != "" {
 		s.room.recordRequiredVersion()
 	}
-	env.Wake(s.wake)
+	chans.Wake(s.wake)
 }
 
 // applyToBackend carries out a decision about the client's messages.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -172,7 +172,7 @@ func (r *Room) admitNext(row Row) {
 	s := r.joining[0]
 	r.joining[0], r.joining = nil, r.joining[1:]
 	if s.closeReason = s.checkVersion(row); s.closeReason != nil {
-		env.Wake(s.wake)
+		chans.Wake(s.wake)
 		return
 	}
 	r.SetNameFromJoin(s.Info.Join)
@@ -196,7 +196,7 @@ func (r *Room) admitNext(row Row) {
 func (r *Room) rejectJoins(why *client.Refusal) {
 	for _, s := range r.joining {
 		s.closeReason = why
-		env.Wake(s.wake)
+		chans.Wake(s.wake)
 	}
 	r.joining = nil
 }
@@ -213,11 +213,11 @@ func (s *Session) Pause() { s.Mute() }
 // Mute excludes the session from broadcasts until the backend accepts the session again.
 func (s *Session) Mute() {
 	s.accepted = false
-	env.Wake(s.wake)
+	chans.Wake(s.wake)
 }
 
 // Resume unblocks a pending Down call after the session's channel has become ready.
-func (s *Session) Resume() { env.Wake(s.wake) }
+func (s *Session) Resume() { chans.Wake(s.wake) }
 
 // Leave ends the session after the client has disconnected. If an SDK client may resume, the backend keeps its session.
 func (s *Session) Leave(mayResume bool) {
@@ -278,7 +278,7 @@ func (s *Session) remove(why *client.Refusal) {
 	} else if s.held {
 		r.report(Hold{Until: time.Now()}, s.out)
 	}
-	env.Wake(s.wake)
+	chans.Wake(s.wake)
 	if s.channel != nil { // the channel is nil if Route.Open panicked during the join
 		s.channel.Close(why.Code)
 	}
@@ -306,6 +306,6 @@ func (r *Room) removeSession(s *Session) {
 // WakeReaders makes every blocked Session.Down call in the room retry its message.
 func (r *Room) WakeReaders() {
 	for _, s := range r.sessions {
-		env.Wake(s.wake)
+		chans.Wake(s.wake)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
@@ -78,10 +79,7 @@ func (l *plainListener) handleDatagram(id uint64, from net.Addr, datagram []byte
 		_, _ = rand.Read(nonce[:])
 		_, _ = l.WriteTo(binary.BigEndian.AppendUint64(nil, l.connectionID(from, binary.BigEndian.Uint32(nonce[:]))), from)
 	} else if c := l.findOrCreateConn(id, from, datagram); c != nil {
-		select {
-		case c.in <- append(pipe.TakeBuffer(len(datagram)), datagram...):
-		default: // drop the datagram if the queue is full
-		}
+		chans.TrySend(c.in, append(pipe.TakeBuffer(len(datagram)), datagram...)) // drop the datagram if the queue is full
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // Forever is the duration of a lease that does not expire.
@@ -22,7 +24,7 @@ type Deadline struct {
 	until atomic.Pointer[time.Time]
 
 	mu       sync.Mutex
-	extended chan struct{} // closed at the next Extend; nil unless a caller waits
+	extended chans.Signal
 }
 
 // Now returns the time on the deadline's clock.
@@ -43,10 +45,7 @@ func (d *Deadline) Extend(sent time.Time, granted time.Duration) {
 		return
 	}
 	d.until.Store(&until)
-	if d.extended != nil {
-		close(d.extended)
-		d.extended = nil
-	}
+	d.extended.Broadcast()
 }
 
 // End makes the lease expire now. A later Extend starts it again.
@@ -85,10 +84,7 @@ func (d *Deadline) Expired() <-chan struct{} {
 	if d.Held() {
 		return nil
 	}
-	if d.extended == nil {
-		d.extended = make(chan struct{})
-	}
-	return d.extended
+	return d.extended.Next()
 }
 
 // Wait blocks until the lease is valid. It returns false if done is closed first.

@@ -7,6 +7,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
@@ -53,13 +55,11 @@ func (d Delayed) Dial(ctx context.Context, addr string) (net.Conn, error) {
 		return nil, err
 	}
 	oneWay := d.oneWayDelay(nc.RemoteAddr())
-	select {
-	case <-time.After(2 * oneWay):
-		return newDelayedConn(nc, oneWay), nil
-	case <-ctx.Done():
+	if !sleep.For(ctx, 2*oneWay) {
 		_ = nc.Close()
 		return nil, ctx.Err()
 	}
+	return newDelayedConn(nc, oneWay), nil
 }
 
 // Listen listens on addr. Writes on accepted connections are delayed.

@@ -9,6 +9,8 @@ import (
 	"os/exec"
 	"sync"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // ErrStopped is returned by Group.Start after the group has stopped.
@@ -66,10 +68,7 @@ func (g *Group) Kill() {
 func (g *Group) Start(ctx context.Context, c Command) (*Process, error) {
 	ready := make(chan string, 1)
 	p, err := g.startChild(c, func(line string) {
-		select {
-		case ready <- line:
-		default:
-		}
+		chans.TrySend(ready, line)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", c.Name, err)

@@ -15,6 +15,8 @@ import (
 	"os/exec"
 	"runtime"
 	"syscall"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // Process is a handle to a running or exited child process.
@@ -63,14 +65,7 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 // Running reports whether the child is still running.
-func (p *Process) Running() bool {
-	select {
-	case <-p.done:
-		return false
-	default:
-		return true
-	}
-}
+func (p *Process) Running() bool { return !chans.IsClosed(p.done) }
 
 // Wait waits for the child to exit and returns the result of [exec.Cmd.Wait].
 func (p *Process) Wait() error {
@@ -104,8 +99,5 @@ func WaitForParent(ctx context.Context) {
 		io.Copy(io.Discard, os.Stdin)
 		close(closed)
 	}()
-	select {
-	case <-closed:
-	case <-ctx.Done():
-	}
+	chans.Wait(ctx, closed)
 }

@@ -3,6 +3,8 @@ package sleep
 import (
 	"context"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // Until blocks until done returns true, checking again whenever the channel from changed fires. It returns false if the
@@ -15,9 +17,7 @@ func Until(ctx context.Context, timeout time.Duration, changed func() <-chan str
 		if done() {
 			return true
 		}
-		select {
-		case <-next:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, next) {
 			return false
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -93,10 +94,7 @@ func startingAt(nodes []Node, index int) []Node {
 func (g *Group) StopBackend(name string, downtime time.Duration) bool {
 	for _, b := range g.backends {
 		if b.name == name {
-			select {
-			case b.stopFor <- downtime:
-			default: // a stop is already pending
-			}
+			chans.TrySend(b.stopFor, downtime) // unless a stop is already pending
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
@@ -64,9 +65,7 @@ func (s *Set) Run(ctx context.Context, keys TicketSource) error {
 	for {
 		changed := keys.Changed()
 		s.tickets.SetKeys(keys.TicketKeys())
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, changed) {
 			return files.Wait()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -107,8 +108,6 @@ func (n *Node) Joined(ctx context.Context) error {
 // Up prints the banner and lets the bots connect.
 func (n *Node) Up() {
 	_, _ = io.WriteString(n.cfg.Stdout, n.cfg.Banner.text(n.members, n.bots != nil))
-	select {
-	case n.started[n.index(n.cfg.Name)] <- bots.Node{ClientAddr: n.addr("client"), TunnelAddr: n.addr("tunnel"), TLS: n.cfg.Banner.TLS != "off"}:
-	default: // the node has restarted within the process
-	}
+	// The channel is full if the node has restarted within the process.
+	chans.TrySend(n.started[n.index(n.cfg.Name)], bots.Node{ClientAddr: n.addr("client"), TunnelAddr: n.addr("tunnel"), TLS: n.cfg.Banner.TLS != "off"})
 }

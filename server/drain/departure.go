@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -72,21 +73,12 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
-		d.standing.Run(ctx, func() {
-			select {
-			case droppedOut <- struct{}{}:
-			default:
-			}
-		})
+		d.standing.Run(ctx, func() { chans.Wake(droppedOut) })
 	})
-	for {
-		select {
-		case <-droppedOut:
-			d.askToLeave(ctx, router, clients)
-		case <-ctx.Done():
-			return nil
-		}
+	for chans.Wait(ctx, droppedOut) {
+		d.askToLeave(ctx, router, clients)
 	}
+	return nil
 }
 
 // askToLeave returns when the dropout has ended.
@@ -104,9 +96,7 @@ func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients 
 			router.AskBackendsToLeave(!out.PeerIsRenewed)
 		}
 		clients.AskToLeave(func(app wire.AppID, room wire.RoomID) bool { return !router.Admits(app, room) })
-		select {
-		case <-tick:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, tick) {
 			return
 		}
 	}

@@ -4,26 +4,20 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // A feed holds the current state and the recent past of one app, or of the cluster.
 type feed struct {
 	app                string
 	readAt, observedAt time.Time
-	updated            chan struct{} // closed and replaced by notify
+	updated            chans.Signal
 
 	state    State
 	complete bool // whether state was observed for a viewer, and so has all fields
 	samples  []admin.Sample
 	events   []admin.LiveEvent
 	backlog  backlog
-}
-
-func newFeed(app string) *feed { return &feed{app: app, updated: make(chan struct{})} }
-
-func (f *feed) notify() {
-	close(f.updated)
-	f.updated = make(chan struct{})
 }
 
 func (f *feed) update(state State, complete bool) {
@@ -40,7 +34,7 @@ func (f *feed) update(state State, complete bool) {
 		f.samples = appendBounded(f.samples, f.newSample(now, state), admin.MaxLiveSamples)
 	}
 	f.state, f.complete, f.backlog = state, complete, backlog{}
-	f.notify()
+	f.updated.Broadcast()
 }
 
 func (f *feed) newSample(now time.Time, state State) admin.Sample {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/server/events"
 )
 
@@ -63,7 +64,7 @@ type Hub struct {
 func NewHub(observe Observer) *Hub {
 	return &Hub{
 		observe: observe, wake: make(chan struct{}, 1), stopped: make(chan struct{}),
-		feeds: map[string]*feed{allApps: newFeed(allApps)},
+		feeds: map[string]*feed{allApps: {app: allApps}},
 	}
 }
 
@@ -149,13 +150,10 @@ func (h *Hub) read(app string, after time.Time) (live admin.Live, updated <-chan
 	}
 	f.readAt = time.Now()
 	if f.complete {
-		return f.since(after), f.updated
+		return f.since(after), f.updated.Next()
 	}
-	select {
-	case h.wake <- struct{}{}:
-	default:
-	}
-	return admin.Live{}, f.updated
+	chans.Wake(h.wake)
+	return admin.Live{}, f.updated.Next()
 }
 
 // addFeed starts an app's feed with the app's events from the cluster's feed.
@@ -164,7 +162,7 @@ func (h *Hub) addFeed(app string) *feed {
 		appFeeds := filter(slices.Collect(maps.Values(h.feeds)), func(f *feed) bool { return f.app != allApps })
 		h.deleteFeed(slices.MinFunc(appFeeds, func(a, b *feed) int { return a.readAt.Compare(b.readAt) }))
 	}
-	f, all, ofApp := newFeed(app), h.feeds[allApps], func(e admin.LiveEvent) bool { return e.App == app }
+	f, all, ofApp := &feed{app: app}, h.feeds[allApps], func(e admin.LiveEvent) bool { return e.App == app }
 	f.events = filter(all.events, ofApp)
 	for _, event := range filter(all.backlog.events, ofApp) {
 		f.backlog.add(event)
@@ -175,5 +173,5 @@ func (h *Hub) addFeed(app string) *feed {
 
 func (h *Hub) deleteFeed(f *feed) {
 	delete(h.feeds, f.app)
-	f.notify() // a waiting viewer creates the feed again
+	f.updated.Broadcast() // a waiting viewer creates the feed again
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 )
 
@@ -27,10 +28,8 @@ func Announce(ctx context.Context, c *cluster.Node, directory *nodelist.Director
 		if slices.ContainsFunc(nodes, func(n nodelist.Node) bool { return n.Self }) {
 			directory.Set(nodes)
 		}
-		select {
-		case <-ctx.Done():
+		if !chans.Wait(ctx, tick) {
 			return nil
-		case <-tick:
 		}
 	}
 }

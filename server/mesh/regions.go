@@ -17,6 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/dns"
 	"github.com/trunkline-edge/trunkline/dns/nearest"
 	"github.com/trunkline-edge/trunkline/edge/api"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 )
 
@@ -127,10 +128,8 @@ func (r *Regions) Run(ctx context.Context, nameServer *dns.Server) error {
 			r.probed.MarkUsed()
 		}
 		r.probeAll(ctx, nameServer != nil)
-		select {
-		case <-ctx.Done():
+		if !chans.Wait(ctx, tick) {
 			return nil
-		case <-tick:
 		}
 	}
 }

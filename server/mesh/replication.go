@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -109,10 +110,7 @@ func Replicate(ctx context.Context, c *cluster.Node, topics *spread.Node, store 
 			}
 		}
 		topics.SetPeers(uint64(c.LeaseID()), pushing)
-		select {
-		case changed <- struct{}{}:
-		default:
-		}
+		chans.Wake(changed)
 	})
 	return nil
 }
@@ -131,9 +129,6 @@ func watchLeases(ctx context.Context, table *placement.Table, changed func()) {
 			changed()
 		}
 		sleep.For(ctx, pause)
-		select {
-		case <-next:
-		case <-ctx.Done():
-		}
+		chans.Wait(ctx, next)
 	}
 }

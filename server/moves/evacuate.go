@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -26,12 +27,7 @@ func (m *Mover) Evacuate(ctx context.Context) error {
 	var running ratelimit.Quota[wire.BackendID]
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	for tick := time.Tick(evacuateInterval); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick:
-		}
+	for tick := time.Tick(evacuateInterval); chans.Wait(ctx, tick); {
 		for _, id := range m.Cluster.Table().BackendsAt(m.Cluster.LeaseID()) {
 			if m.load(id) == wire.LoadFailed && running.Acquire(id, 1) {
 				wg.Go(func() {
@@ -41,6 +37,7 @@ func (m *Mover) Evacuate(ctx context.Context) error {
 			}
 		}
 	}
+	return nil
 }
 
 func (m *Mover) load(id wire.BackendID) uint32 {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 const (
@@ -58,16 +59,12 @@ func (l *ledger) add(r report) demands {
 
 // Run reports this node's demand to the leader, while there is any, until ctx ends.
 func (s *Signal) Run(ctx context.Context) error {
-	for tick := time.Tick(reportInterval); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick:
-		}
+	for tick := time.Tick(reportInterval); chans.Wait(ctx, tick); {
 		if local := s.localDemand(); len(local) > 0 {
 			_, _ = s.send(ctx, report{Node: s.cfg.Node, Apps: local}) // the next tick retries
 		}
 	}
+	return nil
 }
 
 func (s *Signal) localDemand() demands {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
@@ -112,7 +113,7 @@ func (s *Sender) refresh(ctx context.Context, workers *sync.WaitGroup) {
 			workers.Go(func() { s.work(ctx, q) })
 		}
 		if hook.URL != q.hook.URL || hook.Secret != q.hook.Secret {
-			signal(q.changed)
+			chans.Wake(q.changed)
 		}
 		q.hook = hook
 		q.trim(s.maxQueued)
@@ -129,7 +130,7 @@ func (s *Sender) Enqueue(e admin.Event) {
 	}
 	q.events = append(q.events, e)
 	q.trim(s.maxQueued)
-	signal(q.added)
+	chans.Wake(q.added)
 }
 
 // Test sends one message without events, and bypasses the queue.
@@ -157,12 +158,5 @@ func (s *Sender) Collect(emit admin.Emit) {
 	for _, app := range apps {
 		c := s.Counts(app)
 		metrics.Collect(emit, &metrics.Webhook{Delivered: c.Delivered, Dropped: c.Dropped, Failures: c.Failures, Queued: c.Queued}, "app", app)
-	}
-}
-
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

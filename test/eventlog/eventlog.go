@@ -5,6 +5,8 @@ import (
 	"context"
 	"slices"
 	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
 )
 
 // Log is an append-only list that is safe for concurrent use. The zero value is empty.
@@ -12,7 +14,7 @@ type Log[T any] struct {
 	mu      sync.Mutex
 	events  []T
 	err     error
-	changed chan struct{} // created on demand by Wait, and closed by the next Add or Close
+	changed chans.Signal // at each Add or Close
 
 	next int // index of the event that the next call to Next returns
 }
@@ -22,7 +24,7 @@ func (l *Log[T]) Add(event T) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.events = append(l.events, event)
-	l.notify()
+	l.changed.Broadcast()
 }
 
 // Close marks the end of the log with err, which must not be nil. Once they run out of events, Wait and Next return err
@@ -33,14 +35,7 @@ func (l *Log[T]) Close(err error) {
 	if l.err == nil {
 		l.err = err
 	}
-	l.notify()
-}
-
-func (l *Log[T]) notify() {
-	if l.changed != nil {
-		close(l.changed)
-		l.changed = nil
-	}
+	l.changed.Broadcast()
 }
 
 // Err returns the error that was passed to Close, or nil.
@@ -72,10 +67,7 @@ func (l *Log[T]) Filter(match func(T) bool) (found []T) {
 func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event T, next int, err error) {
 	for {
 		l.mu.Lock()
-		if l.changed == nil {
-			l.changed = make(chan struct{})
-		}
-		events, err, changed := l.events, l.err, l.changed
+		events, err, changed := l.events, l.err, l.changed.Next()
 		l.mu.Unlock()
 		for ; from < len(events); from++ {
 			if match(events[from]) {
@@ -85,9 +77,7 @@ func (l *Log[T]) Wait(ctx context.Context, from int, match func(T) bool) (event 
 		if err != nil {
 			return event, from, err
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if !chans.Wait(ctx, changed) {
 			return event, from, context.Cause(ctx)
 		}
 	}

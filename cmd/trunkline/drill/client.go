@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
@@ -172,9 +173,6 @@ func (cl *cluster) countAcknowledgements(ctx context.Context, c *client, conn *s
 func repeat(ctx context.Context, interval time.Duration, f func()) {
 	for tick := time.Tick(interval); ctx.Err() == nil; {
 		f()
-		select {
-		case <-tick:
-		case <-ctx.Done():
-		}
+		chans.Wait(ctx, tick)
 	}
 }

@@ -127,11 +127,3 @@ func (e *Env) LiveBackend(id wire.BackendID) (placement.Backend, bool) {
 	entry, ok := e.Table.Backend(id)
 	return entry, ok && !entry.Gone
 }
-
-// Wake signals a channel of capacity 1 without blocking. It does nothing for a nil channel.
-func Wake(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

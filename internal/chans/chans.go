@@ -1,0 +1,73 @@
+// Package chans has the ways in which goroutines wake each other through channels. It starts no goroutines.
+package chans
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+// TrySend sends v, unless the send would block.
+func TrySend[T any](c chan<- T, v T) {
+	select {
+	case c <- v:
+	default:
+	}
+}
+
+// Wake signals a channel of capacity 1 without blocking. It does nothing for a nil channel.
+func Wake(c chan<- struct{}) { TrySend(c, struct{}{}) }
+
+// IsClosed reports whether c is closed. Nothing may be sent on c.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// Wait blocks until c delivers a value or is closed. It returns false if ctx ends first.
+func Wait[T any](ctx context.Context, c <-chan T) bool {
+	select {
+	case <-c:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// Signal tells any number of goroutines about a change. The zero value is ready, and it is safe for concurrent use.
+type Signal struct {
+	next atomic.Pointer[chan struct{}] // nil unless Next was called since the last Broadcast
+}
+
+// Next returns a channel that the next Broadcast closes. To miss no change, call it before reading the state, or under the
+// state's lock.
+func (s *Signal) Next() <-chan struct{} {
+	for {
+		if c := s.next.Load(); c != nil {
+			return *c
+		}
+		s.next.CompareAndSwap(nil, new(make(chan struct{})))
+	}
+}
+
+// Broadcast wakes all waiters. Call it after the change.
+func (s *Signal) Broadcast() {
+	if c := s.next.Swap(nil); c != nil {
+		close(*c)
+	}
+}
+
+// Await is like [sync.Cond.Wait], but fails if ctx ends first. The caller holds mu, which is unlocked during the wait.
+func (s *Signal) Await(ctx context.Context, mu *sync.Mutex) error {
+	next := s.Next()
+	mu.Unlock()
+	defer mu.Lock()
+	if !Wait(ctx, next) {
+		return ctx.Err()
+	}
+	return nil
+}
