@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -72,21 +73,10 @@ func (f *fakeNode) forward(ctx context.Context, node, path string) (int, []byte,
 	return status, body, nil
 }
 
-func listenOn(t *testing.T, address string) net.Listener {
-	t.Helper()
-	var lc net.ListenConfig
-	ln, err := lc.Listen(t.Context(), "tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = ln.Close() })
-	return ln
-}
-
 func newServer(t *testing.T, f *fakeNode, change func(*Config)) *Server {
 	t.Helper()
 	cfg := f.config()
-	cfg.Listeners = []net.Listener{listenOn(t, "127.0.0.1:0")}
+	cfg.Listeners = []net.Listener{testnet.Listen(t)}
 	if change != nil {
 		change(&cfg)
 	}
@@ -95,15 +85,4 @@ func newServer(t *testing.T, f *fakeNode, change func(*Config)) *Server {
 		t.Fatal(err)
 	}
 	return s
-}
-
-func dialTo(t *testing.T, address string) net.Conn {
-	t.Helper()
-	var d net.Dialer
-	conn, err := d.DialContext(t.Context(), "tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	return conn
 }

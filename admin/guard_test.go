@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 const goodToken = "0123456789abcdef0123456789abcdef"
@@ -94,7 +96,7 @@ type fakeAddrListener struct {
 func (o fakeAddrListener) Addr() net.Addr { return o.addr }
 
 func TestBeyondLoopbackNeedsToken(t *testing.T) {
-	ln := listenOn(t, "127.0.0.1:0")
+	ln := testnet.Listen(t)
 	for _, ip := range []string{"0.0.0.0", "10.1.2.3", "::", "2001:db8::1"} {
 		far := fakeAddrListener{ln, &net.TCPAddr{IP: net.ParseIP(ip), Port: 7180}}
 		cfg := Config{Listeners: []net.Listener{ln, far}, Log: slog.New(slog.DiscardHandler)}

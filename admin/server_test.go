@@ -10,6 +10,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func startServer(t *testing.T, f *fakeNode, change func(*Config)) *Client {
@@ -111,7 +113,7 @@ func TestIdleConnectionsDoNotLockThePort(t *testing.T) {
 		<-running
 		var idle []net.Conn
 		for range maxConnsPerPort {
-			idle = append(idle, dialTo(t, addr))
+			idle = append(idle, testnet.Dial(t, addr))
 			_, _ = io.WriteString(idle[len(idle)-1], sent) // the connection may have been evicted
 		}
 		if _, err := c.Readiness(t.Context()); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func newTestRelay(t *testing.T, cfg Config, budget *semaphore.Weighted) *relay {
@@ -160,10 +160,7 @@ func TestOtherSocketIOParsersAreNotRejoined(t *testing.T) {
 
 // The server's kernel accepts the connection while its process is stopped, as at a breakpoint.
 func TestSessionWaitsForAPausedServerWithOneConnection(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := testnet.Listen(t)
 	defer ln.Close()
 	r, degraded := newTestRelay(t, Config{}, nil), make(chan sdk.Health, 2)
 	r.url, _ = roomURL("ws://"+ln.Addr().String(), "")

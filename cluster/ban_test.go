@@ -12,12 +12,12 @@ import (
 
 func TestExpiredBansAreSwept(t *testing.T) {
 	clock := newClock()
-	l := startNode(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.Now})
 	l.registerLegacy("a")
 	for user, duration := range map[string]time.Duration{"ann": time.Minute, "bob": time.Hour} {
-		l.must(l.PutBan(t.Context(), placement.Ban{App: app, User: user, Expires: clock.now().Add(duration).Unix()}))
+		l.must(l.PutBan(t.Context(), placement.Ban{App: app, User: user, Expires: clock.Now().Add(duration).Unix()}))
 	}
-	clock.add(time.Minute)
+	clock.Add(time.Minute)
 	l.must((&sweeper{Leader: l.leader}).sweep(t.Context()))
 	if bans := l.Table().Bans(func(placement.Ban) bool { return true }); len(bans) != 1 || bans[0].User != "bob" {
 		t.Errorf("got bans %v, want only bob's ban", bans)

@@ -16,21 +16,15 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/trust"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/test/formats"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-func noError(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // format1Files returns the files of the release 06d001e9, and the configuration for one of its data directories.
 func format1Files(t *testing.T, dir string) (*formats.Files, Config) {
 	t.Helper()
 	f := formats.Unpack(t, "06d001e9")
 	keys, err := trust.LoadKeys(f.Path("cluster.key"))
-	noError(t, err)
+	testenv.Check(t, err)
 	return f, Config{DataDir: f.Path(dir), NodeID: "n1", Keys: keys}
 }
 
@@ -39,7 +33,7 @@ func checksums(t *testing.T, dir string) map[string]uint32 {
 	t.Helper()
 	sums := map[string]uint32{}
 	for _, sub := range []string{raftDir, nodeDir} {
-		noError(t, fs.WalkDir(os.DirFS(dir), sub, func(path string, e fs.DirEntry, err error) error {
+		testenv.Check(t, fs.WalkDir(os.DirFS(dir), sub, func(path string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() || e.Name() == lockFile {
 				return err
 			}
@@ -79,12 +73,12 @@ func migratePartly(t *testing.T, root string, count int) (more bool) {
 	t.Helper()
 	dir := dataDir{root: root}
 	defer dir.close()
-	noError(t, dir.open())
+	testenv.Check(t, dir.open())
 	m, err := dir.readFormat1(slog.New(slog.DiscardHandler))
-	noError(t, err)
+	testenv.Check(t, err)
 	steps := m.steps()
 	for _, step := range steps[:count] {
-		noError(t, step())
+		testenv.Check(t, step())
 	}
 	return count < len(steps)
 }
@@ -100,10 +94,10 @@ func TestMigrationSurvivesACrashAtEveryStep(t *testing.T) {
 				// The old release checks the format file, so it must see either its own files or another format.
 				if text, _ := os.ReadFile(f.Path("data", raftDir, formatFile)); string(text) == format1Text {
 					wantFiles(t, cfg.DataDir, original)
-					noError(t, os.MkdirAll(filepath.Join(kept+".new", raftDir, "half-copied"), 0o700))
+					testenv.Check(t, os.MkdirAll(filepath.Join(kept+".new", raftDir, "half-copied"), 0o700))
 				} else {
 					wantFiles(t, kept, original)
-					noError(t, os.MkdirAll(f.Path("data", raftDir, "snapshots", "3-99-1.tmp"), 0o700))
+					testenv.Check(t, os.MkdirAll(f.Path("data", raftDir, "snapshots", "3-99-1.tmp"), 0o700))
 				}
 			}
 			wantRooms(t, startNode(t, cfg).Table(), f)
@@ -117,9 +111,9 @@ func TestMigrationReplacesAnEarlierCopy(t *testing.T) {
 	t.Parallel()
 	f, cfg := format1Files(t, "data")
 	original := checksums(t, cfg.DataDir)
-	noError(t, copyPrivate(f.Path("voter"), f.Path("data", originalDir)))
+	testenv.Check(t, copyPrivate(f.Path("voter"), f.Path("data", originalDir)))
 	n := startNode(t, cfg)
-	noError(t, n.stop())
+	testenv.Check(t, n.stop())
 	wantFiles(t, f.Path("data", originalDir), original)
 	wantRooms(t, startNode(t, cfg).Table(), f) // the second start reads the current format
 }
@@ -149,7 +143,7 @@ func TestRecoverMigratesAMemberOfACluster(t *testing.T) {
 	f, cfg := format1Files(t, "voter")
 	original := checksums(t, cfg.DataDir)
 	report, err := Recover(RecoverConfig{DataDir: cfg.DataDir, Apply: true})
-	noError(t, err)
+	testenv.Check(t, err)
 	table := startNode(t, cfg).Table()
 	if apps := table.Apps(); len(apps) != 1 || apps[0].Settings.Name != "game" || table.Generation() != report.NewGeneration {
 		t.Errorf("apps %+v in generation %d, after %+v", apps, table.Generation(), report)
@@ -162,9 +156,9 @@ func TestDamagedTableOfFormat1IsRejectedAndCanBeRestored(t *testing.T) {
 	f, cfg := format1Files(t, "data")
 	segments, _ := filepath.Glob(f.Path("data", raftDir, "log-*"))
 	segment, err := os.OpenFile(segments[0], os.O_WRONLY, 0)
-	noError(t, err)
+	testenv.Check(t, err)
 	_, err = segment.WriteAt([]byte("damage"), 40)
-	noError(t, errors.Join(err, segment.Close()))
+	testenv.Check(t, errors.Join(err, segment.Close()))
 	original := checksums(t, cfg.DataDir)
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "snapshot restore") {
 		t.Fatalf("open: %v", err)
@@ -172,9 +166,9 @@ func TestDamagedTableOfFormat1IsRejectedAndCanBeRestored(t *testing.T) {
 	wantFiles(t, cfg.DataDir, original)
 
 	snapshot, err := os.ReadFile(f.Path("table.snap"))
-	noError(t, err)
+	testenv.Check(t, err)
 	_, err = RestoreSnapshot(RestoreConfig{DataDir: cfg.DataDir}, bytes.NewReader(snapshot))
-	noError(t, err)
+	testenv.Check(t, err)
 	wantRooms(t, startNode(t, cfg).Table(), f)
 	wantFiles(t, f.Path("data", originalDir), original)
 }
@@ -182,13 +176,13 @@ func TestDamagedTableOfFormat1IsRejectedAndCanBeRestored(t *testing.T) {
 func TestDirectoryOfFormat1WithoutATable(t *testing.T) {
 	t.Parallel()
 	f, cfg := format1Files(t, "non-voter")
-	noError(t, os.RemoveAll(f.Path("non-voter", raftDir)))
+	testenv.Check(t, os.RemoveAll(f.Path("non-voter", raftDir)))
 	if _, err := Open(cfg); err == nil || !strings.Contains(err.Error(), "move "+f.Path("non-voter", nodeDir)+" away") {
 		t.Errorf("without %s: %v", raftDir, err)
 	}
 	// A node that never joined has a format file and a key, but no state file.
-	noError(t, os.Remove(f.Path("non-voter", nodeDir, stateFile)))
-	noError(t, os.WriteFile(f.Path("non-voter", raftDir, formatFile), []byte(format1Text), 0o600))
+	testenv.Check(t, os.Remove(f.Path("non-voter", nodeDir, stateFile)))
+	testenv.Check(t, os.WriteFile(f.Path("non-voter", raftDir, formatFile), []byte(format1Text), 0o600))
 	if table := startNode(t, cfg).Table(); table.Generation() == 0 {
 		t.Error("the node has formed no cluster")
 	}

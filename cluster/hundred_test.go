@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // A cluster of 100 nodes in ten regions forms, creates rooms at every node, and survives the loss of the leader's region.
@@ -124,11 +125,7 @@ func createAtEach(t *testing.T, nodes []*clustertest.Node) []placement.Placed {
 
 func sumOfMetric(nodes []*clustertest.Node, metric string) (sum float64) {
 	for _, n := range nodes {
-		n.Get().Collect(func(name string, value float64, _ ...string) {
-			if name == metric {
-				sum += value
-			}
-		})
+		sum += testenv.Metric(n.Get().Collect, metric)
 	}
 	return sum
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // statusOf returns a node's status in a listing, or "" if the node is not listed.
@@ -22,15 +23,6 @@ func statusOf(list []cluster.Member, node string) string {
 		return ""
 	}
 	return list[i].Status
-}
-
-func membersMetric(n *cluster.Node, status string) (count float64) {
-	n.Collect(func(name string, value float64, labels ...string) {
-		if name == "members" && slices.Equal(labels, []string{"status", status}) {
-			count = value
-		}
-	})
-	return count
 }
 
 // A dead node counts as gone only until an operator removes it, so that alerts on the members metric can clear.
@@ -44,7 +36,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 	n, leader := c.Follower(), c.Leader().Get()
 	n.Kill()
 	c.WaitUntil("its lease has expired", func() bool { return statusOf(leader.Members(), n.Name) == "gone" })
-	if got := membersMetric(leader, "gone"); got != 1 {
+	if got := testenv.Metric(leader.Collect, "members", "status", "gone"); got != 1 {
 		t.Errorf("%v members are gone, want 1", got)
 	}
 	if err := leader.ForceRemove(t.Context(), n.Name); err != nil {
@@ -53,7 +45,7 @@ func membersAreListedUntilRemoved(t *testing.T) {
 	if s := statusOf(leader.Members(), n.Name); s != "" {
 		t.Errorf("a removed node is listed as %s", s)
 	}
-	if got := membersMetric(leader, "gone"); got != 0 {
+	if got := testenv.Metric(leader.Collect, "members", "status", "gone"); got != 0 {
 		t.Errorf("%v members are gone, want none", got)
 	}
 }

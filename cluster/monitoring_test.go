@@ -9,16 +9,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-func metricOf(n *clustertest.Node, metric string) (sum float64) {
-	n.Get().Collect(func(name string, value float64, _ ...string) {
-		if name == metric {
-			sum += value
-		}
-	})
-	return sum
-}
 
 func TestOnlyUnplannedStopsCountAsFailures(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
@@ -31,7 +23,7 @@ func TestOnlyUnplannedStopsCountAsFailures(t *testing.T) {
 			for _, metric := range []string{"leases_expired_total", "leader_failovers_total"} {
 				sum := 0.0
 				for _, n := range c.Running() {
-					sum += metricOf(n, metric)
+					sum += testenv.Metric(n.Get().Collect, metric)
 				}
 				if sum != want {
 					t.Errorf("%s is %v, want %v", metric, sum, want)

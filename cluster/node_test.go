@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -30,7 +31,7 @@ type testNode struct {
 	*node
 	t    testing.TB
 	stop func() error
-	log  *strings.Builder
+	log  *testenv.Buffer
 }
 
 func openIn(t testing.TB, dir string) (*Node, error) {
@@ -43,40 +44,21 @@ func startNode(t testing.TB, cfg Config) *testNode {
 		cfg.NodeID = "n1"
 	}
 	cfg.Region = "eu"
-	text := &strings.Builder{}
+	text := &testenv.Buffer{}
 	if cfg.Log == nil {
-		cfg.Log = slog.New(slog.NewTextHandler(&lockedWriter{w: text}, nil))
+		cfg.Log = slog.New(slog.NewTextHandler(text, nil))
 	}
 	l, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- l.Run(ctx) }()
-	r := &testNode{node: l, t: t, log: text}
-	r.stop = sync.OnceValue(func() error {
-		cancel()
-		return <-ended
-	})
-	t.Cleanup(func() { _ = r.stop() })
+	r := &testNode{node: l, t: t, log: text, stop: testenv.Go(t, l.Run)}
 	joined, done := context.WithTimeout(context.Background(), 20*time.Second)
 	defer done()
 	if err := l.WaitJoined(joined); err != nil {
 		t.Fatalf("%v; run: %v", err, r.stop())
 	}
 	return r
-}
-
-type lockedWriter struct {
-	mu sync.Mutex
-	w  *strings.Builder
-}
-
-func (w *lockedWriter) Write(p []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.w.Write(p)
 }
 
 func (r *testNode) mustStop() {
@@ -377,7 +359,7 @@ func TestBalance(t *testing.T) {
 
 func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	clock := newClock()
-	l := startNode(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.Now})
 	a, b := l.registerLegacy("a"), l.registerLegacy("b")
 	l.Report(a.Backend, 900, 12)
 	if p, s, ok := l.Loads.Of(a.Backend); !ok || p != 900 || s != 12 {
@@ -388,7 +370,7 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 			t.Fatal("a room went to the backend that reports to be nearly full")
 		}
 	}
-	clock.add(reportTTL + time.Second)
+	clock.Add(reportTTL + time.Second)
 	if _, _, ok := l.Loads.Of(a.Backend); ok {
 		t.Fatal("an old report counts")
 	}
@@ -410,24 +392,7 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	l.wantErr(placement.ErrStale, l.SetDraining(t.Context(), 4711, true))
 }
 
-type fakeClock struct {
-	mu sync.Mutex
-	at time.Time
-}
-
-func newClock() *fakeClock { return &fakeClock{at: time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)} }
-
-func (c *fakeClock) now() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.at
-}
-
-func (c *fakeClock) add(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.at = c.at.Add(d)
-}
+func newClock() *testenv.Clock { return testenv.NewClock(time.Date(2031, 1, 1, 0, 0, 0, 0, time.UTC)) }
 
 func TestProposalsEndWithRun(t *testing.T) {
 	l := startNode(t, Config{})

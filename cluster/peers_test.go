@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/peers"
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -48,7 +49,7 @@ func TestTypedCallsReachThisNodeAndTheOthers(t *testing.T) {
 			t.Errorf("all nodes, from the one that fails: %q, without %q", got, silent)
 		}
 		for _, name := range []string{"n1", "n2"} {
-			must(t, peers.CallOwner(ctx, from, backends[name], act, false))
+			testenv.Check(t, peers.CallOwner(ctx, from, backends[name], act, false))
 			if err := peers.CallOwner(ctx, from, backends[name], act, true); !errors.Is(err, errBusy) || err.Error() != name+" is busy" {
 				t.Errorf("failure at %s: %v", name, err)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var shortTimes, longTimes = cluster.TimesOf(placement.OneRegion), cluster.TimesOf(placement.MultiRegion)
@@ -38,16 +39,16 @@ func changeProfileTwice(t *testing.T, changeLeader bool) {
 	c := clustertest.Form(t, 3)
 	c.WaitVoters(3)
 	first, second, victim := c.Node("n1").Get(), c.Node("n2").Get(), c.Node("n3").Get()
-	must(t, cluster.ProfileOf(second).Set(t.Context(), placement.MultiRegion))
+	testenv.Check(t, cluster.ProfileOf(second).Set(t.Context(), placement.MultiRegion))
 	c.WaitUntil("the lease is longer", func() bool { return leaseLeft(victim) > longTimes.Lease-longTimes.Tick })
 	c.Partition([]string{"n3"})
-	must(t, cluster.Commit(t.Context(), first, &placement.SetProfile{Profile: placement.OneRegion}))
+	testenv.Check(t, cluster.Commit(t.Context(), first, &placement.SetProfile{Profile: placement.OneRegion}))
 	if changeLeader {
-		must(t, cluster.TransferLeadership(t.Context(), first, second.OwnStatus().Server))
+		testenv.Check(t, cluster.TransferLeadership(t.Context(), first, second.OwnStatus().Server))
 	}
 	checkFenced(t, c, second, victim)
 
-	must(t, cluster.ProfileOf(second).Set(t.Context(), placement.OneRegion))
+	testenv.Check(t, cluster.ProfileOf(second).Set(t.Context(), placement.OneRegion))
 	if c.Node("n1").Get() != first || c.Node("n2").Get() != second || leaseLeft(second) == 0 || leaseLeft(second) > shortTimes.Lease {
 		t.Errorf("a connected node has restarted, or its lease has %v left", leaseLeft(second))
 	}
@@ -65,7 +66,7 @@ func changeProfileTwice(t *testing.T, changeLeader bool) {
 func TestProfileReachesRaftAtTheNextStart(t *testing.T) {
 	clustertest.Bubble(t, func(t *testing.T) {
 		n := clustertest.Form(t, 1).Leader()
-		must(t, cluster.ProfileOf(n.Get()).Set(t.Context(), placement.MultiRegion))
+		testenv.Check(t, cluster.ProfileOf(n.Get()).Set(t.Context(), placement.MultiRegion))
 		if !cluster.ProfileOf(n.Get()).NeedsRestart() {
 			t.Error("the node asks for no restart")
 		}
@@ -84,7 +85,7 @@ func TestProfileInForceSurvivesItsFeatureLevel(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "needs feature level 3") {
 			t.Errorf("a change at level 2: %v", err)
 		}
-		must(t, cluster.SetStateProfile(n.Get(), placement.MultiRegion))
+		testenv.Check(t, cluster.SetStateProfile(n.Get(), placement.MultiRegion))
 		table := start(n, placement.ProfileLevel).WaitJoined().Table()
 		c.WaitUntil("the level is raised", func() bool { return table.Level() == placement.ProfileLevel })
 		if got := table.Cluster().Profile; got != placement.MultiRegion {

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -130,13 +131,8 @@ func (c *relayCluster) link(from, to string) (conn net.Conn, via string) {
 	return conn, via
 }
 
-func (c *relayCluster) metric(node, name string) (value float64) {
-	c.Node(node).Get().Collect(func(n string, v float64, _ ...string) {
-		if n == name {
-			value = v
-		}
-	})
-	return value
+func (c *relayCluster) metric(node, name string) float64 {
+	return testenv.Metric(c.Node(node).Get().Collect, name)
 }
 
 // closedWithin reports whether an idle connection ends in time.

@@ -15,28 +15,22 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // backUp stores a record and an invite. It returns a snapshot and a copy of the key file.
 func backUp(t *testing.T, n *clustertest.Node) (snapshot []byte, keyFile string) {
-	must(t, n.Get().PutRecord(t.Context(), "webhooks/a", []byte("url")))
+	testenv.Check(t, n.Get().PutRecord(t.Context(), "webhooks/a", []byte("url")))
 	invite(t, n, time.Hour)
 	var saved bytes.Buffer
 	_, err := n.Get().SnapshotSave(&saved)
-	must(t, err)
+	testenv.Check(t, err)
 	return saved.Bytes(), copyKeyFile(t, n)
 }
 
 func copyKeyFile(t *testing.T, n *clustertest.Node) string {
 	path := filepath.Join(t.TempDir(), "cluster.key")
-	must(t, os.WriteFile(path, n.Keys().File(), 0o600))
+	testenv.Check(t, os.WriteFile(path, n.Keys().File(), 0o600))
 	return path
 }
 
@@ -53,9 +47,9 @@ func TestRestoreAfterRotationNamesOrReencryptsRecords(t *testing.T) {
 		n, old := c.Leader(), c.Keys.Primary().ID()
 		snapshot, oldKeyFile := backUp(t, n)
 		id, err := n.Get().Rotation.Add(t.Context(), nil)
-		must(t, err)
-		must(t, n.Get().Rotation.Use(t.Context(), id))
-		must(t, n.Get().Rotation.Drop(t.Context(), old))
+		testenv.Check(t, err)
+		testenv.Check(t, n.Get().Rotation.Use(t.Context(), id))
+		testenv.Check(t, n.Get().Rotation.Drop(t.Context(), old))
 		restore := func(keyFile, oldKeyFile string) (cluster.RestoreReport, error) {
 			return cluster.RestoreSnapshot(cluster.RestoreConfig{DataDir: n.Dir, KeyFile: keyFile, OldKeyFile: oldKeyFile}, bytes.NewReader(snapshot))
 		}
@@ -90,7 +84,7 @@ func TestRestoreCreatesTheDataDirectory(t *testing.T) {
 		snapshot, keyFile := backUp(t, n)
 		c.Configure = func(_ string, cfg *cluster.Config) { cfg.Keys = nil }
 		restore := func(cfg cluster.RestoreConfig) error {
-			must(t, os.RemoveAll(n.Dir))
+			testenv.Check(t, os.RemoveAll(n.Dir))
 			cfg.DataDir, cfg.NodeID = n.Dir, n.Name
 			_, err := cluster.RestoreSnapshot(cfg, bytes.NewReader(snapshot))
 			return err
@@ -99,11 +93,11 @@ func TestRestoreCreatesTheDataDirectory(t *testing.T) {
 		if err := restore(cluster.RestoreConfig{}); err == nil || !strings.Contains(err.Error(), "--old-key-file") {
 			t.Errorf("without a key file: %v", err)
 		}
-		must(t, restore(cluster.RestoreConfig{KeyFile: keyFile}))
+		testenv.Check(t, restore(cluster.RestoreConfig{KeyFile: keyFile}))
 		if _, err := n.Open(); err == nil || !strings.Contains(err.Error(), "set --key-file") {
 			t.Errorf("a start without the key file of the restore: %v", err)
 		}
-		must(t, restore(cluster.RestoreConfig{OldKeyFile: keyFile}))
+		testenv.Check(t, restore(cluster.RestoreConfig{OldKeyFile: keyFile}))
 		checkRestoredRecords(t, n.Start().WaitJoined())
 		c.Configure = nil
 		checkRestoredRecords(t, c.Add("n2", "eu").Start().WaitJoined())
@@ -132,7 +126,7 @@ func TestNodeDoesNotStartAfterAKilledRestore(t *testing.T) {
 		n.Crash()
 		cfg, killed := cluster.RestoreConfig{DataDir: n.Dir, KeyFile: keyFile}, filepath.Join(t.TempDir(), "killed")
 		_, err := cluster.RestoreSnapshot(cfg, &copyingReader{bytes.NewReader(snapshot), n.Dir, killed})
-		must(t, errors.Join(err, os.RemoveAll(n.Dir), os.Rename(killed, n.Dir)))
+		testenv.Check(t, errors.Join(err, os.RemoveAll(n.Dir), os.Rename(killed, n.Dir)))
 		if _, err := cluster.RestoreSnapshot(cfg, strings.NewReader("no snapshot")); err == nil {
 			t.Fatal("restored an invalid snapshot")
 		}
@@ -140,7 +134,7 @@ func TestNodeDoesNotStartAfterAKilledRestore(t *testing.T) {
 			t.Fatalf("a start after the kill: %v", err)
 		}
 		_, err = cluster.RestoreSnapshot(cfg, bytes.NewReader(snapshot))
-		must(t, err)
+		testenv.Check(t, err)
 		checkRestoredRecords(t, n.Start().WaitJoined())
 	})
 }

@@ -13,7 +13,7 @@ import (
 // The sweep keeps a row that has been free for less than ten minutes, or that has been placed again.
 func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	clock := newClock()
-	l := startNode(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.Now})
 	ctx, s := t.Context(), &sweeper{Leader: l.leader}
 	a := l.registerLegacy("a")
 	var placed []placement.Placed
@@ -25,14 +25,14 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 	l.registerLegacy("b")
 	l.must(l.MarkGone(ctx, a.Backend, a.Gen))
 	l.must(s.sweep(ctx))
-	clock.add(9 * time.Minute)
+	clock.Add(9 * time.Minute)
 	l.must(s.sweep(ctx))
 	if n := l.Table().Stats().Rows; n != 10 {
 		t.Fatalf("%d rows after nine minutes", n)
 	}
 	row, err := l.Place(ctx, placement.PlaceRequest{App: app, Room: placed[0].Room})
 	l.must(err)
-	clock.add(3 * time.Minute)
+	clock.Add(3 * time.Minute)
 	l.must(s.sweep(ctx))
 	if st := l.Table().Stats(); st.Rows != 1 || st.Gone != 0 {
 		t.Fatalf("after twelve minutes: %+v", st)
@@ -46,7 +46,7 @@ func TestFreeRowsAreSweptAfterTenMinutes(t *testing.T) {
 // with that key have expired.
 func TestSweepAfterRestart(t *testing.T) {
 	dir, clock := t.TempDir(), newClock()
-	l := startNode(t, Config{DataDir: dir, Now: clock.now})
+	l := startNode(t, Config{DataDir: dir, Now: clock.Now})
 	ctx := t.Context()
 	l.must(l.PutKey(ctx, "old", bytes.Repeat([]byte{1}, 32)))
 	a := l.registerLegacy("a")
@@ -57,7 +57,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	first := l.LeaseID()
 	l.mustStop()
 
-	l = startNode(t, Config{DataDir: dir, Now: clock.now})
+	l = startNode(t, Config{DataDir: dir, Now: clock.Now})
 	s := &sweeper{Leader: l.leader}
 	l.must(l.PutKey(ctx, "new", bytes.Repeat([]byte{2}, 32)))
 	if n := len(l.Table().Leases()); n != 2 {
@@ -66,13 +66,13 @@ func TestSweepAfterRestart(t *testing.T) {
 	_, err = l.Register(ctx, placement.RegisterRequest{App: app, BackendName: "a", Replace: a.Backend, ReplaceGen: a.Gen})
 	l.must(err)
 	mine := l.create() // this pending row belongs to the open lease and must survive
-	_, err = l.commit(ctx, &placement.EndLease{Lease: first, At: clock.now().Unix()})
+	_, err = l.commit(ctx, &placement.EndLease{Lease: first, At: clock.Now().Unix()})
 	l.must(err)
 	l.must(s.sweep(ctx))
-	clock.add(9 * time.Minute)
+	clock.Add(9 * time.Minute)
 	l.must(s.sweep(ctx))
 	l.row(pending.Room)
-	clock.add(2 * time.Minute)
+	clock.Add(2 * time.Minute)
 	l.must(s.sweep(ctx))
 	for room, stays := range map[wire.RoomID]bool{pending.Room: false, 7: false, firm.Room: true, mine.Room: true} {
 		if _, ok := l.Table().Lookup(app, room); ok != stays {
@@ -82,7 +82,7 @@ func TestSweepAfterRestart(t *testing.T) {
 	if _, ok := l.Key("old"); !ok {
 		t.Error("the key of a lease that has just ended is gone")
 	}
-	clock.add(49 * time.Hour)
+	clock.Add(49 * time.Hour)
 	l.must(s.sweep(ctx))
 	if _, ok := l.Key("old"); ok {
 		t.Error("the key of a lease that ended long ago remains")
@@ -95,7 +95,7 @@ func TestSweepAfterRestart(t *testing.T) {
 // The sweep must remove all expired rows, even if that takes several proposals.
 func TestSweepManyRows(t *testing.T) {
 	clock := newClock()
-	l := startNode(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.Now})
 	a := l.registerLegacy("a")
 	var cmds []placement.Command
 	for i := range 2*bulkSize + 17 {
@@ -106,7 +106,7 @@ func TestSweepManyRows(t *testing.T) {
 	l.must(l.MarkGone(t.Context(), a.Backend, a.Gen))
 	s := &sweeper{Leader: l.leader}
 	l.must(s.sweep(t.Context()))
-	clock.add(10 * time.Minute)
+	clock.Add(10 * time.Minute)
 	l.must(s.sweep(t.Context()))
 	if st := l.Table().Stats(); st.Rows != 0 || st.Gone != 0 || st.Apps != 0 {
 		t.Fatalf("left: %+v", st)
@@ -120,7 +120,7 @@ func TestSweepManyRows(t *testing.T) {
 // checks the MaxInvites limit.
 func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	clock := newClock()
-	l := startNode(t, Config{Now: clock.now})
+	l := startNode(t, Config{Now: clock.Now})
 	ctx, s := t.Context(), &sweeper{Leader: l.leader}
 	for range MaxInvites {
 		_, _, err := l.Invites.Create(ctx, time.Hour)
@@ -129,12 +129,12 @@ func TestInvitesStayForADayAfterTheyExpire(t *testing.T) {
 	if _, _, err := l.Invites.Create(ctx, time.Hour); !errors.Is(err, placement.ErrFull) {
 		t.Errorf("one invite too many: %v", err)
 	}
-	clock.add(24 * time.Hour)
+	clock.Add(24 * time.Hour)
 	l.must(s.sweep(ctx))
 	if n := len(l.Records(inviteRecordPrefix)); n != MaxInvites {
 		t.Errorf("%d invites are left after 24 hours", n)
 	}
-	clock.add(2 * time.Hour)
+	clock.Add(2 * time.Hour)
 	l.must(s.sweep(ctx))
 	if n := len(l.Records(inviteRecordPrefix)); n != 0 {
 		t.Errorf("%d invites are left after 26 hours", n)

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"net/http/httptest"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -15,6 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -116,13 +117,9 @@ func (h hookHandler) Closed(uint32, uint64, wire.Code, []byte)   {}
 func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
 	r := &flowPair{ready: make(chan struct{})}
 	hooks(r)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	https := httptest.NewTLSServer(nil) // started only for its test certificate
-	https.Close()
-	server := &tls.Config{Certificates: https.TLS.Certificates, MinVersion: tls.VersionTLS13}
+	ln := testnet.Listen(t)
+	server, _ := testnet.TLS()
+	server.MinVersion = tls.VersionTLS13
 	client := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS13}
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
@@ -169,11 +166,7 @@ func newFlowPair(t testing.TB, hooks func(r *flowPair)) *flowPair {
 	})
 	r.flow = r.links[0].Flow(2, 7, 1, lazyReceiver{r})
 	r.near.Store(&flowEnd{near: tunnel.NewNear(unmeteredFlow{r.flow}, tunnel.Default()), sink: hookSink{r: r}, ended: make(chan error, 1)})
-	select {
-	case <-r.ready:
-	case <-time.After(flowTimeout):
-		t.Fatal("the flow did not open")
-	}
+	testenv.Receive(t, r.ready, "the flow did not open")
 	return r
 }
 
@@ -197,11 +190,7 @@ func (r *flowPair) openSessions(t testing.TB, n int, opened <-chan struct{}) []*
 	}
 	near.Flush()
 	for range n {
-		select {
-		case <-opened:
-		case <-time.After(flowTimeout):
-			t.Fatal("a session did not open")
-		}
+		testenv.Receive(t, opened, "a session did not open")
 	}
 	return out
 }

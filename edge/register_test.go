@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"sync"
 	"testing"
@@ -18,6 +16,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -32,10 +32,7 @@ func startTunnelPort(t *testing.T, change func(*Config)) (*Router, func() net.Co
 func startTunnelPortTLS(t *testing.T, change func(*Config), tlsConfig *tls.Config) (*Router, func() net.Conn) {
 	t.Helper()
 	w := newTestNode(t, change, newFakePlacer(t))
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := testnet.Listen(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 2)
 	go func() { ended <- w.r.Run(ctx) }()
@@ -48,39 +45,12 @@ func startTunnelPortTLS(t *testing.T, change func(*Config), tlsConfig *tls.Confi
 			}
 		}
 	})
-	return w.r, func() net.Conn {
-		conn, err := net.Dial("tcp", ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { conn.Close() })
-		return conn
-	}
-}
-
-func eventually(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	deadline := time.NewTimer(10 * time.Second)
-	defer deadline.Stop()
-	again := time.NewTicker(time.Millisecond)
-	defer again.Stop()
-	for !done() {
-		select {
-		case <-again.C:
-		case <-deadline.C:
-			t.Fatal("timed out waiting for ", what)
-		}
-	}
+	return w.r, func() net.Conn { return testnet.Dial(t, ln.Addr().String()) }
 }
 
 // refusalCount returns the number of tunnels rejected for the given reason.
-func (r *Router) refusalCount(reason string) (count uint64) {
-	r.Collect(func(name string, n float64, labels ...string) {
-		if name == "edge_tunnels_refused_total" && labels[1] == reason {
-			count = uint64(n)
-		}
-	})
-	return count
+func (r *Router) refusalCount(reason string) uint64 {
+	return uint64(testenv.Metric(r.Collect, "edge_tunnels_refused_total", "reason", reason))
 }
 
 // At MaxTunnels, a new connection evicts an unregistered connection. If all connections have registered, the node rejects
@@ -91,7 +61,7 @@ func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 	for range most {
 		dial()
 	}
-	eventually(t, "the port to be full", func() bool { return r.env.Stats.TunnelConns.Load() == most })
+	testenv.WaitFor(t, "the port to be full", func() bool { return r.env.Stats.TunnelConns.Load() == most })
 	for i := range most {
 		text, err := json.Marshal(map[string]string{"appSecret": "secret", "storeId": string(rune('a' + i))})
 		if err != nil {
@@ -101,16 +71,16 @@ func TestUnregisteredConnectionsAreEvicted(t *testing.T) {
 		if _, err := conn.Write(text); err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, "the backend to be attached", func() bool { return len(r.env.Table.Backends(wire.AppIDOf("secret"))) == i+1 })
+		testenv.WaitFor(t, "the backend to be attached", func() bool { return len(r.env.Table.Backends(wire.AppIDOf("secret"))) == i+1 })
 	}
-	eventually(t, "only backends to be left", func() bool { return r.env.Stats.TunnelConns.Load() == most })
+	testenv.WaitFor(t, "only backends to be left", func() bool { return r.env.Stats.TunnelConns.Load() == most })
 	if n := r.refusalCount(refusedLimit); n != most {
 		t.Errorf("%d connections made room, want %d", n, most)
 	}
 	if _, err := io.ReadAll(dial()); err != nil {
 		t.Logf("the connection above the limit ended with %v", err)
 	}
-	eventually(t, "a refusal", func() bool { return r.refusalCount(refusedLimit) == most+1 })
+	testenv.WaitFor(t, "a refusal", func() bool { return r.refusalCount(refusedLimit) == most+1 })
 	if n := r.env.Stats.TunnelConns.Load(); n != most {
 		t.Errorf("%d connections are counted, %d are there", n, most)
 	}
@@ -127,7 +97,7 @@ func TestPlainTunnelsRequireAListedNetwork(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, _ = io.ReadAll(conn) // returns when the node closes the connection
-			eventually(t, "a refusal", func() bool { return r.refusalCount(refusedPlain) == 1 })
+			testenv.WaitFor(t, "a refusal", func() bool { return r.refusalCount(refusedPlain) == 1 })
 			if n := len(r.env.Table.Backends(wire.AppIDOf("secret"))); n != 0 {
 				t.Errorf("%d backends were attached", n)
 			}
@@ -142,7 +112,7 @@ func TestDrainingNodeRefusesTunnels(t *testing.T) {
 	if _, err := io.ReadAll(dial()); err != nil {
 		t.Logf("the connection ended with %v", err)
 	}
-	eventually(t, "a refusal", func() bool { return r.refusalCount(refusedDraining) == 1 })
+	testenv.WaitFor(t, "a refusal", func() bool { return r.refusalCount(refusedDraining) == 1 })
 	if n := r.env.Stats.TunnelConns.Load(); n != 0 {
 		t.Errorf("%d connections are counted, none is there", n)
 	}
@@ -197,11 +167,8 @@ func TestNativeBackendsGetPermanentCloseCodes(t *testing.T) {
 
 // One port accepts plain and TLS registrations. TLS also works from networks outside PlainFrom.
 func TestTunnelPortDetectsTLS(t *testing.T) {
-	certificates := httptest.NewTLSServer(nil)
-	defer certificates.Close()
-	server := &tls.Config{Certificates: certificates.TLS.Certificates}
-	trust := certificates.Client().Transport.(*http.Transport).TLSClientConfig
-	client := &tls.Config{RootCAs: trust.RootCAs, ServerName: "example.com"}
+	server, roots := testnet.TLS()
+	client := &tls.Config{RootCAs: roots, ServerName: "example.com"}
 	const registration = `{"appSecret":"` + secret + `","storeId":"s1"}`
 	app := wire.AppIDOf(secret)
 
@@ -210,12 +177,12 @@ func TestTunnelPortDetectsTLS(t *testing.T) {
 	if _, err := plain.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the plain backend", func() bool { return len(r.env.Table.Backends(app)) == 1 })
+	testenv.WaitFor(t, "the plain backend", func() bool { return len(r.env.Table.Backends(app)) == 1 })
 	secure := tls.Client(dial(), client)
 	if _, err := secure.Write([]byte(`{"appSecret":"` + secret + `","storeId":"s2"}`)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 2 })
+	testenv.WaitFor(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 2 })
 
 	far := func(c *Config) { c.PlainFrom = []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")} }
 	r, dial = startTunnelPortTLS(t, far, server)
@@ -226,12 +193,12 @@ func TestTunnelPortDetectsTLS(t *testing.T) {
 	if _, err := plain.Read(make([]byte, 1)); err == nil {
 		t.Error("a plain tunnel from elsewhere was served")
 	}
-	eventually(t, "the refusal", func() bool { return r.refusalCount(refusedPlain) == 1 })
+	testenv.WaitFor(t, "the refusal", func() bool { return r.refusalCount(refusedPlain) == 1 })
 	secure = tls.Client(dial(), client)
 	if _, err := secure.Write([]byte(registration)); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 1 })
+	testenv.WaitFor(t, "the backend behind TLS", func() bool { return len(r.env.Table.Backends(app)) == 1 })
 }
 
 // Tunnels are limited per app and, for unlisted apps, per address. A closed tunnel frees its slot.
@@ -247,15 +214,15 @@ func TestTunnelsAreLimitedPerAppAndAddress(t *testing.T) {
 	backends := func(secret string) int { return len(r.env.Table.Backends(wire.AppIDOf(secret))) }
 	attach("one", "a")
 	leaving := attach("one", "b")
-	eventually(t, "two backends of the app", func() bool { return backends("one") == 2 })
+	testenv.WaitFor(t, "two backends of the app", func() bool { return backends("one") == 2 })
 	attach("one", "c")
-	eventually(t, "the app's third to be refused", func() bool { return r.refusalCount(refusedQuota) == 1 })
+	testenv.WaitFor(t, "the app's third to be refused", func() bool { return r.refusalCount(refusedQuota) == 1 })
 	attach("two", "a")
-	eventually(t, "the address's third to be taken", func() bool { return backends("two") == 1 })
+	testenv.WaitFor(t, "the address's third to be taken", func() bool { return backends("two") == 1 })
 	attach("three", "a")
-	eventually(t, "the address's fourth to be refused", func() bool { return r.refusalCount(refusedQuota) == 2 })
+	testenv.WaitFor(t, "the address's fourth to be refused", func() bool { return r.refusalCount(refusedQuota) == 2 })
 	leaving.Close()
-	eventually(t, "a free tunnel slot", func() bool { attach("three", "a"); return backends("three") == 1 })
+	testenv.WaitFor(t, "a free tunnel slot", func() bool { attach("three", "a"); return backends("three") == 1 })
 }
 
 // The node rejects registrations above an app's rate limit. Other apps are unaffected.

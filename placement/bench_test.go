@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -46,14 +47,6 @@ func fillRooms(t testing.TB, w *fixture, n int) []wire.RoomID {
 	return rooms
 }
 
-func heapInUse() uint64 {
-	runtime.GC()
-	runtime.GC()
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return m.HeapAlloc
-}
-
 // The table must use at most 100 bytes per room. Set TRUNKLINE_BIG=1 to also test with 10 million rooms.
 func TestMemoryPerRoom(t *testing.T) {
 	if raceEnabled {
@@ -61,9 +54,9 @@ func TestMemoryPerRoom(t *testing.T) {
 	}
 	for _, n := range rowCounts() {
 		w := newFixture(t)
-		before := heapInUse()
+		before := testenv.HeapInUse()
 		fillRooms(t, w, n)
-		per := float64(heapInUse()-before) / float64(n)
+		per := float64(testenv.HeapInUse()-before) / float64(n)
 		t.Logf("%d rooms: %.1f bytes each", n, per)
 		if per > 100 {
 			t.Errorf("%d rooms take %.1f bytes each, at most 100", n, per)
@@ -188,9 +181,9 @@ func BenchmarkMemory(b *testing.B) {
 			var per float64
 			for b.Loop() {
 				w := newFixture(b)
-				before := heapInUse()
+				before := testenv.HeapInUse()
 				fillRooms(b, w, n)
-				per = float64(heapInUse()-before) / float64(n)
+				per = float64(testenv.HeapInUse()-before) / float64(n)
 				runtime.KeepAlive(w)
 			}
 			b.ReportMetric(per, "B/room")

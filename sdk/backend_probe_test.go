@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -15,11 +16,7 @@ func askToLeave(t *testing.T) (b *Backend, old *nodeTunnel, accept func() net.Co
 	first, nodeLease := newTunnelNode(t), new(lease.Deadline)
 	nodeLease.Extend(lease.Now(), lease.Forever)
 	first.lease.Store(nodeLease)
-	second, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { second.Close() })
+	second := testnet.Listen(t)
 	b, _ = runBackend(t, BackendConfig{Addrs: []string{first.addr(), second.Addr().String()}, InOrder: true, Plain: true}, Handlers{})
 	old = first.nextTunnel(t)
 	first.rejectReasons <- wire.CodeRestart.String()

@@ -1,10 +1,10 @@
 package sdk
 
 import (
-	"net"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -58,10 +58,7 @@ func TestUnansweredRegistrationEndsTheOldLeaseAndTunnel(t *testing.T) {
 	c, nodeLease := newTunnelNode(t), new(lease.Deadline)
 	nodeLease.Extend(lease.Now(), lease.Forever)
 	c.lease.Store(nodeLease)
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	silent := testnet.Listen(t)
 	defer silent.Close()
 	b, _ := runBackend(t, BackendConfig{Addrs: []string{c.addr(), silent.Addr().String()}, InOrder: true, Plain: true}, Handlers{})
 	old := c.nextTunnel(t)

@@ -2,17 +2,14 @@ package sdk
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -278,12 +275,9 @@ func TestBackendSkipsAnUnresponsiveAddressInTime(t *testing.T) {
 	for name, plain := range map[string]bool{"TLS": false, "plain": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			silent, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
+			silent := testnet.Listen(t)
 			defer silent.Close()
-			server, roots := newTestTLS(t)
+			server, roots := testnet.TLS()
 			if plain {
 				server = nil
 			}
@@ -378,18 +372,8 @@ func TestLargeMessages(t *testing.T) {
 		"session 1 3 3145728 bytes", "session 1 4 3145728 bytes", "session 1 5 3145728 bytes")
 }
 
-// newTestTLS returns a TLS server configuration for 127.0.0.1, and a root pool that trusts its certificate.
-func newTestTLS(t *testing.T) (*tls.Config, *x509.CertPool) {
-	t.Helper()
-	https := httptest.NewTLSServer(nil) // started only for its certificate
-	https.Close()
-	roots := x509.NewCertPool()
-	roots.AddCert(https.Certificate())
-	return &tls.Config{Certificates: https.TLS.Certificates}, roots
-}
-
 func TestBackendUsesTLSByDefault(t *testing.T) {
-	server, roots := newTestTLS(t)
+	server, roots := testnet.TLS()
 	c, j := newSecureTunnelNode(t, server), newEventLog()
 	_, stop := runBackend(t, BackendConfig{Addrs: []string{c.addr()}}, Handlers{})
 	c.awaitPrefix(t, "refused: ") // the backend does not trust the certificate

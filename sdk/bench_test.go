@@ -6,10 +6,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net"
 	"syscall"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -36,10 +36,7 @@ func (*replyCounter) Load(tunnel.Load)                {}
 // tunnel run in this process.
 func BenchmarkAnswer(b *testing.B) {
 	const rooms, sessions = 100, 1000
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	ln := testnet.Listen(b)
 	defer ln.Close()
 	backend, err := NewBackend(BackendConfig{
 		Addrs: []string{ln.Addr().String()}, Secret: "s", Plain: true, Log: slog.New(slog.DiscardHandler),

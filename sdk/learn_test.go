@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -117,7 +118,7 @@ func TestClientWithOneAddressReachesALearnedNode(t *testing.T) {
 
 // The node's certificate is valid for example.com, and for the learned IP address.
 func TestTLSVerifiesTheConfiguredNameAtALearnedAddress(t *testing.T) {
-	server, roots := newTestTLS(t)
+	server, roots := testnet.TLS()
 	listen := func(web bool) netip.AddrPort {
 		ln, err := tls.Listen("tcp", "127.0.0.1:0", server)
 		if err != nil {

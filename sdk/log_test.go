@@ -5,7 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -62,7 +62,7 @@ func TestBackendLogsToTheDefaultLogger(t *testing.T) {
 }
 
 func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
-	server, _ := newTestTLS(t)
+	server, _ := testnet.TLS()
 	plain, secure := newTunnelNode(t), newSecureTunnelNode(t, server)
 	for _, c := range []struct {
 		name, addr string
@@ -85,11 +85,7 @@ func TestBackendNamesTheCauseWhenItCannotAttach(t *testing.T) {
 }
 
 func TestClientNamesTheDefaultPortWhenItCannotConnect(t *testing.T) {
-	udp, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer udp.Close()
+	udp := testnet.ListenUDP(t)
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
 	backends := newTunnelNode(t)

@@ -9,6 +9,8 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,11 +33,7 @@ type nodeClient struct {
 }
 
 func newFakeNode(t testing.TB, web bool) *fakeNode {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return serveNode(t, ln, web)
+	return serveNode(t, testnet.Listen(t), web)
 }
 
 func serveNode(t testing.TB, ln net.Listener, web bool) *fakeNode {
@@ -85,13 +83,7 @@ func (n *fakeNode) addr() string {
 // nextClient waits for the next client that has sent Connect.
 func (n *fakeNode) nextClient(t testing.TB) *nodeClient {
 	t.Helper()
-	select {
-	case peer := <-n.clients:
-		return peer
-	case <-time.After(testTimeout):
-		t.Fatal("timed out waiting for a client")
-		return nil
-	}
+	return testenv.Receive(t, n.clients, "no client connected")
 }
 
 func (peer *nodeClient) readHandshake() error {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -72,7 +73,7 @@ func (s *faultySocket) WriteTo(b []byte, to net.Addr) (int, error) {
 
 func newQUICNode(t *testing.T) *quicNode {
 	t.Helper()
-	server, _ := newTestTLS(t)
+	server, _ := testnet.TLS()
 	server.NextProtos = []string{quicProtocol}
 	udp, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -131,10 +133,7 @@ type nodeTunnel struct {
 func newTunnelNode(t testing.TB) *tunnelNode { return newSecureTunnelNode(t, nil) }
 
 func newSecureTunnelNode(t testing.TB, secure *tls.Config) *tunnelNode {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	ln := testnet.Listen(t)
 	c := &tunnelNode{
 		eventLog: newEventLog(), t: t, ln: ln, tlsConfig: secure, tunnels: make(chan *nodeTunnel, 16), rejectReasons: make(chan string, 16),
 		heartbeats: make(chan struct{}, 1000),
@@ -195,13 +194,7 @@ func (c *tunnelNode) accept(ctx context.Context, wg *sync.WaitGroup) {
 
 func (c *tunnelNode) nextTunnel(t testing.TB) *nodeTunnel {
 	t.Helper()
-	select {
-	case a := <-c.tunnels:
-		return a
-	case <-time.After(testTimeout):
-		t.Fatal("timed out waiting for a backend")
-		return nil
-	}
+	return testenv.Receive(t, c.tunnels, "no backend connected")
 }
 
 func (a *nodeTunnel) resetConn() {

@@ -12,6 +12,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -82,17 +83,13 @@ func TestDrainingNodeIsNotReady(t *testing.T) {
 
 // Stopping serveWhileJoining must leave the listener open, even while an idle client is connected.
 func TestJoiningServerLeavesListenersOpen(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }()
+	ln := testnet.Listen(t)
 	n := &node{runner: runner{log: discardLog}, sockets: sockets{tcp: map[string][]net.Listener{"client": {ln}}}}
 	stop := n.serveWhileJoining(t.Context())
-	dialTo(t, ln.Addr().String())
+	testnet.Dial(t, ln.Addr().String())
 	stop()
 	stop()
-	next := dialTo(t, ln.Addr().String())
+	next := testnet.Dial(t, ln.Addr().String())
 	for {
 		nc, err := ln.Accept() // may return the idle client's connection first
 		if err != nil {
@@ -104,15 +101,4 @@ func TestJoiningServerLeavesListenersOpen(t *testing.T) {
 			return
 		}
 	}
-}
-
-func dialTo(t *testing.T, address string) net.Conn {
-	t.Helper()
-	var d net.Dialer
-	conn, err := d.DialContext(t.Context(), "tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	return conn
 }

@@ -12,6 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -21,7 +23,7 @@ const registration = `{"appSecret":"s3cr3t","storeId":"store-1","authInfo":{"ano
 // acceptBytes runs Accept against a peer that writes data in pieces of the given size and then half-closes.
 func acceptBytes(t *testing.T, data []byte, piece int, cfg Config) (*Registration, Tunnel, error) {
 	t.Helper()
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	go func() {
 		for len(data) > 0 {
 			n := min(piece, len(data))
@@ -124,12 +126,7 @@ func TestRefusedRegistrations(t *testing.T) {
 			if ReasonOf(err) != c.reason {
 				t.Fatalf("got %v, want reason %s", err, c.reason)
 			}
-			counted := 0.0
-			cfg.Counters.Collect(func(name string, v float64, labels ...string) {
-				if name == "tunnel_refused_total" && labels[1] == c.reason {
-					counted = v
-				}
-			})
+			counted := testenv.Metric(cfg.Counters.Collect, "tunnel_refused_total", "reason", c.reason)
 			if counted != 1 {
 				t.Fatalf("reason counted %v times", counted)
 			}
@@ -141,7 +138,7 @@ func TestRegistrationTakesTooLong(t *testing.T) {
 	cfg := testConfig()
 	cfg.RegisterTimeout = 20 * time.Millisecond
 	for _, data := range []string{"", "{", "\x00", "TRK1", "\x00\x00\xff\xff\x00"} {
-		ours, theirs := socketPair(t)
+		ours, theirs := testnet.Pair(t)
 		io.WriteString(theirs, data)
 		if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonTimeout {
 			t.Fatalf("%q: %v", data, err)
@@ -150,7 +147,7 @@ func TestRegistrationTakesTooLong(t *testing.T) {
 }
 
 func TestAcceptEndsWithItsContext(t *testing.T) {
-	ours, _ := socketPair(t)
+	ours, _ := testnet.Pair(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	if _, _, err := Accept(ctx, newPipeConn(ours, testConfig()), testConfig()); ReasonOf(err) != ReasonContext {
@@ -183,7 +180,7 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 	for reason, code := range map[string]wire.Code{
 		"unknown_app": wire.CodeUnknownApp, "taken_over": wire.CodeTakenOver, "shutdown": wire.CodeGoingAway,
 	} {
-		ours, theirs := socketPair(t)
+		ours, theirs := testnet.Pair(t)
 		cfg := testConfig()
 		go func() {
 			_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
@@ -201,7 +198,7 @@ func TestNativeRegistrationIsRefusedWithACode(t *testing.T) {
 }
 
 func TestSlowRegistrationMayBeRetried(t *testing.T) {
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	cfg := testConfig()
 	cfg.RegisterTimeout = 300 * time.Millisecond
 	hello := wire.AppendHello(nil, wire.OurHello())
@@ -217,7 +214,7 @@ func TestSlowRegistrationMayBeRetried(t *testing.T) {
 }
 
 func TestVersionIsRefusedWithACode(t *testing.T) {
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	cfg := testConfig()
 	theirs.Write(wire.AppendHello(nil, wire.Hello{Min: 9, Max: 9}))
 	if _, _, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg); ReasonOf(err) != ReasonVersion {

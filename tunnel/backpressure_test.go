@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -204,18 +205,10 @@ func manyStuckRoomsDoNotHoldAnother(t *testing.T, p *pair) {
 		}
 		for wait := l.Admit(len(chunk)); wait != nil; wait = l.Admit(len(chunk)) {
 			p.near.Flush()
-			select {
-			case <-wait:
-			case <-time.After(testTimeout):
-				t.Fatalf("message %d of the other room has to wait", seq)
-			}
+			testenv.Receive(t, wait, "message %d of the other room has to wait", seq)
 		}
 		l.Data(s, seq, chunk, false)
 		p.near.Flush()
-		select {
-		case <-got:
-		case <-time.After(testTimeout):
-			t.Fatalf("message %d of the other room does not arrive", seq)
-		}
+		testenv.Receive(t, got, "message %d of the other room does not arrive", seq)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -211,11 +212,7 @@ func TestEndedNearSendsNothing(t *testing.T) {
 	}
 	near.Fail(io.ErrUnexpectedEOF)
 	near.Fail(errors.New("again"))
-	select {
-	case <-wait:
-	case <-time.After(testTimeout):
-		t.Fatal("a caller of Admit is still blocked")
-	}
+	testenv.Receive(t, wait, "a caller of Admit is still blocked")
 	sends := down.sends
 	l.Data(s, 2, []byte("more"), false)
 	near.Flush()

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"io"
 	"net"
@@ -12,20 +11,13 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
 const room1 wire.RoomID = 0x0123456789abcdef
-
-func unhex(t testing.TB, s string) []byte {
-	t.Helper()
-	b, err := hex.DecodeString(s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b
-}
 
 func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
 	tun, theirs, _, _ := legacyTunnel(t, testConfig())
@@ -44,11 +36,11 @@ func TestLegacyWritesTheGoldenBytesInOrder(t *testing.T) {
 		t.Error("written before Flush")
 	}
 	tun.Flush()
-	readExactly(t, theirs, unhex(t, "00000012000123456789abcdef05616c696365010203"+
+	readExactly(t, theirs, testenv.Unhex("00000012000123456789abcdef05616c696365010203"+
 		"0000000f010123456789abcdef05616c696365"+"00000011030123456789abcdef05616c6963656869"+
 		"0000000f030123456789abcdef05616c696365"+"0000000f020123456789abcdef05616c696365"))
 	tun.SendConnected("abc")
-	readExactly(t, theirs, unhex(t, "000000050403616263"))
+	readExactly(t, theirs, testenv.Unhex("000000050403616263"))
 }
 
 func TestLegacyReadsEveryFrameAndAnswersNoPing(t *testing.T) {
@@ -161,11 +153,7 @@ func TestLegacyAdmitWaitsForTheRoomThatFillsTheQueue(t *testing.T) {
 	}
 	go io.Copy(io.Discard, theirs)
 	for _, w := range []<-chan struct{}{wait, all} {
-		select {
-		case <-w:
-		case <-time.After(testTimeout):
-			t.Fatal("the channel of Admit is not closed when the tunnel has drained")
-		}
+		testenv.Receive(t, w, "the channel of Admit is not closed when the tunnel has drained")
 	}
 	if loud.Admit(1000) != nil {
 		t.Error("a drained room has to wait")
@@ -190,11 +178,7 @@ func TestLegacyAdmitsTheLargestMessage(t *testing.T) {
 		t.Fatal("a full tunnel admits it")
 	}
 	go io.Copy(io.Discard, theirs)
-	select {
-	case <-wait:
-	case <-time.After(testTimeout):
-		t.Fatal("the channel of Admit is not closed when the tunnel has drained")
-	}
+	testenv.Receive(t, wait, "the channel of Admit is not closed when the tunnel has drained")
 	if l.Admit(cfg.MaxMessage) != nil {
 		t.Error("a drained tunnel does not admit it")
 	}
@@ -209,11 +193,7 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 	theirs.SetLinger(0)
 	theirs.Close()
 	run.awaitReason(t)
-	select {
-	case <-wait:
-	case <-time.After(testTimeout):
-		t.Fatal("still waiting")
-	}
+	testenv.Receive(t, wait, "still waiting")
 	if l.Admit(1<<20) != nil {
 		t.Error("an ended tunnel blocks senders")
 	}
@@ -221,7 +201,7 @@ func TestLegacyWaitersAreFreedWhenTheTunnelEnds(t *testing.T) {
 
 func TestBackendThatNeverReadsIsCut(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	io.WriteString(theirs, registration)
 	opt := cfg.PipeOptions(100 * time.Millisecond)
 	nc := pipe.NewConn(ours, opt)
@@ -243,7 +223,7 @@ func TestBackendThatNeverReadsIsCut(t *testing.T) {
 // crashed.
 func TestTunnelClosedForMemoryCountsAsStalled(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	io.WriteString(theirs, registration)
 	opt := cfg.PipeOptions(testTimeout)
 	opt.Budget = pipe.NewBudget(1 << 10)
@@ -300,7 +280,7 @@ func TestOversizedLegacyMessageIsDropped(t *testing.T) {
 	l.Data(&Session{User: "u"}, 0, make([]byte, 16<<20), false)
 	l.Close(&Session{User: "alice"}, 0, 0)
 	tun.Flush()
-	readExactly(t, theirs, unhex(t, "0000000f020123456789abcdef05616c696365"))
+	readExactly(t, theirs, testenv.Unhex("0000000f020123456789abcdef05616c696365"))
 	if n := cfg.Counters.total().DroppedTooBig.Load(); n != 1 {
 		t.Fatalf("%d dropped", n)
 	}
@@ -334,7 +314,7 @@ func TestLegacyProbe(t *testing.T) {
 
 func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	io.WriteString(theirs, registration)
 	theirs.Write(hathora.AppendSendMessage(nil, 1, "u", nil))
 	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
@@ -350,7 +330,7 @@ func TestPanicOfASinkEndsOnlyItsTunnel(t *testing.T) {
 // A panic in the timer goroutine ends only its tunnel.
 func TestPanicBesideTheReaderEndsOnlyItsTunnel(t *testing.T) {
 	cfg := testConfig()
-	ours, _ := socketPair(t)
+	ours, _ := testnet.Pair(t)
 	c := newConn(Native, newPipeConn(ours, cfg), pipe.NewReader(ours, readBuffer), cfg)
 	err := c.run(context.Background(), func() error {
 		<-c.done

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -216,11 +218,7 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 		}
 		other.Data(b, uint64(i), chunk, false)
 		p.near.Flush()
-		select {
-		case <-got:
-		case <-time.After(testTimeout):
-			t.Fatalf("message %d of the other room does not arrive", i)
-		}
+		testenv.Receive(t, got, "message %d of the other room does not arrive", i)
 	}
 	select {
 	case <-wait:
@@ -232,17 +230,13 @@ func creditHoldsOneRoomOnly(t *testing.T, p *pair) {
 		p.far.Uplink(1, 9).Consumed(len(chunk))
 	}
 	p.far.Flush()
-	select {
-	case <-wait:
-	case <-time.After(testTimeout):
-		t.Fatal("the room is still blocked after its credit was returned")
-	}
+	testenv.Receive(t, wait, "the room is still blocked after its credit was returned")
 }
 
 // On a congested connection, a small message overtakes another room's large message.
 func TestRoomsTakeTurns(t *testing.T) {
 	cfg := testConfig()
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	_ = ours.SetWriteBuffer(16 << 10)
 	_ = theirs.SetReadBuffer(16 << 10)
 	c := newConn(Native, newPipeConn(ours, cfg), nil, cfg)
@@ -365,7 +359,7 @@ func TestNativeFramesThatAreDropped(t *testing.T) {
 func TestNativeSilenceEndsTheTunnel(t *testing.T) {
 	cfg := testConfig()
 	cfg.Heartbeat, cfg.NativeIdle = 10*time.Millisecond, 50*time.Millisecond
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	b := wire.AppendHello(nil, wire.OurHello())
 	body := wire.RegisterBody{Credit: window, Secret: []byte("s"), BackendName: []byte("i")}
 	theirs.Write(wire.AppendFrame(b, &wire.Frame{Type: wire.Register, Payload: body.Append(nil)}))

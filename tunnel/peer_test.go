@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"sync"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -14,32 +14,15 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const testTimeout = 20 * time.Second
-
-// socketPair returns both ends of a loopback TCP connection, and closes them when the test ends.
-func socketPair(t testing.TB) (ours, theirs *net.TCPConn) {
-	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	dialled, err := net.Dial("tcp", ln.Addr().String())
-	if err != nil {
-		t.Fatal(err)
-	}
-	accepted, err := ln.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { dialled.Close(); accepted.Close() })
-	return accepted.(*net.TCPConn), dialled.(*net.TCPConn)
-}
 
 func testConfig() Config {
 	cfg := Default()
@@ -55,46 +38,28 @@ func newPipeConn(nc net.Conn, cfg Config) *pipe.Conn {
 // recorder is a Sink and Handler that records its calls as lines of text.
 type recorder struct {
 	onFlush atomic.Pointer[func()]
-	mu      sync.Mutex
-	lines   []string
-	changed chan struct{} // closed and replaced whenever a line is recorded
+	lines   eventlog.Log[string]
 	onData  func(channel uint32, payload []byte)
 	onAll   func(payload []byte)
 }
 
-func newRecorder() *recorder { return &recorder{changed: make(chan struct{})} }
+func newRecorder() *recorder { return &recorder{} }
 
-func (n *recorder) record(format string, args ...any) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.lines = append(n.lines, fmt.Sprintf(format, args...))
-	close(n.changed)
-	n.changed = make(chan struct{})
-}
+func (n *recorder) record(format string, args ...any) { n.lines.Add(fmt.Sprintf(format, args...)) }
 
-func (n *recorder) all() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return append([]string(nil), n.lines...)
-}
+func (n *recorder) all() []string { return slices.Clone(n.lines.All()) }
 
 // await waits for at least count lines and returns all lines.
 func (n *recorder) await(t testing.TB, count int) []string {
 	t.Helper()
-	deadline := time.After(testTimeout)
-	for {
-		n.mu.Lock()
-		lines, grown := n.lines, n.changed
-		n.mu.Unlock()
-		if len(lines) >= count {
-			return append([]string(nil), lines...)
-		}
-		select {
-		case <-grown:
-		case <-deadline:
-			t.Fatalf("have %d of %d: %q", len(lines), count, lines)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
+	defer cancel()
+	if count > 0 {
+		if _, _, err := n.lines.Wait(ctx, count-1, func(string) bool { return true }); err != nil {
+			t.Fatalf("have %d of %d: %q", len(n.all()), count, n.all())
 		}
 	}
+	return n.all()
 }
 
 func abbreviate(b []byte) string {
@@ -209,14 +174,9 @@ func runInBackground(t testing.TB, run func(ctx context.Context) error) *backgro
 
 func (r *backgroundRun) awaitReason(t testing.TB) string {
 	t.Helper()
-	select {
-	case err := <-r.err:
-		r.err <- err
-		return ReasonOf(err)
-	case <-time.After(testTimeout):
-		t.Fatal("Run does not end")
-		return ""
-	}
+	err := testenv.Receive(t, r.err, "Run does not end")
+	r.err <- err
+	return ReasonOf(err)
 }
 
 // farEnd is an Attachment or a Far.
@@ -246,7 +206,7 @@ type pair struct {
 func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 	t.Helper()
 	p := &pair{sink: newRecorder(), handler: newRecorder()}
-	p.rawNode, p.rawBackend = socketPair(t)
+	p.rawNode, p.rawBackend = testnet.Pair(t)
 	if reg.Secret == "" {
 		reg.Secret, reg.BackendName = "s3cr3t", "store-1"
 	}
@@ -276,7 +236,7 @@ func nativePair(t testing.TB, cfg Config, reg Registration) *pair {
 // legacyTunnel starts the node's end of a legacy tunnel. The test acts as the backend on the returned socket.
 func legacyTunnel(t testing.TB, cfg Config) (Tunnel, *net.TCPConn, *recorder, *backgroundRun) {
 	t.Helper()
-	ours, theirs := socketPair(t)
+	ours, theirs := testnet.Pair(t)
 	io.WriteString(theirs, `{"appSecret":"s3cr3t","storeId":"store-1"}`)
 	_, tun, err := Accept(context.Background(), newPipeConn(ours, cfg), cfg)
 	if err != nil {

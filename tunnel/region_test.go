@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -11,7 +12,7 @@ func TestOpenCarriesTheRegionOnlyIfNegotiated(t *testing.T) {
 	emptyJoin := string(new(wire.JoinBody).Append(nil))
 	for features, want := range map[wire.Features]string{0: emptyJoin, wire.FeatureRegion: emptyJoin + "\x00\x02eu"} {
 		cfg := testConfig()
-		ours, theirs := socketPair(t)
+		ours, theirs := testnet.Pair(t)
 		c := newConn(Native, newPipeConn(ours, cfg), nil, cfg)
 		defer c.nc.Close()
 		tun := newNative(c, wire.Hello{Min: 1, Max: 1, Features: features}, window)

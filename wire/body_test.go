@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 type body interface {
@@ -58,7 +60,7 @@ var goldenBodies = []struct {
 func TestGoldenBodies(t *testing.T) {
 	for _, g := range goldenBodies {
 		name := fmt.Sprintf("%T", g.body)
-		want := unhex(g.hex)
+		want := testenv.Unhex(g.hex)
 		if got := g.body.Append([]byte("x")); string(got) != "x"+string(want) {
 			t.Errorf("%s: encoded\n %x, want\n %x", name, got[1:], want)
 		}
@@ -147,7 +149,7 @@ func TestHolds(t *testing.T) {
 		held[i] = Held{Room: RoomID(i), Epoch: MakeEpoch(1, uint64(i))}
 	}
 	b := AppendHolds(nil, held)
-	if want := unhex("00008002 16 00 0000000000000000 0000010000000000 0000000000000001 0000010000000001"); !bytes.HasPrefix(b, want) {
+	if want := testenv.Unhex("00008002 16 00 0000000000000000 0000010000000000 0000000000000001 0000010000000001"); !bytes.HasPrefix(b, want) {
 		t.Fatalf("begins with %x", b[:len(want)])
 	}
 	var got []Held
@@ -182,7 +184,9 @@ func TestHolds(t *testing.T) {
 
 func TestGoldenConnectWithBackendVersion(t *testing.T) {
 	body := ConnectBody{Room: []byte("a"), Token: []byte("t"), Version: []byte("7"), BackendVersion: []byte("1.4")}
-	withFields := func(hex string) []byte { return append(make([]byte, 64), unhex("0001 61 0001 74 0001 37 "+hex)...) }
+	withFields := func(hex string) []byte {
+		return append(make([]byte, 64), testenv.Unhex("0001 61 0001 74 0001 37 "+hex)...)
+	}
 	want := withFields("0003 312e34")
 	if got := body.Append(nil); !bytes.Equal(got, want) {
 		t.Errorf("encoded %x, want %x", got, want)

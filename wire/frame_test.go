@@ -2,12 +2,13 @@ package wire
 
 import (
 	"bytes"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const (
@@ -96,16 +97,8 @@ var goldenFrames = []struct {
 }
 
 func clientIDOf(s string) (id ClientID) {
-	copy(id[:], unhex(s))
+	copy(id[:], testenv.Unhex(s))
 	return id
-}
-
-func unhex(s string) []byte {
-	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
-	if err != nil {
-		panic(err)
-	}
-	return b
 }
 
 func TestGoldenFrames(t *testing.T) {
@@ -113,7 +106,7 @@ func TestGoldenFrames(t *testing.T) {
 	for _, g := range goldenFrames {
 		t.Run(g.name, func(t *testing.T) {
 			seen[g.frame.Type] = true
-			want := unhex(g.hex)
+			want := testenv.Unhex(g.hex)
 			if got := AppendFrame([]byte("x"), &g.frame); string(got) != "x"+string(want) {
 				t.Fatalf("encoded\n %x, want\n %x", got[1:], want)
 			}
@@ -197,7 +190,7 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 	for _, c := range cases {
 		var f Frame
-		if err := f.Decode(unhex(c.body)); !errors.Is(err, c.want) {
+		if err := f.Decode(testenv.Unhex(c.body)); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
@@ -220,7 +213,7 @@ func TestSplitRefusesBeforeTheBytesAreThere(t *testing.T) {
 		{"00000000", MaxFrame, ErrShort},
 	}
 	for _, c := range cases {
-		if body, n, err := SplitFrame(unhex(c.head), c.max); !errors.Is(err, c.want) || n != 0 || body != nil {
+		if body, n, err := SplitFrame(testenv.Unhex(c.head), c.max); !errors.Is(err, c.want) || n != 0 || body != nil {
 			t.Errorf("%s of at most %d: %d, %v; want %v", c.head, c.max, n, err, c.want)
 		}
 	}

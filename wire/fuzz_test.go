@@ -4,34 +4,18 @@ import (
 	"bytes"
 	"math/big"
 	"reflect"
-	"runtime"
 	"strings"
 	"testing"
-)
 
-// checkAllocLimit fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
-// allocations by other goroutines can inflate a measurement.
-func checkAllocLimit(t *testing.T, input int, f func()) {
-	t.Helper()
-	limit := uint64(2*input + 64<<10)
-	var before, after runtime.MemStats
-	for range 10 {
-		runtime.ReadMemStats(&before)
-		f()
-		runtime.ReadMemStats(&after)
-		if after.TotalAlloc-before.TotalAlloc <= limit {
-			return
-		}
-	}
-	t.Fatalf("%d bytes allocated for %d bytes of input", after.TotalAlloc-before.TotalAlloc, input)
-}
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
 
 func FuzzFrame(f *testing.F) {
 	for _, g := range goldenFrames {
-		f.Add(unhex(g.hex))
+		f.Add(testenv.Unhex(g.hex))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		checkAllocLimit(t, len(data), func() {
+		testenv.CheckAllocLimit(t, len(data), func() {
 			var frame Frame
 			for rest := data; ; {
 				body, n, err := SplitFrame(rest, MaxFrame)
@@ -65,7 +49,7 @@ func FuzzFrame(f *testing.F) {
 // FuzzHandshake checks that hellos, frame bodies and IDs survive a round trip, and that parsing them uses bounded memory.
 func FuzzHandshake(f *testing.F) {
 	for _, g := range goldenBodies {
-		f.Add(unhex(g.hex))
+		f.Add(testenv.Unhex(g.hex))
 	}
 	f.Add(AppendHello(nil, OurHello()))
 	f.Add(bytes.Repeat([]byte{0, 0, 0, 0, 0, 0, 2, 3}, 8))
@@ -74,7 +58,7 @@ func FuzzHandshake(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		checkIDs(t, string(data))
-		checkAllocLimit(t, len(data), func() {
+		testenv.CheckAllocLimit(t, len(data), func() {
 			if h, n, err := ParseHello(data); err == nil && n > 0 && !bytes.Equal(AppendHello(nil, h), data[:n]) {
 				t.Errorf("%x was read as %+v", data[:n], h)
 			}
@@ -86,7 +70,7 @@ func FuzzHandshake(f *testing.F) {
 		for _, g := range goldenBodies {
 			b := reflect.New(reflect.TypeOf(g.body).Elem()).Interface().(body)
 			var err error
-			checkAllocLimit(t, len(data), func() { err = b.Decode(data) })
+			testenv.CheckAllocLimit(t, len(data), func() { err = b.Decode(data) })
 			if err == nil && !bytes.Equal(b.Append(nil), data) {
 				t.Errorf("%x was read as %+v", data, b)
 			}
@@ -98,7 +82,7 @@ func FuzzHandshake(f *testing.F) {
 // math/big.
 func checkIDs(t *testing.T, s string) {
 	t.Helper()
-	checkAllocLimit(t, len(s), func() {
+	testenv.CheckAllocLimit(t, len(s), func() {
 		if app, err := ParseAppID(s); err == nil && app.String() != strings.ToLower(s) {
 			t.Errorf("%q was read as the app %v", s, app)
 		}

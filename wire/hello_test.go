@@ -3,11 +3,13 @@ package wire
 import (
 	"errors"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestGoldenHello(t *testing.T) {
 	h := Hello{Min: 1, Max: 3, Features: 0x80000001}
-	want := unhex("54524b31 01 03 80000001")
+	want := testenv.Unhex("54524b31 01 03 80000001")
 	if got := AppendHello(nil, h); string(got) != string(want) || len(got) != HelloSize {
 		t.Fatalf("encoded %x", got)
 	}
@@ -26,7 +28,7 @@ func TestHelloRefusesAtTheFirstWrongByte(t *testing.T) {
 		"7b": ErrMagic, "00": ErrMagic, "5452": nil, "545251": ErrMagic, "54524b32": ErrMagic,
 		"54524b31 00 01 00000000": ErrVersion, "54524b31 02 01 00000000": ErrVersion, "54524b31 00 00 00000000": ErrVersion,
 	} {
-		if h, n, err := ParseHello(unhex(in)); !errors.Is(err, want) || n != 0 || h != (Hello{}) {
+		if h, n, err := ParseHello(testenv.Unhex(in)); !errors.Is(err, want) || n != 0 || h != (Hello{}) {
 			t.Errorf("%s: %+v, %d, %v; want %v", in, h, n, err, want)
 		}
 	}

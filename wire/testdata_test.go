@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var update = flag.Bool("update", false, "write the JSON files in testdata")
@@ -22,11 +24,11 @@ func TestGoldenFramesForOtherLanguages(t *testing.T) {
 	var all []golden
 	for _, g := range goldenFrames {
 		if g.frame.Type != Connect && g.frame.Type != Connected { // the next loop adds these two types with their bodies
-			all = append(all, golden{g.name, fieldsByName(&g.frame), fmt.Sprintf("%x", unhex(g.hex))})
+			all = append(all, golden{g.name, fieldsByName(&g.frame), fmt.Sprintf("%x", testenv.Unhex(g.hex))})
 		}
 	}
 	for _, g := range goldenBodies {
-		f := Frame{Payload: unhex(g.hex)}
+		f := Frame{Payload: testenv.Unhex(g.hex)}
 		var fields map[string]any
 		switch b := g.body.(type) {
 		case *ConnectBody:

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"go.etcd.io/bbolt"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Nickname logins need no credentials, so without a size limit any client could fill the disk.
@@ -57,7 +59,7 @@ func TestTemporaryFileIsBoundedAndRemoved(t *testing.T) {
 	if s.file.maxSize != maxTemporarySize || !s.file.db.NoSync || filepath.Dir(s.file.path) != dir {
 		t.Errorf("%s has the limit %d and NoSync %v", s.file.path, s.file.maxSize, s.file.db.NoSync)
 	}
-	check(t, s.Close())
+	testenv.Check(t, s.Close())
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
 	}

@@ -32,9 +32,9 @@ func hasUser(s *Store, id string) bool {
 func TestDeletedLoginDoesNotReturnByReplication(t *testing.T) {
 	clock, ahead := newClock(), newClock()
 	s, peer := open(t, "", clock), open(t, "", ahead)
-	ahead.add(time.Hour)
+	ahead.Add(time.Hour)
 	for round := range 2 { // the user logs in again after the first deletion
-		ahead.add(time.Minute)
+		ahead.Add(time.Minute)
 		put(t, peer, appA, "ann", "bob")
 		mustFlush(t, peer)
 		if copyAll(t, peer, s); !hasUser(s, "ann") {
@@ -56,10 +56,10 @@ func TestDeleteCoversLoginsThatAreNotWrittenYet(t *testing.T) {
 	if mustDelete(t, s, appA, "ann"); hasUser(s, "ann") {
 		t.Error("the queued login is still visible")
 	}
-	clock.add(time.Minute)
+	clock.Add(time.Minute)
 	put(t, peer, appA, "ann")
 	mustFlush(t, peer)
-	clock.add(time.Minute)
+	clock.Add(time.Minute)
 	mustDelete(t, s, appA, "ann")
 	if copyAll(t, peer, s); hasUser(s, "ann") {
 		t.Error("a login between two deletions has survived")

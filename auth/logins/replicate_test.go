@@ -13,22 +13,16 @@ import (
 
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/internal/spread"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // pullPage copies one page, and returns its number of records.
 func pullPage(t *testing.T, to, from *Store) (records int, more bool) {
 	t.Helper()
 	seen, err := replica{to}.Vector()
-	check(t, err)
+	testenv.Check(t, err)
 	page, err := replica{from}.Read(seen, true)
-	check(t, errors.Join(err, replica{to}.Write("", page.Data)))
+	testenv.Check(t, errors.Join(err, replica{to}.Write("", page.Data)))
 	return strings.Count(string(page.Data), strings.Repeat("\xaa", 32)), page.More
 }
 
@@ -77,16 +71,16 @@ func TestWrongClockLosesNoLoginOrDeletion(t *testing.T) {
 		pullPage(t, wrong, origin)
 		pullPage(t, wasDown, origin)
 
-		wrongClock.add(offset)
+		wrongClock.Add(offset)
 		mustDelete(t, origin, appA, "deleted")
 		put(t, origin, appA, "new")
 		mustFlush(t, origin)
 		page, err := replica{origin}.Read(nil, false)
-		check(t, err)
+		testenv.Check(t, err)
 		if err := (replica{wrong}).Write("", page.Data); err == nil || !strings.Contains(err.Error(), "clock") {
 			t.Errorf("offset %v: got %v, want an error about the clock", offset, err)
 		}
-		wrongClock.add(-offset)
+		wrongClock.Add(-offset)
 		pullPage(t, wasDown, wrong)
 
 		for _, s := range []*Store{wrong, wasDown} {
@@ -99,10 +93,10 @@ func TestWrongClockLosesNoLoginOrDeletion(t *testing.T) {
 
 // downgrade closes a store, and leaves its file as release 0.2.0 would have written it.
 func downgrade(t *testing.T, s *Store) {
-	check(t, s.file.update(func(tx *bbolt.Tx) error {
+	testenv.Check(t, s.file.update(func(tx *bbolt.Tx) error {
 		return errors.Join(tx.DeleteBucket(bucketSegments), tx.DeleteBucket(bucketOrigins))
 	}))
-	check(t, s.Close())
+	testenv.Check(t, s.Close())
 }
 
 func TestUpgradeCopiesNoLoginAgain(t *testing.T) {
@@ -115,7 +109,7 @@ func TestUpgradeCopiesNoLoginAgain(t *testing.T) {
 		for range 2 {
 			var err error
 			cursor, err = pair[0].pollOnce(t.Context(), peer("other", pair[1]), cursor)
-			check(t, err)
+			testenv.Check(t, err)
 		}
 	}
 	downgrade(t, a)
@@ -137,11 +131,11 @@ func TestSweepRemovesEmptySegments(t *testing.T) {
 	clock := newClock()
 	s := open(t, "", clock)
 	for _, id := range []string{"kept", "replaced", "replaced", "replaced"} {
-		clock.add(lastSeenInterval)
+		clock.Add(lastSeenInterval)
 		put(t, s, appA, id)
 		mustFlush(t, s)
 	}
-	check(t, s.removeExpired(t.Context()))
+	testenv.Check(t, s.removeExpired(t.Context()))
 	if page, _ := (replica{s}).Read(nil, true); strings.Count(string(page.Data), batchMagic) != 2 || page.Last != 4 {
 		t.Errorf("want the first and the last segment, got %q", page.Data)
 	}
@@ -156,11 +150,11 @@ func TestNicknamesExpireSooner(t *testing.T) {
 		put(t, to, appA, "account")
 		mustFlush(t, to)
 	}
-	if clock.add(time.Hour); !hasUser(s, "nick") {
+	if clock.Add(time.Hour); !hasUser(s, "nick") {
 		t.Error("the nickname has expired too early")
 	}
-	clock.add(2 * time.Hour)
-	check(t, s.removeExpired(t.Context()))
+	clock.Add(2 * time.Hour)
+	testenv.Check(t, s.removeExpired(t.Context()))
 	pull(t, s, other, 2)
 	if hasUser(s, "nick") || !hasUser(s, "account") || s.stats.Removed.Load() != 1 || s.stats.Imported.Load() != 0 {
 		t.Errorf("only the nickname must be gone: %v", collect(s))

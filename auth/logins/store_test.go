@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 var (
@@ -23,28 +24,11 @@ var (
 	appB = strings.Repeat("b", 64)
 )
 
-type testClock struct {
-	mu  sync.Mutex
-	now time.Time
-}
+func newClock() *testenv.Clock { return testenv.NewClock(time.Unix(1_800_000_000, 0)) }
 
-func (c *testClock) time() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
-}
-
-func (c *testClock) add(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.now = c.now.Add(d)
-}
-
-func newClock() *testClock { return &testClock{now: time.Unix(1_800_000_000, 0)} }
-
-func open(t *testing.T, path string, clock *testClock) *Store {
+func open(t *testing.T, path string, clock *testenv.Clock) *Store {
 	t.Helper()
-	s, err := Open(path, Config{Clock: clock.time, Log: slog.New(slog.DiscardHandler)})
+	s, err := Open(path, Config{Clock: clock.Now, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,13 +141,13 @@ func TestOpenRefuses(t *testing.T) {
 	clock := newClock()
 	log := slog.New(slog.DiscardHandler)
 	for name, cfg := range map[string]Config{
-		"clock": {Log: log}, "log": {Clock: clock.time}, "retention": {Clock: clock.time, Log: log, Retention: time.Minute},
+		"clock": {Log: log}, "log": {Clock: clock.Now}, "retention": {Clock: clock.Now, Log: log, Retention: time.Minute},
 	} {
 		if _, err := Open("", cfg); err == nil {
 			t.Errorf("bad %s: opened", name)
 		}
 	}
-	cfg := Config{Clock: clock.time, Log: log}
+	cfg := Config{Clock: clock.Now, Log: log}
 	good := filepath.Join(dir, "good")
 	s := open(t, good, clock)
 	if _, err := Open(good, cfg); err == nil {
@@ -274,7 +258,7 @@ func TestRunSurvivesDiskErrors(t *testing.T) {
 			t.Fatal(err)
 		}
 		working, broken := s.file.db, open(t, "", newClock())
-		check(t, broken.Close())
+		testenv.Check(t, broken.Close())
 		s.file.db = broken.file.db // every transaction fails
 		ctx, cancel := context.WithCancel(context.Background())
 		done := make(chan error, 1)
@@ -317,10 +301,10 @@ func TestSweep(t *testing.T) {
 	}
 	put(t, s, appB, "old-1")
 	mustFlush(t, s)
-	clock.add(DefaultRetention / 2)
+	clock.Add(DefaultRetention / 2)
 	put(t, s, appA, "new", "old-1")
 	mustFlush(t, s)
-	clock.add(DefaultRetention/2 + time.Hour)
+	clock.Add(DefaultRetention/2 + time.Hour)
 	if _, ok := s.Get(appA, "old-2"); ok {
 		t.Error("found after its time, before the sweep")
 	}
@@ -359,7 +343,7 @@ func TestLastSeenIsUpdatedDaily(t *testing.T) {
 	}
 	put(t, s, appA, "1")
 	first := seq()
-	clock.add(time.Hour)
+	clock.Add(time.Hour)
 	put(t, s, appA, "1")
 	if seq() != first {
 		t.Error("written again within the day")
@@ -369,7 +353,7 @@ func TestLastSeenIsUpdatedDaily(t *testing.T) {
 	if got, _ := s.Get(appA, "1"); renamed == first || got.Name != "Bea" {
 		t.Errorf("a new name was not written: %+v", got)
 	}
-	clock.add(25 * time.Hour)
+	clock.Add(25 * time.Hour)
 	s.Put(appA, auth.Identity{Type: auth.TypeGoogle, ID: "1", Name: "Bea"})
 	if seq() == renamed {
 		t.Error("not written again after a day")
@@ -420,7 +404,7 @@ func TestExportImport(t *testing.T) {
 	if _, n := copyAll(to, from, nil); n != 0 {
 		t.Errorf("%d changed at the source", n)
 	}
-	clock.add(48 * time.Hour)
+	clock.Add(48 * time.Hour)
 	put(t, from, appA, "7")
 	mustFlush(t, from)
 	next, n := copyAll(from, to, cursor)
@@ -439,7 +423,7 @@ func TestExportImport(t *testing.T) {
 
 func TestImportMerges(t *testing.T) {
 	clock := newClock()
-	now := clock.now.UnixMilli()
+	now := clock.Now().UnixMilli()
 	s := open(t, "", clock)
 	k, _ := keyOf(appA, "1")
 	day := lastSeenInterval.Milliseconds()

@@ -44,7 +44,7 @@ type Cluster struct {
 	t     testing.TB
 	log   *logBuffer
 	nodes map[string]*Node
-	names []string
+	all   []*Node
 }
 
 // NewCluster returns a cluster without nodes.
@@ -57,9 +57,7 @@ func NewCluster(t testing.TB) *Cluster {
 	}
 	if path := os.Getenv(LogVariable); path != "" {
 		f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Check(t, err)
 		t.Cleanup(func() { f.Close() })
 		c.log.file = f
 	}
@@ -87,13 +85,13 @@ func Form(t testing.TB, nodes int) *Cluster {
 func (c *Cluster) Add(name, region string) *Node {
 	n := &Node{
 		Name: name, Region: region, Dir: c.t.TempDir(), Disk: &Disk{}, c: c,
-		Host: c.Net.Host(name, fmt.Sprintf("10.0.%d.%d", len(c.names)/250, len(c.names)%250+1)),
+		Host: c.Net.Host(name, fmt.Sprintf("10.0.%d.%d", len(c.all)/250, len(c.all)%250+1)),
 	}
-	if len(c.names) > 0 {
-		n.Join = []string{c.nodes[c.names[0]].Host.Addr(NodePort)}
+	if len(c.all) > 0 {
+		n.Join = []string{c.all[0].Host.Addr(NodePort)}
 	}
 	c.nodes[name] = n
-	c.names = append(c.names, name)
+	c.all = append(c.all, n)
 	return n
 }
 
@@ -101,17 +99,11 @@ func (c *Cluster) Add(name, region string) *Node {
 func (c *Cluster) Node(name string) *Node { return c.nodes[name] }
 
 // All returns the nodes in the order in which they were added.
-func (c *Cluster) All() []*Node {
-	out := make([]*Node, len(c.names))
-	for i, name := range c.names {
-		out[i] = c.nodes[name]
-	}
-	return out
-}
+func (c *Cluster) All() []*Node { return slices.Clone(c.all) }
 
 // Running returns the nodes that have been started and have not stopped.
 func (c *Cluster) Running() []*Node {
-	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.runningProcess() == nil })
+	return slices.DeleteFunc(c.All(), func(n *Node) bool { return n.TryGet() == nil })
 }
 
 // Leader waits until the running nodes agree on a running leader, and returns it.
@@ -123,7 +115,7 @@ func (c *Cluster) Leader() *Node {
 		for _, n := range c.Running() {
 			name, ok := n.Get().Leader()
 			l := c.nodes[name]
-			if !ok || l == nil || l.runningProcess() == nil || leader != nil && leader != l {
+			if !ok || l == nil || l.TryGet() == nil || leader != nil && leader != l {
 				return false
 			}
 			leader = l

@@ -8,11 +8,12 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // Node is a member of a Cluster. It stays valid across restarts.
@@ -26,40 +27,32 @@ type Node struct {
 	c     *Cluster
 	keys  *trust.Keys
 	moves int
-
-	mu   sync.Mutex
-	proc *nodeProcess
+	proc  atomic.Pointer[nodeProcess]
 }
 
 // nodeProcess is one simulated process. It replaces its cluster.Node whenever the node lease expires.
 type nodeProcess struct {
 	cancel context.CancelFunc
 	ended  chan struct{}
-
-	mu   sync.Mutex
-	node *cluster.Node
-	err  error
+	node   atomic.Pointer[cluster.Node]
+	err    error // set before ended is closed
 }
 
 // Start starts the node. As in the real program, the node restarts automatically if its lease expires.
 func (n *Node) Start() *Node {
 	n.c.t.Helper()
 	n.Host.Start()
-	first, err := n.open()
+	first, err := n.Open()
 	if err != nil {
 		n.c.t.Fatalf("start %s: %v", n.Name, err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &nodeProcess{cancel: cancel, ended: make(chan struct{}), node: first}
-	n.mu.Lock()
-	n.proc = l
-	n.mu.Unlock()
-	go n.run(ctx, l, first)
+	l := &nodeProcess{cancel: cancel, ended: make(chan struct{})}
+	l.node.Store(first)
+	n.proc.Store(l)
+	go n.run(ctx, l)
 	return n
 }
-
-// Open opens the node without running it. The caller must close the result.
-func (n *Node) Open() (*cluster.Node, error) { return n.open() }
 
 // Keys returns the cluster secrets that the node uses. All nodes share them unless [Cluster.SeparateKeyFiles] is set.
 func (n *Node) Keys() *trust.Keys {
@@ -76,13 +69,9 @@ func (n *Node) Keys() *trust.Keys {
 func (n *Node) copyKeyFile() *trust.Keys {
 	path := filepath.Join(n.c.t.TempDir(), "cluster.key")
 	text := fmt.Sprintf("trunkline-key 1 %s\n%s primary\n", n.c.Keys.Name(), n.c.Keys.Primary().Reveal())
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		n.c.t.Fatal(err)
-	}
+	testenv.Check(n.c.t, os.WriteFile(path, []byte(text), 0o600))
 	keys, err := trust.LoadKeys(path)
-	if err != nil {
-		n.c.t.Fatal(err)
-	}
+	testenv.Check(n.c.t, err)
 	return keys
 }
 
@@ -107,19 +96,14 @@ func (n *Node) FlipBit(pattern string, at int64) {
 		n.c.t.Fatalf("flip bit: no Raft file of node %s matches %q (glob error: %v)", n.Name, pattern, err)
 	}
 	f, err := os.OpenFile(newestFile(files), os.O_RDWR, 0)
-	if err != nil {
-		n.c.t.Fatal(err)
-	}
+	testenv.Check(n.c.t, err)
 	defer f.Close()
 	var b [1]byte
 	_, err = f.ReadAt(b[:], at)
-	if err == nil {
-		b[0] ^= 4
-		_, err = f.WriteAt(b[:], at)
-	}
-	if err != nil {
-		n.c.t.Fatal(err)
-	}
+	testenv.Check(n.c.t, err)
+	b[0] ^= 4
+	_, err = f.WriteAt(b[:], at)
+	testenv.Check(n.c.t, err)
 }
 
 func newestFile(files []string) string {
@@ -134,7 +118,8 @@ func modTime(path string) time.Time {
 	return st.ModTime()
 }
 
-func (n *Node) open() (*cluster.Node, error) {
+// Open opens the node without running it. The caller must close the result.
+func (n *Node) Open() (*cluster.Node, error) {
 	cfg := cluster.Default()
 	cfg.DataDir, cfg.NodeID, cfg.Region, cfg.Keys, cfg.Join = n.Dir, n.Name, n.Region, n.Keys(), n.Join
 	cfg.Network, cfg.NodeAddr, cfg.GossipAddr = n.Host, n.Host.Addr(NodePort), n.Host.Addr(GossipPort)
@@ -146,36 +131,25 @@ func (n *Node) open() (*cluster.Node, error) {
 	return cluster.Open(cfg)
 }
 
-func (n *Node) run(ctx context.Context, l *nodeProcess, node *cluster.Node) {
+func (n *Node) run(ctx context.Context, l *nodeProcess) {
 	defer close(l.ended)
-	for {
-		err := node.Run(ctx)
-		if errors.Is(err, cluster.ErrLeaseOver) && ctx.Err() == nil {
-			if node, err = n.open(); err == nil {
-				l.mu.Lock()
-				l.node = node
-				l.mu.Unlock()
-				continue
-			}
+	for node := l.node.Load(); ; l.node.Store(node) {
+		l.err = node.Run(ctx)
+		if !errors.Is(l.err, cluster.ErrLeaseOver) || ctx.Err() != nil {
+			return
 		}
-		l.mu.Lock()
-		l.err = err
-		l.mu.Unlock()
-		return
+		if node, l.err = n.Open(); l.err != nil {
+			return
+		}
 	}
 }
 
-func (n *Node) runningProcess() *nodeProcess {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.proc == nil {
-		return nil
-	}
+func (l *nodeProcess) hasEnded() bool {
 	select {
-	case <-n.proc.ended:
-		return nil
+	case <-l.ended:
+		return true
 	default:
-		return n.proc
+		return false
 	}
 }
 
@@ -192,32 +166,24 @@ func (n *Node) Get() *cluster.Node {
 
 // TryGet is like Get, but returns nil if the node is stopped. It is safe to call from any goroutine.
 func (n *Node) TryGet() *cluster.Node {
-	l := n.runningProcess()
-	if l == nil {
-		return nil
+	if l := n.proc.Load(); l != nil && !l.hasEnded() {
+		return l.node.Load()
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.node
+	return nil
 }
 
 // Err returns the error with which the node exited, or nil.
 func (n *Node) Err() error {
-	n.mu.Lock()
-	l := n.proc
-	n.mu.Unlock()
-	if l == nil {
-		return nil
+	if l := n.proc.Load(); l != nil && l.hasEnded() {
+		return l.err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.err
+	return nil
 }
 
 // WaitExit waits until the node exits, and returns its error.
 func (n *Node) WaitExit() error {
 	n.c.t.Helper()
-	n.c.WaitUntil("node "+n.Name+" has ended", func() bool { return n.runningProcess() == nil })
+	n.c.WaitUntil("node "+n.Name+" has ended", func() bool { return n.TryGet() == nil })
 	return n.Err()
 }
 
@@ -247,11 +213,7 @@ func (n *Node) Crash() {
 }
 
 func (n *Node) stopProcess() {
-	n.mu.Lock()
-	l := n.proc
-	n.proc = nil
-	n.mu.Unlock()
-	if l != nil {
+	if l := n.proc.Swap(nil); l != nil {
 		l.cancel()
 		<-l.ended
 	}
@@ -260,7 +222,7 @@ func (n *Node) stopProcess() {
 // Restart crashes the node if it is running, and starts it again.
 func (n *Node) Restart() *Node {
 	n.c.t.Helper()
-	if n.runningProcess() != nil {
+	if n.TryGet() != nil {
 		n.Crash()
 	}
 	return n.Start()

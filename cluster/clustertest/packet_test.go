@@ -1,19 +1,16 @@
 package clustertest
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"io"
-	"math/big"
 	"net"
 	"os"
 	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func newPacketPair(t *testing.T, seed uint64, p Path) (n *Network, a, b net.PacketConn) {
@@ -125,15 +122,11 @@ func TestSlowReaderLosesPackets(t *testing.T) {
 }
 
 func TestTLSRunsOnTop(t *testing.T) {
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(1e6 * time.Hour), DNSNames: []string{"b"}}
-	cert := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))(t)
-	pool := x509.NewCertPool()
-	pool.AddCert(must(x509.ParseCertificate(cert))(t))
+	config, pool := testnet.TLS()
 	synctest.Test(t, func(t *testing.T) {
 		_, a, b := newStreamPair(t, Path{Delay: 20 * time.Millisecond, Jitter: 20 * time.Millisecond, Loss: 0.1})
-		server := tls.Server(b, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}})
-		client := tls.Client(a, &tls.Config{RootCAs: pool, ServerName: "b"})
+		server := tls.Server(b, config)
+		client := tls.Client(a, &tls.Config{RootCAs: pool, ServerName: "example.com"})
 		go func() {
 			defer server.Close()
 			_, _ = io.Copy(server, io.LimitReader(server, 100_000))

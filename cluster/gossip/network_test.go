@@ -11,6 +11,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/gossip"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -171,22 +172,7 @@ func hasState(name string, s gossip.State) func(map[string]gossip.Member) bool {
 	}
 }
 
-type logBuffer struct {
-	mu sync.Mutex
-	b  strings.Builder
-}
-
-func (j *logBuffer) Write(b []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.b.Write(b)
-}
-
-func (j *logBuffer) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.b.String()
-}
+type logBuffer struct{ testenv.Buffer }
 
 // warnings returns the logged warnings that contain text.
 func (j *logBuffer) warnings(text string) []string {

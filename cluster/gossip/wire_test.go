@@ -2,12 +2,11 @@ package gossip
 
 import (
 	"bytes"
-	"encoding/hex"
 	"net/netip"
 	"reflect"
-	"runtime"
-	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 const goldenMeta = `{"inc":[1,2,0,0,0,0,0,0,0,0,0,0,0,0,0,0],"lease":9,"addr":"192.0.2.7:7947","version":"1.2.3",` +
@@ -51,10 +50,10 @@ func TestMessageBytes(t *testing.T) {
 		if g.message.kind == kindLoads {
 			got, _ = appendLoads(nil, g.message.name, g.message.loads)
 		}
-		if !bytes.Equal(got, unhex(g.hex)) {
+		if !bytes.Equal(got, testenv.Unhex(g.hex)) {
 			t.Errorf("%+v is written as %x", g.message, got)
 		}
-		if got, err := parseMessage(unhex(g.hex)); err != nil || !reflect.DeepEqual(got, g.message) {
+		if got, err := parseMessage(testenv.Unhex(g.hex)); err != nil || !reflect.DeepEqual(got, g.message) {
 			t.Errorf("%s is read as %+v, %v", g.hex, got, err)
 		}
 	}
@@ -62,41 +61,16 @@ func TestMessageBytes(t *testing.T) {
 		"", "01 01", "02 01 01 6e", "01 03 01 6e", "01 02 00", "01 02 02 6e", "01 02 01 6e 00",
 		"01 01 01 6e 01", "01 01 01 6e 01 8000 00", "01 01 01 6e 01 8080808010 00", "01 01 01 6e ffffffffffffffffff7f 00 00",
 	} {
-		if m, err := parseMessage(unhex(bad)); err == nil {
+		if m, err := parseMessage(testenv.Unhex(bad)); err == nil {
 			t.Errorf("%s is read as %+v", bad, m)
 		}
 	}
 }
 
-func unhex(s string) []byte {
-	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
-	if err != nil {
-		panic(err)
-	}
-	return b
-}
-
-// checkAllocations fails the test if f allocates more than 2*input bytes plus 64 KiB. It tries up to ten times, because
-// allocations by other goroutines can inflate a measurement.
-func checkAllocations(t *testing.T, input int, f func()) {
-	t.Helper()
-	limit := uint64(2*input + 64<<10)
-	var before, after runtime.MemStats
-	for range 10 {
-		runtime.ReadMemStats(&before)
-		f()
-		runtime.ReadMemStats(&after)
-		if after.TotalAlloc-before.TotalAlloc <= limit {
-			return
-		}
-	}
-	t.Fatalf("%d bytes allocated for %d bytes of input", after.TotalAlloc-before.TotalAlloc, input)
-}
-
 func FuzzMeta(f *testing.F) {
 	f.Add([]byte(goldenMeta))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		checkAllocations(t, len(data), func() { _, _ = parseMeta(data) })
+		testenv.CheckAllocLimit(t, len(data), func() { _, _ = parseMeta(data) })
 		m, err := parseMeta(data)
 		if err != nil {
 			return
@@ -109,10 +83,10 @@ func FuzzMeta(f *testing.F) {
 
 func FuzzMessage(f *testing.F) {
 	for _, g := range messages {
-		f.Add(unhex(g.hex))
+		f.Add(testenv.Unhex(g.hex))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		checkAllocations(t, len(data), func() { _, _ = parseMessage(data) })
+		testenv.CheckAllocLimit(t, len(data), func() { _, _ = parseMessage(data) })
 		m, err := parseMessage(data)
 		if err != nil {
 			return

@@ -256,7 +256,7 @@ func TestTheLogIsNotFlooded(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		connect(1)
 		if log.count("reason=\"not tls\"") != 2 || log.count("suppressed=49") != 1 {
-			t.Errorf("the log says %s", log.buf.String())
+			t.Errorf("the log says %s", log.String())
 		}
 	})
 }

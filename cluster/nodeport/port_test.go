@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestConnectionsAreRoutedByKind(t *testing.T) {
@@ -216,7 +217,7 @@ func TestRunClosesAllConnections(t *testing.T) {
 	half := must(net.Dial("tcp", b.Addr().String()))
 	defer half.Close()
 	own := must(b.Dial(t.Context(), from.Addr().String(), "a", nodeport.Raft))
-	waitFor(t, "all three are there", func() bool { n := b.Counters(); return n.Open >= 2 && n.Accepted == 3 })
+	testenv.WaitFor(t, "all three are there", func() bool { n := b.Counters(); return n.Open >= 2 && n.Accepted == 3 })
 
 	cancel()
 	if err := <-ended; err != nil {

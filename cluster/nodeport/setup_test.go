@@ -1,13 +1,12 @@
 package nodeport_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"io"
 	"log/slog"
 	"net"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/cluster/nodeport"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -44,15 +44,7 @@ func config(network nodeport.Network, node string) nodeport.Config {
 func startPort(t testing.TB, cfg nodeport.Config) *nodeport.Port {
 	t.Helper()
 	p := nodeport.New(cfg)
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- p.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Errorf("Run: %v", err)
-		}
-	})
+	testenv.Serve(t, p.Run)
 	return p
 }
 
@@ -92,34 +84,12 @@ func expectClosed(t testing.TB, c net.Conn) {
 // waitRejected waits until the port has rejected at least n connections with reason r.
 func waitRejected(t testing.TB, p *nodeport.Port, r nodeport.Reason, n uint64) {
 	t.Helper()
-	waitFor(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
+	testenv.WaitFor(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
 }
 
-func waitFor(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timed out waiting for: %s", what)
-		}
-	}
-}
+type logBuffer struct{ testenv.Buffer }
 
-type logBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (l *logBuffer) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.buf.Write(b)
-}
-
-func (l *logBuffer) count(s string) int {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return bytes.Count(l.buf.Bytes(), []byte(s))
-}
+func (l *logBuffer) count(s string) int { return strings.Count(l.String(), s) }
 
 func (l *logBuffer) logger() *slog.Logger { return slog.New(slog.NewTextHandler(l, nil)) }
 

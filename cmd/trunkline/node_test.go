@@ -21,6 +21,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -95,14 +97,9 @@ func (a *testNode) readPorts(t *testing.T) {
 func (a *testNode) stop(t *testing.T) int {
 	t.Helper()
 	a.signal <- syscall.SIGTERM
-	select {
-	case status := <-a.status:
-		a.status = nil
-		return status
-	case <-time.After(20 * time.Second):
-		t.Fatalf("the node does not stop:\n%s", a.err.String())
-		return -1
-	}
+	status := testenv.Receive(t, a.status, "the node does not stop:\n%s", a.err)
+	a.status = nil
+	return status
 }
 
 func (a *testNode) adminURL() string { return "http://" + a.ports.Admin[0] }
@@ -166,18 +163,8 @@ func startEcho(t *testing.T, a *testNode) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- b.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		<-ended
-	})
-	select {
-	case <-attached:
-	case <-time.After(20 * time.Second):
-		t.Fatalf("the backend does not attach:\n%s", a.err.String())
-	}
+	testenv.Go(t, b.Run)
+	testenv.Receive(t, attached, "the backend does not attach:\n%s", a.err)
 }
 
 // The test checks only the fastest of several starts. A busy machine delays some starts, but a regression delays every
@@ -413,16 +400,6 @@ func TestSecondSignalStopsAtOnce(t *testing.T) {
 	}
 }
 
-func dial(t *testing.T, address string) net.Conn {
-	t.Helper()
-	var d net.Dialer
-	conn, err := d.DialContext(t.Context(), "tcp", address)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return conn
-}
-
 func TestServeReadsChangedCertificates(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -445,7 +422,7 @@ func TestServeReadsChangedCertificates(t *testing.T) {
 	if second := servedCertificate(t, a.ports.Client[0]); string(first) == string(second) {
 		t.Error("the old certificate is still served")
 	}
-	if conn := dial(t, a.ports.Client[0]); true {
+	if conn := testnet.Dial(t, a.ports.Client[0]); true {
 		_, _ = io.WriteString(conn, "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")
 		if got, _ := io.ReadAll(io.LimitReader(conn, 12)); strings.HasPrefix(string(got), "HTTP/1.1 200") {
 			t.Error("serve accepts plain HTTP")

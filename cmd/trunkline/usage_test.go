@@ -15,14 +15,8 @@ import (
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
 
 // pollUntil repeats a query of the usage data. The node paces such queries.
 func pollUntil(t *testing.T, what string, done func() bool) {
@@ -38,13 +32,13 @@ func pollUntil(t *testing.T, what string, done func() bool) {
 func (a *testNode) visit(t *testing.T, user, name string) {
 	t.Helper()
 	token, err := sdk.IssueToken(server.DevSecret, sdk.UserToken{User: user, Name: name})
-	must(t, err)
+	testenv.Check(t, err)
 	ctx, leave := context.WithTimeout(t.Context(), time.Minute)
 	defer leave()
 	client, err := sdk.NewClient(sdk.ClientConfig{
 		App: appOrDev(""), Addrs: []string{"ws://" + a.ports.Client[0]}, Room: "lobby", Token: token, OnConnected: func(sdk.Connected) { leave() },
 	})
-	must(t, err)
+	testenv.Check(t, err)
 	_ = client.Run(ctx) // a failed join causes no event below
 	pollUntil(t, "the event of the leave", func() bool {
 		return strings.Contains(a.mustRun(t, "", "events", "--user", user, "--limit", "1", "--json"), `"kind": "left"`)
@@ -106,7 +100,7 @@ func checkExportMatchesOnlyTheID(t *testing.T, a *testNode) {
 		t.Errorf("the export has another user with that display name:\n%s", out)
 	}
 	client, err := admin.NewClient(a.adminURL(), "", httpClient.Transport)
-	must(t, err)
+	testenv.Check(t, err)
 	a.visit(t, "ann", "=Ann")
 	all, err := allEventsOf(t.Context(), client, admin.EventQuery{User: "ann", Kinds: []string{admin.EventJoined}, Limit: 1})
 	if err != nil || len(all.Events) != 2 {
@@ -133,7 +127,7 @@ func unusedAddress(t *testing.T) string {
 	if err != nil {
 		t.Skipf("the system has only one loopback address: %v", err)
 	}
-	must(t, ln.Close())
+	testenv.Check(t, ln.Close())
 	return ln.Addr().String()
 }
 
@@ -159,7 +153,7 @@ func TestFollowedEventsSurviveARestart(t *testing.T) {
 	var users []string
 	for line := range strings.Lines(term.out.String()) {
 		var e admin.Event
-		must(t, json.Unmarshal([]byte(line), &e))
+		testenv.Check(t, json.Unmarshal([]byte(line), &e))
 		users = append(users, e.User)
 	}
 	if got := <-status; got != exitOK || !slices.Equal(users, []string{"ann", "bob", "cleo"}) {
@@ -176,8 +170,8 @@ func TestEventsShowNoControlCharactersAndWarnOnce(t *testing.T) {
 	for _, flags := range []reportFlags{{}, {CSV: true}, {outputFlags: outputFlags{JSON: true}}} {
 		term := newTestCLI("")
 		p := &eventPrinter{eventsCommand: &eventsCommand{reportFlags: flags, Follow: true}, w: &term.cli}
-		must(t, p.write(list))
-		must(t, p.write(list))
+		testenv.Check(t, p.write(list))
+		testenv.Check(t, p.write(list))
 		if out := term.out.String(); strings.ContainsAny(out, "\x1b\u009b\u202e\r\t") || !strings.Contains(out, "[2J") {
 			t.Errorf("output %q", out)
 		}
@@ -211,7 +205,7 @@ func TestDocsListEveryUsageMetricAndEventKind(t *testing.T) {
 	checkGenerated(t, "reference/admin-api.md", "metrics", b.String())
 
 	page, err := os.ReadFile("../../docs/reference/admin-api.md")
-	must(t, err)
+	testenv.Check(t, err)
 	_, section, _ := strings.Cut(string(page), "| kind |")
 	section, _, _ = strings.Cut(section, "\n\n")
 	var kinds []string

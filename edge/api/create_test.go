@@ -158,9 +158,9 @@ func TestIdempotencyKey(t *testing.T) {
 	answers("no key", create("ann", "", "a"), "5")
 	w := r.do("POST", "/"+otherApp.String()+"/create", "a", "Authorization", r.token(otherApp, "ann"), "Idempotency-Key", longest)
 	answers("another app", w, "6")
-	r.clock.add(10*time.Minute - time.Second)
+	r.clock.Add(10*time.Minute - time.Second)
 	answers("just before ten minutes", create("ann", longest, "a"), "1")
-	r.clock.add(time.Second)
+	r.clock.Add(time.Second)
 	answers("after ten minutes", create("ann", longest, "a"), "7")
 	if n := r.attempts.size(); n != 1 {
 		t.Errorf("%d attempts remembered", n)
@@ -291,7 +291,7 @@ func TestLobbyCreate(t *testing.T) {
 	if string(asked.Data) != `{ "map": "a>b" }` || asked.Region != "Washington_DC" || asked.User != "ann" {
 		t.Errorf("asked for %q in %q by %q", asked.Data, asked.Region, asked.User)
 	}
-	if l := asked.Lobby; l == nil || l.Room != 0 || l.Visibility != "public" || l.CreatedBy != "ann" || !l.CreatedAt.Equal(r.clock.time()) {
+	if l := asked.Lobby; l == nil || l.Room != 0 || l.Visibility != "public" || l.CreatedBy != "ann" || !l.CreatedAt.Equal(r.clock.Now()) {
 		t.Errorf("lobby asked for %+v", l)
 	}
 	w = r.do("POST", path, `{"visibility":"local"}`, "Authorization", "Bearer "+token)
@@ -300,7 +300,7 @@ func TestLobbyCreate(t *testing.T) {
 		t.Errorf("asked for %q, answered %s", asked.Data, w.Body)
 	}
 	first := r.do("POST", path, `{"visibility":"private"}`, "Authorization", token, "Idempotency-Key", "k")
-	r.clock.add(time.Minute)
+	r.clock.Add(time.Minute)
 	again := r.do("POST", path, `{"visibility":"private"}`, "Authorization", token, "Idempotency-Key", "k")
 	if first.Body.String() != again.Body.String() || first.Code != 201 || len(r.rooms.requests()) != 3 {
 		t.Errorf("replayed %s, want %s", again.Body, first.Body)

@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/sdk/js"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -102,27 +103,10 @@ func (l testLogins) Find(id string) (identity auth.Identity, ok bool) {
 	return identity, n == 1
 }
 
-type testClock struct {
-	mu  sync.Mutex
-	now time.Time
-}
-
-func (c *testClock) time() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
-}
-
-func (c *testClock) add(d time.Duration) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.now = c.now.Add(d)
-}
-
 type testAPI struct {
 	*API
 	t     *testing.T
-	clock *testClock
+	clock *testenv.Clock
 	rooms *testRooms
 	apps  *testApps
 	log   *bytes.Buffer
@@ -136,18 +120,18 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		t.Fatal(err)
 	}
 	r := &testAPI{
-		t: t, clock: &testClock{now: time.Unix(1_800_000_000, 0)}, rooms: &testRooms{}, apps: &testApps{max: 1 << 20}, log: &bytes.Buffer{},
+		t: t, clock: testenv.NewClock(time.Unix(1_800_000_000, 0)), rooms: &testRooms{}, apps: &testApps{max: 1 << 20}, log: &bytes.Buffer{},
 	}
 	log := slog.New(slog.NewTextHandler(io.MultiWriter(r.log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug}))
 	tokens, err := auth.NewTokens(auth.Config{
-		Issuer: "test", KeyID: "n1.1", Private: private, Clock: r.clock.time,
+		Issuer: "test", KeyID: "n1.1", Private: private, Clock: r.clock.Now,
 		Public:  func(kid string) (ed25519.PublicKey, bool) { return public, kid == "n1.1" },
 		AppKeys: func(string) []ed25519.PublicKey { return []ed25519.PublicKey{public} },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	providers, err := auth.NewProviders(auth.ProvidersConfig{MACKey: [32]byte{1}, Clock: r.clock.time, Log: log})
+	providers, err := auth.NewProviders(auth.ProvidersConfig{MACKey: [32]byte{1}, Clock: r.clock.Now, Log: log})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -156,7 +140,7 @@ func newTestAPI(t *testing.T, change func(*Config, *Deps)) *testAPI {
 		Tokens: tokens, Providers: providers, Logins: testLogins{}, Apps: r.apps, Rooms: r.rooms,
 		Keys:  func() map[string]ed25519.PublicKey { return map[string]ed25519.PublicKey{"n1.1": public} },
 		Ready: func() error { return r.ready }, Regions: func() []Region { return nil },
-		Clock:    r.clock.time,
+		Clock:    r.clock.Now,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
 		Log: log, Memory: pipe.NewBudget(256 << 20),
 	}

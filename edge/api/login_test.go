@@ -160,7 +160,7 @@ func TestLoginLimit(t *testing.T) {
 		q := httptest.NewRequest("POST", path, nil)
 		q.RemoteAddr = addr
 		// A forged X-Forwarded-For header must not bypass the rate limit.
-		q.Header.Set("X-Forwarded-For", fmt.Sprintf("203.0.113.%d", r.clock.time().Second()))
+		q.Header.Set("X-Forwarded-For", fmt.Sprintf("203.0.113.%d", r.clock.Now().Second()))
 		w := httptest.NewRecorder()
 		r.ServeHTTP(w, q)
 		return w
@@ -177,7 +177,7 @@ func TestLoginLimit(t *testing.T) {
 	}
 	checkResponse(t, "one /64, beyond", from("[2001:db8::ffff]:1", path), 429, "too_many_requests")
 	checkResponse(t, "another /64", from("[2001:db8:0:1::1]:1", path), 200, "")
-	r.clock.add(time.Second)
+	r.clock.Add(time.Second)
 	checkResponse(t, "a second later", from("192.0.2.1:1000", path), 200, "")
 	checkResponse(t, "a second later", from("192.0.2.1:1000", path), 200, "")
 	checkResponse(t, "a second later, beyond", from("192.0.2.1:1000", path), 429, "too_many_requests")

@@ -11,6 +11,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -28,19 +29,7 @@ var transportKinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 
 // newJoinedClient returns a joined client without a reader goroutine, its session, and the remote socket.
 func newJoinedClient(b testing.TB, kind string) (*client, *countingSession, net.Conn) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }()
-	c, err := net.Dial("tcp", ln.Addr().String())
-	if err != nil {
-		b.Fatal(err)
-	}
-	nc, err := ln.Accept()
-	if err != nil {
-		b.Fatal(err)
-	}
+	nc, c := testnet.Pair(b)
 	cfg := Default()
 	cfg.PlainHTTP = true
 	cfg.MessagesPerSecond, cfg.BytesPerSecond = 1<<30, 1<<40 // the rate limiter runs but never throttles

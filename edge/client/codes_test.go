@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -87,7 +88,7 @@ func (c *wsConn) readClose() closeInfo {
 // awaitJoined waits until the server's timing wheel holds exactly one client.
 func (w *fixture) awaitJoined() {
 	w.t.Helper()
-	eventually(w.t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })
+	testenv.WaitFor(w.t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })
 }
 
 func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {

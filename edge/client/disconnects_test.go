@@ -8,13 +8,14 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // awaitDisconnect waits until all connections have ended, and returns the only recorded disconnect.
 func (w *fixture) awaitDisconnect() Disconnect {
 	w.t.Helper()
-	eventually(w.t, "all connections have ended", func() bool { return w.metric("client_sockets") == 0 })
+	testenv.WaitFor(w.t, "all connections have ended", func() bool { return w.metric("client_sockets") == 0 })
 	w.recorder.mu.Lock()
 	defer w.recorder.mu.Unlock()
 	list := w.recorder.disconnects

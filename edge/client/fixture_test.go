@@ -22,6 +22,8 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -128,28 +130,11 @@ type fixture struct {
 	router  *fakeRouter
 	http    net.Addr
 	tcp     net.Addr
-	log     *logBuffer
+	log     *testenv.Buffer
 	stop    context.CancelFunc
 	stopped chan error
 
 	recorder fakeRecorder
-}
-
-type logBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logBuffer) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *logBuffer) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
 }
 
 type option func(*Config, *Deps, *fakeRouter)
@@ -157,13 +142,7 @@ type option func(*Config, *Deps, *fakeRouter)
 // newFixture starts a Server on loopback.
 func newFixture(t testing.TB, options ...option) *fixture {
 	t.Helper()
-	return startServer(t, func() net.Listener {
-		ln, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return ln
-	}, options)
+	return startServer(t, func() net.Listener { return testnet.Listen(t) }, options)
 }
 
 // newMemoryFixture starts a Server without sockets, so that its timeouts follow the fake clock of synctest.
@@ -196,7 +175,7 @@ func dialAddr(addr net.Addr) (net.Conn, error) {
 
 func startServer(t testing.TB, listen func() net.Listener, options []option) *fixture {
 	t.Helper()
-	w := &fixture{t: t, router: newFakeRouter(), log: &logBuffer{}, stopped: make(chan error, 3)}
+	w := &fixture{t: t, router: newFakeRouter(), log: &testenv.Buffer{}, stopped: make(chan error, 3)}
 	cfg := Default()
 	cfg.PlainHTTP, cfg.PlainFrom = true, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	cfg.Linger, cfg.FirstWait = 500*time.Millisecond, 50*time.Millisecond
@@ -258,52 +237,21 @@ func (w *fixture) stopAndCheckLeaks() {
 
 func (w *fixture) awaitSession() *fakeSession {
 	w.t.Helper()
-	select {
-	case s := <-w.router.sessions:
-		return s
-	case <-time.After(testTimeout):
-		w.t.Fatal("no client has joined")
-		return nil
-	}
+	return testenv.Receive(w.t, w.router.sessions, "no client has joined")
 }
 
 func (w *fixture) metric(name string, labels ...string) float64 {
-	var sum float64
-	w.srv.Collect(func(n string, v float64, l ...string) {
-		if n == name && (len(labels) == 0 || strings.Join(l, "=") == strings.Join(labels, "=")) {
-			sum += v
-		}
-	})
-	return sum
-}
-
-func eventually(t testing.TB, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
+	return testenv.Metric(w.srv.Collect, name, labels...)
 }
 
 func (s *fakeSession) nextMessage(t testing.TB) string {
 	t.Helper()
-	select {
-	case m := <-s.got:
-		return m
-	case <-time.After(testTimeout):
-		t.Fatal("timed out waiting for a message")
-		return ""
-	}
+	return testenv.Receive(t, s.got, "no message arrived")
 }
 
 func (s *fakeSession) awaitLeave(t *testing.T) {
 	t.Helper()
-	select {
-	case <-s.gone:
-	case <-time.After(testTimeout):
-		t.Fatal("Session.Leave was not called")
-	}
+	testenv.Receive(t, s.gone, "Session.Leave was not called")
 }
 
 // wsConn is a minimal WebSocket client that can send invalid frames.
@@ -453,8 +401,6 @@ func (w *fixture) joinD(headers ...string) (*wsConn, *fakeSession) {
 // withLongLinger keeps a closing connection open until the client has closed its end.
 func withLongLinger(c *Config, _ *Deps, _ *fakeRouter) { c.Linger = testTimeout }
 
-func withTLS(cert tls.Certificate) option {
-	return func(_ *Config, d *Deps, _ *fakeRouter) {
-		d.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
-	}
+func withTLS(secure *tls.Config) option {
+	return func(_ *Config, d *Deps, _ *fakeRouter) { d.TLS = secure.Clone() }
 }

@@ -6,7 +6,6 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -78,11 +77,7 @@ func bytesPerIdleConnection(t testing.TB, n int) float64 {
 		if _, err := syscall.Write(fd, hello); err != nil {
 			t.Fatal(err)
 		}
-		select {
-		case <-router.joined:
-		case <-time.After(testTimeout):
-			t.Fatal("not joined")
-		}
+		testenv.Receive(t, router.joined, "not joined")
 	}
 	for range 50 {
 		join()
@@ -91,7 +86,7 @@ func bytesPerIdleConnection(t testing.TB, n int) float64 {
 	for range n {
 		join()
 	}
-	eventually(t, "handshakes end", func() bool { return w.metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
+	testenv.WaitFor(t, "handshakes end", func() bool { return w.metric("client_half_open") == 0 && w.srv.wheel.len() == n+50 })
 	return (float64(memoryInUse()) - float64(before)) / float64(n)
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -89,7 +90,7 @@ func TestOneReadCausesOneFlush(t *testing.T) {
 	for range 8 {
 		s.nextMessage(t)
 	}
-	eventually(t, "the session is flushed", func() bool { return w.router.flushes.Load() > 0 })
+	testenv.WaitFor(t, "the session is flushed", func() bool { return w.router.flushes.Load() > 0 })
 	if n := w.router.flushes.Load(); n > 3 {
 		t.Errorf("one write of eight messages was flushed %d times", n)
 	}
@@ -178,16 +179,16 @@ func TestHalfOpenConnectionsAreBounded(t *testing.T) {
 	for range 3 {
 		silent = append(silent, w.dialRaw(w.http))
 	}
-	eventually(t, "three are half-open", func() bool { return w.metric("client_half_open") == 3 })
+	testenv.WaitFor(t, "three are half-open", func() bool { return w.metric("client_half_open") == 3 })
 	w.joinD() // evicts one silent connection
 	if n := w.metric("client_refused_total", "limit", "half_open"); n != 1 {
 		t.Errorf("unexpected metric value %v", n)
 	}
-	eventually(t, "two of three are left", func() bool { return w.metric("client_half_open") == 2 && w.metric("client_sockets") == 3 })
+	testenv.WaitFor(t, "two of three are left", func() bool { return w.metric("client_half_open") == 2 && w.metric("client_sockets") == 3 })
 	for _, c := range silent {
 		_ = c.Close()
 	}
-	eventually(t, "they are gone", func() bool { return w.metric("client_half_open") == 0 })
+	testenv.WaitFor(t, "they are gone", func() bool { return w.metric("client_half_open") == 0 })
 	w.joinD()
 }
 
@@ -220,7 +221,7 @@ func TestConnectionsPerApp(t *testing.T) {
 	w.dial("/" + testApp.String()).expectClose(wire.CodeTryLater) // the server rejects the client before its first message
 	s.out.Close(wire.CodeNormal, "")
 	s.awaitLeave(t)
-	eventually(t, "the app is below its session limit", func() bool { return !w.srv.appFull(testApp) })
+	testenv.WaitFor(t, "the app is below its session limit", func() bool { return !w.srv.appFull(testApp) })
 	w.joinD()
 }
 
@@ -238,8 +239,8 @@ func TestLargestMemoryUserIsClosedAndOthersAreNot(t *testing.T) {
 	if n := slow.out.Queued(); n > 2<<20 {
 		t.Errorf("%d bytes are queued for the client that was disconnected", n)
 	}
-	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "memory") == 1 })
-	eventually(t, "its memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
+	testenv.WaitFor(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "memory") == 1 })
+	testenv.WaitFor(t, "its memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
 	good.out.Deliver([]byte("fine"), false)
 	good.out.Flush()
 	c.expect(0x82, "fine")
@@ -343,13 +344,8 @@ func TestSlowBodyIsCut(t *testing.T) {
 		})
 		c := w.dialRaw(w.http)
 		_, _ = io.WriteString(c, "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\nabc")
-		select {
-		case err := <-failed:
-			if err == nil {
-				t.Error("a body without its end was accepted")
-			}
-		case <-time.After(testTimeout):
-			t.Fatal("a slow body did not time out")
+		if err := testenv.Receive(t, failed, "a slow body did not time out"); err == nil {
+			t.Error("a body without its end was accepted")
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -77,7 +78,7 @@ func TestSlowClientOfAQuietRoomIsDisconnected(t *testing.T) {
 		s.out.Deliver(make([]byte, 60<<10), false)
 	}
 	s.out.Flush()
-	eventually(t, "the slow client is disconnected", func() bool {
+	testenv.WaitFor(t, "the slow client is disconnected", func() bool {
 		w.sweepAll(time.Now())
 		return w.metric("client_closed_total", "reason", "slow") > 0
 	})
@@ -93,5 +94,5 @@ func TestClosedClientIsCutWhenItIsSlow(t *testing.T) {
 	}
 	s.out.Close(wire.CodeRoomNotFound, "")
 	_, _ = c.Write(appendMasked(nil, 0x82, []byte("input"))) // wakes the server's reader
-	eventually(t, "the slow client is disconnected", func() bool { return w.metric("client_closed_total", "reason", "slow") > 0 })
+	testenv.WaitFor(t, "the slow client is disconnected", func() bool { return w.metric("client_closed_total", "reason", "slow") > 0 })
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -67,8 +69,8 @@ func TestClientBehindALoadBalancer(t *testing.T) {
 }
 
 func TestTLSBehindALoadBalancer(t *testing.T) {
-	cert, roots := testCertificate(t)
-	w := newFixture(t, withLoadBalancer, withTLS(cert))
+	secure, roots := testnet.TLS()
+	w := newFixture(t, withLoadBalancer, withTLS(secure))
 	for name, port := range map[string]net.Addr{"192.0.2.1": w.tcp, "192.0.2.2": w.http} {
 		c := tls.Client(w.dialViaProxy(port, name), &tls.Config{RootCAs: roots, ServerName: "example.com"})
 		if err := c.Handshake(); err != nil {
@@ -94,7 +96,7 @@ func TestLoadBalancerWithoutAProxyHeader(t *testing.T) {
 			if b, _ := io.ReadAll(conn); len(b) != 0 {
 				t.Errorf("%q was answered with %q", c.sent, b)
 			}
-			eventually(t, "the metric is updated", func() bool {
+			testenv.WaitFor(t, "the metric is updated", func() bool {
 				return w.metric("client_handshake_failed_total", "reason", "no_proxy_header") == float64(i+1)
 			})
 		}
@@ -113,7 +115,7 @@ func TestUntrustedProxyHeaderIsRejected(t *testing.T) {
 				t.Errorf("%q was answered with %q", header, b)
 			}
 		}
-		eventually(t, "both are counted", func() bool {
+		testenv.WaitFor(t, "both are counted", func() bool {
 			return w.metric("client_handshake_failed_total", "reason", "proxy_header") == float64(2*i+2)
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -35,7 +36,7 @@ func (c *wsConn) ping(payload string) {
 }
 
 func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
-	cert, roots := testCertificate(t)
+	secure, roots := testnet.TLS()
 	for name, wrap := range map[string]func(net.Conn) net.Conn{
 		"plain": func(c net.Conn) net.Conn { return c },
 		"TLS": func(c net.Conn) net.Conn {
@@ -44,7 +45,7 @@ func TestPingsAreAnsweredWhileAMessageWaits(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			release := make(chan struct{})
-			w := newFixture(t, withHold(release), withTLS(cert))
+			w := newFixture(t, withHold(release), withTLS(secure))
 			c, _ := w.requestUpgrade(wrap(w.dialRaw(w.http)), "/abc?token="+goodToken)
 			s := w.awaitSession()
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 type fakeRecorder struct {
@@ -39,7 +40,7 @@ func TestMessagesNeitherCallTheRecorderNorTakeItsLocks(t *testing.T) {
 	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping, c.MeasureTraffic = time.Hour, true })
 	recorder := &w.recorder
 	c, session := w.joinD()
-	eventually(t, "the join is recorded", func() bool { return recorder.calls() == 1 })
+	testenv.WaitFor(t, "the join is recorded", func() bool { return recorder.calls() == 1 })
 
 	measured, payload := &session.out.(*client).measured, strings.Repeat("x", size)
 	measured.mu.Lock()
@@ -57,7 +58,7 @@ func TestMessagesNeitherCallTheRecorderNorTakeItsLocks(t *testing.T) {
 	}
 
 	c.send(0x88, "\x03\xe8")
-	eventually(t, "the end is recorded", func() bool { return recorder.calls() == 3 || runtime.GOOS != "linux" })
+	testenv.WaitFor(t, "the end is recorded", func() bool { return recorder.calls() == 3 || runtime.GOOS != "linux" })
 	_ = c.Close()
 	for _, m := range recorder.measurements {
 		if got := m.Traffic; got.BytesIn < messages*size || got.BytesIn > 2*messages*size || got.BytesOut < messages*size || got.PacketsOut < messages || got.RTT == 0 {

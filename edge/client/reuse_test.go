@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -50,8 +52,8 @@ func upgradeRequest(path string, headers ...string) []byte {
 
 // Each client sends its frames in the same write as the upgrade. They exceed the read buffer of the HTTP server.
 func TestEveryRouteUpgradesOnAReusedConnection(t *testing.T) {
-	cert, roots := testCertificate(t)
-	w := newFixture(t, withLoadBalancer, withTLS(cert), func(c *Config, _ *Deps, _ *fakeRouter) { c.PathPrefix = "/edge" })
+	secure, roots := testnet.TLS()
+	w := newFixture(t, withLoadBalancer, withTLS(secure), func(c *Config, _ *Deps, _ *fakeRouter) { c.PathPrefix = "/edge" })
 	app, message := testApp.String(), strings.Repeat("m", 9000)
 	data := appendMasked(nil, 0x81, []byte(message))
 	native := connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)})
@@ -83,7 +85,7 @@ func TestEveryRouteUpgradesOnAReusedConnection(t *testing.T) {
 			}
 		}
 	}
-	eventually(t, "the HTTP server has let go of all connections", func() bool {
+	testenv.WaitFor(t, "the HTTP server has let go of all connections", func() bool {
 		stacks := make([]byte, 1<<20)
 		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("net/http.(*conn).serve"))
 	})

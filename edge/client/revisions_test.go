@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
@@ -205,7 +206,7 @@ func TestCloseByTheBackend(t *testing.T) {
 	}
 	s.awaitLeave(t)
 	_ = c.Close()
-	eventually(t, "the session ends", func() bool { return w.metric("client_closed_total", "reason", "room_not_found") == 1 })
+	testenv.WaitFor(t, "the session ends", func() bool { return w.metric("client_closed_total", "reason", "room_not_found") == 1 })
 	s.out.Deliver([]byte("too late"), false) // ignored after Close
 	s.out.Flush()
 }
@@ -246,7 +247,7 @@ func TestCloseByTheBackendIsACloseFrame(t *testing.T) {
 	s.out.Close(wire.CodeRestart, "")
 	ws.expectClose(wire.CodeRestart)
 	_ = ws.Close()
-	eventually(t, "all are counted", func() bool {
+	testenv.WaitFor(t, "all are counted", func() bool {
 		return w.metric("client_closed_total", "reason", "own_code") == 2*metrics.MaxLabels+2 && w.metric("client_closed_total", "reason", "restart") == 1
 	})
 }
@@ -269,7 +270,7 @@ func TestCloseByTheClient(t *testing.T) {
 	c, s := w.joinD()
 	_ = c.Close()
 	s.awaitLeave(t)
-	eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "gone") == 1 })
+	testenv.WaitFor(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "gone") == 1 })
 }
 
 func TestEverythingElseGoesToTheHTTPServer(t *testing.T) {

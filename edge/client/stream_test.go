@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -43,13 +44,9 @@ func (w *fixture) serveStream(body wire.ConnectBody) *datagramConn {
 
 func (c *datagramConn) nextDatagram() (f wire.Frame) {
 	c.t.Helper()
-	select {
-	case b := <-c.down:
-		if n, err := f.DecodeFirst(b); err != nil || n != len(b) {
-			c.t.Fatalf("datagram %x is not exactly one frame: %v", b, err)
-		}
-	case <-time.After(testTimeout):
-		c.t.Fatal("timed out waiting for a datagram")
+	b := testenv.Receive(c.t, c.down, "no datagram arrived")
+	if n, err := f.DecodeFirst(b); err != nil || n != len(b) {
+		c.t.Fatalf("datagram %x is not exactly one frame: %v", b, err)
 	}
 	return f
 }

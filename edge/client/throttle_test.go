@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // The server throttles a client that exceeds its rate, without dropping messages.
@@ -26,7 +28,7 @@ func TestClientThatSendsTooFastIsReadLater(t *testing.T) {
 				t.Fatalf("message %d is %q", i, m)
 			}
 		}
-		eventually(t, "the pause is counted", func() bool { return w.metric("client_paced_total") > 0 })
+		testenv.WaitFor(t, "the pause is counted", func() bool { return w.metric("client_paced_total") > 0 })
 		c.send(0x82, "late")
 		if m := s.nextMessage(t); m != "late" {
 			t.Errorf("got %q", m)

@@ -3,11 +3,9 @@ package client
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
@@ -15,6 +13,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,12 +37,12 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 			synctest.Wait()
 		}
 		c, s := w.joinD(origin)
-		eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
 		awaitSweep() // the join counts as activity
 		awaitSweep()
 		c.expect(0x89, "")
 		c.send(0x8a, "") // reply with a pong
-		eventually(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the pong is noted", func() bool { return s.out.(*client).readState.Load() == readerActive })
 		awaitSweep()
 		awaitSweep()
 		c.expect(0x89, "")
@@ -51,7 +51,7 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 		awaitSweep()
 		c.expectClose(wire.CodeGoingAway)
 		s.awaitLeave(t)
-		eventually(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
+		testenv.WaitFor(t, "the metric is updated", func() bool { return w.metric("client_closed_total", "reason", "idle") == 1 })
 	})
 }
 
@@ -83,7 +83,7 @@ func TestBlockedReaderIsNotPinged(t *testing.T) {
 		w.sweepAll(time.Now())
 	}
 	close(hold)
-	eventually(t, "it reads again", func() bool { return s.out.(*client).readState.Load() == readerActive })
+	testenv.WaitFor(t, "it reads again", func() bool { return s.out.(*client).readState.Load() == readerActive })
 	s.out.Deliver([]byte("alive"), false)
 	s.out.Flush()
 	c.expect(0x82, "alive")
@@ -95,10 +95,10 @@ func TestSilentSessionGetsAFreshStack(t *testing.T) {
 	for range 3 {
 		c.send(0x82, "x")
 		s.nextMessage(t)
-		eventually(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
+		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
 		w.sweepAll(time.Now())
 		w.sweepAll(time.Now())
-		eventually(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
+		testenv.WaitFor(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
 	}
 	c.send(0x82, "y")
 	if m := s.nextMessage(t); m != "y" {
@@ -139,7 +139,7 @@ func TestNativeTokenExpires(t *testing.T) {
 	}
 	auth.expires = now.Add(time.Minute)
 	_, _ = c.Write(wire.AppendFrame(nil, &wire.Frame{Type: wire.Token, Payload: []byte(goodToken)}))
-	eventually(t, "the session is extended", func() bool {
+	testenv.WaitFor(t, "the session is extended", func() bool {
 		return s.out.(*client).expiry.expires.Load() == auth.expires.UnixMilli()
 	})
 	w.sweepAll(now.Add(time.Minute))
@@ -172,7 +172,7 @@ func TestDrain(t *testing.T) {
 	n.readHello()
 	n.readFrame()
 	ns := w.awaitSession()
-	eventually(t, "both have joined", func() bool { return w.srv.wheel.len() == 2 })
+	testenv.WaitFor(t, "both have joined", func() bool { return w.srv.wheel.len() == 2 })
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	done := make(chan error, 1)
@@ -209,7 +209,7 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 			asked <- wire.Type(frame[4])
 		}()
 	}
-	eventually(t, "all have joined", func() bool { return w.srv.wheel.len() == 5 })
+	testenv.WaitFor(t, "all have joined", func() bool { return w.srv.wheel.len() == 5 })
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	_ = w.srv.Redirect(canceled, 5, time.Hour, false) // the first batch has one client
@@ -243,8 +243,8 @@ func TestStopEndsEveryKindOfConnection(t *testing.T) {
 }
 
 func TestTLSAndPlainOnOnePort(t *testing.T) {
-	cert, pool := testCertificate(t)
-	w := newFixture(t, withTLS(cert))
+	secure, pool := testnet.TLS()
+	w := newFixture(t, withTLS(secure))
 	client := &tls.Config{RootCAs: pool, ServerName: "example.com", NextProtos: []string{"h2", "http/1.1"}}
 	dial := func(addr net.Addr) *tls.Conn {
 		tc := tls.Client(w.dialRaw(addr), client)
@@ -299,8 +299,8 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 }
 
 func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
-	cert, _ := testCertificate(t)
-	w := newFixture(t, withTLS(cert), func(c *Config, _ *Deps, _ *fakeRouter) { c.PlainHTTP, c.PlainFrom = false, nil })
+	secure, _ := testnet.TLS()
+	w := newFixture(t, withTLS(secure), func(c *Config, _ *Deps, _ *fakeRouter) { c.PlainHTTP, c.PlainFrom = false, nil })
 	c := w.dialRaw(w.http)
 	_, _ = io.WriteString(c, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 	if b, _ := io.ReadAll(c); !strings.HasPrefix(string(b), "HTTP/1.1 400") || !strings.Contains(string(b), "TLS") {
@@ -314,7 +314,7 @@ func TestPlainIsRejectedIfTLSIsRequired(t *testing.T) {
 	c = w.dialRaw(w.http)
 	_, _ = c.Write([]byte{0x16, 3, 1, 0, 4, 99, 0, 0, 0})
 	_, _ = io.ReadAll(c)
-	eventually(t, "bad TLS is counted", func() bool { return w.metric("client_handshake_failed_total", "reason", "tls") == 1 })
+	testenv.WaitFor(t, "bad TLS is counted", func() bool { return w.metric("client_handshake_failed_total", "reason", "tls") == 1 })
 }
 
 func TestNewRejectsInvalidServerConfig(t *testing.T) {
@@ -336,15 +336,6 @@ func TestNewRejectsInvalidServerConfig(t *testing.T) {
 	if cfg.Validate() == nil {
 		t.Error("a negative limit was accepted")
 	}
-}
-
-func testCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
-	t.Helper()
-	https := httptest.NewTLSServer(nil) // started only for its test certificate
-	https.Close()
-	pool := x509.NewCertPool()
-	pool.AddCert(https.Certificate())
-	return https.TLS.Certificates[0], pool
 }
 
 func TestPanicOfTheSweepEndsOneClient(t *testing.T) {

@@ -8,13 +8,13 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"net/http/httptest"
 	"runtime"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -136,9 +136,8 @@ func (w *network) serve(ctx context.Context, n *node, nc net.Conn) {
 }
 
 func (w *network) enableTLS() {
-	https := httptest.NewTLSServer(nil) // started only for its test certificate
-	https.Close()
-	w.tlsConfig = &tls.Config{Certificates: https.TLS.Certificates, InsecureSkipVerify: true}
+	w.tlsConfig, _ = testnet.TLS()
+	w.tlsConfig.InsecureSkipVerify = true
 }
 
 func (w *network) breakAll() {

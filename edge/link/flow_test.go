@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -101,13 +102,7 @@ func (i *inbox) awaitMessages(t testing.TB, count int) []string {
 
 func (i *inbox) awaitEnd(t testing.TB) error {
 	t.Helper()
-	select {
-	case err := <-i.ended:
-		return err
-	case <-time.After(testTimeout):
-		t.Fatalf("%s: the flow did not end", i.name)
-		return nil
-	}
+	return testenv.Receive(t, i.ended, "%s: the flow did not end", i.name)
 }
 
 func dataFrame(text string) []byte {
@@ -355,11 +350,7 @@ func TestAllWaitingFlowsBecomeWritable(t *testing.T) {
 	}
 	w.partition(false)
 	for i := range flows {
-		select {
-		case <-ins[i].writable:
-		case <-time.After(testTimeout):
-			t.Fatalf("flow %d is still blocked", i)
-		}
+		testenv.Receive(t, ins[i].writable, "flow %d is still blocked", i)
 	}
 }
 
@@ -371,11 +362,7 @@ func TestFlowsAreNotifiedOfReconnects(t *testing.T) {
 	f := e.Flow(2, 7, 1, in)
 	for range 3 {
 		w.partition(false)
-		select {
-		case <-in.resumed:
-		case <-time.After(testTimeout):
-			t.Fatal("Resumed was not called")
-		}
+		testenv.Receive(t, in.resumed, "Resumed was not called")
 		if !f.Connected() {
 			t.Fatal("Connected() = false after Resumed")
 		}
@@ -544,11 +531,7 @@ func TestFlowsLoseNothingWhenConnectionsBreak(t *testing.T) {
 	close(broken)
 	senders.Wait()
 	for i, done := range dones {
-		select {
-		case <-done:
-		case <-time.After(testTimeout):
-			t.Fatalf("direction %d: the last frame did not arrive", i)
-		}
+		testenv.Receive(t, done, "direction %d: the last frame did not arrive", i)
 	}
 	t.Logf("%+v", e.Peers()[0])
 }

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -70,28 +71,8 @@ func startLinks(t *testing.T, deps Deps) *Links {
 		deps.Accept = refuseAll
 	}
 	l := New(Default(), deps)
-	ctx, cancel := context.WithCancel(context.Background())
-	done := make(chan struct{})
-	go func() {
-		_ = l.Run(ctx)
-		close(done)
-	}()
-	t.Cleanup(func() {
-		cancel()
-		<-done
-	})
+	testenv.Go(t, l.Run)
 	return l
-}
-
-func await[T any](t *testing.T, c <-chan T) T {
-	t.Helper()
-	select {
-	case v := <-c:
-		return v
-	case <-time.After(testTimeout):
-		t.Fatal("timed out")
-		panic("unreachable")
-	}
 }
 
 func TestLinkWhoseFirstConnectionBrokeIsRead(t *testing.T) {
@@ -100,11 +81,11 @@ func TestLinkWhoseFirstConnectionBrokeIsRead(t *testing.T) {
 	k := rawDialer{t: t, l: l, id: streamID{1}}
 	nc, served := k.startHandshake(true)
 	nc.Close() // the dialer disconnects before reading the handshake reply
-	if err := await(t, served); err == nil {
+	if err := testenv.Receive(t, served, "Serve did not return"); err == nil {
 		t.Fatal("Serve succeeded on a closed connection")
 	}
 	writeItem(t, k.connect(true), itemNotice, 0, []byte("heard"))
-	if got := await(t, notices); got != "heard" {
+	if got := testenv.Receive(t, notices, "no notice arrived"); got != "heard" {
 		t.Errorf("got %q", got)
 	}
 }
@@ -113,12 +94,7 @@ func TestOnlyOwnLinksMakeANodeUnreachable(t *testing.T) {
 	l := startLinks(t, Deps{})
 	k := rawDialer{t: t, l: l, id: streamID{2}}
 	k.connect(true).Close()
-	for deadline := time.Now().Add(testTimeout); l.Peers()[0].Connected > 0; {
-		if time.Now().After(deadline) {
-			t.Fatal("the connection is still there")
-		}
-		time.Sleep(time.Millisecond)
-	}
+	testenv.WaitFor(t, "the connection is gone", func() bool { return l.Peers()[0].Connected == 0 })
 	if lost := l.Unreachable(0); len(lost) > 0 {
 		t.Errorf("nodes %v count as unreachable", lost)
 	}
@@ -144,12 +120,7 @@ func TestCallbackPanicEndsOnlyItsLink(t *testing.T) {
 				writeItem(t, nc, itemFrames, 1, dataFrame("x"))
 			}
 		}
-		for deadline := time.Now().Add(testTimeout); len(l.streams()) > 0; {
-			if time.Now().After(deadline) {
-				t.Fatalf("%s: the link is still open", name)
-			}
-			time.Sleep(time.Millisecond)
-		}
+		testenv.WaitFor(t, name+" has closed the link", func() bool { return len(l.streams()) == 0 })
 	}
 }
 

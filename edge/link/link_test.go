@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -261,11 +263,7 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 	w := newNetwork(t)
 	a := w.startStreamNode(1, func(c *Config) { c.Heartbeat, c.Silence = 20*time.Millisecond, 60*time.Millisecond })
 	// Node 2 completes the handshake and then stays silent.
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { ln.Close() })
+	ln := testnet.Listen(t)
 	w.mu.Lock()
 	w.ports[2] = ln.Addr().String()
 	w.mu.Unlock()

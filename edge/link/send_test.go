@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -117,20 +118,15 @@ func TestMessagesToOtherNodesAreTimed(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _, _ = in.Read(make([]byte, 16)) }() // reads the ping, which triggers the acknowledgement
-	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+	testenv.WaitFor(t, "the message is timed", func() bool {
 		counted := 0.0
 		out.out.latency.Collect("x", func(name string, value float64, labels ...string) {
 			if len(labels) == 2 && labels[1] == "+Inf" {
 				counted = value
 			}
 		})
-		if counted == 1 {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the message was not timed")
-		}
-	}
+		return counted == 1
+	})
 }
 
 // BenchmarkRingWrite measures the overhead of latency sampling on ring buffer writes.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -64,11 +65,7 @@ func TestAppOfARegistration(t *testing.T) {
 }
 
 func TestPanicWhileRegisteringEndsItsConnectionOnly(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
+	ln := testnet.Listen(t)
 	o := New(&env.Env{Table: placement.New(), Tunnel: tunnel.Default()}, nil)
 	o.env.Config.PlainFrom = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	var log bytes.Buffer

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 // droppingSocket is a client socket that can drop incoming packets.
@@ -29,7 +30,7 @@ func (d *droppingSocket) ReadFrom(b []byte) (int, net.Addr, error) {
 // Bytes written before CloseAfterFlush must reach the client, even if packet loss lasts longer than the linger time.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
 	const size, linger = 10_000, 20 * time.Millisecond
-	socket := &droppingSocket{PacketConn: udpSocket(t)}
+	socket := &droppingSocket{PacketConn: testnet.ListenUDP(t)}
 	closed := make(chan struct{})
 	n := startNode(t, func(_ *Config, d *Deps) {
 		d.ServeNative = func(_ context.Context, s *Stream) {

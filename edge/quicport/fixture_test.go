@@ -5,12 +5,14 @@ import (
 	"crypto/tls"
 	"io"
 	"net"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/quic-go/quic-go"
 	"go.uber.org/goleak"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -27,9 +29,7 @@ func startNode(t *testing.T, change func(*Config, *Deps)) *node {
 	n := &node{streams: make(chan *Stream, 10)}
 	cfg := Default()
 	cfg.TokenKey, cfg.ResetKey = [32]byte{1}, [32]byte{2}
-	https := httptest.NewTLSServer(nil) // httptest gives every node the same certificate
-	https.Close()
-	secure := &tls.Config{Certificates: https.TLS.Certificates}
+	secure, _ := testnet.TLS() // every node gets the same certificate
 	secure.SetSessionTicketKeys([][32]byte{{3}})
 	d := Deps{TLS: secure, ServeNative: n.echo}
 	if change != nil {
@@ -39,17 +39,9 @@ func startNode(t *testing.T, change func(*Config, *Deps)) *node {
 	if n.Port, err = New(cfg, d); err != nil {
 		t.Fatal(err)
 	}
-	socket := udpSocket(t)
+	socket := testnet.ListenUDP(t)
 	n.addr = socket.LocalAddr().(*net.UDPAddr)
-	ctx, cancel := context.WithCancel(context.Background())
-	served := make(chan error, 1)
-	go func() { served <- n.Serve(ctx, socket) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
+	testenv.Serve(t, func(ctx context.Context) error { return n.Serve(ctx, socket) })
 	return n
 }
 
@@ -68,16 +60,6 @@ func (n *node) echo(ctx context.Context, s *Stream) {
 	_ = s.Close()
 }
 
-func udpSocket(t *testing.T) *net.UDPConn {
-	t.Helper()
-	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = socket.Close() })
-	return socket
-}
-
 // client is a QUIC client that caches address tokens and session tickets, as an SDK does.
 type client struct {
 	t         *testing.T
@@ -87,7 +69,7 @@ type client struct {
 }
 
 func newClient(t *testing.T) *client {
-	c := &client{t: t, transport: clientTransport(t, udpSocket(t))}
+	c := &client{t: t, transport: clientTransport(t, testnet.ListenUDP(t))}
 	c.tls = &tls.Config{InsecureSkipVerify: true, ServerName: "edge", NextProtos: []string{Native}, ClientSessionCache: tls.NewLRUClientSessionCache(1)}
 	c.quic = &quic.Config{EnableDatagrams: true, TokenStore: quic.NewLRUTokenStore(1, 1)}
 	return c
@@ -135,10 +117,10 @@ func (c *client) echo(stream *quic.Stream, message string) {
 // sendInitialPackets starts a handshake that never completes. It returns the client's socket and the number of bytes sent.
 func sendInitialPackets(t *testing.T, n *node) (*net.UDPConn, int) {
 	t.Helper()
-	trap, out := udpSocket(t), udpSocket(t)
+	trap, out := testnet.ListenUDP(t), testnet.ListenUDP(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
-	tr := clientTransport(t, udpSocket(t))
+	tr := clientTransport(t, testnet.ListenUDP(t))
 	go func() {
 		defer close(done)
 		_, _ = tr.Dial(ctx, trap.LocalAddr(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{Native}}, nil)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/quic-go/quic-go"
+
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
@@ -214,7 +216,7 @@ func TestClientKeepsItsConnectionOnAnotherNetwork(t *testing.T) {
 	n, c := startNode(t, nil), newClient(t)
 	conn, stream := c.connect(n)
 	served := <-n.streams
-	other := udpSocket(t)
+	other := testnet.ListenUDP(t)
 	path, err := conn.AddPath(clientTransport(t, other))
 	if err != nil {
 		t.Fatal(err)

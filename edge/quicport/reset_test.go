@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 // recordingSocket is a client socket that records outgoing packets, as an eavesdropper would.
@@ -25,14 +27,14 @@ func (w *recordingSocket) WriteTo(b []byte, to net.Addr) (int, error) {
 func TestOtherNodesCannotBeMadeToEndAConnection(t *testing.T) {
 	first := startNode(t, func(cfg *Config, _ *Deps) { cfg.Node = "first" })
 	second := startNode(t, func(cfg *Config, _ *Deps) { cfg.Node = "second" })
-	socket, c := &recordingSocket{UDPConn: udpSocket(t)}, newClient(t)
+	socket, c := &recordingSocket{UDPConn: testnet.ListenUDP(t)}, newClient(t)
 	c.transport = clientTransport(t, struct{ net.PacketConn }{socket})
 	_, stream := c.connect(first)
 	for socket.lastPacket.Load() == nil {
 		c.echo(stream, "hello")
 	}
 	packet := append(*socket.lastPacket.Load(), make([]byte, 100)...) // pad the packet, because the node sends no reset for small packets
-	observer, b := udpSocket(t), make([]byte, 2000)
+	observer, b := testnet.ListenUDP(t), make([]byte, 2000)
 	if _, err := observer.WriteTo(packet, second.addr); err != nil {
 		t.Fatal(err)
 	}

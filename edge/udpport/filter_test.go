@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"net"
-	"runtime"
 	"testing"
 
 	"github.com/pion/dtls/v4/pkg/crypto/ciphersuite"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 // typeCertificate is a handshake message type that differs from all datagram kinds.
@@ -28,14 +30,6 @@ func handshakeRecord(number uint64, message []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(b, uint16(len(message))), message...)
 }
 
-func heapInUse() int {
-	runtime.GC()
-	runtime.GC() // sync.Pool frees its buffers only in the second cycle
-	var m runtime.MemStats
-	runtime.ReadMemStats(&m)
-	return int(m.HeapAlloc)
-}
-
 // The DTLS library buffers out-of-order handshake messages, even on an established connection. The port's filters must bound
 // that memory.
 func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
@@ -51,14 +45,14 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sealCertificatesAsHandshake(t)
-			n, socket := startNode(t, nil), udpSocket(t)
+			n, socket := startNode(t, nil), testnet.ListenUDP(t)
 			conn, err := dial(t, socket, n.addr)
 			if err != nil {
 				t.Fatal(err)
 			}
 			s := startTestStream(t, conn)
 			mustEcho(t, s, "before")
-			before := heapInUse()
+			before := testenv.HeapInUse()
 			for i := range 2_000 {
 				if err := write(conn, socket, n.addr, i); err != nil {
 					t.Fatal(err)
@@ -67,7 +61,7 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 					mustEcho(t, s, "between") // the echo proves that the node has read the earlier records
 				}
 			}
-			if took := heapInUse() - before; took > 500<<10 {
+			if took := testenv.HeapInUse() - before; took > 500<<10 {
 				t.Errorf("the node keeps %d KiB for one client", took>>10)
 			}
 			mustEcho(t, s, "after"+string(rune(typeHandshake))) // the last byte mimics a handshake record

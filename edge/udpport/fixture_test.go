@@ -6,12 +6,14 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/pion/dtls/v4"
 	"go.uber.org/goleak"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 const testTimeout = 20 * time.Second
@@ -27,31 +29,22 @@ type node struct {
 
 func startNode(t *testing.T, change func(*Config)) *node {
 	t.Helper()
-	https := httptest.NewTLSServer(nil) // started only for its test certificate
-	https.Close()
+	secure, _ := testnet.TLS()
 	n, cfg := &node{streams: make(chan *Stream, 10)}, Default()
 	if change != nil {
 		change(&cfg)
 	}
 	var err error
 	n.Port, err = New(cfg, Deps{ServeNative: n.echo, Certificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-		pair := &https.TLS.Certificates[0]
+		pair := &secure.Certificates[0]
 		return pair, hello.SupportsCertificate(pair) // a node with several certificates runs the same check
 	}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket := udpSocket(t)
+	socket := testnet.ListenUDP(t)
 	n.addr = socket.LocalAddr().(*net.UDPAddr)
-	ctx, cancel := context.WithCancel(context.Background())
-	served := make(chan error, 1)
-	go func() { served <- n.Serve(ctx, socket) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
+	testenv.Serve(t, func(ctx context.Context) error { return n.Serve(ctx, socket) })
 	return n
 }
 
@@ -62,20 +55,10 @@ func (n *node) echo(_ context.Context, s *Stream) {
 	_ = s.Close()
 }
 
-func udpSocket(t *testing.T) *net.UDPConn {
-	t.Helper()
-	socket, err := net.ListenUDP("udp", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = socket.Close() })
-	return socket
-}
-
 // connect performs a DTLS handshake with the node at addr, and returns the client's Stream.
 func connect(t *testing.T, addr net.Addr, more ...dtls.ClientOption) (*Stream, error) {
 	t.Helper()
-	conn, err := dial(t, udpSocket(t), addr, more...)
+	conn, err := dial(t, testnet.ListenUDP(t), addr, more...)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/pion/dtls/v4/pkg/protocol"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func TestStreamAndDatagramsGoBothWays(t *testing.T) {
@@ -53,8 +54,8 @@ func TestClientOfAnotherProtocolIsRefused(t *testing.T) {
 
 func captureClientHello(t *testing.T) []byte {
 	t.Helper()
-	trap := udpSocket(t)
-	conn, err := dtls.Client(udpSocket(t), trap.LocalAddr(), dtls.WithInsecureSkipVerify(true), dtls.WithSupportedProtocols(Native))
+	trap := testnet.ListenUDP(t)
+	conn, err := dtls.Client(testnet.ListenUDP(t), trap.LocalAddr(), dtls.WithInsecureSkipVerify(true), dtls.WithSupportedProtocols(Native))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +84,7 @@ func TestAmplificationIsAtMostThreefold(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := startNode(t, func(cfg *Config) { cfg.Plain, cfg.Handshake = c.plain, handshake })
-			out := udpSocket(t)
+			out := testnet.ListenUDP(t)
 			if _, err := out.WriteTo(c.send, n.addr); err != nil {
 				t.Fatal(err)
 			}
@@ -109,7 +110,7 @@ func TestUnfinishedHandshakesAreLimitedAndKeepNoClientOut(t *testing.T) {
 	n := startNode(t, func(cfg *Config) { cfg.MaxHalfOpen, cfg.Handshake = most, time.Minute })
 	first := captureClientHello(t)
 	for range 3 * most {
-		out := udpSocket(t)
+		out := testnet.ListenUDP(t)
 		if _, err := out.WriteTo(first, n.addr); err != nil {
 			t.Fatal(err)
 		}
@@ -132,7 +133,7 @@ func TestUnfinishedHandshakesAreLimitedAndKeepNoClientOut(t *testing.T) {
 
 func TestUnfinishedHandshakeEndsInTime(t *testing.T) {
 	n := startNode(t, func(cfg *Config) { cfg.Handshake = 50 * time.Millisecond })
-	if _, err := udpSocket(t).WriteTo(captureClientHello(t), n.addr); err != nil {
+	if _, err := testnet.ListenUDP(t).WriteTo(captureClientHello(t), n.addr); err != nil {
 		t.Fatal(err)
 	}
 	for n.count.Failed.Load() == 0 {
@@ -154,7 +155,7 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 				}
 			}
 			mustEcho(t, s, "before")
-			random, outsider, first := rand.New(rand.NewPCG(1, 2)), udpSocket(t), captureClientHello(t)
+			random, outsider, first := rand.New(rand.NewPCG(1, 2)), testnet.ListenUDP(t), captureClientHello(t)
 			for i := range 3_000 {
 				b := make([]byte, random.IntN(1400))
 				for i := range b {
@@ -207,7 +208,7 @@ type natRelay struct {
 }
 
 func startRelay(t *testing.T, target *net.UDPAddr) *natRelay {
-	r := &natRelay{t: t, in: udpSocket(t), target: target}
+	r := &natRelay{t: t, in: testnet.ListenUDP(t), target: target}
 	r.rebind()
 	r.wg.Go(func() {
 		b := make([]byte, readBufferSize)
@@ -232,7 +233,7 @@ func startRelay(t *testing.T, target *net.UDPAddr) *natRelay {
 
 // rebind changes the client's source address.
 func (r *natRelay) rebind() {
-	out := udpSocket(r.t)
+	out := testnet.ListenUDP(r.t)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.out != nil {

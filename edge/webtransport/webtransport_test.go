@@ -4,9 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +14,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/edge/quicport"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,29 +37,17 @@ func newTestPort(t *testing.T, handshake time.Duration) *testPort {
 	w := &testPort{t: t, apps: make(chan wire.AppID, 1), panics: make(chan any, 1)}
 	cfg := quicport.Default()
 	cfg.Handshake = handshake
-	https := httptest.NewTLSServer(nil) // started only for its test certificate
-	https.Close()
+	secure, _ := testnet.TLS()
 	port, err := quicport.New(cfg, quicport.Deps{
-		TLS: &tls.Config{Certificates: https.TLS.Certificates}, ServeNative: func(context.Context, *quicport.Stream) {},
+		TLS: secure, ServeNative: func(context.Context, *quicport.Stream) {},
 		Handlers: map[string]quicport.Handler{ALPN: New(cfg.Window, w.echo).Serve},
 		OnPanic:  func(p any) { w.panics <- p },
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	served := make(chan error, 1)
-	go func() { served <- port.Serve(ctx, socket) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-served; err != nil {
-			t.Error(err)
-		}
-	})
+	socket := testnet.ListenUDP(t)
+	testenv.Serve(t, func(ctx context.Context) error { return port.Serve(ctx, socket) })
 	w.conn, err = quic.DialAddr(t.Context(), socket.LocalAddr().String(), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{ALPN}},
 		&quic.Config{EnableDatagrams: true, EnableStreamResetPartialDelivery: true})
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func memoryConn(opt Options) (*Conn, net.Conn) {
@@ -53,7 +55,7 @@ func TestSharedMessageIsKeptOnce(t *testing.T) {
 			t.Fatalf("the peer got %d bytes, or other ones", len(got))
 		}
 	}
-	eventually(t, "the memory is free", func() bool { used, _ := budget.Used(); return used == 0 })
+	testenv.WaitFor(t, "the memory is free", func() bool { used, _ := budget.Used(); return used == 0 })
 }
 
 // Copied and shared bytes arrive in append order, even if the Writer pauses.
@@ -90,7 +92,7 @@ func TestSharedAndOwnBytesKeepTheirOrder(t *testing.T) {
 				t.Errorf("the peer got %d of %d bytes, or other ones", len(got), len(want))
 			}
 			// Over TLS, the peer can read the end of the stream before the last write has returned.
-			eventually(t, "the memory is free", func() bool {
+			testenv.WaitFor(t, "the memory is free", func() bool {
 				used, _ := base.budget.Used()
 				return used == 0 && w.Queued() == 0 && w.backlog == nil
 			})
@@ -162,7 +164,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	modest := conn(1, 400)
 	small, large := conn(2, 250), conn(2, 300)
 	late := conn(3, 100)
-	eventually(t, "one is cut", func() bool { return errors.Is(large.Err(), ErrMemory) })
+	testenv.WaitFor(t, "one is cut", func() bool { return errors.Is(large.Err(), ErrMemory) })
 	for _, c := range []*Conn{modest, small, late} {
 		if c.Err() != nil {
 			t.Errorf("a connection with %d bytes was closed as well", c.charged)
@@ -178,7 +180,7 @@ func TestBudgetClosesTheLargestUser(t *testing.T) {
 	if !budget.Reserve(4, 250) { // evicts the connection that uses 400 bytes
 		t.Error("Reserve failed although another owner uses more memory")
 	}
-	eventually(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
+	testenv.WaitFor(t, "another is cut", func() bool { return errors.Is(modest.Err(), ErrMemory) })
 	last := conn(6, 200)
 	if budget.Reserve(5, 250) {
 		t.Error("Reserve succeeded although no other owner uses more memory")
@@ -231,7 +233,7 @@ func TestPeerThatReadsNothingUsesNoMoreThanTheBudget(t *testing.T) {
 			if most > 5<<20 {
 				t.Errorf("%d bytes were used", most)
 			}
-			eventually(t, "all is given back", func() bool { used, _ := budget.Used(); return used == 0 && w.Queued() == 0 })
+			testenv.WaitFor(t, "all is given back", func() bool { used, _ := budget.Used(); return used == 0 && w.Queued() == 0 })
 		})
 	}
 }

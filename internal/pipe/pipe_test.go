@@ -6,7 +6,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"net/http/httptest"
 	"os"
 	"runtime"
 	"sync"
@@ -14,6 +13,9 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -23,18 +25,7 @@ const testTimeout = 10 * time.Second
 // tcpPair returns both ends of a loopback TCP connection.
 func tcpPair(t testing.TB) (a, b net.Conn) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }()
-	if a, err = net.Dial("tcp", ln.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if b, err = ln.Accept(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _, _ = a.Close(), b.Close() })
+	b, a = testnet.Pair(t)
 	// Small kernel buffers force the Conn to queue bytes. With much smaller buffers, loopback TCP would take seconds to
 	// reopen a closed window.
 	_, _ = a.(*net.TCPConn).SetWriteBuffer(256<<10), b.(*net.TCPConn).SetReadBuffer(256<<10)
@@ -57,15 +48,6 @@ var wholePattern = sync.OnceValue(func() []byte {
 	}
 	return b
 })
-
-func eventually(t *testing.T, what string, f func() bool) {
-	t.Helper()
-	for end := time.Now().Add(testTimeout); !f(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting until %s", what)
-		}
-	}
-}
 
 func readAllAsync(c net.Conn) <-chan []byte {
 	got := make(chan []byte, 1)
@@ -94,7 +76,7 @@ func TestWriteNeverBlocksAndLosesNothing(t *testing.T) {
 				t.Fatal("the kernel accepted all 3 MiB, so nothing was queued")
 			}
 			got := readAllAsync(b)
-			eventually(t, "everything is taken", func() bool { return c.Pending() == 0 })
+			testenv.WaitFor(t, "everything is taken", func() bool { return c.Pending() == 0 })
 			_ = c.Close()
 			if got := <-got; !bytes.Equal(got, want) {
 				t.Errorf("%d bytes arrived, want %d, or they differ", len(got), len(want))
@@ -132,7 +114,7 @@ func TestStalledPeerIsCut(t *testing.T) {
 			if _, err := c.Write(pattern(3 << 20)); err != nil {
 				t.Fatal(err)
 			}
-			eventually(t, "it is cut", func() bool { return errors.Is(c.Err(), ErrSlow) })
+			testenv.WaitFor(t, "it is cut", func() bool { return errors.Is(c.Err(), ErrSlow) })
 		})
 	}
 }
@@ -190,7 +172,7 @@ func TestCloseAfterFlush(t *testing.T) {
 	a, _ = tcpPair(t)
 	c = NewConn(a, Options{MaxPending: 64 << 20, Stall: time.Minute})
 	c.CloseAfterFlush(20 * time.Millisecond)
-	eventually(t, "linger closes", func() bool { return errors.Is(c.Err(), net.ErrClosed) })
+	testenv.WaitFor(t, "linger closes", func() bool { return errors.Is(c.Err(), net.ErrClosed) })
 }
 
 func TestPeekByte(t *testing.T) {
@@ -343,9 +325,9 @@ func readerPair(t testing.TB, secure bool) (c net.Conn, client net.Conn) {
 	if !secure {
 		return pc, b
 	}
-	https := httptest.NewTLSServer(nil) // started only for its certificate
-	https.Close()
-	server := tls.Server(pc, &tls.Config{Certificates: https.TLS.Certificates, DynamicRecordSizingDisabled: true})
+	config, _ := testnet.TLS()
+	config.DynamicRecordSizingDisabled = true
+	server := tls.Server(pc, config)
 	tc := tls.Client(b, &tls.Config{InsecureSkipVerify: true})
 	shaken := make(chan error, 1)
 	go func() { shaken <- tc.Handshake() }()

@@ -6,15 +6,16 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // The Go SDK of 0.2.0 wrote room 1. Its JavaScript SDK wrote room 2, and opened it once more.
 func TestRoomsOfVersion020OpenAndGetAName(t *testing.T) {
 	dir := t.TempDir()
-	check(t, os.CopyFS(dir, os.DirFS("testdata/0.2.0")))
+	testenv.Check(t, os.CopyFS(dir, os.DirFS("testdata/0.2.0")))
 	_, err := Check(t.Context(), Dir(dir))
-	check(t, err)
+	testenv.Check(t, err)
 	for _, room := range []wire.RoomID{1, 2} {
 		want := sample
 		for _, name := range []string{" Café №7\n", ""} {
@@ -23,7 +24,7 @@ func TestRoomsOfVersion020OpenAndGetAName(t *testing.T) {
 				t.Fatalf("room %v: got %+v, want %+v (error %v)", room, got, want, err)
 			}
 			want.Name = name
-			check(t, w.Commit(t.Context(), want))
+			testenv.Check(t, w.Commit(t.Context(), want))
 		}
 	}
 }
@@ -33,7 +34,7 @@ func TestNameLeavesTheRecordsUnchanged(t *testing.T) {
 	bucket, named := memory{}, sample
 	named.Name = "private-42"
 	w, _ := open(t, bucket, 1)
-	check(t, w.Commit(t.Context(), named))
+	testenv.Check(t, w.Commit(t.Context(), named))
 	if string(bucket[recordName(2)]) != string(record{kindState, 1, 0, sample}.encode()) || string(bucket["name"]) != named.Name {
 		t.Errorf("the bucket has %q", bucket)
 	}
@@ -43,7 +44,7 @@ func TestRoomKeepsItsFirstName(t *testing.T) {
 	bucket := memory{}
 	for _, name := range []string{"private-42", "", "other"} {
 		w, _ := open(t, bucket, 1)
-		check(t, w.Commit(t.Context(), State{Name: name}))
+		testenv.Check(t, w.Commit(t.Context(), State{Name: name}))
 		if _, state := open(t, bucket, 1); state.Name != "private-42" {
 			t.Errorf("after a commit with the name %q, the room has the name %q", name, state.Name)
 		}

@@ -16,6 +16,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // transport responds to requests in memory. A response with status 0 is a broken connection.
@@ -79,7 +81,7 @@ func expectError(t *testing.T, err error, want string) {
 func useStore(t *testing.T, bucket Bucket) {
 	t.Helper()
 	_, err := Check(t.Context(), bucket)
-	check(t, err)
+	testenv.Check(t, err)
 	content := ""
 	for range 3 {
 		w, state := open(t, bucket, 1)
@@ -88,7 +90,7 @@ func useStore(t *testing.T, bucket Bucket) {
 		}
 		for range 3 {
 			content += "x"
-			check(t, w.Commit(t.Context(), State{Content: []byte(content), Name: "my room"}))
+			testenv.Check(t, w.Commit(t.Context(), State{Content: []byte(content), Name: "my room"}))
 		}
 	}
 }

@@ -30,17 +30,10 @@ var sample = State{
 	Failed:  []Message{{"b", wire.ClientID{2}, 9}},
 }
 
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 func open(t *testing.T, bucket Bucket, epoch wire.Epoch) (*Writer, State) {
 	t.Helper()
 	w, state, err := Open(t.Context(), bucket, math.MaxUint64, epoch)
-	check(t, err)
+	testenv.Check(t, err)
 	return w, state
 }
 
@@ -69,7 +62,7 @@ func FuzzRecord(f *testing.F) {
 func TestDamagedRecordIsNeverLoaded(t *testing.T) {
 	bucket := memory{}
 	w, _ := open(t, bucket, 1)
-	check(t, w.Commit(t.Context(), sample))
+	testenv.Check(t, w.Commit(t.Context(), sample))
 	data := bucket[recordName(2)]
 	for i := range data {
 		data[i] ^= 1
@@ -85,7 +78,7 @@ func TestOnlyOneSealAndTwoStatesRemain(t *testing.T) {
 	for epoch, commits := range []int{5, 0, 0, 1, 0, 5} {
 		w, _ := open(t, bucket, wire.Epoch(epoch))
 		for range commits {
-			check(t, w.Commit(t.Context(), sample))
+			testenv.Check(t, w.Commit(t.Context(), sample))
 		}
 		if want := 2 + min(commits, 1); len(bucket) != want {
 			t.Errorf("epoch %d: the bucket has %d files, want %d", epoch, len(bucket), want)
@@ -98,7 +91,7 @@ func TestOversizedStateLeavesTheWriterUsable(t *testing.T) {
 	if w.Commit(t.Context(), State{Content: make([]byte, maxRecord)}) == nil {
 		t.Error("the commit succeeded")
 	}
-	check(t, w.Commit(t.Context(), sample))
+	testenv.Check(t, w.Commit(t.Context(), sample))
 }
 
 // losingResponses reports an error after each write while lose is set.
@@ -122,7 +115,7 @@ func TestWriterContinuesAfterALostResponse(t *testing.T) {
 		t.Fatal("the commit succeeded")
 	}
 	*bucket.lose = false
-	check(t, w.Commit(t.Context(), State{Content: []byte("second")}))
+	testenv.Check(t, w.Commit(t.Context(), State{Content: []byte("second")}))
 	if _, state := open(t, bucket, 2); string(state.Content) != "second" {
 		t.Errorf("the store has %q", state.Content)
 	}
@@ -153,10 +146,10 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 	const epoch = 1<<63 + 1
 	first, _ := open(t, bucket, epoch)
 	for range 3 {
-		check(t, first.Commit(t.Context(), sample))
+		testenv.Check(t, first.Commit(t.Context(), sample))
 	}
 	id, err := Check(t.Context(), bucket)
-	check(t, err)
+	testenv.Check(t, err)
 	script := fmt.Sprintf(`
 		import assert from "node:assert/strict";
 		import { FencedError, directoryBucket, openStore, s3Bucket } from "../js/backend/backend.js";
@@ -191,7 +184,7 @@ func TestRoomMovesBetweenGoAndJavaScript(t *testing.T) {
 // The values are the example "GET Object" of the Amazon S3 API reference.
 func TestSignatureMatchesTheExampleOfAWS(t *testing.T) {
 	req, err := http.NewRequest(http.MethodGet, "https://examplebucket.s3.amazonaws.com/test.txt", nil)
-	check(t, err)
+	testenv.Check(t, err)
 	req.Header.Set("Range", "bytes=0-9")
 	Credentials{AccessKey: "example", SecretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"}.sign(req, "us-east-1", nil, time.Date(2013, 5, 24, 0, 0, 0, 0, time.UTC))
 	const want = "AWS4-HMAC-SHA256 Credential=example/20130524/us-east-1/s3/aws4_request,SignedHeaders=host;range;x-amz-content-sha256;x-amz-date," +
@@ -211,7 +204,7 @@ func TestS3RetriesIfTheServerClosesAUsedConnection(t *testing.T) {
 	}))
 	defer server.Close()
 	for _, name := range []string{"first", "second"} {
-		check(t, S3{URL: server.URL}.Create(t.Context(), "room-1", name, []byte("data")))
+		testenv.Check(t, S3{URL: server.URL}.Create(t.Context(), "room-1", name, []byte("data")))
 	}
 }
 
@@ -223,10 +216,10 @@ func TestRealS3Server(t *testing.T) {
 	}
 	// These names sort before all records, so the records are on the second page of a listing.
 	for i := range 1000 {
-		check(t, bucket.Create(t.Context(), "room-"+wire.RoomID(math.MaxUint64).String(), fmt.Sprint("-", i), nil))
+		testenv.Check(t, bucket.Create(t.Context(), "room-"+wire.RoomID(math.MaxUint64).String(), fmt.Sprint("-", i), nil))
 	}
 	options, err := json.Marshal(map[string]string{"url": bucket.URL, "prefix": bucket.Prefix})
-	check(t, err)
+	testenv.Check(t, err)
 	moveThroughJavaScript(t, bucket, fmt.Sprintf("s3Bucket(%s)", options))
 	handOver(t, 50, func() Bucket { return bucket })
 }

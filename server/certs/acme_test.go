@@ -21,6 +21,8 @@ import (
 
 	"github.com/caddyserver/certmagic"
 	"go.uber.org/zap"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // memoryTable is an in-memory Table that records which names were accessed.
@@ -105,11 +107,7 @@ func startRejectedACME(t *testing.T, records func(server, name string) map[strin
 			t.Errorf("Run: %v", err)
 		}
 	})
-	select {
-	case <-w.requested:
-	case <-time.After(20 * time.Second):
-		t.Fatal("the ACME server received no request")
-	}
+	testenv.Receive(t, w.requested, "the ACME server received no request")
 	return w
 }
 

@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestGoldenFirstMessages(t *testing.T) {
@@ -21,11 +23,11 @@ func TestGoldenFirstMessages(t *testing.T) {
 		"21 B, join":     {false, "01" + tokenHx + "0123456789abcdef", FirstMessage{Revision: 'B', Token: []byte(token), State: r1}},
 		"C, empty token": {false, "0000 0000000000000000", FirstMessage{Revision: 'C', Token: []byte{}}},
 	} {
-		got, err := ParseFirstMessage(c.text, unhex(c.hex))
+		got, err := ParseFirstMessage(c.text, testenv.Unhex(c.hex))
 		if err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
-		if b := got.Append([]byte("x")); !bytes.Equal(b[1:], unhex(c.hex)) {
+		if b := got.Append([]byte("x")); !bytes.Equal(b[1:], testenv.Unhex(c.hex)) {
 			t.Errorf("%s: written as %x", name, b)
 		}
 	}
@@ -47,7 +49,7 @@ func TestFirstMessagesRefused(t *testing.T) {
 		"00ffffffffff7f":                      ErrTooBig,
 		hex.EncodeToString(longToken):         ErrTooBig,
 	} {
-		if got, err := ParseFirstMessage(false, unhex(in)); !errors.Is(err, want) {
+		if got, err := ParseFirstMessage(false, testenv.Unhex(in)); !errors.Is(err, want) {
 			t.Errorf("%.40s: %+v, %v; want %v", in, got, err, want)
 		}
 	}
@@ -63,7 +65,7 @@ func TestConnectOfEveryClient(t *testing.T) {
 		t.Errorf("22: written as %s, %v", b, err)
 	}
 	for name, text := range map[string]string{
-		"TypeScript":  string(unhex(golden)),
+		"TypeScript":  string(testenv.Unhex(golden)),
 		"C#":          `{"token": "` + token + `", "stateId": "mf9g063v08f"}`,
 		"unknown key": `{"token":"` + token + `","v":{"a":[1]},"stateId":"mf9g063v08f"}`,
 	} {
@@ -90,7 +92,7 @@ func TestConnectOfEveryClient(t *testing.T) {
 }
 
 func TestGoldenTCP(t *testing.T) {
-	want := unhex(tokenHx + "03617070 0123456789abcdef")
+	want := testenv.Unhex(tokenHx + "03617070 0123456789abcdef")
 	h := TCPHandshake{Token: []byte(token), App: []byte("app"), State: r1}
 	if b := h.Append([]byte("x")); !bytes.Equal(b[1:], want) {
 		t.Errorf("17: written as %x", b)
@@ -124,7 +126,7 @@ func TestGoldenTCP(t *testing.T) {
 func TestTCPHandshakeWithATokenOfTwoLengthBytes(t *testing.T) {
 	h := TCPHandshake{Token: bytes.Repeat([]byte("t"), 300), App: bytes.Repeat([]byte("a"), 64), State: r1}
 	b := h.Append(nil)
-	if !bytes.HasPrefix(b, unhex("822c74")) {
+	if !bytes.HasPrefix(b, testenv.Unhex("822c74")) {
 		t.Fatalf("begins with %x", b[:3])
 	}
 	if got, n, err := ParseTCPHandshake(b); err != nil || n != len(b) || !reflect.DeepEqual(got, h) {
@@ -143,7 +145,7 @@ func TestTCPHandshakesRefusedAtTheLength(t *testing.T) {
 		tokenHx + "8101",
 		tokenHx + "ffffffffffffffff7f",
 	} {
-		if got, n, err := ParseTCPHandshake(unhex(in)); !errors.Is(err, ErrTooBig) || n != 0 {
+		if got, n, err := ParseTCPHandshake(testenv.Unhex(in)); !errors.Is(err, ErrTooBig) || n != 0 {
 			t.Errorf("%s: %+v, %d, %v", in, got, n, err)
 		}
 	}
@@ -158,7 +160,7 @@ func TestClientFrames(t *testing.T) {
 		"00": {}, "006869": {payload: "hi"}, "01": {kind: ClientPong},
 		"": {err: ErrShort}, "0100": {err: ErrTrailing}, "02": {err: ErrType}, "ff68": {err: ErrType},
 	} {
-		kind, payload, err := DecodeClientFrame(unhex(in))
+		kind, payload, err := DecodeClientFrame(testenv.Unhex(in))
 		if kind != c.kind || string(payload) != c.payload || !errors.Is(err, c.err) {
 			t.Errorf("%s: %d, %q, %v", in, kind, payload, err)
 		}

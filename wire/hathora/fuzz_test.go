@@ -4,37 +4,21 @@ import (
 	"bytes"
 	"encoding/json"
 	"reflect"
-	"runtime"
 	"testing"
 	"unicode/utf8"
-)
 
-// checkAllocLimit fails the test if f allocates more than 2*input bytes plus 64 KiB. It makes up to ten attempts, because
-// allocations by other goroutines can inflate a measurement.
-func checkAllocLimit(t *testing.T, input int, f func()) {
-	t.Helper()
-	limit := uint64(2*input + 64<<10)
-	var before, after runtime.MemStats
-	for range 10 {
-		runtime.ReadMemStats(&before)
-		f()
-		runtime.ReadMemStats(&after)
-		if after.TotalAlloc-before.TotalAlloc <= limit {
-			return
-		}
-	}
-	t.Fatalf("%d bytes allocated for %d bytes of input", after.TotalAlloc-before.TotalAlloc, input)
-}
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
 
 func FuzzStoreFrame(f *testing.F) {
 	for _, g := range append(toStore, fromStore...) {
-		f.Add(unhex(g.hex))
+		f.Add(testenv.Unhex(g.hex))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var from, to StoreFrame
 		var fromErr, toErr error
 		var n int
-		checkAllocLimit(t, len(data), func() {
+		testenv.CheckAllocLimit(t, len(data), func() {
 			var body []byte
 			var err error
 			if body, n, err = SplitFrame(data, MaxFrame); err != nil {
@@ -90,7 +74,7 @@ func FuzzRegistration(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		var n int
 		var err error
-		checkAllocLimit(t, len(data), func() { n, err = ScanRegistration(data) })
+		testenv.CheckAllocLimit(t, len(data), func() { n, err = ScanRegistration(data) })
 		var pieces RegistrationScanner
 		half, _ := pieces.Scan(data[:len(data)/2])
 		if whole, wholeErr := pieces.Scan(data); half == 0 && (whole != n || wholeErr != err) {
@@ -105,7 +89,7 @@ func FuzzRegistration(f *testing.F) {
 			return
 		}
 		var r Registration
-		checkAllocLimit(t, n, func() { r, err = ParseRegistration(data[:n]) })
+		testenv.CheckAllocLimit(t, n, func() { r, err = ParseRegistration(data[:n]) })
 		if err != nil {
 			return
 		}
@@ -135,18 +119,18 @@ func compact(raw json.RawMessage) json.RawMessage {
 // FuzzFirstMessage fuzzes the handshake parsers for WebSocket and TCP clients.
 func FuzzFirstMessage(f *testing.F) {
 	f.Add(true, []byte(token))
-	f.Add(false, unhex("00"+tokenHx+"0123456789abcdef"))
-	f.Add(false, unhex("01"+tokenHx+"0123456789abcdef"))
-	f.Add(false, unhex("00"+tokenHx))
+	f.Add(false, testenv.Unhex("00"+tokenHx+"0123456789abcdef"))
+	f.Add(false, testenv.Unhex("01"+tokenHx+"0123456789abcdef"))
+	f.Add(false, testenv.Unhex("00"+tokenHx))
 	f.Add(false, []byte(`{"stateId":"mf9g063v08f","token":"a.b.c"}`))
-	f.Add(false, unhex(tokenHx+"03617070 0123456789abcdef 00000003006869"))
-	f.Add(false, unhex("822c"))
-	f.Add(false, unhex("0000000101"))
+	f.Add(false, testenv.Unhex(tokenHx+"03617070 0123456789abcdef 00000003006869"))
+	f.Add(false, testenv.Unhex("822c"))
+	f.Add(false, testenv.Unhex("0000000101"))
 	f.Fuzz(func(t *testing.T, text bool, data []byte) {
 		var first FirstMessage
 		var connect Connect
 		var firstErr, connectErr error
-		checkAllocLimit(t, len(data), func() {
+		testenv.CheckAllocLimit(t, len(data), func() {
 			first, firstErr = ParseFirstMessage(text, data)
 			connect, connectErr = ParseConnect(data)
 		})
@@ -181,7 +165,7 @@ func checkTCP(t *testing.T, data []byte) {
 	var h TCPHandshake
 	var n int
 	var err error
-	checkAllocLimit(t, len(data), func() { h, n, err = ParseTCPHandshake(data) })
+	testenv.CheckAllocLimit(t, len(data), func() { h, n, err = ParseTCPHandshake(data) })
 	if err == nil && n > 0 {
 		if n > MaxTCPHandshake {
 			t.Errorf("a handshake of %d bytes", n)

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // The parsers must stay within their memory budget on inputs that are crafted to make encoding/json allocate heavily.
@@ -24,8 +26,8 @@ func TestJSONTakesLittleMemory(t *testing.T) {
 		`{"authInfo":[` + strings.Repeat(`1,`, 32000) + `1],"appSecret":"s"}`,
 	} {
 		t.Run(s[:min(40, len(s))], func(t *testing.T) {
-			checkAllocLimit(t, len(s), func() { _, _ = ParseRegistration([]byte(s)) })
-			checkAllocLimit(t, len(s), func() { _, _ = ParseConnect([]byte(s)) })
+			testenv.CheckAllocLimit(t, len(s), func() { _, _ = ParseRegistration([]byte(s)) })
+			testenv.CheckAllocLimit(t, len(s), func() { _, _ = ParseConnect([]byte(s)) })
 		})
 	}
 }

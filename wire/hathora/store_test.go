@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -16,14 +17,6 @@ const (
 	token               = "e30.eyJpZCI6ImFsaWNlIn0.x"
 	tokenHx             = "196533302e65794a705a434936496d467361574e6c496e302e78"
 )
-
-func unhex(s string) []byte {
-	b, err := hex.DecodeString(strings.ReplaceAll(s, " ", ""))
-	if err != nil {
-		panic(err)
-	}
-	return b
-}
 
 type storeGolden struct {
 	name  string
@@ -74,7 +67,7 @@ func equalFrames(a, b StoreFrame) bool {
 
 func TestGoldenStoreFrames(t *testing.T) {
 	check := func(g storeGolden, decode func([]byte) (StoreFrame, error)) {
-		want := unhex(g.hex)
+		want := testenv.Unhex(g.hex)
 		if !bytes.Equal(g.got, want) {
 			t.Errorf("%s: encoded\n %x, want\n %x", g.name, g.got, want)
 		}
@@ -127,10 +120,10 @@ func TestStoreFramesRefused(t *testing.T) {
 		{"00 0123456789abcdef 03eda080", nil, nil}, // a lone surrogate is accepted
 	}
 	for _, c := range cases {
-		if _, err := DecodeFromStore(unhex(c.body)); !errors.Is(err, c.from) {
+		if _, err := DecodeFromStore(testenv.Unhex(c.body)); !errors.Is(err, c.from) {
 			t.Errorf("from store %s: %v, want %v", c.body, err, c.from)
 		}
-		if _, err := DecodeToStore(unhex(c.body)); !errors.Is(err, c.to) {
+		if _, err := DecodeToStore(testenv.Unhex(c.body)); !errors.Is(err, c.to) {
 			t.Errorf("to store %s: %v, want %v", c.body, err, c.to)
 		}
 	}
@@ -138,20 +131,20 @@ func TestStoreFramesRefused(t *testing.T) {
 
 func TestSplitRefusesBeforeTheBytesAreThere(t *testing.T) {
 	for _, head := range []string{"01", "7b22", "ffffffff", "01000000"} {
-		if _, n, err := SplitFrame(unhex(head), MaxFrame); !errors.Is(err, ErrTooBig) || n != 0 {
+		if _, n, err := SplitFrame(testenv.Unhex(head), MaxFrame); !errors.Is(err, ErrTooBig) || n != 0 {
 			t.Errorf("%s: %d, %v", head, n, err)
 		}
-		if n, err := FrameSize(unhex(head)); !errors.Is(err, ErrTooBig) || n != 0 {
+		if n, err := FrameSize(testenv.Unhex(head)); !errors.Is(err, ErrTooBig) || n != 0 {
 			t.Errorf("size of %s: %d, %v", head, n, err)
 		}
 	}
-	if _, n, err := SplitFrame(unhex("00000100"), 259); !errors.Is(err, ErrTooBig) || n != 0 {
+	if _, n, err := SplitFrame(testenv.Unhex("00000100"), 259); !errors.Is(err, ErrTooBig) || n != 0 {
 		t.Errorf("a frame of 260 bytes passes 259: %d, %v", n, err)
 	}
-	if n, err := FrameSize(unhex("00ffffff")); n != MaxFrame || err != nil {
+	if n, err := FrameSize(testenv.Unhex("00ffffff")); n != MaxFrame || err != nil {
 		t.Errorf("the largest frame has %d bytes, %v", n, err)
 	}
-	if body, n, err := SplitFrame(unhex("00000000"), MaxFrame); len(body) != 0 || n != 4 || err != nil {
+	if body, n, err := SplitFrame(testenv.Unhex("00000000"), MaxFrame); len(body) != 0 || n != 4 || err != nil {
 		t.Errorf("an empty message takes %d bytes, %v", n, err)
 	}
 }
@@ -222,7 +215,7 @@ func TestGoldenNumbers(t *testing.T) {
 		if got := AppendUVarint(nil, v); hex.EncodeToString(got) != want {
 			t.Errorf("%d is %x, want %s", v, got, want)
 		}
-		if got, n, err := ParseUVarint(append(unhex(want), 0xff)); got != v || n != len(want)/2 || err != nil {
+		if got, n, err := ParseUVarint(append(testenv.Unhex(want), 0xff)); got != v || n != len(want)/2 || err != nil {
 			t.Errorf("%s is %d of %d bytes, %v", want, got, n, err)
 		}
 	}
@@ -238,7 +231,7 @@ func TestGoldenNumbers(t *testing.T) {
 		"81808080808000":     {err: ErrTooBig},
 		"ffffffffffffff7f":   {err: ErrTooBig},
 	} {
-		if v, n, err := ParseUVarint(unhex(in)); v != want.v || n != want.n || !errors.Is(err, want.err) {
+		if v, n, err := ParseUVarint(testenv.Unhex(in)); v != want.v || n != want.n || !errors.Is(err, want.err) {
 			t.Errorf("%s: %d, %d, %v", in, v, n, err)
 		}
 	}
@@ -262,14 +255,14 @@ func TestMatchmakerVectors(t *testing.T) {
 	if got := hex.EncodeToString(AppendString([]byte{1}, r1.String())); got != "010b6d66396730363376303866" {
 		t.Errorf("24, matched: %s", got)
 	}
-	s, n, err := ParseString(unhex("0b6d66396730363376303866ff"), 11)
+	s, n, err := ParseString(testenv.Unhex("0b6d66396730363376303866ff"), 11)
 	if string(s) != "mf9g063v08f" || n != 12 || err != nil {
 		t.Errorf("read %q, %d, %v", s, n, err)
 	}
-	if _, n, err := ParseString(unhex("0b6d"), 10); !errors.Is(err, ErrTooBig) || n != 0 {
+	if _, n, err := ParseString(testenv.Unhex("0b6d"), 10); !errors.Is(err, ErrTooBig) || n != 0 {
 		t.Errorf("a string longer than allowed: %d, %v", n, err)
 	}
-	if _, n, err := ParseString(unhex("0b6d"), 11); err != nil || n != 0 {
+	if _, n, err := ParseString(testenv.Unhex("0b6d"), 11); err != nil || n != 0 {
 		t.Errorf("a string cut off: %d, %v", n, err)
 	}
 }
