@@ -78,11 +78,7 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 	if !h.up {
 		return netip.AddrPort{}, errDown
 	}
-	host, text, err := net.SplitHostPort(addr)
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	port, err := strconv.ParseUint(text, 10, 16)
+	host, port, err := splitHostPort(addr)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
@@ -96,12 +92,21 @@ func (h *Host) bind(addr string, taken func(port uint16) bool) (netip.AddrPort, 
 		}
 	}
 	if port == 0 {
-		port = uint64(h.freePort(taken))
+		port = h.freePort(taken)
 	}
-	if taken(uint16(port)) {
+	if taken(port) {
 		return netip.AddrPort{}, errAddrInUse
 	}
-	return netip.AddrPortFrom(h.ip, uint16(port)), nil
+	return netip.AddrPortFrom(h.ip, port), nil
+}
+
+func splitHostPort(addr string) (string, uint16, error) {
+	host, text, err := net.SplitHostPort(addr)
+	if err != nil {
+		return "", 0, err
+	}
+	port, err := strconv.ParseUint(text, 10, 16)
+	return host, uint16(port), err
 }
 
 func (h *Host) freePort(taken func(port uint16) bool) uint16 {
@@ -117,16 +122,12 @@ func (h *Host) freePort(taken func(port uint16) bool) uint16 {
 // resolve returns the host and IP address for a remote address. The host is nil if the IP address is unassigned. The caller
 // holds the network's lock.
 func (h *Host) resolve(addr string) (*Host, netip.AddrPort, error) {
-	name, text, err := net.SplitHostPort(addr)
-	if err != nil {
-		return nil, netip.AddrPort{}, err
-	}
-	port, err := strconv.ParseUint(text, 10, 16)
+	name, port, err := splitHostPort(addr)
 	if err != nil {
 		return nil, netip.AddrPort{}, err
 	}
 	if to := h.net.hosts[name]; to != nil {
-		return to, netip.AddrPortFrom(to.ip, uint16(port)), nil
+		return to, netip.AddrPortFrom(to.ip, port), nil
 	}
 	ip, err := netip.ParseAddr(name)
 	if err != nil {
@@ -135,17 +136,13 @@ func (h *Host) resolve(addr string) (*Host, netip.AddrPort, error) {
 	if ip = ip.Unmap(); ip.IsLoopback() && h.net.addrs[ip] == nil {
 		ip = h.ip
 	}
-	return h.net.addrs[ip], netip.AddrPortFrom(ip, uint16(port)), nil
+	return h.net.addrs[ip], netip.AddrPortFrom(ip, port), nil
 }
 
-// Dial connects to a host by name or IP address. It retries an unreachable host until ctx ends or the network's Timeout
-// passes.
+// Dial connects to a host by name or IP address. It retries an unreachable host until ctx ends or streamTimeout passes.
 func (h *Host) Dial(ctx context.Context, addr string) (net.Conn, error) {
-	if h.net.Timeout > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, h.net.Timeout, errTimeout)
-		defer cancel()
-	}
+	ctx, cancel := context.WithTimeoutCause(ctx, streamTimeout, errTimeout)
+	defer cancel()
 	c, err := h.connect(ctx, addr)
 	if err != nil {
 		failed := &net.OpError{Op: "dial", Net: "tcp", Err: err}
@@ -175,26 +172,26 @@ func (h *Host) connect(ctx context.Context, addr string) (net.Conn, error) {
 			return nil, err
 		}
 		if !arrival.IsZero() {
-			if err := sleepUntil(ctx, arrival); err != nil {
-				return nil, err
+			if !sleep.For(ctx, time.Until(arrival)) {
+				return nil, context.Cause(ctx)
 			}
 			c, replyAt, err := h.handshake(to, at)
 			if c != nil || err != nil {
 				return awaitReply(ctx, c, replyAt, err)
 			}
 		}
-		if err := sleepUntil(ctx, time.Now().Add(dialRetryInterval)); err != nil {
-			return nil, err
+		if !sleep.For(ctx, dialRetryInterval) {
+			return nil, context.Cause(ctx)
 		}
 	}
 }
 
 func awaitReply(ctx context.Context, c *conn, arrival time.Time, err error) (net.Conn, error) {
-	if sleepErr := sleepUntil(ctx, arrival); sleepErr != nil {
+	if !sleep.For(ctx, time.Until(arrival)) {
 		if c != nil {
 			_ = c.Close()
 		}
-		return nil, sleepErr
+		return nil, context.Cause(ctx)
 	}
 	if err != nil {
 		return nil, err
@@ -255,11 +252,4 @@ func (h *Host) Start() {
 	defer h.net.mu.Unlock()
 	h.up = true
 	h.net.resumeStreams()
-}
-
-func sleepUntil(ctx context.Context, until time.Time) error {
-	if !sleep.For(ctx, time.Until(until)) {
-		return context.Cause(ctx)
-	}
-	return nil
 }

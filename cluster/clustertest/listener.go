@@ -18,23 +18,17 @@ type listener struct {
 
 func (l *listener) Accept() (net.Conn, error) {
 	n := l.host.net
-	for {
-		n.mu.Lock()
-		if l.err != nil {
-			err := l.err
-			n.mu.Unlock()
-			return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.addr, Err: err}
-		}
-		if len(l.waiting) > 0 {
-			c := l.waiting[0]
-			l.waiting = l.waiting[1:]
-			n.mu.Unlock()
-			return c, nil
-		}
-		changed := l.changed.Next()
-		n.mu.Unlock()
-		waitForChange(changed, time.Time{})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for l.err == nil && len(l.waiting) == 0 {
+		n.wait(&l.changed, time.Time{})
 	}
+	if l.err != nil {
+		return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.addr, Err: l.err}
+	}
+	c := l.waiting[0]
+	l.waiting = l.waiting[1:]
+	return c, nil
 }
 
 // Close unblocks Accept and resets the connections in the backlog.

@@ -22,10 +22,6 @@ type Traffic struct {
 
 // Network simulates the delay, loss and partitions between in-memory hosts.
 type Network struct {
-	// Timeout is how long a stream's data may remain undeliverable before the stream breaks. Zero disables the timeout. Set
-	// Timeout before opening any stream.
-	Timeout time.Duration
-
 	mu          sync.Mutex
 	rand        *rand.Rand
 	hosts       map[string]*Host
@@ -42,7 +38,8 @@ type path struct {
 }
 
 const (
-	defaultTimeout = 30 * time.Second
+	// streamTimeout is how long a stream's data may remain undeliverable before the stream breaks.
+	streamTimeout = 30 * time.Second
 	// retransmitDelay is the extra delay of a lost stream segment, in addition to one round trip.
 	retransmitDelay = 200 * time.Millisecond
 )
@@ -50,12 +47,11 @@ const (
 // New returns a network without hosts, delay or loss.
 func New(seed uint64) *Network {
 	return &Network{
-		Timeout: defaultTimeout,
-		rand:    rand.New(rand.NewPCG(seed, seed^0x9e3779b97f4a7c15)),
-		hosts:   make(map[string]*Host),
-		addrs:   make(map[netip.Addr]*Host),
-		paths:   make(map[[2]string]*path),
-		conns:   make(map[*stream]struct{}),
+		rand:  rand.New(rand.NewPCG(seed, seed^0x9e3779b97f4a7c15)),
+		hosts: make(map[string]*Host),
+		addrs: make(map[netip.Addr]*Host),
+		paths: make(map[[2]string]*path),
+		conns: make(map[*stream]struct{}),
 	}
 }
 
@@ -130,14 +126,6 @@ func (n *Network) Heal() {
 	for _, p := range n.paths {
 		p.cut = false
 	}
-	n.resumeStreams()
-}
-
-// HealPath restores traffic from one host to another after Cut or Partition.
-func (n *Network) HealPath(from, to string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.path(from, to).cut = false
 	n.resumeStreams()
 }
 

@@ -133,7 +133,7 @@ func TestOneWayCutStallsOneDirection(t *testing.T) {
 		defer cancel()
 		_, err = n.hosts["b"].Dial(ctx, "10.0.0.1:1")
 		wantError(t, err, context.DeadlineExceeded)
-		n.HealPath("a", "b")
+		n.Heal()
 		if k := must(b.Read(got))(t); string(got[:k]) != "late" {
 			t.Fatalf("read %q after healing", got[:k])
 		}
@@ -148,7 +148,7 @@ func TestBlockedStreamTimesOut(t *testing.T) {
 		start := time.Now()
 		_, err := a.Read(make([]byte, 1))
 		wantError(t, err, syscall.ETIMEDOUT)
-		if took := time.Since(start); took != defaultTimeout {
+		if took := time.Since(start); took != streamTimeout {
 			t.Fatalf("the stream timed out after %v", took)
 		}
 		n.Heal()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/cluster/trust"
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
@@ -144,15 +145,6 @@ func (n *Node) run(ctx context.Context, l *nodeProcess) {
 	}
 }
 
-func (l *nodeProcess) hasEnded() bool {
-	select {
-	case <-l.ended:
-		return true
-	default:
-		return false
-	}
-}
-
 // Get returns the running cluster.Node, which is replaced whenever the node lease expires. Get fails the test if the node is
 // stopped.
 func (n *Node) Get() *cluster.Node {
@@ -166,7 +158,7 @@ func (n *Node) Get() *cluster.Node {
 
 // TryGet is like Get, but returns nil if the node is stopped. It is safe to call from any goroutine.
 func (n *Node) TryGet() *cluster.Node {
-	if l := n.proc.Load(); l != nil && !l.hasEnded() {
+	if l := n.proc.Load(); l != nil && !chans.IsClosed(l.ended) {
 		return l.node.Load()
 	}
 	return nil
@@ -174,7 +166,7 @@ func (n *Node) TryGet() *cluster.Node {
 
 // Err returns the error with which the node exited, or nil.
 func (n *Node) Err() error {
-	if l := n.proc.Load(); l != nil && l.hasEnded() {
+	if l := n.proc.Load(); l != nil && chans.IsClosed(l.ended) {
 		return l.err
 	}
 	return nil

@@ -34,15 +34,15 @@ type packetConn struct {
 // ReadFrom waits for a packet and truncates it to len(b).
 func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 	n := c.host.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	for {
-		n.mu.Lock()
 		now := time.Now()
 		err := c.err
 		if err == nil && !c.readDeadline.IsZero() && !now.Before(c.readDeadline) {
 			err = os.ErrDeadlineExceeded
 		}
 		if err != nil {
-			n.mu.Unlock()
 			return 0, nil, &net.OpError{Op: "read", Net: "udp", Source: c.addr, Err: err}
 		}
 		until := c.readDeadline
@@ -50,14 +50,11 @@ func (c *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 			p := c.in[0]
 			if !p.at.After(now) {
 				c.in = c.in[1:]
-				n.mu.Unlock()
 				return copy(b, p.data), p.from, nil
 			}
 			until = earliest(until, p.at)
 		}
-		changed := c.changed.Next()
-		n.mu.Unlock()
-		waitForChange(changed, until)
+		n.wait(&c.changed, until)
 	}
 }
 

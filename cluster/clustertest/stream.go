@@ -179,10 +179,10 @@ func (c *conn) enqueue(p chunk) {
 // sendTimeout returns the deadline for delivering this end's blocked data, and whether the deadline has passed. It returns
 // the zero time if there is no deadline.
 func (c *conn) sendTimeout(now time.Time) (time.Time, bool) {
-	if c.peer.blockedSince.IsZero() || c.stream.net.Timeout <= 0 {
+	if c.peer.blockedSince.IsZero() {
 		return time.Time{}, false
 	}
-	until := c.peer.blockedSince.Add(c.stream.net.Timeout)
+	until := c.peer.blockedSince.Add(streamTimeout)
 	return until, !now.Before(until)
 }
 
@@ -208,27 +208,23 @@ func (c *conn) checkState(deadline time.Time) (until time.Time, err error) {
 
 func (c *conn) Read(b []byte) (int, error) {
 	n := c.stream.net
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	for {
-		n.mu.Lock()
 		if !c.closed && len(c.in) > 0 && c.in[0].arrived() && (c.readDeadline.IsZero() || time.Now().Before(c.readDeadline)) {
-			got, err := c.readArrived(b)
-			n.mu.Unlock()
-			return got, err
+			return c.readArrived(b)
 		}
 		until, err := c.checkState(c.readDeadline)
 		if err == nil && len(b) == 0 {
-			n.mu.Unlock()
 			return 0, nil
 		}
 		if len(c.in) > 0 && !c.in[0].blocked {
 			until = earliest(until, c.in[0].at)
 		}
-		changed := c.changed.Next()
-		n.mu.Unlock()
 		if err != nil {
 			return 0, &net.OpError{Op: "read", Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 		}
-		waitForChange(changed, until)
+		n.wait(&c.changed, until)
 	}
 }
 
@@ -260,8 +256,9 @@ func (c *conn) readArrived(b []byte) (int, error) {
 func (c *conn) Write(b []byte) (int, error) {
 	n := c.stream.net
 	written := 0
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	for {
-		n.mu.Lock()
 		until, err := c.checkState(c.writeDeadline)
 		if err == nil && c.fin {
 			err = syscall.EPIPE
@@ -271,15 +268,13 @@ func (c *conn) Write(b []byte) (int, error) {
 			c.sendSegment(b[written : written+k])
 			written += k
 		}
-		changed := c.changed.Next()
-		n.mu.Unlock()
 		if err != nil {
 			return written, &net.OpError{Op: "write", Net: "tcp", Source: c.local, Addr: c.remote, Err: err}
 		}
 		if written == len(b) {
 			return written, nil
 		}
-		waitForChange(changed, until)
+		n.wait(&c.changed, until)
 	}
 }
 
