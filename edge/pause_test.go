@@ -153,3 +153,15 @@ func TestHoldEndsIfTheNextBackendRejectsTheSession(t *testing.T) {
 		checkReceived(t, "the recorder", seen.takeFrames(), "waited 1.001s for epoch 0")
 	})
 }
+
+func TestEachRegainedBackendCountsAsAHold(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		m.join(plainJoin, "ann").send("one")
+		m.accept(0)
+		m.nodes[0].breakTunnel(m.backends[0])
+		time.Sleep(Default().Grace + time.Second)
+		if n := m.clients.r.env.Stats.Holds.Load(); n != 1 {
+			t.Errorf("%d holds while the next backend loads the room, want 1", n)
+		}
+	})
+}

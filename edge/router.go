@@ -103,14 +103,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 		return ok
 	})
 	r.rooms = room.NewRegistry(e, routeSelector{r})
-	r.rooms.OnHold = func(h Hold) {
-		if h.Regained {
-			e.Stats.ObserveHold(h.Unreachable)
-		}
-		if deps.OnHold != nil {
-			deps.OnHold(h)
-		}
-	}
+	r.rooms.OnHold = deps.OnHold
 	r.owner = owner.New(e, r.rooms)
 
 	r.bridge = bridge.New(e, r.rooms, r.owner, bridge.Deps{Dial: deps.DialLink, Probe: deps.Probe})

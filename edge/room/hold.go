@@ -41,8 +41,7 @@ func (r *Room) expireHold() {
 
 func (r *Room) endHold() {
 	if len(r.sessions) > 0 {
-		r.pause.regained = true
-		r.pause.unreachable += time.Since(r.heldSince)
+		r.env.Stats.ObserveHold(time.Since(r.heldSince))
 	}
 	r.heldSince = time.Time{}
 }

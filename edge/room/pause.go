@@ -17,11 +17,8 @@ type Hold struct {
 	Until    time.Time  // zero at the start
 	Next     wire.Epoch // serves the sessions from Until, and may equal Epoch; 0 if the sessions have ended instead
 
-	// The fields below are set only at the end of the whole room's wait, which may have no sessions left.
-
-	EpochEnded  bool          // the room has left Epoch
-	Regained    bool          // the room had no reachable backend, and has found one while it had sessions
-	Unreachable time.Duration // the part of the wait until then
+	// EpochEnded is true if the room has left Epoch. It is set only at the end of the whole room's wait, which may have no sessions left.
+	EpochEnded bool
 }
 
 // pause measures how long a room's sessions wait between two backends. Unlike Room.heldSince, it also covers moves on command,
@@ -30,9 +27,6 @@ type pause struct {
 	epoch wire.Epoch // the last epoch that served the sessions, or 0
 	since time.Time  // zero while the sessions are served
 	held  bool       // Registry.OnHold has reported the start
-
-	regained    bool // as in Hold
-	unreachable time.Duration
 }
 
 // measurePause runs after every Update. A pause ends once the sessions are served again or have all left.
@@ -48,7 +42,7 @@ func (r *Room) measurePause() {
 		}
 		return
 	}
-	if p.regained || p.epoch != 0 && !p.since.IsZero() {
+	if p.epoch != 0 && !p.since.IsZero() {
 		r.reportEnd()
 	}
 	*p = pause{}
@@ -60,9 +54,9 @@ func (r *Room) measurePause() {
 // reportEnd omits the sessions that have joined during the pause.
 func (r *Room) reportEnd() {
 	p, row := &r.pause, r.registry.Row(r.Key)
-	end := Hold{Until: time.Now(), Next: r.row.Epoch, Regained: p.regained, Unreachable: p.unreachable}
-	end.EpochEnded = p.epoch != 0 && !p.since.IsZero() && (!row.Placed() || row.Epoch != p.epoch)
-	if p.held || end.EpochEnded || end.Regained {
+	end := Hold{Until: time.Now(), Next: r.row.Epoch}
+	end.EpochEnded = !row.Placed() || row.Epoch != p.epoch
+	if p.held || end.EpochEnded {
 		r.report(end, r.markHeld(false)...)
 	}
 }
@@ -79,6 +73,9 @@ func (r *Room) markHeld(held bool) (changed []client.Out) {
 
 // report completes hold, and passes it on after the room is unlocked, because Info makes a system call.
 func (r *Room) report(hold Hold, clients ...client.Out) {
+	if r.registry.OnHold == nil {
+		return
+	}
 	hold.App, hold.Room, hold.Since, hold.Epoch = r.App, r.ID, r.pause.since, r.pause.epoch
 	r.AfterUnlock(func() {
 		for _, out := range clients {

@@ -38,7 +38,7 @@ type Subscriber interface {
 
 // Registry holds the rooms of a node. It is safe for concurrent use.
 type Registry struct {
-	// OnHold receives each wait for a backend, as edge.Deps.OnHold describes. It must be set before the Registry is used.
+	// OnHold receives each wait for a backend, as edge.Deps.OnHold describes. It may be nil.
 	OnHold  func(Hold)
 	Crashes CrashLog
 
