@@ -92,7 +92,7 @@ func TestRecord(t *testing.T) {
 // routes returns the patterns of http.ServeMux in the source. The subject is the port and the method.
 func (s source) routes() offer {
 	o := offer{}
-	for port, files := range map[string]string{"admin": `^(admin|server)/[^/]+$`, "client": `^edge/api/`} {
+	for port, files := range map[string]string{"admin": `^(admin|server|server/adminapi)/[^/]+$`, "client": `^edge/api/`} {
 		s.inspect(files, func(_ string, n ast.Node) {
 			method, path, _ := strings.Cut(stringOf(n), " ")
 			if slices.Contains([]string{"GET", "POST", "PUT", "PATCH", "DELETE"}, method) && strings.HasPrefix(path, "/") && !strings.Contains(path, " ") {

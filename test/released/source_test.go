@@ -108,7 +108,7 @@ func TestJSONFieldsRemain(t *testing.T) {
 // parameters returns the names that HTTP handlers look up in a query. Unlike headers, they begin in lower case.
 func (s source) parameters() offer {
 	o := offer{}
-	s.inspect(`^(admin|server|edge/api)/[^/]+$`, func(_ string, n ast.Node) {
+	s.inspect(`^(admin|server|server/adminapi|server/dev|edge/api)/[^/]+$`, func(_ string, n ast.Node) {
 		if call, ok := n.(*ast.CallExpr); ok && len(call.Args) == 1 {
 			method, _ := call.Fun.(*ast.SelectorExpr)
 			if name := stringOf(call.Args[0]); method != nil && (method.Sel.Name == "Get" || method.Sel.Name == "Has") && name >= "a" {
