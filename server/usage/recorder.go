@@ -84,7 +84,7 @@ func Open(cfg Config) (*Recorder, error) {
 	if path == "" {
 		f, err := os.CreateTemp("", "trunkline-usage-")
 		if err != nil {
-			return nil, fmt.Errorf("create usage file: %w; set --data-dir or --usage off", err)
+			return nil, fmt.Errorf("create usage file: %w; check TMPDIR, or set --data-dir", err)
 		}
 		path, _ = f.Name(), f.Close()
 		defer func() { _ = os.Remove(path) }() // Windows keeps an open file, so close removes it again
