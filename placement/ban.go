@@ -116,9 +116,7 @@ func (*PutBan) Kind() Kind { return KindPutBan }
 
 func (*PutBan) NeedsLevel() uint16 { return banLevel }
 
-func (p *PutBan) append(dst []byte) []byte { return appendBan(dst, p.Ban) }
-
-func (p *PutBan) decode(r *reader) { p.Ban = r.ban() }
+func (p *PutBan) layout(c *codec) { c.ban(&p.Ban) }
 
 func (p *PutBan) apply(c *tableState, _ uint64) Result {
 	if c.level < banLevel { // a snapshot would omit the ban
@@ -144,9 +142,7 @@ func (*RemoveBan) Kind() Kind { return KindRemoveBan }
 
 func (*RemoveBan) NeedsLevel() uint16 { return banLevel }
 
-func (b *RemoveBan) append(dst []byte) []byte { return appendText(append(dst, b.App[:]...), b.User) }
-
-func (b *RemoveBan) decode(r *reader) { b.App, b.User = r.app(), r.text(MaxBanUser) }
+func (b *RemoveBan) layout(c *codec) { c.app(&b.App).text(&b.User, MaxBanUser) }
 
 func (b *RemoveBan) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: c.bans.remove(banKey{b.App, b.User})}
@@ -159,33 +155,28 @@ func (*ExpireBans) Kind() Kind { return KindExpireBans }
 
 func (*ExpireBans) NeedsLevel() uint16 { return banLevel }
 
-func (e *ExpireBans) append(dst []byte) []byte { return appendU64(dst, e.At) }
-
-func (e *ExpireBans) decode(r *reader) { e.At = int64(r.u64()) }
+func (e *ExpireBans) layout(c *codec) { c.i64(&e.At) }
 
 func (e *ExpireBans) apply(c *tableState, _ uint64) Result {
 	c.bans.removeMatching(func(b Ban) bool { return !b.ActiveAt(e.At) })
 	return Result{Outcome: Done}
 }
 
-func appendBan(dst []byte, b Ban) []byte {
-	return appendU64(appendText(appendText(append(dst, b.App[:]...), b.User), b.Reason), b.Expires)
-}
-
-func (r *reader) ban() Ban {
-	return Ban{App: r.app(), User: r.text(MaxBanUser), Reason: r.text(MaxBanReason), Expires: int64(r.u64())}
+func (c *codec) ban(b *Ban) *codec {
+	return c.app(&b.App).text(&b.User, MaxBanUser).text(&b.Reason, MaxBanReason).i64(&b.Expires)
 }
 
 // appendBans appends the last part of sectionRecords. The list has no count, so it adds no bytes below banLevel.
 func (s *Snapshot) appendBans(dst []byte) []byte {
 	for _, b := range slices.SortedFunc(maps.Values(s.bans), compareBans) {
-		dst = appendBan(dst, b)
+		dst = appendTo(dst).ban(&b).b
 	}
 	return dst
 }
 
-func (s *restorer) readBan(in *reader) error {
-	b := in.ban()
+func (s *restorer) readBan(in *codec) error {
+	var b Ban
+	in.ban(&b)
 	_, twice := s.c.bans.byUser[banKey{b.App, b.User}]
 	if twice || in.failed || s.c.level < banLevel || s.c.bans.put(b) != Done {
 		return snapshotError("malformed ban in app %s", b.App)

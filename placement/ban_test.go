@@ -74,7 +74,7 @@ func TestBansAreLimitedPerApp(t *testing.T) {
 }
 
 func TestLargestBanListFitsIntoASnapshotSection(t *testing.T) {
-	largest := len(appendBan(nil, Ban{})) + MaxBanUser + MaxBanReason
+	largest := len(appendTo(nil).ban(&Ban{}).b) + MaxBanUser + MaxBanReason
 	if size := MaxBans*largest + 2*MaxRecordBytes; size > maxSection {
 		t.Errorf("bans, records and locks may need %d bytes, limit is %d", size, maxSection)
 	}

@@ -6,8 +6,7 @@ import "github.com/trunkline-edge/trunkline/wire"
 // entry.
 type Command interface {
 	Kind() Kind
-	append(dst []byte) []byte
-	decode(r *reader)
+	layout(c *codec)
 	apply(c *tableState, index uint64) Result
 }
 

@@ -17,14 +17,8 @@ type SetApp struct {
 
 func (*SetApp) Kind() Kind { return KindSetApp }
 
-func (s *SetApp) append(dst []byte) []byte {
-	dst = appendU64(append(dst, s.App[:]...), s.Expect)
-	return appendSettings(appendSecrets(dst, s.Secrets), &s.Settings)
-}
-
-func (s *SetApp) decode(r *reader) {
-	s.App, s.Expect = r.app(), r.u64()
-	s.Secrets, s.Settings = r.secrets(), r.settings()
+func (s *SetApp) layout(c *codec) {
+	c.app(&s.App).u64(&s.Expect).secrets(&s.Secrets).settings(&s.Settings)
 }
 
 func (s *SetApp) apply(c *tableState, index uint64) Result {
@@ -58,11 +52,7 @@ type DeleteApp struct {
 
 func (*DeleteApp) Kind() Kind { return KindDeleteApp }
 
-func (d *DeleteApp) append(dst []byte) []byte {
-	return appendU64(append(dst, d.App[:]...), d.Expect)
-}
-
-func (d *DeleteApp) decode(r *reader) { d.App, d.Expect = r.app(), r.u64() }
+func (d *DeleteApp) layout(c *codec) { c.app(&d.App).u64(&d.Expect) }
 
 func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	e := c.appIndex.find(d.App)
@@ -90,38 +80,20 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	return Result{Outcome: Done}
 }
 
-func appendSecrets(dst []byte, secrets []Secret) []byte {
-	dst = append(dst, byte(len(secrets)))
-	for i := range secrets {
-		dst = append(append(dst, secrets[i].Hash[:]...), secrets[i].Key[:]...)
+func (c *codec) secrets(v *[]Secret) *codec {
+	n := uint8(len(*v))
+	if c.u8(&n, MaxSecrets); !c.writing && n > 0 {
+		*v = make([]Secret, n)
 	}
-	return dst
+	for i := range *v {
+		c.array((*v)[i].Hash[:]).array((*v)[i].Key[:])
+	}
+	return c
 }
 
-func (r *reader) secrets() []Secret {
-	n := int(r.u8AtMost(MaxSecrets))
-	if n == 0 || r.failed {
-		return nil
-	}
-	secrets := make([]Secret, n)
-	for i := range secrets {
-		secrets[i] = Secret{Hash: r.hash(), Key: r.hash()}
-	}
-	return secrets
-}
-
-func appendSettings(dst []byte, s *AppSettings) []byte {
-	dst = appendU64(appendText(dst, s.Name), s.MaxRooms)
-	dst = appendU32(appendU32(dst, s.MaxMessage), s.MaxConns)
-	dst = append(appendBool(dst, s.Greeting), byte(s.URLTokens))
-	return appendText(dst, s.PinnedLogin)
-}
-
-func (r *reader) settings() AppSettings {
-	return AppSettings{
-		Name: r.text(MaxName), MaxRooms: r.u64(), MaxMessage: r.u32(), MaxConns: r.u32(),
-		Greeting: r.bool(), URLTokens: Switch(r.u8AtMost(uint8(Off))), PinnedLogin: r.bytes(MaxLogin),
-	}
+func (c *codec) settings(s *AppSettings) *codec {
+	c.text(&s.Name, MaxName).u64(&s.MaxRooms).u32(&s.MaxMessage).u32(&s.MaxConns)
+	return c.bool(&s.Greeting).u8((*uint8)(&s.URLTokens), uint8(Off)).bytes((*[]byte)(&s.PinnedLogin), MaxLogin)
 }
 
 // FollowLevel is the feature level from which the table stores AppSettings.FollowPlayers.
@@ -164,14 +136,9 @@ func (*SetAppOptions) Kind() Kind { return KindSetAppOptions }
 
 func (*SetAppOptions) NeedsLevel() uint16 { return OptionsLevel }
 
-func (s *SetAppOptions) append(dst []byte) []byte {
-	dst = appendBool(s.SetApp.append(dst), s.Settings.FollowPlayers)
-	return appendBool(appendBool(dst, s.Settings.RoomsEndWithBackend), s.Settings.ServeWithoutQuorum)
-}
-
-func (s *SetAppOptions) decode(r *reader) {
-	s.SetApp.decode(r)
-	s.Settings.FollowPlayers, s.Settings.RoomsEndWithBackend, s.Settings.ServeWithoutQuorum = r.bool(), r.bool(), r.bool()
+func (s *SetAppOptions) layout(c *codec) {
+	s.SetApp.layout(c)
+	c.bool(&s.Settings.FollowPlayers).bool(&s.Settings.RoomsEndWithBackend).bool(&s.Settings.ServeWithoutQuorum)
 }
 
 func (s *SetAppOptions) apply(c *tableState, index uint64) Result {
@@ -221,11 +188,7 @@ func (*FillKey) Kind() Kind { return KindFillKey }
 
 func (*FillKey) NeedsLevel() uint16 { return FillKeyLevel }
 
-func (f *FillKey) append(dst []byte) []byte {
-	return append(append(append(dst, f.App[:]...), f.Secret.Hash[:]...), f.Secret.Key[:]...)
-}
-
-func (f *FillKey) decode(r *reader) { f.App, f.Secret = r.app(), Secret{Hash: r.hash(), Key: r.hash()} }
+func (f *FillKey) layout(c *codec) { c.app(&f.App).array(f.Secret.Hash[:]).array(f.Secret.Key[:]) }
 
 func (f *FillKey) apply(c *tableState, index uint64) Result {
 	if c.level < FillKeyLevel {

@@ -29,20 +29,12 @@ type Register struct {
 
 func (*Register) Kind() Kind { return KindRegister }
 
-func (g *Register) append(dst []byte) []byte {
-	dst = appendText(append(append(dst, g.App[:]...), g.Key[:]...), g.BackendName)
-	dst = append(appendBool(dst, g.Native), g.Incarnation[:]...)
-	dst = appendU32(appendText(dst, g.Region), g.Capacity)
-	dst = appendU64(appendText(dst, g.Login), g.Node)
-	return appendU32(appendU64(dst, g.Replace), g.ReplaceGen)
-}
-
-func (g *Register) decode(r *reader) {
-	g.App, g.Key, g.BackendName = r.app(), r.hash(), r.text(MaxBackendName)
-	g.Native, g.Incarnation = r.bool(), r.id128()
-	g.Region, g.Capacity = r.text(MaxRegion), r.u32()
-	g.Login, g.Node = r.bytes(MaxLogin), r.lease()
-	g.Replace, g.ReplaceGen = r.backend(), wire.Gen(r.u32())
+func (g *Register) layout(c *codec) {
+	c.app(&g.App).array(g.Key[:]).text(&g.BackendName, MaxBackendName)
+	c.bool(&g.Native).array(g.Incarnation[:])
+	c.text(&g.Region, MaxRegion).u32(&g.Capacity)
+	c.bytes((*[]byte)(&g.Login), MaxLogin).lease(&g.Node)
+	c.backend(&g.Replace).gen(&g.ReplaceGen)
 }
 
 func (g *Register) apply(c *tableState, index uint64) Result { return g.attach(c, index, "", 0) }
@@ -116,9 +108,7 @@ type MarkGone struct {
 
 func (*MarkGone) Kind() Kind { return KindMarkGone }
 
-func (g *MarkGone) append(dst []byte) []byte { return appendU32(appendU64(dst, g.Backend), g.Gen) }
-
-func (g *MarkGone) decode(r *reader) { g.Backend, g.Gen = r.backend(), wire.Gen(r.u32()) }
+func (g *MarkGone) layout(c *codec) { c.backend(&g.Backend).gen(&g.Gen) }
 
 func (g *MarkGone) apply(c *tableState, _ uint64) Result {
 	slot, ok := c.byID[g.Backend]
@@ -174,11 +164,7 @@ type Drain struct {
 
 func (*Drain) Kind() Kind { return KindDrain }
 
-func (d *Drain) append(dst []byte) []byte {
-	return appendBool(appendU64(dst, d.Backend), d.Draining)
-}
-
-func (d *Drain) decode(r *reader) { d.Backend, d.Draining = r.backend(), r.bool() }
+func (d *Drain) layout(c *codec) { c.backend(&d.Backend).bool(&d.Draining) }
 
 func (d *Drain) apply(c *tableState, _ uint64) Result {
 	slot, ok := c.liveSlot(d.Backend)
@@ -210,13 +196,9 @@ func (*RegisterVersioned) Kind() Kind { return KindRegisterVersioned }
 
 func (*RegisterVersioned) NeedsLevel() uint16 { return VersionsLevel }
 
-func (g *RegisterVersioned) append(dst []byte) []byte {
-	return appendText(g.Register.append(dst), g.Version)
-}
-
-func (g *RegisterVersioned) decode(r *reader) {
-	g.Register.decode(r)
-	g.Version = r.text(wire.MaxVersionText)
+func (g *RegisterVersioned) layout(c *codec) {
+	g.Register.layout(c)
+	c.text(&g.Version, wire.MaxVersionText)
 }
 
 func (g *RegisterVersioned) apply(c *tableState, index uint64) Result {
@@ -243,13 +225,9 @@ func (*RegisterAttempt) Kind() Kind { return KindRegisterAttempt }
 
 func (*RegisterAttempt) NeedsLevel() uint16 { return AttemptsLevel }
 
-func (g *RegisterAttempt) append(dst []byte) []byte {
-	return appendU32(g.RegisterVersioned.append(dst), g.Attempt)
-}
-
-func (g *RegisterAttempt) decode(r *reader) {
-	g.RegisterVersioned.decode(r)
-	g.Attempt = wire.Gen(r.u32())
+func (g *RegisterAttempt) layout(c *codec) {
+	g.RegisterVersioned.layout(c)
+	c.gen(&g.Attempt)
 }
 
 func (g *RegisterAttempt) apply(c *tableState, index uint64) Result {
@@ -282,11 +260,9 @@ func (*EndBackend) Kind() Kind { return KindEndBackend }
 
 func (*EndBackend) NeedsLevel() uint16 { return EndBackendLevel }
 
-func (e *EndBackend) append(dst []byte) []byte { return append(e.MarkGone.append(dst), byte(e.Reason)) }
-
-func (e *EndBackend) decode(r *reader) {
-	e.MarkGone.decode(r)
-	e.Reason = EndReason(r.u8AtMost(uint8(EndShutdown)))
+func (e *EndBackend) layout(c *codec) {
+	e.MarkGone.layout(c)
+	c.u8((*uint8)(&e.Reason), uint8(EndShutdown))
 }
 
 func (e *EndBackend) apply(c *tableState, index uint64) Result {

@@ -31,9 +31,7 @@ type BindNode struct {
 
 func (*BindNode) Kind() Kind { return KindBindNode }
 
-func (b *BindNode) append(dst []byte) []byte { return append(appendText(dst, b.NodeID), b.Key[:]...) }
-
-func (b *BindNode) decode(r *reader) { b.NodeID, b.Key = r.text(MaxNodeID), r.hash() }
+func (b *BindNode) layout(c *codec) { c.text(&b.NodeID, MaxNodeID).array(b.Key[:]) }
 
 func (b *BindNode) apply(c *tableState, _ uint64) Result {
 	if b.NodeID == "" || b.Key == [32]byte{} {
@@ -59,9 +57,7 @@ type Revoke struct {
 
 func (*Revoke) Kind() Kind { return KindRevoke }
 
-func (v *Revoke) append(dst []byte) []byte { return appendU64(appendText(dst, v.NodeID), v.At) }
-
-func (v *Revoke) decode(r *reader) { v.NodeID, v.At = r.text(MaxNodeID), int64(r.u64()) }
+func (v *Revoke) layout(c *codec) { c.text(&v.NodeID, MaxNodeID).i64(&v.At) }
 
 func (v *Revoke) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[v.NodeID]
@@ -85,9 +81,7 @@ func (*Exclude) Kind() Kind { return KindExclude }
 
 func (*Exclude) NeedsLevel() uint16 { return ExcludeLevel }
 
-func (x *Exclude) append(dst []byte) []byte { return appendText(dst, x.NodeID) }
-
-func (x *Exclude) decode(r *reader) { x.NodeID = r.text(MaxNodeID) }
+func (x *Exclude) layout(c *codec) { c.text(&x.NodeID, MaxNodeID) }
 
 func (x *Exclude) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[x.NodeID]
@@ -112,9 +106,7 @@ type Unbind struct {
 
 func (*Unbind) Kind() Kind { return KindUnbind }
 
-func (u *Unbind) append(dst []byte) []byte { return appendU64(appendText(dst, u.NodeID), u.At) }
-
-func (u *Unbind) decode(r *reader) { u.NodeID, u.At = r.text(MaxNodeID), int64(r.u64()) }
+func (u *Unbind) layout(c *codec) { c.text(&u.NodeID, MaxNodeID).i64(&u.At) }
 
 func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[u.NodeID]
@@ -138,13 +130,7 @@ type Recover struct {
 
 func (*Recover) Kind() Kind { return KindRecover }
 
-func (v *Recover) append(dst []byte) []byte {
-	return appendU64(append(appendU32(dst, v.Generation), v.Incarnation[:]...), v.At)
-}
-
-func (v *Recover) decode(r *reader) {
-	v.Generation, v.Incarnation, v.At = r.u32(), r.id128(), int64(r.u64())
-}
+func (v *Recover) layout(c *codec) { c.u32(&v.Generation).array(v.Incarnation[:]).i64(&v.At) }
 
 func (v *Recover) apply(c *tableState, _ uint64) Result {
 	switch {

@@ -20,15 +20,9 @@ type Form struct {
 
 func (*Form) Kind() Kind { return KindForm }
 
-func (f *Form) append(dst []byte) []byte {
-	dst = appendU32(dst, f.Generation)
-	dst = append(dst, f.Incarnation[:]...)
-	return appendText(append(appendText(append(dst, f.MACKey[:]...), f.Name), f.Profile), f.Region)
-}
-
-func (f *Form) decode(r *reader) {
-	f.Generation, f.Incarnation, f.MACKey = r.u32(), r.id128(), r.hash()
-	f.Name, f.Profile, f.Region = r.text(MaxName), r.u8AtMost(MultiRegion), r.text(MaxRegion)
+func (f *Form) layout(c *codec) {
+	c.u32(&f.Generation).array(f.Incarnation[:]).array(f.MACKey[:])
+	c.text(&f.Name, MaxName).u8(&f.Profile, MultiRegion).text(&f.Region, MaxRegion)
 }
 
 func (f *Form) apply(c *tableState, _ uint64) Result {
@@ -62,16 +56,10 @@ type OpenLease struct {
 
 func (*OpenLease) Kind() Kind { return KindOpenLease }
 
-func (o *OpenLease) append(dst []byte) []byte {
-	dst = appendText(appendText(dst, o.NodeID), o.Region)
-	dst = appendText(appendText(dst, o.NodeAddr), o.GossipAddr)
-	return appendU16(append(dst, o.Key[:]...), int(o.Level))
-}
-
-func (o *OpenLease) decode(r *reader) {
-	o.NodeID, o.Region = r.text(MaxNodeID), r.text(MaxRegion)
-	o.NodeAddr, o.GossipAddr = r.text(MaxAddr), r.text(MaxAddr)
-	o.Key, o.Level = r.hash(), r.u16()
+func (o *OpenLease) layout(c *codec) {
+	c.text(&o.NodeID, MaxNodeID).text(&o.Region, MaxRegion)
+	c.text(&o.NodeAddr, MaxAddr).text(&o.GossipAddr, MaxAddr)
+	c.array(o.Key[:]).u16(&o.Level)
 }
 
 func (o *OpenLease) apply(c *tableState, index uint64) Result {
@@ -109,9 +97,7 @@ type EndLease struct {
 
 func (*EndLease) Kind() Kind { return KindEndLease }
 
-func (e *EndLease) append(dst []byte) []byte { return appendU64(appendU64(dst, e.Lease), e.At) }
-
-func (e *EndLease) decode(r *reader) { e.Lease, e.At = r.lease(), int64(r.u64()) }
+func (e *EndLease) layout(c *codec) { c.lease(&e.Lease).i64(&e.At) }
 
 func (e *EndLease) apply(c *tableState, _ uint64) Result {
 	if c.leaseIndex(e.Lease) < 0 {
@@ -164,14 +150,7 @@ type PutKey struct {
 
 func (*PutKey) Kind() Kind { return KindPutKey }
 
-func (p *PutKey) append(dst []byte) []byte {
-	dst = append(appendText(dst, p.ID), p.Public[:]...)
-	return appendU64(dst, p.Lease)
-}
-
-func (p *PutKey) decode(r *reader) {
-	p.ID, p.Public, p.Lease = r.text(MaxKeyID), r.hash(), r.lease()
-}
+func (p *PutKey) layout(c *codec) { c.text(&p.ID, MaxKeyID).array(p.Public[:]).lease(&p.Lease) }
 
 func (p *PutKey) apply(c *tableState, _ uint64) Result {
 	k, known := c.keys[p.ID]
@@ -194,9 +173,7 @@ type RemoveKey struct{ ID string }
 
 func (*RemoveKey) Kind() Kind { return KindRemoveKey }
 
-func (k *RemoveKey) append(dst []byte) []byte { return appendText(dst, k.ID) }
-
-func (k *RemoveKey) decode(r *reader) { k.ID = r.text(MaxKeyID) }
+func (k *RemoveKey) layout(c *codec) { c.text(&k.ID, MaxKeyID) }
 
 func (k *RemoveKey) apply(c *tableState, _ uint64) Result {
 	if key, ok := c.keys[k.ID]; !ok || key.Retired == 0 {

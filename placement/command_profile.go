@@ -19,9 +19,7 @@ func (*SetProfile) Kind() Kind { return KindSetProfile }
 
 func (*SetProfile) NeedsLevel() uint16 { return ProfileLevel }
 
-func (s *SetProfile) append(dst []byte) []byte { return append(dst, s.Profile) }
-
-func (s *SetProfile) decode(r *reader) { s.Profile = r.u8AtMost(MultiRegion) }
+func (s *SetProfile) layout(c *codec) { c.u8(&s.Profile, MultiRegion) }
 
 func (s *SetProfile) apply(c *tableState, _ uint64) Result {
 	switch {
@@ -47,9 +45,7 @@ func (*FinishProfile) Kind() Kind { return KindFinishProfile }
 
 func (*FinishProfile) NeedsLevel() uint16 { return ProfileLevel }
 
-func (*FinishProfile) append(dst []byte) []byte { return dst }
-
-func (*FinishProfile) decode(*reader) {}
+func (*FinishProfile) layout(*codec) {}
 
 func (*FinishProfile) apply(c *tableState, _ uint64) Result {
 	if c.cluster.Profile != LeavingMultiRegion {

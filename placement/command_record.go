@@ -25,12 +25,8 @@ type PutRecord struct {
 
 func (*PutRecord) Kind() Kind { return KindPutRecord }
 
-func (p *PutRecord) append(dst []byte) []byte {
-	return appendText(appendU64(appendText(dst, p.Name), p.Expect), p.Data)
-}
-
-func (p *PutRecord) decode(r *reader) {
-	p.Name, p.Expect, p.Data = r.text(MaxRecordName), r.u64(), r.bytes(MaxRecord)
+func (p *PutRecord) layout(c *codec) {
+	c.text(&p.Name, MaxRecordName).u64(&p.Expect).bytes(&p.Data, MaxRecord)
 }
 
 func (p *PutRecord) apply(c *tableState, index uint64) Result {
@@ -59,9 +55,7 @@ type DeleteRecords struct{ Name string }
 
 func (*DeleteRecords) Kind() Kind { return KindDeleteRecords }
 
-func (d *DeleteRecords) append(dst []byte) []byte { return appendText(dst, d.Name) }
-
-func (d *DeleteRecords) decode(r *reader) { d.Name = r.text(MaxRecordName) }
+func (d *DeleteRecords) layout(c *codec) { c.text(&d.Name, MaxRecordName) }
 
 func (d *DeleteRecords) apply(c *tableState, _ uint64) Result {
 	for name, r := range c.records {
@@ -88,9 +82,7 @@ type TakeLock struct {
 
 func (*TakeLock) Kind() Kind { return KindTakeLock }
 
-func (l *TakeLock) append(dst []byte) []byte { return appendU64(appendText(dst, l.Name), l.Lease) }
-
-func (l *TakeLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.lease() }
+func (l *TakeLock) layout(c *codec) { c.text(&l.Name, MaxRecordName).lease(&l.Lease) }
 
 func (l *TakeLock) apply(c *tableState, _ uint64) Result {
 	holder, held := c.locks[l.Name]
@@ -116,9 +108,7 @@ type DropLock struct {
 
 func (*DropLock) Kind() Kind { return KindDropLock }
 
-func (l *DropLock) append(dst []byte) []byte { return appendU64(appendText(dst, l.Name), l.Lease) }
-
-func (l *DropLock) decode(r *reader) { l.Name, l.Lease = r.text(MaxRecordName), r.lease() }
+func (l *DropLock) layout(c *codec) { c.text(&l.Name, MaxRecordName).lease(&l.Lease) }
 
 func (l *DropLock) apply(c *tableState, _ uint64) Result {
 	if holder, held := c.locks[l.Name]; !held || holder != l.Lease {

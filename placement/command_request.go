@@ -2,7 +2,6 @@ package placement
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -34,9 +33,7 @@ type Request struct {
 
 func (*Request) Kind() Kind { return KindRequest }
 
-func (q *Request) append(dst []byte) []byte { return appendU64(appendU64(dst, q.Lease), q.Counter) }
-
-func (q *Request) decode(r *reader) { q.Lease, q.Counter = r.lease(), r.u64() }
+func (q *Request) layout(c *codec) { c.lease(&q.Lease).u64(&q.Counter) }
 
 // requestGroup tracks the current Request while the table applies the commands that follow it.
 type requestGroup struct {
@@ -78,11 +75,11 @@ func (q *Request) apply(c *tableState, index uint64) Result {
 }
 
 func (g *requestGroup) nextResult() Result {
-	r := reader{b: g.remaining}
+	r := codec{b: g.remaining}
 	if len(r.b) == 0 {
 		return Result{Outcome: Stale}
 	}
-	result := r.result(g.epoch)
+	result := r.readResult(g.epoch)
 	g.remaining = r.b
 	return result
 }
@@ -137,11 +134,11 @@ func appendResult(dst []byte, r Result) []byte {
 	}
 	if r.Backend != 0 || r.Gen != 0 {
 		dst[at] |= resultBackend
-		dst = binary.BigEndian.AppendUint32(appendU64(dst, r.Backend), uint32(r.Gen))
+		dst = appendTo(dst).backend(&r.Backend).gen(&r.Gen).b
 	}
 	if r.Node != 0 {
 		dst[at] |= resultNode
-		dst = appendU64(dst, r.Node)
+		dst = appendTo(dst).lease(&r.Node).b
 	}
 	if r.Known {
 		dst[at] |= resultKnown
@@ -149,21 +146,22 @@ func appendResult(dst []byte, r Result) []byte {
 	return dst
 }
 
-func (r *reader) result(epoch wire.Epoch) Result {
-	marks := r.u8()
+func (c *codec) readResult(epoch wire.Epoch) Result {
+	var marks uint8
+	c.u8(&marks, 0xff)
 	out := Result{Outcome: Outcome(marks & resultOutcome), Known: marks&resultKnown != 0}
 	if out.Outcome < Done || out.Outcome > Denied {
-		r.fail()
+		c.fail()
 		return Result{}
 	}
 	if marks&resultEpoch != 0 {
 		out.Epoch = epoch
 	}
 	if marks&resultBackend != 0 {
-		out.Backend, out.Gen = r.backend(), wire.Gen(r.u32())
+		c.backend(&out.Backend).gen(&out.Gen)
 	}
 	if marks&resultNode != 0 {
-		out.Node = r.lease()
+		c.lease(&out.Node)
 	}
 	return out
 }

@@ -22,13 +22,8 @@ type Create struct {
 
 func (*Create) Kind() Kind { return KindCreate }
 
-func (n *Create) append(dst []byte) []byte {
-	dst = appendU64(append(dst, n.App[:]...), n.Room)
-	return append(appendU64(dst, n.Backend), byte(n.Mode))
-}
-
-func (n *Create) decode(r *reader) {
-	n.App, n.Room, n.Backend, n.Mode = r.app(), r.room(), r.backend(), Mode(r.u8AtMost(uint8(TentativeRow)))
+func (n *Create) layout(c *codec) {
+	c.app(&n.App).room(&n.Room).backend(&n.Backend).u8((*uint8)(&n.Mode), uint8(TentativeRow))
 }
 
 func (n *Create) apply(c *tableState, index uint64) Result {
@@ -66,14 +61,7 @@ type Move struct {
 
 func (*Move) Kind() Kind { return KindMove }
 
-func (m *Move) append(dst []byte) []byte {
-	dst = appendU64(append(dst, m.App[:]...), m.Room)
-	return appendU64(appendU64(dst, m.Expect), m.To)
-}
-
-func (m *Move) decode(r *reader) {
-	m.App, m.Room, m.Expect, m.To = r.app(), r.room(), r.epoch(), r.backend()
-}
+func (m *Move) layout(c *codec) { c.app(&m.App).room(&m.Room).epoch(&m.Expect).backend(&m.To) }
 
 func (m *Move) apply(c *tableState, index uint64) Result {
 	_, row, known := c.findRow(m.App, m.Room)
@@ -128,9 +116,7 @@ type Confirm struct {
 
 func (*Confirm) Kind() Kind { return KindConfirm }
 
-func (f *Confirm) append(dst []byte) []byte { return appendKey(dst, f.App, f.Room, f.Epoch) }
-
-func (f *Confirm) decode(r *reader) { f.App, f.Room, f.Epoch = r.app(), r.room(), r.epoch() }
+func (f *Confirm) layout(c *codec) { c.app(&f.App).room(&f.Room).epoch(&f.Epoch) }
 
 func (f *Confirm) apply(c *tableState, _ uint64) Result {
 	_, row, known := c.findRow(f.App, f.Room)
@@ -155,9 +141,7 @@ type Remove struct {
 
 func (*Remove) Kind() Kind { return KindRemove }
 
-func (m *Remove) append(dst []byte) []byte { return appendKey(dst, m.App, m.Room, m.Epoch) }
-
-func (m *Remove) decode(r *reader) { m.App, m.Room, m.Epoch = r.app(), r.room(), r.epoch() }
+func (m *Remove) layout(c *codec) { c.app(&m.App).room(&m.Room).epoch(&m.Epoch) }
 
 func (m *Remove) apply(c *tableState, index uint64) Result {
 	_, row, known := c.findRow(m.App, m.Room)
@@ -176,9 +160,7 @@ type Release struct {
 
 func (*Release) Kind() Kind { return KindRelease }
 
-func (l *Release) append(dst []byte) []byte { return appendKey(dst, l.App, l.Room, l.Epoch) }
-
-func (l *Release) decode(r *reader) { l.App, l.Room, l.Epoch = r.app(), r.room(), r.epoch() }
+func (l *Release) layout(c *codec) { c.app(&l.App).room(&l.Room).epoch(&l.Epoch) }
 
 func (l *Release) apply(c *tableState, index uint64) Result {
 	_, row, known := c.findRow(l.App, l.Room)
@@ -211,13 +193,7 @@ type Untaint struct {
 
 func (*Untaint) Kind() Kind { return KindUntaint }
 
-func (u *Untaint) append(dst []byte) []byte {
-	return appendText(appendU64(append(dst, u.App[:]...), u.Room), u.BackendName)
-}
-
-func (u *Untaint) decode(r *reader) {
-	u.App, u.Room, u.BackendName = r.app(), r.room(), r.text(MaxBackendName)
-}
+func (u *Untaint) layout(c *codec) { c.app(&u.App).room(&u.Room).text(&u.BackendName, MaxBackendName) }
 
 func (u *Untaint) apply(c *tableState, _ uint64) Result {
 	_, row, known := c.findRow(u.App, u.Room)
@@ -244,13 +220,7 @@ type Claim struct {
 
 func (*Claim) Kind() Kind { return KindClaim }
 
-func (k *Claim) append(dst []byte) []byte {
-	return appendU64(appendKey(dst, k.App, k.Room, k.Held), k.Backend)
-}
-
-func (k *Claim) decode(r *reader) {
-	k.App, k.Room, k.Held, k.Backend = r.app(), r.room(), r.epoch(), r.backend()
-}
+func (k *Claim) layout(c *codec) { c.app(&k.App).room(&k.Room).epoch(&k.Held).backend(&k.Backend) }
 
 func (k *Claim) apply(c *tableState, index uint64) Result {
 	e, row, known := c.findRow(k.App, k.Room)
@@ -273,10 +243,6 @@ func (k *Claim) apply(c *tableState, index uint64) Result {
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
 	c.addRow(e, storedRow{room: k.Room, epoch: epoch, app: e.slot, backend: slot})
 	return Result{Outcome: Done, Epoch: epoch}
-}
-
-func appendKey(dst []byte, app wire.AppID, room wire.RoomID, epoch wire.Epoch) []byte {
-	return appendU64(appendU64(append(dst, app[:]...), room), epoch)
 }
 
 // findRow returns an app's entry and a room's row, and reports whether the row exists. The entry is nil for an unknown app.
@@ -339,9 +305,7 @@ func (*RequireVersion) Kind() Kind { return KindRequireVersion }
 
 func (*RequireVersion) NeedsLevel() uint16 { return VersionsLevel }
 
-func (v *RequireVersion) append(dst []byte) []byte { return appendKey(dst, v.App, v.Room, v.Epoch) }
-
-func (v *RequireVersion) decode(r *reader) { v.App, v.Room, v.Epoch = r.app(), r.room(), r.epoch() }
+func (v *RequireVersion) layout(c *codec) { c.app(&v.App).room(&v.Room).epoch(&v.Epoch) }
 
 func (v *RequireVersion) apply(c *tableState, _ uint64) Result {
 	_, row, known := c.findRow(v.App, v.Room)

@@ -21,12 +21,8 @@ func (*Transfer) Kind() Kind { return KindTransfer }
 
 func (*Transfer) NeedsLevel() uint16 { return TransferLevel }
 
-func (t *Transfer) append(dst []byte) []byte {
-	return appendU32(appendU64(appendKey(dst, t.App, t.Room, t.Expect), t.To), t.Gen)
-}
-
-func (t *Transfer) decode(r *reader) {
-	t.App, t.Room, t.Expect, t.To, t.Gen = r.app(), r.room(), r.epoch(), r.backend(), wire.Gen(r.u32())
+func (t *Transfer) layout(c *codec) {
+	c.app(&t.App).room(&t.Room).epoch(&t.Expect).backend(&t.To).gen(&t.Gen)
 }
 
 func (t *Transfer) apply(c *tableState, index uint64) Result {
@@ -63,11 +59,9 @@ func (*ReleaseAttached) Kind() Kind { return KindReleaseAttached }
 
 func (*ReleaseAttached) NeedsLevel() uint16 { return TransferLevel }
 
-func (l *ReleaseAttached) append(dst []byte) []byte { return appendU32(l.Release.append(dst), l.Gen) }
-
-func (l *ReleaseAttached) decode(r *reader) {
-	l.Release.decode(r)
-	l.Gen = wire.Gen(r.u32())
+func (l *ReleaseAttached) layout(c *codec) {
+	l.Release.layout(c)
+	c.gen(&l.Gen)
 }
 
 func (l *ReleaseAttached) apply(c *tableState, index uint64) Result {

@@ -18,27 +18,31 @@ func upgradeFormat1Section(tag byte, payload []byte) (byte, []byte) {
 	case tag != sectionApps:
 		return tag, payload
 	}
-	var out []byte
-	for in := (reader{b: payload}); len(in.b) > 0; {
-		id, listed, deleting, version, secrets := in.app(), in.bool(), in.bool(), in.u64(), in.format1Secrets()
-		settings, lastLogin, idleSince := in.settings(), in.bytes(MaxLogin), in.u64()
+	out := appendTo(nil)
+	for in := (codec{b: payload}); len(in.b) > 0; {
+		var a snapshotApp
+		in.app(&a.id).bool(&a.listed).bool(&a.deleting).u64(&a.version).format1Secrets(&a.secrets)
+		in.settings(&a.settings).bytes(&a.lastLogin, MaxLogin).u64(&a.idleSince)
 		if in.failed {
 			return tag, []byte{0} // a truncated app, which the decoder rejects
 		}
-		if !listed && !deleting {
-			secrets = []Secret{{Hash: id}} // format 1 omits the one secret of an unlisted app
+		if !a.listed && !a.deleting {
+			a.secrets = []Secret{{Hash: a.id}} // format 1 omits the one secret of an unlisted app
 		}
-		out = appendU64(appendBool(appendBool(append(out, id[:]...), listed), deleting), version)
-		out = appendU64(appendText(appendSettings(appendSecrets(out, secrets), &settings), lastLogin), idleSince)
+		a.layout(out, 1)
 	}
-	return tag, out
+	return tag, out.b
 }
 
-func (r *reader) format1Secrets() (secrets []Secret) {
-	for range r.u8AtMost(MaxSecrets) {
-		secrets = append(secrets, Secret{Hash: r.hash()})
+// format1Secrets only reads, like the layouts of this file.
+func (c *codec) format1Secrets(v *[]Secret) *codec {
+	var n uint8
+	for c.u8(&n, MaxSecrets); n > 0; n-- {
+		var s Secret
+		c.array(s.Hash[:])
+		*v = append(*v, s)
 	}
-	return secrets
+	return c
 }
 
 // ApplyFormat1 is like Apply for an entry of format 1.
@@ -63,16 +67,16 @@ func newFormat1Command(k Kind) Command {
 
 type format1Register struct{ Register }
 
-func (g *format1Register) decode(r *reader) {
+func (g *format1Register) layout(c *codec) {
 	var key [32]byte
-	r.b = slices.Concat(r.next(len(g.App)), key[:], r.next(len(r.b)))
-	g.Register.decode(r)
+	c.b = slices.Concat(c.next(len(g.App)), key[:], c.next(len(c.b)))
+	g.Register.layout(c)
 }
 
 type format1SetApp struct{ SetApp }
 
-func (s *format1SetApp) decode(r *reader) {
-	s.App, s.Expect, s.Secrets, s.Settings = r.app(), r.u64(), r.format1Secrets(), r.settings()
+func (s *format1SetApp) layout(c *codec) {
+	c.app(&s.App).u64(&s.Expect).format1Secrets(&s.Secrets).settings(&s.Settings)
 }
 
 // format1BindNode never replaces a pinned key.

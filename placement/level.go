@@ -42,9 +42,7 @@ type RaiseLevel struct{ Level uint16 }
 
 func (*RaiseLevel) Kind() Kind { return KindRaiseLevel }
 
-func (l *RaiseLevel) append(dst []byte) []byte { return appendU16(dst, int(l.Level)) }
-
-func (l *RaiseLevel) decode(r *reader) { l.Level = r.u16() }
+func (l *RaiseLevel) layout(c *codec) { c.u16(&l.Level) }
 
 func (l *RaiseLevel) apply(c *tableState, _ uint64) Result {
 	if l.Level <= c.level {

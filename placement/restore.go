@@ -77,7 +77,7 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 		if s.version == format1 {
 			tag, payload = upgradeFormat1Section(tag, payload)
 		}
-		in := reader{b: payload}
+		in := codec{b: payload}
 		if err := s.readSection(tag, &in); err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func (s *restorer) nextSection() (byte, []byte, error) {
 }
 
 // readSection decodes one section. Sections are ordered by tag, and a long list may span several sections.
-func (s *restorer) readSection(tag byte, in *reader) error {
+func (s *restorer) readSection(tag byte, in *codec) error {
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
 		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)
@@ -151,7 +151,7 @@ func (s *restorer) readSection(tag byte, in *reader) error {
 	}
 }
 
-func (s *restorer) readList(in *reader, take func(*reader) error) error {
+func (s *restorer) readList(in *codec, take func(*codec) error) error {
 	for len(in.b) > 0 {
 		if err := take(in); err != nil {
 			return err
@@ -160,24 +160,22 @@ func (s *restorer) readList(in *reader, take func(*reader) error) error {
 	return nil
 }
 
-func (s *restorer) readHead(in *reader) error {
-	index, generation := in.u64(), in.u32()
-	incarnation, macKey := in.id128(), in.hash()
-	name, profile, region := in.text(MaxName), in.u8AtMost(LeavingMultiRegion), in.text(MaxRegion)
-	if in.failed || index > maxIndex || generation >= 1<<24 || profile == LeavingMultiRegion && s.c.level < ProfileLevel {
-		return snapshotError("malformed header section: index %d, generation %d", index, generation)
+func (s *restorer) readHead(in *codec) error {
+	var cluster ClusterInfo
+	var macKey [32]byte
+	in.head(&s.c.index, &cluster, &macKey)
+	if in.failed || s.c.index > maxIndex || cluster.Generation >= 1<<24 || cluster.Profile == LeavingMultiRegion && s.c.level < ProfileLevel {
+		return snapshotError("malformed header section: index %d, generation %d", s.c.index, cluster.Generation)
 	}
-	s.c.index = index
-	s.c.setIdentity(ClusterInfo{name, profile, region, generation, incarnation}, macKey)
+	s.c.setIdentity(cluster, macKey)
 	return nil
 }
 
-func (s *restorer) readNodes(in *reader) error {
-	for range in.u32() {
-		id, rec := in.text(MaxNodeID), nodeRecord{number: in.u32(), boot: in.u32(), key: in.hash(), revoked: in.bool()}
-		if s.version > 3 {
-			rec.region, rec.ended = in.text(MaxRegion), int64(in.u64())
-		}
+func (s *restorer) readNodes(in *codec) error {
+	for range in.count(0) {
+		var id string
+		var rec nodeRecord
+		rec.layout(in.text(&id, MaxNodeID), s.version)
 		switch _, twice := s.c.nodes[id]; {
 		case in.failed:
 			return snapshotError("malformed node %q", id)
@@ -188,11 +186,9 @@ func (s *restorer) readNodes(in *reader) error {
 		}
 		s.c.nodes[id] = rec
 	}
-	for range in.u32() {
-		o := Lease{
-			ID: in.lease(), Node: in.text(MaxNodeID), Number: in.u32(), Boot: in.u32(), Region: in.text(MaxRegion),
-			NodeAddr: in.text(MaxAddr), GossipAddr: in.text(MaxAddr), Key: in.hash(), Level: in.u16(),
-		}
+	for range in.count(0) {
+		var o Lease
+		o.layout(in)
 		n := len(s.c.leases)
 		if in.failed || n >= maxLeases || uint64(o.ID) > s.c.index || n > 0 && s.c.leases[n-1].ID >= o.ID {
 			return snapshotError("malformed node lease %d", o.ID)
@@ -202,9 +198,10 @@ func (s *restorer) readNodes(in *reader) error {
 	return nil
 }
 
-func (s *restorer) readKeys(in *reader) error {
-	for range in.u32() {
-		k := Key{ID: in.text(MaxKeyID), Public: in.hash(), Lease: in.lease(), Retired: int64(in.u64())}
+func (s *restorer) readKeys(in *codec) error {
+	for range in.count(0) {
+		var k Key
+		k.layout(in)
 		switch _, twice := s.c.keys[k.ID]; {
 		case in.failed:
 			return snapshotError("malformed token key %q", k.ID)
@@ -218,42 +215,27 @@ func (s *restorer) readKeys(in *reader) error {
 	return nil
 }
 
-func (s *restorer) readApp(in *reader) error {
-	id := in.app()
-	st := appData{listed: in.bool(), deleting: in.bool(), version: in.u64(), secrets: in.secrets(), settings: in.settings()}
-	st.lastLogin, st.idleSince = in.bytes(MaxLogin), in.u64()
-	if s.c.level >= FollowLevel {
-		st.settings.FollowPlayers = in.bool()
+func (s *restorer) readApp(in *codec) error {
+	var a snapshotApp
+	if a.layout(in, s.c.level); in.failed {
+		return snapshotError("malformed app %s", a.id)
 	}
-	if s.c.level >= OptionsLevel {
-		st.settings.RoomsEndWithBackend, st.settings.ServeWithoutQuorum = in.bool(), in.bool()
+	if s.c.appIndex.find(a.id) != nil {
+		return snapshotError("duplicate app %s", a.id)
 	}
-	if in.failed {
-		return snapshotError("malformed app %s", id)
-	}
-	if s.c.appIndex.find(id) != nil {
-		return snapshotError("duplicate app %s", id)
-	}
-	e := s.c.addApp(id)
-	e.appData = st
+	e := s.c.addApp(a.id)
+	e.appData = a.appData
 	s.c.listed.add(e)
-	if st.idleSince != 0 {
+	if a.idleSince != 0 {
 		s.c.idleApps++
 	}
 	s.apps = append(s.apps, e)
 	return nil
 }
 
-func (s *restorer) readBackend(in *reader) error {
-	i := &Backend{ID: in.backend()}
-	app := in.u32()
-	i.BackendName, i.Native, i.Incarnation = in.text(MaxBackendName), in.bool(), in.id128()
-	i.Region, i.Capacity = in.text(MaxRegion), in.u32()
-	i.Node, i.Gen = in.lease(), wire.Gen(in.u32())
-	i.Draining, i.Gone, i.Login = in.bool(), in.bool(), in.bytes(MaxLogin)
-	if s.c.level >= VersionsLevel {
-		i.Version = in.text(wire.MaxVersionText)
-	}
+func (s *restorer) readBackend(in *codec) error {
+	i, app := &Backend{}, uint32(0)
+	i.layout(in, &app, s.c.level)
 	if in.failed || int(app) >= len(s.apps) || uint64(i.ID) > s.c.index {
 		return snapshotError("malformed backend %d", i.ID)
 	}
@@ -279,8 +261,9 @@ func (s *restorer) readBackend(in *reader) error {
 	return nil
 }
 
-func (s *restorer) readTaint(in *reader) error {
-	backendName := in.text(MaxBackendName)
+func (s *restorer) readTaint(in *codec) error {
+	var backendName string
+	in.text(&backendName, MaxBackendName)
 	if in.failed || backendName == "" {
 		return snapshotError("malformed taint %d", len(s.taints))
 	}
@@ -288,15 +271,14 @@ func (s *restorer) readTaint(in *reader) error {
 	return nil
 }
 
-func (s *restorer) readRow(in *reader) error {
-	app := in.u32()
-	r := storedRow{room: in.room(), epoch: in.epoch()}
-	backend, flags, taint := in.u32(), rowFlags(in.u8AtMost(uint8(allFlags))), in.u32()
-	if in.failed || int(app) >= len(s.apps) || int(backend) >= len(s.backends) || int(taint) > len(s.taints) {
+func (s *restorer) readRow(in *codec) error {
+	var r storedRow
+	r.layout(in)
+	if in.failed || int(r.app) >= len(s.apps) || int(r.backend) >= len(s.backends) || int(r.taint) > len(s.taints) {
 		return snapshotError("malformed row for room %s", r.room)
 	}
-	e := s.apps[app]
-	r.app, r.backend, r.flags = e.slot, s.backends[backend], flags
+	e := s.apps[r.app]
+	r.app, r.backend = e.slot, s.backends[r.backend]
 	hash := s.c.hashOf(r)
 	shard := &s.c.shards[shardOf(hash)]
 	if _, twice := shard.get(hash, r.app, r.room); twice {
@@ -309,8 +291,8 @@ func (s *restorer) readRow(in *reader) error {
 	if r.epoch == 0 || r.epoch.Index() > s.c.index || r.epoch.Generation() > s.c.cluster.Generation {
 		return snapshotError("room %s has invalid epoch %#x", r.room, r.epoch)
 	}
-	if taint > 0 {
-		r.taint = s.c.retainTaint(s.taints[taint-1])
+	if r.taint > 0 {
+		r.taint = s.c.retainTaint(s.taints[r.taint-1])
 	}
 	shard.put(s.c, r)
 	s.c.rows++
@@ -319,12 +301,13 @@ func (s *restorer) readRow(in *reader) error {
 	return nil
 }
 
-func (s *restorer) readEnd(in *reader) error {
-	rows, sum := in.u64(), in.hash()
+func (s *restorer) readEnd(in *codec) error {
+	var rows uint64
+	sum := in.u64(&rows).next(sha256.Size)
 	switch {
 	case in.failed:
 		return snapshotError("final section is truncated")
-	case !bytes.Equal(sum[:], s.prefixSum):
+	case !bytes.Equal(sum, s.prefixSum):
 		return snapshotError("checksum mismatch")
 	case rows != uint64(s.c.rows):
 		return snapshotError("found %d rows, want %d", s.c.rows, rows)
@@ -337,9 +320,10 @@ func (s *restorer) readEnd(in *reader) error {
 	return nil
 }
 
-func (s *restorer) readRecords(in *reader) error {
-	for range in.u32() {
-		r := Record{Name: in.text(MaxRecordName), Version: in.u64(), Data: in.bytes(MaxRecord)}
+func (s *restorer) readRecords(in *codec) error {
+	for range in.count(0) {
+		var r Record
+		r.layout(in)
 		_, twice := s.c.records[r.Name]
 		s.c.recordBytes += r.size()
 		if twice || in.failed || r.Name == "" || r.Version > s.c.index || len(s.c.records) >= MaxRecords || s.c.recordBytes > MaxRecordBytes {
@@ -347,8 +331,9 @@ func (s *restorer) readRecords(in *reader) error {
 		}
 		s.c.records[r.Name] = r
 	}
-	for range in.u32() {
-		name, lease := in.text(MaxRecordName), wire.LeaseID(in.u64())
+	for range in.count(0) {
+		name, lease := "", wire.LeaseID(0)
+		in.text(&name, MaxRecordName).lease(&lease)
 		_, twice := s.c.locks[name]
 		if twice || in.failed || name == "" || s.c.leaseIndex(lease) < 0 || len(s.c.locks) >= MaxLocks {
 			return snapshotError("malformed lock %q", name)
@@ -358,22 +343,22 @@ func (s *restorer) readRecords(in *reader) error {
 	return s.readList(in, s.readBan)
 }
 
-func (s *restorer) readRequests(in *reader) error {
-	lease, q := in.lease(), &requestLog{maxEvicted: in.u64()}
-	n := int(in.u16())
+func (s *restorer) readRequests(in *codec) error {
+	lease, q, n := wire.LeaseID(0), &requestLog{}, uint16(0)
+	in.lease(&lease).u64(&q.maxEvicted).u16(&n)
 	if _, twice := s.c.requests[lease]; twice || in.failed || n > MaxRequests || s.c.leaseIndex(lease) < 0 {
 		return snapshotError("malformed request log for node lease %d", lease)
 	}
 	above := q.maxEvicted
 	for range n {
-		m := appliedRequest{counter: in.u64(), epoch: in.epoch()}
-		size := in.u32()
+		var m appliedRequest
+		size := in.u64(&m.counter).epoch(&m.epoch).count(0)
 		if in.failed || size > maxResultBytes || m.counter <= above || m.epoch.Index() > s.c.index {
 			return snapshotError("malformed request %d of node lease %d", m.counter, lease)
 		}
 		m.results = slices.Clone(in.next(int(size)))
-		for r := (reader{b: m.results}); len(r.b) > 0; {
-			if r.result(m.epoch); r.failed {
+		for r := (codec{b: m.results}); len(r.b) > 0; {
+			if r.readResult(m.epoch); r.failed {
 				return snapshotError("request %d of node lease %d has malformed results", m.counter, lease)
 			}
 		}

@@ -79,8 +79,8 @@ func (t *Table) Snapshot() *Snapshot {
 	defer t.mu.Unlock()
 	c := t.state.Load()
 	s := &Snapshot{
-		Index: c.index, level: c.level, head: c.appendHead(nil), leases: slices.Clone(c.leases),
-		nodes: maps.Clone(c.nodes), keys: c.sortedKeys(),
+		Index: c.index, level: c.level, head: appendTo(nil).head(&c.index, &c.cluster, &c.macKey).b,
+		leases: slices.Clone(c.leases), nodes: maps.Clone(c.nodes), keys: c.sortedKeys(),
 		backends: c.backends.values(), taints: c.taints.values(), rows: c.rows,
 	}
 	for _, e := range c.apps.values() {
@@ -100,10 +100,9 @@ func (t *Table) Snapshot() *Snapshot {
 	return s
 }
 
-func (c *tableState) appendHead(dst []byte) []byte {
-	dst = appendU32(appendU64(dst, c.index), c.cluster.Generation)
-	dst = append(append(dst, c.cluster.Incarnation[:]...), c.macKey[:]...)
-	return appendText(append(appendText(dst, c.cluster.Name), c.cluster.Profile), c.cluster.Region)
+func (c *codec) head(index *uint64, cluster *ClusterInfo, macKey *[32]byte) *codec {
+	c.u64(index).u32(&cluster.Generation).array(cluster.Incarnation[:]).array(macKey[:])
+	return c.text(&cluster.Name, MaxName).u8(&cluster.Profile, LeavingMultiRegion).text(&cluster.Region, MaxRegion)
 }
 
 // WriteTo encodes the snapshot to w. Repeated calls write the same bytes.
@@ -138,31 +137,42 @@ func (s *Snapshot) Sum() [32]byte {
 }
 
 func (s *Snapshot) appendNodes(dst []byte) []byte {
-	ids := slices.Sorted(maps.Keys(s.nodes))
-	dst = appendU32(dst, uint32(len(ids)))
-	for _, id := range ids {
+	out := appendTo(dst)
+	out.count(len(s.nodes))
+	for _, id := range slices.Sorted(maps.Keys(s.nodes)) {
 		n := s.nodes[id]
-		dst = appendU32(appendU32(appendText(dst, id), n.number), n.boot)
-		dst = appendBool(append(dst, n.key[:]...), n.revoked)
-		dst = appendU64(appendText(dst, n.region), n.ended)
+		n.layout(out.text(&id, MaxNodeID), oldestVersion+byte(s.level))
 	}
-	dst = appendU32(dst, uint32(len(s.leases)))
-	for _, o := range s.leases {
-		dst = appendText(appendU64(dst, o.ID), o.Node)
-		dst = appendText(appendU32(appendU32(dst, o.Number), o.Boot), o.Region)
-		dst = append(appendText(appendText(dst, o.NodeAddr), o.GossipAddr), o.Key[:]...)
-		dst = appendU16(dst, int(o.Level))
+	out.count(len(s.leases))
+	for i := range s.leases {
+		s.leases[i].layout(out)
 	}
-	return dst
+	return out.b
+}
+
+func (n *nodeRecord) layout(c *codec, version byte) {
+	c.u32(&n.number).u32(&n.boot).array(n.key[:]).bool(&n.revoked)
+	if version > oldestVersion {
+		c.text(&n.region, MaxRegion).i64(&n.ended)
+	}
+}
+
+func (l *Lease) layout(c *codec) {
+	c.lease(&l.ID).text(&l.Node, MaxNodeID).u32(&l.Number).u32(&l.Boot).text(&l.Region, MaxRegion)
+	c.text(&l.NodeAddr, MaxAddr).text(&l.GossipAddr, MaxAddr).array(l.Key[:]).u16(&l.Level)
 }
 
 func (s *Snapshot) appendKeys(dst []byte) []byte {
-	dst = appendU32(dst, uint32(len(s.keys)))
-	for _, k := range s.keys {
-		dst = append(appendText(dst, k.ID), k.Public[:]...)
-		dst = appendU64(appendU64(dst, k.Lease), k.Retired)
+	out := appendTo(dst)
+	out.count(len(s.keys))
+	for i := range s.keys {
+		s.keys[i].layout(out)
 	}
-	return dst
+	return out.b
+}
+
+func (k *Key) layout(c *codec) {
+	c.text(&k.ID, MaxKeyID).array(k.Public[:]).lease(&k.Lease).i64(&k.Retired)
 }
 
 // sortSlots returns the used slots in sorted order, and the position of each slot in that order.
@@ -190,22 +200,24 @@ func (s *Snapshot) writeApps(o *sectionWriter) []uint32 {
 		func(a, b int) int { return bytes.Compare(s.apps[a].id[:], s.apps[b].id[:]) },
 	)
 	for part := range slices.Chunk(slots, maxSectionItems) {
-		b := o.buffer()
+		out := appendTo(o.buffer())
 		for _, slot := range part {
-			e := &s.apps[slot]
-			b = appendBool(appendBool(append(b, e.id[:]...), e.listed), e.deleting)
-			b = appendSettings(appendSecrets(appendU64(b, e.version), e.secrets), &e.settings)
-			b = appendU64(appendText(b, e.lastLogin), e.idleSince)
-			if s.level >= FollowLevel {
-				b = appendBool(b, e.settings.FollowPlayers)
-			}
-			if s.level >= OptionsLevel {
-				b = appendBool(appendBool(b, e.settings.RoomsEndWithBackend), e.settings.ServeWithoutQuorum)
-			}
+			s.apps[slot].layout(out, s.level)
 		}
-		o.writeSection(sectionApps, b)
+		o.writeSection(sectionApps, out.b)
 	}
 	return place
+}
+
+func (a *snapshotApp) layout(c *codec, level uint16) {
+	c.app(&a.id).bool(&a.listed).bool(&a.deleting).u64(&a.version).secrets(&a.secrets)
+	c.settings(&a.settings).bytes(&a.lastLogin, MaxLogin).u64(&a.idleSince)
+	if level >= FollowLevel {
+		c.bool(&a.settings.FollowPlayers)
+	}
+	if level >= OptionsLevel {
+		c.bool(&a.settings.RoomsEndWithBackend).bool(&a.settings.ServeWithoutQuorum)
+	}
 }
 
 func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
@@ -221,21 +233,24 @@ func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {
 		func(a, b int) int { return cmp.Compare(s.backends[a].ID, s.backends[b].ID) },
 	)
 	for part := range slices.Chunk(slots, maxSectionItems) {
-		b := o.buffer()
+		out := appendTo(o.buffer())
 		for _, slot := range part {
-			i := s.backends[slot]
-			b = appendText(appendU32(appendU64(b, i.ID), app[i.App]), i.BackendName)
-			b = append(appendBool(b, i.Native), i.Incarnation[:]...)
-			b = appendU32(appendText(b, i.Region), i.Capacity)
-			b = appendU32(appendU64(b, i.Node), i.Gen)
-			b = appendText(appendBool(appendBool(b, i.Draining), i.Gone), i.Login)
-			if s.level >= VersionsLevel {
-				b = appendText(b, i.Version)
-			}
+			position := app[s.backends[slot].App]
+			s.backends[slot].layout(out, &position, s.level)
 		}
-		o.writeSection(sectionBackends, b)
+		o.writeSection(sectionBackends, out.b)
 	}
 	return place
+}
+
+// layout has the position of the backend's app in place of App.
+func (b *Backend) layout(c *codec, app *uint32, level uint16) {
+	c.backend(&b.ID).u32(app).text(&b.BackendName, MaxBackendName).bool(&b.Native).array(b.Incarnation[:])
+	c.text(&b.Region, MaxRegion).u32(&b.Capacity).lease(&b.Node).gen(&b.Gen)
+	c.bool(&b.Draining).bool(&b.Gone).bytes((*[]byte)(&b.Login), MaxLogin)
+	if level >= VersionsLevel {
+		c.text(&b.Version, wire.MaxVersionText)
+	}
 }
 
 func (s *Snapshot) writeTaints(o *sectionWriter) []uint32 {
@@ -247,7 +262,7 @@ func (s *Snapshot) writeTaints(o *sectionWriter) []uint32 {
 	for part := range slices.Chunk(slots, maxSectionItems) {
 		b := o.buffer()
 		for _, slot := range part {
-			b = appendText(b, *s.taints[slot])
+			b = appendTo(b).text(s.taints[slot], MaxBackendName).b
 		}
 		o.writeSection(sectionTaints, b)
 	}
@@ -269,18 +284,20 @@ func (s *Snapshot) writeRows(o *sectionWriter, apps, backends, taints []uint32) 
 		slices.SortFunc(rows, func(a, b storedRow) int {
 			return cmp.Or(cmp.Compare(apps[a.app], apps[b.app]), cmp.Compare(a.room, b.room))
 		})
-		out := o.buffer()
+		out := appendTo(o.buffer())
 		for _, r := range rows {
-			out = appendU64(appendU64(appendU32(out, apps[r.app]), r.room), r.epoch)
-			out = append(appendU32(out, backends[r.backend]), byte(r.flags))
-			var taint uint32
+			r.app, r.backend = apps[r.app], backends[r.backend]
 			if r.taint != 0 {
-				taint = taints[r.taint] + 1
+				r.taint = taints[r.taint] + 1
 			}
-			out = appendU32(out, taint)
+			r.layout(out)
 		}
-		o.writeSection(sectionRows, out)
+		o.writeSection(sectionRows, out.b)
 	}
+}
+
+func (r *storedRow) layout(c *codec) {
+	c.u32(&r.app).room(&r.room).epoch(&r.epoch).u32(&r.backend).u8((*uint8)(&r.flags), uint8(allFlags)).u32(&r.taint)
 }
 
 // sectionWriter writes snapshot sections and hashes everything it writes. After the first error it writes nothing more.
@@ -318,16 +335,21 @@ func (o *sectionWriter) write(p []byte) {
 //
 //	u32 n | n times: name, u64 version, data | u32 n | n times: name, u64 lease
 func (s *Snapshot) appendRecords(dst []byte) []byte {
-	dst = appendU32(dst, uint32(len(s.records)))
+	out := appendTo(dst)
+	out.count(len(s.records))
 	for _, name := range slices.Sorted(maps.Keys(s.records)) {
 		r := s.records[name]
-		dst = appendText(appendU64(appendText(dst, r.Name), r.Version), r.Data)
+		r.layout(out)
 	}
-	dst = appendU32(dst, uint32(len(s.locks)))
+	out.count(len(s.locks))
 	for _, name := range slices.Sorted(maps.Keys(s.locks)) {
-		dst = appendU64(appendText(dst, name), s.locks[name])
+		out.text(&name, MaxRecordName).lease(new(s.locks[name]))
 	}
-	return dst
+	return out.b
+}
+
+func (r *Record) layout(c *codec) {
+	c.text(&r.Name, MaxRecordName).u64(&r.Version).bytes(&r.Data, MaxRecord)
 }
 
 type snapshotRequests struct {
@@ -351,12 +373,11 @@ func (c *tableState) copyRequests() []snapshotRequests {
 //	u64 lease | u64 highest evicted counter | u16 n | n times: u64 counter, u64 epoch, u32 length, results
 func (s *Snapshot) writeRequests(o *sectionWriter) {
 	for _, q := range s.requests {
-		b := appendU64(appendU64(o.buffer(), q.lease), q.maxEvicted)
-		b = appendU16(b, len(q.list))
+		out := appendTo(o.buffer()).lease(&q.lease).u64(&q.maxEvicted).u16(new(uint16(len(q.list))))
 		for _, m := range q.list {
-			b = appendU64(appendU64(b, m.counter), m.epoch)
-			b = append(appendU32(b, uint32(len(m.results))), m.results...)
+			out.u64(&m.counter).epoch(&m.epoch).count(len(m.results))
+			out.array(m.results)
 		}
-		o.writeSection(sectionRequests, b)
+		o.writeSection(sectionRequests, out.b)
 	}
 }

@@ -2,7 +2,6 @@ package placement
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -307,8 +306,9 @@ func AppendEntry(dst []byte, commands ...Command) []byte {
 // AppendCommand appends a command to an entry started by AppendEntry.
 func AppendCommand(dst []byte, c Command) []byte {
 	start := len(dst)
-	dst = append(dst, byte(c.Kind()), 0, 0, 0)
-	dst = c.append(dst)
+	out := appendTo(append(dst, byte(c.Kind()), 0, 0, 0))
+	c.layout(out)
+	dst = out.b
 	n := len(dst) - start - 4
 	dst[start+1], dst[start+2], dst[start+3] = byte(n>>16), byte(n>>8), byte(n)
 	return dst
@@ -341,8 +341,8 @@ func decodeEntry(entry []byte, version byte, newCommand func(Kind) Command) ([]C
 		if n > len(b)-4 {
 			return nil, fmt.Errorf("%w: body of command kind %d is truncated after %d of %d bytes", ErrEntry, kind, len(b)-4, n)
 		}
-		r := reader{b: b[4 : 4+n]}
-		c.decode(&r)
+		r := codec{b: b[4 : 4+n]}
+		c.layout(&r)
 		if r.failed || len(r.b) > 0 {
 			return nil, fmt.Errorf("%w: malformed body of command kind %d", ErrEntry, kind)
 		}
@@ -350,103 +350,4 @@ func decodeEntry(entry []byte, version byte, newCommand func(Kind) Command) ([]C
 		b = b[4+n:]
 	}
 	return commands, nil
-}
-
-// reader decodes fields from b. After a missing or invalid field, failed is true and all reads return zero values.
-type reader struct {
-	b      []byte
-	failed bool
-}
-
-func (r *reader) next(n int) []byte {
-	if r.failed || n > len(r.b) {
-		r.fail()
-		return nil
-	}
-	p := r.b[:n]
-	r.b = r.b[n:]
-	return p
-}
-
-func (r *reader) fail() { r.failed, r.b = true, nil }
-
-func (r *reader) u8() uint8 {
-	if p := r.next(1); p != nil {
-		return p[0]
-	}
-	return 0
-}
-
-func (r *reader) u16() uint16 {
-	if p := r.next(2); p != nil {
-		return binary.BigEndian.Uint16(p)
-	}
-	return 0
-}
-
-func (r *reader) u32() uint32 {
-	if p := r.next(4); p != nil {
-		return binary.BigEndian.Uint32(p)
-	}
-	return 0
-}
-
-func (r *reader) u64() uint64 {
-	if p := r.next(8); p != nil {
-		return binary.BigEndian.Uint64(p)
-	}
-	return 0
-}
-
-// u8AtMost reads one byte, and marks the reader as failed if the value exceeds limit.
-func (r *reader) u8AtMost(limit uint8) uint8 {
-	v := r.u8()
-	if v > limit {
-		r.fail()
-		return 0
-	}
-	return v
-}
-
-func (r *reader) bool() bool { return r.u8AtMost(1) == 1 }
-
-// bytes reads a length-prefixed field and returns a copy, or nil if it is empty. A length above limit marks the reader as
-// failed.
-func (r *reader) bytes(limit int) []byte {
-	n := int(r.u16())
-	if n > limit {
-		r.fail()
-		return nil
-	}
-	return append([]byte(nil), r.next(n)...)
-}
-
-func (r *reader) text(limit int) string { return string(r.bytes(limit)) }
-
-func (r *reader) app() (id wire.AppID)    { copy(id[:], r.next(32)); return id }
-func (r *reader) hash() (h [32]byte)      { copy(h[:], r.next(32)); return h }
-func (r *reader) id128() (v [16]byte)     { copy(v[:], r.next(16)); return v }
-func (r *reader) room() wire.RoomID       { return wire.RoomID(r.u64()) }
-func (r *reader) epoch() wire.Epoch       { return wire.Epoch(r.u64()) }
-func (r *reader) backend() wire.BackendID { return wire.BackendID(r.u64()) }
-func (r *reader) lease() wire.LeaseID     { return wire.LeaseID(r.u64()) }
-
-func appendU16(dst []byte, v int) []byte { return binary.BigEndian.AppendUint16(dst, uint16(v)) }
-func appendU32[T ~uint32](dst []byte, v T) []byte {
-	return binary.BigEndian.AppendUint32(dst, uint32(v))
-}
-
-func appendU64[T ~uint64 | ~int64](dst []byte, v T) []byte {
-	return binary.BigEndian.AppendUint64(dst, uint64(v))
-}
-
-func appendBool(dst []byte, v bool) []byte {
-	if v {
-		return append(dst, 1)
-	}
-	return append(dst, 0)
-}
-
-func appendText[T ~string | ~[]byte](dst []byte, v T) []byte {
-	return append(appendU16(dst, len(v)), v...)
 }
