@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
 // Limits for the fields of the handshake and join bodies. All except MaxHeld are sizes in bytes.
@@ -64,12 +66,12 @@ func (b *RegisterBody) Check() error {
 
 // Decode reads the Payload of a Register frame. The slices alias p.
 func (b *RegisterBody) Decode(p []byte) error {
-	r := reader{b: p}
+	r := unpack.Reader{Rest: p}
 	*b = RegisterBody{
-		Incarnation: r.bytes16(), Capacity: r.u32(), Held: r.u32(), Credit: r.u32(), MaxMessage: r.u32(),
-		Secret: r.field(), BackendName: r.field(), Region: r.field(), Login: r.field(), Version: r.field(),
+		Incarnation: [16]byte(r.Fixed(16)), Capacity: r.U32(), Held: r.U32(), Credit: r.U32(), MaxMessage: r.U32(),
+		Secret: r.Field16(), BackendName: r.Field16(), Region: r.Field16(), Login: r.Field16(), Version: r.Field16(),
 	}
-	if err := r.finish(); err != nil {
+	if err := finish(&r); err != nil {
 		return explainOldLayout(err, p, oldRegisterFixed, oldRegisterFields)
 	}
 	return b.Check()
@@ -95,9 +97,9 @@ func (b *RegisteredBody) Append(dst []byte) []byte {
 
 // Decode reads the Payload of a Registered frame.
 func (b *RegisteredBody) Decode(p []byte) error {
-	r := reader{b: p}
-	*b = RegisteredBody{Backend: BackendID(r.u64()), Gen: Gen(r.u32()), HeartbeatMs: r.u32(), Credit: r.u32(), LeaseMs: r.u32()}
-	return r.finish()
+	r := unpack.Reader{Rest: p}
+	*b = RegisteredBody{Backend: BackendID(r.U64()), Gen: Gen(r.U32()), HeartbeatMs: r.U32(), Credit: r.U32(), LeaseMs: r.U32()}
+	return finish(&r)
 }
 
 // Held identifies a room that a registering backend still has in memory.
@@ -186,16 +188,17 @@ func (b *ConnectBody) Check() error {
 
 // Decode reads the Payload of a Connect frame. The slices alias p.
 func (b *ConnectBody) Decode(p []byte) error {
-	r := reader{b: p}
+	r := unpack.Reader{Rest: p}
 	*b = ConnectBody{
-		App: r.bytes32(), Client: r.bytes16(), Next: r.u64(), Seen: r.u64(), Room: r.field(), Token: r.field(), Version: r.field(),
+		App: AppID(r.Fixed(32)), Client: ClientID(r.Fixed(16)), Next: r.U64(), Seen: r.U64(),
+		Room: r.Field16(), Token: r.Field16(), Version: r.Field16(),
 	}
-	if len(r.b) > 0 {
-		if b.BackendVersion = r.field(); len(b.BackendVersion) == 0 {
+	if r.More() {
+		if b.BackendVersion = r.Field16(); len(b.BackendVersion) == 0 {
 			return ErrTrailing
 		}
 	}
-	if err := r.finish(); err != nil {
+	if err := finish(&r); err != nil {
 		return explainOldLayout(err, p, oldConnectFixed, oldConnectFields)
 	}
 	return b.Check()
@@ -217,9 +220,9 @@ func (b *ConnectedBody) Append(dst []byte) []byte {
 
 // Decode reads the Payload of a Connected frame.
 func (b *ConnectedBody) Decode(p []byte) error {
-	r := reader{b: p}
-	*b = ConnectedBody{Room: RoomID(r.u64()), Next: r.u64(), Down: r.u64()}
-	return r.finish()
+	r := unpack.Reader{Rest: p}
+	*b = ConnectedBody{Room: RoomID(r.U64()), Next: r.U64(), Down: r.U64()}
+	return finish(&r)
 }
 
 // JoinBody is the Payload of an Open frame. It describes the client to the backend. Any field may be empty.
@@ -261,14 +264,15 @@ func (b *JoinBody) Check() error {
 
 // Decode reads the Payload of an Open frame. The slices alias p.
 func (b *JoinBody) Decode(p []byte) error {
-	r := reader{b: p}
+	r := unpack.Reader{Rest: p}
 	*b = JoinBody{
-		Room: r.field(), Name: r.field(), Data: r.field(), Addr: r.field(), Transport: r.field(), RTTMs: r.u32(), Version: r.field(),
+		Room: r.Field16(), Name: r.Field16(), Data: r.Field16(), Addr: r.Field16(), Transport: r.Field16(),
+		RTTMs: r.U32(), Version: r.Field16(),
 	}
-	if len(r.b) > 2 { // an encoded region is longer than its length prefix
-		b.Region = r.field()
+	if len(r.Rest) > 2 { // an encoded region is longer than its length prefix
+		b.Region = r.Field16()
 	}
-	if err := r.finish(); err != nil {
+	if err := finish(&r); err != nil {
 		return err
 	}
 	return b.Check()
@@ -285,61 +289,12 @@ func appendField(dst, b []byte) []byte {
 	return append(dst, b...)
 }
 
-// reader reads fields from the front of b. After a short read, all reads return zero values and finish returns ErrShort.
-type reader struct {
-	b     []byte
-	short bool
-}
-
-func (r *reader) take(n int) []byte {
-	if n > len(r.b) {
-		r.short = true
-		r.b = nil
-		return nil
-	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
-}
-
-func (r *reader) u16() (v uint16) {
-	if b := r.take(2); b != nil {
-		v = binary.BigEndian.Uint16(b)
-	}
-	return v
-}
-
-func (r *reader) u32() (v uint32) {
-	if b := r.take(4); b != nil {
-		v = binary.BigEndian.Uint32(b)
-	}
-	return v
-}
-
-func (r *reader) u64() (v uint64) {
-	if b := r.take(8); b != nil {
-		v = binary.BigEndian.Uint64(b)
-	}
-	return v
-}
-
-func (r *reader) bytes16() (v [16]byte) {
-	copy(v[:], r.take(16))
-	return v
-}
-
-func (r *reader) bytes32() (v [32]byte) {
-	copy(v[:], r.take(32))
-	return v
-}
-
-func (r *reader) field() []byte { return r.take(int(r.u16())) }
-
-func (r *reader) finish() error {
+// finish returns the error for a body that r has read.
+func finish(r *unpack.Reader) error {
 	switch {
-	case r.short:
+	case r.Failed:
 		return ErrShort
-	case len(r.b) > 0:
+	case r.More():
 		return ErrTrailing
 	}
 	return nil

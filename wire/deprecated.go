@@ -1,6 +1,10 @@
 package wire
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/trunkline-edge/trunkline/wire/unpack"
+)
 
 // This file holds the names of the releases before 0.2.0, and recognizes the handshakes of programs built with 06d001e9.
 
@@ -59,13 +63,13 @@ const (
 )
 
 // explainOldLayout returns an error that also wraps ErrOldSDK if the body p has exactly the given layout, and err otherwise.
-func explainOldLayout(err error, p []byte, fixed, fields int) error {
-	r := reader{b: p}
-	r.take(fixed)
+func explainOldLayout(err error, p []byte, fixed, fields uint64) error {
+	r := unpack.Reader{Rest: p}
+	r.Take(fixed)
 	for range fields {
-		r.field()
+		r.Field16()
 	}
-	if r.finish() != nil {
+	if finish(&r) != nil {
 		return err
 	}
 	return oldLayoutError{err}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
 // State is the data of one commit.
@@ -83,27 +84,15 @@ func decodeRecord(data []byte) (r record, ok bool) {
 	if end < headerSize || string(data[:4]) != magic || sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
 		return record{}, false
 	}
-	r = record{kind: data[4], epoch: wire.Epoch(binary.BigEndian.Uint64(data[5:])), base: binary.BigEndian.Uint64(data[13:])}
-	b := data[headerSize:end:end]
+	in := unpack.Reader{Rest: data[len(magic):end:end]}
+	r = record{kind: in.U8(), epoch: wire.Epoch(in.U64()), base: in.U64()}
 	for _, list := range []*[]Message{&r.state.Handled, &r.state.Failed} {
-		if len(b) < 4 {
-			return record{}, false
-		}
-		count := binary.BigEndian.Uint32(b)
-		for b = b[4:]; count > 0; count-- {
-			if len(b) < messageSize {
-				return record{}, false
-			}
-			size := messageSize + int(binary.BigEndian.Uint16(b[24:]))
-			if len(b) < size {
-				return record{}, false
-			}
-			*list = append(*list, Message{string(b[messageSize:size]), wire.ClientID(b), binary.BigEndian.Uint64(b[16:])})
-			b = b[size:]
+		for count := in.U32(); count > 0 && !in.Failed; count-- {
+			*list = append(*list, Message{Client: wire.ClientID(in.Fixed(16)), Seq: in.U64(), User: string(in.Field16())})
 		}
 	}
-	r.state.Content = b
-	return r, r.kind == kindSeal || r.kind == kindState
+	r.state.Content = in.Rest
+	return r, !in.Failed && (r.kind == kindSeal || r.kind == kindState)
 }
 
 // readLimited reads at most one byte more than the largest record. A larger file then fails its checksum.

@@ -3,6 +3,8 @@ package usage
 import (
 	"encoding/binary"
 	"errors"
+
+	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
 var errMalformed = errors.New("malformed usage record")
@@ -32,45 +34,29 @@ func (e *encoder) text(s string) {
 
 // A decoder reads the output of an encoder. After an error, it returns zero values.
 type decoder struct {
-	b    []byte
+	unpack.Reader
 	seen []string
-	err  error
 }
 
-func (d *decoder) more() bool { return len(d.b) > 0 }
+func newDecoder(b []byte) *decoder { return &decoder{Reader: unpack.Reader{Rest: b}} }
 
-func (d *decoder) fail() { d.b, d.err = nil, errMalformed }
-
-func (d *decoder) number() uint64 {
-	n, size := binary.Uvarint(d.b)
-	if size <= 0 {
-		d.fail()
-		return 0
+func (d *decoder) err() error {
+	if d.Failed {
+		return errMalformed
 	}
-	d.b = d.b[size:]
-	return n
-}
-
-func (d *decoder) fixed() uint64 {
-	if len(d.b) < 8 {
-		d.fail()
-		return 0
-	}
-	n := binary.BigEndian.Uint64(d.b)
-	d.b = d.b[8:]
-	return n
+	return nil
 }
 
 func (d *decoder) text() (s string) {
-	n := d.number()
+	n := d.Uvarint()
 	switch value, repeated := n>>1, n&1 == 1; {
-	case repeated && value < uint64(len(d.seen)):
-		return d.seen[value]
-	case repeated || value > uint64(len(d.b)):
-		d.fail()
-	default:
-		s, d.b = string(d.b[:value]), d.b[value:]
+	case !repeated:
+		s = string(d.Take(value))
 		d.seen = append(d.seen, s)
+	case value < uint64(len(d.seen)):
+		s = d.seen[value]
+	default:
+		d.Fail()
 	}
 	return s
 }

@@ -205,14 +205,14 @@ func hasUser(r record, hash uint64) bool {
 	if r.Kind == kindEvents {
 		return bytes.Contains(r.Data, keyOf(nil, hash))
 	}
-	d := decoder{b: r.Data}
+	d := newDecoder(r.Data)
 	d.source()
-	if hash>>32 >= d.number() {
+	if hash>>32 >= d.Uvarint() {
 		return false
 	}
 	sum := uint64(0)
-	for d.more() && sum < hash>>32 {
-		sum += d.number()
+	for d.More() && sum < hash>>32 {
+		sum += d.Uvarint()
 	}
 	return sum == hash>>32
 }

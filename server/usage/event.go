@@ -43,27 +43,27 @@ func (e *loggedEvent) encode(to *encoder) {
 }
 
 func (e *loggedEvent) decode(from *decoder) {
-	*e = loggedEvent{hash: from.fixed()}
-	e.Time, e.Region = timeOf(from.fixed()), from.text()
+	*e = loggedEvent{hash: from.U64()}
+	e.Time, e.Region = timeOf(from.U64()), from.text()
 	from.text() // skip the lowercase name
 	texts, integers, decimals := e.fields()
 	for _, s := range texts {
 		*s = from.text()
 	}
 	for _, n := range integers {
-		*n = from.number()
+		*n = from.Uvarint()
 	}
 	for _, f := range decimals {
-		*f = float64(from.number()) / 1000
+		*f = float64(from.Uvarint()) / 1000
 	}
 }
 
 // decodeEvents iterates over the well-formed events of a chunk. It reuses the event.
 func decodeEvents(data []byte) iter.Seq[*loggedEvent] {
 	return func(yield func(*loggedEvent) bool) {
-		d, e := &decoder{b: data}, &loggedEvent{}
-		for d.more() {
-			if e.decode(d); d.err != nil || !yield(e) {
+		d, e := newDecoder(data), &loggedEvent{}
+		for d.More() {
+			if e.decode(d); d.Failed || !yield(e) {
 				return
 			}
 		}

@@ -37,9 +37,9 @@ func (r run) record(k kind, at time.Time) record {
 // runs returns the runs or the outages of all nodes, oldest first.
 func (t tx) runs(k kind) (runs []run) {
 	for r := range t.records(wire.AppID{}, k, 0, math.MaxUint64) {
-		d := decoder{b: r.Data}
-		runs = append(runs, run{source: d.source(), start: timeOf(d.number()), end: timeOf(d.number())})
-		runs[len(runs)-1].stopped = d.more()
+		d := newDecoder(r.Data)
+		runs = append(runs, run{source: d.source(), start: timeOf(d.Uvarint()), end: timeOf(d.Uvarint())})
+		runs[len(runs)-1].stopped = d.More()
 	}
 	return runs
 }

@@ -214,14 +214,14 @@ func (t *totals) encode(from source) []byte {
 
 // decodeTotals calls f for each series of a record. f must not retain the cells.
 func decodeTotals(data []byte, f func(source, seriesKey, cells)) error {
-	d := decoder{b: data}
+	d := newDecoder(data)
 	from := d.source()
 	var c cells
-	for d.more() {
+	for d.More() {
 		key := seriesKey{d.text(), d.text(), d.text()}
 		c = c[:0]
-		for length := d.number(); length > 0; length = d.number() {
-			offset, value := d.number(), d.number()
+		for length := d.Uvarint(); length > 0; length = d.Uvarint() {
+			offset, value := d.Uvarint(), d.Uvarint()
 			if length > maxCells || offset > maxCells || uint64(len(c))+offset+length > maxCells {
 				return errMalformed
 			}
@@ -232,5 +232,5 @@ func decodeTotals(data []byte, f func(source, seriesKey, cells)) error {
 		}
 		f(from, key, c)
 	}
-	return d.err
+	return d.err()
 }

@@ -72,11 +72,11 @@ func (s *userSample) encode(from source) []byte {
 }
 
 func decodeSample(data []byte) (source, *userSample, error) {
-	d, last := decoder{b: data}, uint32(0)
-	from, s := d.source(), &userSample{limit: d.number()}
-	for d.more() {
-		last += uint32(d.number())
+	d, last := newDecoder(data), uint32(0)
+	from, s := d.source(), &userSample{limit: d.Uvarint()}
+	for d.More() {
+		last += uint32(d.Uvarint())
 		s.hashes = append(s.hashes, last)
 	}
-	return from, s, d.err
+	return from, s, d.err()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
 // Nodes exchange two kinds of notices about the backends, which track users instead of sessions.
@@ -155,14 +156,10 @@ func decodeLeaves(b []byte) (backend wire.BackendID, sessions []tunnel.Session, 
 	if len(b) < leavesHeader || len(b) > link.MaxNotice || b[0] != noticeLeaves {
 		return 0, nil, false
 	}
-	backend = wire.BackendID(binary.BigEndian.Uint64(b[1:]))
-	for b = b[leavesHeader:]; len(b) >= leaveHeader; {
-		end := leaveHeader + int(binary.BigEndian.Uint16(b[8:]))
-		if len(b) < end {
-			break
-		}
-		sessions = append(sessions, tunnel.Session{Room: wire.RoomID(binary.BigEndian.Uint64(b)), User: string(b[leaveHeader:end])})
-		b = b[end:]
+	r := unpack.Reader{Rest: b[1:]}
+	backend = wire.BackendID(r.U64())
+	for r.More() {
+		sessions = append(sessions, tunnel.Session{Room: wire.RoomID(r.U64()), User: string(r.Field16())})
 	}
-	return backend, sessions, len(b) == 0
+	return backend, sessions, !r.Failed
 }
