@@ -4,17 +4,17 @@ import "slices"
 
 // checkNodeKey checks key against the node's pinned key. It returns Denied if the keys differ or the node is revoked, and
 // Full if the table has no space for a new node. On Done, the caller pins the key by storing the returned record.
-func (c *tableState) checkNodeKey(id string, key [32]byte) (nodeRecord, Outcome) {
+func (c *tableState) checkNodeKey(id string, key [32]byte) (NodeInfo, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
 	case !known && len(c.nodes) >= maxNodes:
 		return rec, Full
 	case !known:
-		rec.number = uint32(len(c.nodes)) + 1
-	case rec.revoked, rec.key != [32]byte{} && rec.key != key:
+		rec.Node, rec.Number = id, uint32(len(c.nodes))+1
+	case rec.Revoked, rec.Key != [32]byte{} && rec.Key != key:
 		return rec, Denied
 	}
-	rec.key = key
+	rec.Key = key
 	return rec, Done
 }
 
@@ -38,8 +38,8 @@ func (b *BindNode) apply(c *tableState, _ uint64) Result {
 		return Result{Outcome: Refused}
 	}
 	rec, outcome := c.checkNodeKey(b.NodeID, b.Key)
-	if outcome == Denied && !rec.revoked && !slices.ContainsFunc(c.leases, func(s Lease) bool { return s.Node == b.NodeID }) {
-		rec.key, outcome = b.Key, Done
+	if outcome == Denied && !rec.Revoked && !slices.ContainsFunc(c.leases, func(s Lease) bool { return s.Node == b.NodeID }) {
+		rec.Key, outcome = b.Key, Done
 	}
 	if outcome == Done && rec != c.nodes[b.NodeID] {
 		c.nodes[b.NodeID] = rec
@@ -64,7 +64,7 @@ func (v *Revoke) apply(c *tableState, _ uint64) Result {
 	if !known {
 		return Result{Outcome: Stale}
 	}
-	rec.revoked = true
+	rec.Revoked = true
 	c.nodes[v.NodeID] = rec
 	c.endNodeLeases(v.NodeID, v.At)
 	return Result{Outcome: Done}
@@ -91,7 +91,7 @@ func (x *Exclude) apply(c *tableState, _ uint64) Result {
 	case !known:
 		return Result{Outcome: Stale}
 	}
-	rec.revoked = true
+	rec.Revoked = true
 	c.nodes[x.NodeID] = rec
 	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done}
@@ -113,7 +113,7 @@ func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	if !known {
 		return Result{Outcome: Stale}
 	}
-	rec.key, rec.revoked = [32]byte{}, false
+	rec.Key, rec.Revoked = [32]byte{}, false
 	c.nodes[u.NodeID] = rec
 	c.endNodeLeases(u.NodeID, u.At)
 	return Result{Outcome: Done}

@@ -75,13 +75,13 @@ func (o *OpenLease) apply(c *tableState, index uint64) Result {
 	if outcome != Done {
 		return Result{Outcome: outcome}
 	}
-	rec.boot++
-	rec.region = o.Region
+	rec.Boot++
+	rec.Region = o.Region
 	c.nodes[o.NodeID] = rec
 	id := wire.LeaseID(index)
 	c.lastLeaseIndex = index
 	c.leases = append(c.leases, Lease{
-		ID: id, Node: o.NodeID, Number: rec.number, Boot: rec.boot, Region: o.Region,
+		ID: id, Node: o.NodeID, Number: rec.Number, Boot: rec.Boot, Region: o.Region,
 		NodeAddr: o.NodeAddr, GossipAddr: o.GossipAddr, Key: o.Key, Level: o.Level,
 	})
 	c.recordChange(Change{Kind: NodesChanged})
@@ -116,7 +116,7 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 		}
 		ended[s.ID] = true
 		rec := c.nodes[s.Node]
-		rec.ended = max(at, 1)
+		rec.Ended = max(at, 1)
 		c.nodes[s.Node] = rec
 	}
 	for _, id := range c.backendsOfLeases(ended) {

@@ -36,14 +36,6 @@ func keyOf(i *Backend) backendKey {
 	return backendKey{app: i.App, backendName: i.BackendName, native: i.Native, incarnation: i.Incarnation}
 }
 
-type nodeRecord struct {
-	number, boot uint32
-	key          [32]byte // zero until the node's key is pinned
-	revoked      bool
-	region       string // region of the node's last lease
-	ended        int64  // see NodeInfo.Ended
-}
-
 type taintRef struct {
 	slot uint32
 	rows int
@@ -68,7 +60,7 @@ type tableState struct {
 	rowCounts []int // indexed by backend slot
 	taintRefs map[string]*taintRef
 	leases    []Lease // oldest first
-	nodes     map[string]nodeRecord
+	nodes     map[string]NodeInfo
 	keys      map[string]Key
 	requests  map[wire.LeaseID]*requestLog
 	records   map[string]Record
@@ -93,7 +85,7 @@ func newTableState() *tableState {
 		byID:      map[wire.BackendID]uint32{},
 		byName:    map[backendKey]uint32{},
 		taintRefs: map[string]*taintRef{},
-		nodes:     map[string]nodeRecord{},
+		nodes:     map[string]NodeInfo{},
 		keys:      map[string]Key{},
 		requests:  map[wire.LeaseID]*requestLog{},
 		records:   map[string]Record{},

@@ -173,18 +173,17 @@ func (s *restorer) readHead(in *codec) error {
 
 func (s *restorer) readNodes(in *codec) error {
 	for range in.count(0) {
-		var id string
-		var rec nodeRecord
-		rec.layout(in.text(&id, MaxNodeID), s.version)
-		switch _, twice := s.c.nodes[id]; {
+		var rec NodeInfo
+		rec.layout(in, s.version)
+		switch _, twice := s.c.nodes[rec.Node]; {
 		case in.failed:
-			return snapshotError("malformed node %q", id)
+			return snapshotError("malformed node %q", rec.Node)
 		case twice:
-			return snapshotError("duplicate node %q", id)
+			return snapshotError("duplicate node %q", rec.Node)
 		case len(s.c.nodes) >= maxNodes:
 			return snapshotError("more than %d nodes", maxNodes)
 		}
-		s.c.nodes[id] = rec
+		s.c.nodes[rec.Node] = rec
 	}
 	for range in.count(0) {
 		var o Lease

@@ -53,7 +53,7 @@ type Snapshot struct {
 	level    uint16
 	head     []byte
 	leases   []Lease
-	nodes    map[string]nodeRecord
+	nodes    map[string]NodeInfo
 	keys     []Key
 	apps     []snapshotApp // indexed by slot
 	backends []*Backend    // indexed by slot
@@ -141,7 +141,7 @@ func (s *Snapshot) appendNodes(dst []byte) []byte {
 	out.count(len(s.nodes))
 	for _, id := range slices.Sorted(maps.Keys(s.nodes)) {
 		n := s.nodes[id]
-		n.layout(out.text(&id, MaxNodeID), oldestVersion+byte(s.level))
+		n.layout(out, oldestVersion+byte(s.level))
 	}
 	out.count(len(s.leases))
 	for i := range s.leases {
@@ -150,10 +150,10 @@ func (s *Snapshot) appendNodes(dst []byte) []byte {
 	return out.b
 }
 
-func (n *nodeRecord) layout(c *codec, version byte) {
-	c.u32(&n.number).u32(&n.boot).array(n.key[:]).bool(&n.revoked)
+func (n *NodeInfo) layout(c *codec, version byte) {
+	c.text(&n.Node, MaxNodeID).u32(&n.Number).u32(&n.Boot).array(n.Key[:]).bool(&n.Revoked)
 	if version > oldestVersion {
-		c.text(&n.region, MaxRegion).i64(&n.ended)
+		c.text(&n.Region, MaxRegion).i64(&n.Ended)
 	}
 }
 

@@ -63,11 +63,11 @@ type Lease struct {
 // NodeInfo describes a node, with or without an open lease.
 type NodeInfo struct {
 	Node    string
-	Number  uint32 // short node number that survives restarts
-	Boot    uint32 // 0 if the node never had a lease
-	Key     [32]byte
-	Revoked bool // the node is banned until Unbind
-	Region  string
+	Number  uint32   // short node number that survives restarts
+	Boot    uint32   // 0 if the node never had a lease
+	Key     [32]byte // zero until the node's key is pinned
+	Revoked bool     // the node is banned until Unbind
+	Region  string   // region of the node's last lease
 	// Ended is the Unix time at which a lease of the node last ended, or 0. The node may still have another open lease.
 	Ended int64
 }

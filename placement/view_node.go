@@ -31,28 +31,16 @@ func (t *Table) NodeInfo(id string) (NodeInfo, bool) {
 	c, done := t.readLock()
 	defer done()
 	rec, ok := c.nodes[id]
-	if !ok {
-		return NodeInfo{}, false
-	}
-	return rec.info(id), true
+	return rec, ok
 }
 
 // NodeInfos returns all nodes, sorted by number.
 func (t *Table) NodeInfos() []NodeInfo {
 	c, done := t.readLock()
 	defer done()
-	out := make([]NodeInfo, 0, len(c.nodes))
-	for id, rec := range c.nodes {
-		out = append(out, rec.info(id))
-	}
-	slices.SortFunc(out, func(a, b NodeInfo) int {
+	return slices.SortedFunc(maps.Values(c.nodes), func(a, b NodeInfo) int {
 		return cmp.Or(cmp.Compare(a.Number, b.Number), strings.Compare(a.Node, b.Node))
 	})
-	return out
-}
-
-func (n nodeRecord) info(id string) NodeInfo {
-	return NodeInfo{Node: id, Number: n.number, Boot: n.boot, Key: n.key, Revoked: n.revoked, Region: n.region, Ended: n.ended}
 }
 
 // Cluster returns the cluster's current identity.
