@@ -116,7 +116,7 @@ func (c *tableState) endLeases(at int64, match func(*Lease) bool) {
 		}
 		ended[s.ID] = true
 		rec := c.nodes[s.Node]
-		rec.Ended = max(at, 1)
+		rec.Node, rec.Ended = s.Node, max(at, 1)
 		c.nodes[s.Node] = rec
 	}
 	for _, id := range c.backendsOfLeases(ended) {
