@@ -34,8 +34,11 @@ func upgradeFormat1Section(tag byte, payload []byte) (byte, []byte) {
 	return tag, out.b
 }
 
-// format1Secrets only reads, like the layouts of this file.
+// format1Secrets reads format 1, and writes the current format.
 func (c *codec) format1Secrets(v *[]Secret) *codec {
+	if c.writing {
+		return c.secrets(v)
+	}
 	var n uint8
 	for c.u8(&n, MaxSecrets); n > 0; n-- {
 		var s Secret
@@ -68,8 +71,9 @@ func newFormat1Command(k Kind) Command {
 type format1Register struct{ Register }
 
 func (g *format1Register) layout(c *codec) {
-	var key [32]byte
-	c.b = slices.Concat(c.next(len(g.App)), key[:], c.next(len(c.b)))
+	if !c.writing { // writing yields the current format
+		c.b = slices.Concat(c.next(len(g.App)), make([]byte, len(g.Key)), c.next(len(c.b)))
+	}
 	g.Register.layout(c)
 }
 
