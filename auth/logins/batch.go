@@ -7,6 +7,8 @@ import (
 	"hash/crc32"
 	"slices"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
 
 // Stores exchange batches and cursors in these formats. Sizes are in bytes.
@@ -117,46 +119,14 @@ func decodeBatch(b []byte) ([]record, error) {
 		return nil, fmt.Errorf("%w: checksum mismatch", errBatch)
 	}
 	var out []record
-	for len(b) > 0 {
+	for in := (unpack.Reader{Rest: b}); in.More(); {
 		var r record
-		var ok bool
-		if b, ok = decodeRecord(&r, b); !ok || !r.valid() {
+		r.app, r.id, r.kind = [32]byte(in.Fixed(32)), string(in.Field8()), string(in.Field8())
+		r.name, r.lastSeen = string(in.Field16()), int64(in.U64())
+		if in.Failed || !r.valid() {
 			return nil, fmt.Errorf("%w: record %d is malformed", errBatch, len(out))
 		}
 		out = append(out, r)
 	}
 	return out, nil
-}
-
-func decodeRecord(r *record, b []byte) (rest []byte, ok bool) {
-	if len(b) < len(r.app) {
-		return nil, false
-	}
-	b = b[copy(r.app[:], b):]
-	if r.id, b, ok = readString(b, 1); !ok {
-		return nil, false
-	}
-	if r.kind, b, ok = readString(b, 1); !ok {
-		return nil, false
-	}
-	if r.name, b, ok = readString(b, 2); !ok || len(b) < 8 {
-		return nil, false
-	}
-	r.lastSeen = int64(binary.BigEndian.Uint64(b))
-	return b[8:], true
-}
-
-// readString reads a string with a length prefix of width bytes.
-func readString(b []byte, width int) (text string, rest []byte, ok bool) {
-	if len(b) < width {
-		return "", nil, false
-	}
-	n := 0
-	for _, c := range b[:width] {
-		n = n<<8 | int(c)
-	}
-	if b = b[width:]; len(b) < n {
-		return "", nil, false
-	}
-	return string(b[:n]), b[n:], true
 }
