@@ -75,7 +75,7 @@ test-background:
 	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
 
 test-nightly: ## run the full simulation, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
+	@test/steps.sh 'simulation fuzz race-commands hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
@@ -100,13 +100,11 @@ lint: $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) ## run the linters and tsc, and chec
 	npm run --silent --prefix $(JS) check
 	@$(LOGGED) $(GO_TEST) -run TestOtherSystemsCompile .
 
-RACE_PACKAGES = $$(go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
+RACE_PACKAGES = $$(go list ./... | grep -v -e /test/ -e /cmd/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
 # The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
 RACE := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
 # Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.
 RACE_ENV := GOGC=400 GORACE=clear_shadow_mmap_threshold=33554432
-# These tests only parse input, and are slow with the race detector. `make test` runs them without it.
-RACE_SKIPS := InvalidSettingsAreUsageErrors|InEveryForm|SettingsAreShownAsUsed|RoomNamesThatLookLikePaths
 
 build-race:
 	CGO_ENABLED=1 go build $(RACE) -o $(BUILD)/race/ ./cmd/trunkline
@@ -114,8 +112,14 @@ build-race:
 compile-race:
 	CGO_ENABLED=1 go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
 
-race: ## run the tests of each package with the race detector
-	@$(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 -skip '$(RACE_SKIPS)' $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)' $(RACE_PACKAGES)
+RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
+
+race: ## run the tests of each package outside cmd with the race detector
+	@$(RACE_TEST) $(RACE_PACKAGES)
+
+# These start a node for most tests, and take minutes. In CI, the suites node and compat run whole nodes with the race detector.
+race-commands: ## run the tests of cmd with the race detector
+	@$(RACE_TEST) ./cmd/...
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
