@@ -4,17 +4,17 @@ import "slices"
 
 // checkNodeKey checks key against the node's pinned key. It returns Denied if the keys differ or the node is revoked, and
 // Full if the table has no space for a new node. On Done, the caller pins the key by storing the returned record.
-func (c *tableState) checkNodeKey(id string, key [32]byte) (nodeRecord, Outcome) {
+func (c *tableState) checkNodeKey(id string, key [32]byte) (NodeInfo, Outcome) {
 	rec, known := c.nodes[id]
 	switch {
 	case !known && len(c.nodes) >= maxNodes:
 		return rec, Full
 	case !known:
-		rec.number = uint32(len(c.nodes)) + 1
-	case rec.revoked, rec.key != [32]byte{} && rec.key != key:
+		rec.Node, rec.Number = id, uint32(len(c.nodes))+1
+	case rec.Revoked, rec.Key != [32]byte{} && rec.Key != key:
 		return rec, Denied
 	}
-	rec.key = key
+	rec.Key = key
 	return rec, Done
 }
 
@@ -31,17 +31,15 @@ type BindNode struct {
 
 func (*BindNode) Kind() Kind { return KindBindNode }
 
-func (b *BindNode) append(dst []byte) []byte { return append(appendText(dst, b.NodeID), b.Key[:]...) }
-
-func (b *BindNode) decode(r *reader) { b.NodeID, b.Key = r.text(MaxNodeID), r.hash() }
+func (b *BindNode) layout(c *codec) { c.text(&b.NodeID, MaxNodeID).array(b.Key[:]) }
 
 func (b *BindNode) apply(c *tableState, _ uint64) Result {
 	if b.NodeID == "" || b.Key == [32]byte{} {
 		return Result{Outcome: Refused}
 	}
 	rec, outcome := c.checkNodeKey(b.NodeID, b.Key)
-	if outcome == Denied && !rec.revoked && !slices.ContainsFunc(c.leases, func(s Lease) bool { return s.Node == b.NodeID }) {
-		rec.key, outcome = b.Key, Done
+	if outcome == Denied && !rec.Revoked && !slices.ContainsFunc(c.leases, func(s Lease) bool { return s.Node == b.NodeID }) {
+		rec.Key, outcome = b.Key, Done
 	}
 	if outcome == Done && rec != c.nodes[b.NodeID] {
 		c.nodes[b.NodeID] = rec
@@ -59,16 +57,14 @@ type Revoke struct {
 
 func (*Revoke) Kind() Kind { return KindRevoke }
 
-func (v *Revoke) append(dst []byte) []byte { return appendU64(appendText(dst, v.NodeID), v.At) }
-
-func (v *Revoke) decode(r *reader) { v.NodeID, v.At = r.text(MaxNodeID), int64(r.u64()) }
+func (v *Revoke) layout(c *codec) { c.text(&v.NodeID, MaxNodeID).i64(&v.At) }
 
 func (v *Revoke) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[v.NodeID]
 	if !known {
 		return Result{Outcome: Stale}
 	}
-	rec.revoked = true
+	rec.Revoked = true
 	c.nodes[v.NodeID] = rec
 	c.endNodeLeases(v.NodeID, v.At)
 	return Result{Outcome: Done}
@@ -85,9 +81,7 @@ func (*Exclude) Kind() Kind { return KindExclude }
 
 func (*Exclude) NeedsLevel() uint16 { return ExcludeLevel }
 
-func (x *Exclude) append(dst []byte) []byte { return appendText(dst, x.NodeID) }
-
-func (x *Exclude) decode(r *reader) { x.NodeID = r.text(MaxNodeID) }
+func (x *Exclude) layout(c *codec) { c.text(&x.NodeID, MaxNodeID) }
 
 func (x *Exclude) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[x.NodeID]
@@ -97,7 +91,7 @@ func (x *Exclude) apply(c *tableState, _ uint64) Result {
 	case !known:
 		return Result{Outcome: Stale}
 	}
-	rec.revoked = true
+	rec.Revoked = true
 	c.nodes[x.NodeID] = rec
 	c.recordChange(Change{Kind: NodesChanged})
 	return Result{Outcome: Done}
@@ -112,16 +106,14 @@ type Unbind struct {
 
 func (*Unbind) Kind() Kind { return KindUnbind }
 
-func (u *Unbind) append(dst []byte) []byte { return appendU64(appendText(dst, u.NodeID), u.At) }
-
-func (u *Unbind) decode(r *reader) { u.NodeID, u.At = r.text(MaxNodeID), int64(r.u64()) }
+func (u *Unbind) layout(c *codec) { c.text(&u.NodeID, MaxNodeID).i64(&u.At) }
 
 func (u *Unbind) apply(c *tableState, _ uint64) Result {
 	rec, known := c.nodes[u.NodeID]
 	if !known {
 		return Result{Outcome: Stale}
 	}
-	rec.key, rec.revoked = [32]byte{}, false
+	rec.Key, rec.Revoked = [32]byte{}, false
 	c.nodes[u.NodeID] = rec
 	c.endNodeLeases(u.NodeID, u.At)
 	return Result{Outcome: Done}
@@ -138,13 +130,7 @@ type Recover struct {
 
 func (*Recover) Kind() Kind { return KindRecover }
 
-func (v *Recover) append(dst []byte) []byte {
-	return appendU64(append(appendU32(dst, v.Generation), v.Incarnation[:]...), v.At)
-}
-
-func (v *Recover) decode(r *reader) {
-	v.Generation, v.Incarnation, v.At = r.u32(), r.id128(), int64(r.u64())
-}
+func (v *Recover) layout(c *codec) { c.u32(&v.Generation).array(v.Incarnation[:]).i64(&v.At) }
 
 func (v *Recover) apply(c *tableState, _ uint64) Result {
 	switch {
