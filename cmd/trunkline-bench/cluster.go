@@ -8,13 +8,11 @@ import (
 	"os"
 	"runtime"
 	"slices"
-	"strings"
 	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 )
@@ -95,9 +93,6 @@ func (c *clusterCommand) measure(ctx context.Context, r *clusterResult) error {
 		return err
 	}
 	m := &clusterMeasurement{regionalCluster: nodes, result: r, duration: c.Duration}
-	if m.leader, m.term, err = nodes.leader(ctx); err != nil {
-		return err
-	}
 	if err := m.measureEmpty(ctx); err != nil {
 		return err
 	}
@@ -126,8 +121,6 @@ type clusterMeasurement struct {
 	*regionalCluster
 	result   *clusterResult
 	duration time.Duration
-	leader   *process.Dev
-	term     float64
 	token    string
 }
 
@@ -136,7 +129,7 @@ func (m *clusterMeasurement) idle(ctx context.Context, settle time.Duration) (co
 	if !sleep.For(ctx, settle) {
 		return counters{}, context.Cause(ctx)
 	}
-	return m.during(ctx, m.leader, func() error { sleep.For(ctx, m.duration); return context.Cause(ctx) })
+	return m.during(ctx, func() error { sleep.For(ctx, m.duration); return context.Cause(ctx) })
 }
 
 func (m *clusterMeasurement) measureEmpty(ctx context.Context) error {
@@ -197,7 +190,7 @@ func (m *clusterMeasurement) create(ctx context.Context, i int) error {
 // costOfOne returns the mean cost of a request, including its replication in the seconds after the response.
 func (m *clusterMeasurement) costOfOne(ctx context.Context, idle counters, perSecond int, request func(context.Context, int) error) (counters, error) {
 	count := int(m.duration.Seconds() / 2 * float64(perSecond))
-	total, err := m.during(ctx, m.leader, func() error {
+	total, err := m.during(ctx, func() error {
 		if err := sendAtRate(ctx, count, perSecond, request); err != nil {
 			return err
 		}
@@ -217,7 +210,7 @@ func (m *clusterMeasurement) measureSteady(ctx context.Context, d time.Duration)
 // addElections reports the number of Raft terms since the last call, or since the cluster has formed.
 func (m *clusterMeasurement) addElections(ctx context.Context, name string) (err error) {
 	before := m.term
-	if m.leader, m.term, err = m.regionalCluster.leader(ctx); err == nil {
+	if err = m.findLeader(ctx); err == nil {
 		m.result.add(name, m.term-before)
 	}
 	return err
@@ -246,24 +239,17 @@ func formatFigure(v float64) string {
 // writeClusterTable writes one column for each result. The last result has all figures.
 func writeClusterTable(out io.Writer, results []*clusterResult) error {
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
-	fmt.Fprintf(w, "\n%s/%s, %d CPUs\n\n| nodes, in five regions\t|", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
-	otherLoad := 0.0
-	for _, r := range results {
-		fmt.Fprintf(w, " %d\t|", r.Nodes)
-		otherLoad = max(otherLoad, r.OtherLoad)
-	}
-	fmt.Fprintf(w, "\n|%s\n", strings.Repeat(" ---\t|", len(results)+1))
+	fmt.Fprintf(w, "\n%s/%s, %d CPUs\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	writeLine(w, "nodes, in five regions", results, func(r *clusterResult) string { return fmt.Sprint(r.Nodes) })
+	writeLine(w, "---", results, func(*clusterResult) string { return "---" })
 	for i, f := range results[len(results)-1].Figures {
-		fmt.Fprintf(w, "| %s\t|", f.Name)
-		for _, r := range results {
-			cell := ""
-			if i < len(r.Figures) {
-				cell = formatFigure(r.Figures[i].Value)
+		writeLine(w, f.Name, results, func(r *clusterResult) string {
+			if i >= len(r.Figures) {
+				return ""
 			}
-			fmt.Fprintf(w, " %s\t|", cell)
-		}
-		fmt.Fprintln(w)
+			return formatFigure(r.Figures[i].Value)
+		})
 	}
-	warnOfOtherLoad(w, otherLoad)
+	warnOfOtherLoad(w, results, func(r *clusterResult) float64 { return r.OtherLoad })
 	return w.Flush()
 }

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +35,8 @@ type regionalCluster struct {
 	nodes  []*process.Dev
 	secret string
 	client *http.Client
+	leader *process.Dev // set by findLeader, like term
+	term   float64
 }
 
 func startRegionalCluster(ctx context.Context, e *environment, binary string, size int) (*regionalCluster, error) {
@@ -67,7 +68,7 @@ func startRegionalCluster(ctx context.Context, e *environment, binary string, si
 			return nil, cmp.Or(c.checkRunning(), fmt.Errorf("%w; output of %s: %s", err, name, p.Tail()))
 		}
 	}
-	return c, nil
+	return c, c.findLeader(ctx)
 }
 
 // attachBackends runs one native backend for each node, in this process, until stop is called.
@@ -102,22 +103,21 @@ func (c *regionalCluster) api(i int) sdk.API {
 	return sdk.API{URL: "http://" + c.nodes[i%len(c.nodes)].Client, App: wire.AppIDOf(c.secret).String(), HTTPClient: c.client}
 }
 
-// leader returns the leader and its Raft term.
-func (c *regionalCluster) leader(ctx context.Context) (leader *process.Dev, term float64, err error) {
-	err = retry(ctx, setupTimeout, func() error {
+// findLeader records the current leader and its Raft term.
+func (c *regionalCluster) findLeader(ctx context.Context) error {
+	return retry(ctx, setupTimeout, func() error {
 		for _, n := range c.nodes {
 			metrics, err := process.Get(ctx, "http://"+n.Admin+"/metrics")
 			if err != nil {
 				return fmt.Errorf("%w; output of the node: %s", err, n.Tail())
 			}
 			if numberAfter(metrics, "\ntrunkline_raft_leading ") == 1 {
-				leader, term = n, numberAfter(metrics, "\ntrunkline_raft_term ")
+				c.leader, c.term = n, numberAfter(metrics, "\ntrunkline_raft_term ")
 				return nil
 			}
 		}
 		return fmt.Errorf("none of %d nodes leads", len(c.nodes))
 	})
-	return leader, term, err
 }
 
 // counters are totals at one time, or the difference of two such readings.
@@ -129,26 +129,20 @@ type counters struct {
 }
 
 // read returns the counters without a request to any node.
-func (c *regionalCluster) read(ctx context.Context, leader *process.Dev) (out counters, err error) {
-	sockets, err := listTCPSockets(ctx)
+func (c *regionalCluster) read(ctx context.Context) (out counters, err error) {
+	external, fromLeader, err := tcpBytes(ctx, c.leader.PID())
 	if err != nil {
 		return out, err
 	}
 	out.seconds = float64(time.Now().UnixMicro()) / 1e6
-	if out.clusterBytes, err = loopbackBytes(); err != nil {
+	all, err := loopbackBytes()
+	if err != nil {
 		return out, err
 	}
-	for _, s := range sockets {
-		uses := func(port string) bool { return strings.HasSuffix(s.local, port) || strings.HasSuffix(s.peer, port) }
-		if uses(clientPort) || uses(tunnelPort) {
-			out.clusterBytes -= s.sentBytes
-		} else if uses(nodePort) && s.pid == leader.PID() {
-			out.leaderBytes += s.sentBytes
-		}
-	}
+	out.clusterBytes, out.leaderBytes = all-external, fromLeader
 	for _, n := range c.nodes {
 		var u usage
-		if u.addProcess(fmt.Sprint(n.PID())); n == leader {
+		if u.addProcess(fmt.Sprint(n.PID())); n == c.leader {
 			out.leaderCPU = u.cpuSeconds
 			continue
 		}
@@ -168,15 +162,15 @@ func (c *regionalCluster) checkRunning() error {
 }
 
 // during returns how the counters change while work runs.
-func (c *regionalCluster) during(ctx context.Context, leader *process.Dev, work func() error) (counters, error) {
-	before, err := c.read(ctx, leader)
+func (c *regionalCluster) during(ctx context.Context, work func() error) (counters, error) {
+	before, err := c.read(ctx)
 	if err != nil {
 		return counters{}, err
 	}
 	if err := work(); err != nil {
 		return counters{}, err
 	}
-	after, err := c.read(ctx, leader)
+	after, err := c.read(ctx)
 	return after.minus(before, 1), err
 }
 

@@ -112,12 +112,8 @@ func (l *workload) startOpenLoop(rate float64) {
 	l.startReceivers()
 	interval := time.Duration(float64(time.Second) / rate / float64(len(l.conns)))
 	l.spawn(func() error {
-		tick, err := newTicker(min(max(interval, 50*time.Microsecond), time.Millisecond))
-		if err != nil {
-			return err
-		}
-		defer tick.close()
-		return l.sendOnSchedule(interval, tick.wait)
+		every := min(max(interval, 50*time.Microsecond), time.Millisecond)
+		return withTicker(every, func(waitForTick func() error) error { return l.sendOnSchedule(interval, waitForTick) })
 	})
 }
 

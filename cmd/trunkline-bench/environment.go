@@ -48,19 +48,13 @@ type server struct {
 	pids       []int // empty if --target selects a remote node
 }
 
-type clusterConfig struct {
-	binary string
-	nodes  int
-	disk   bool
-}
-
 // startCluster starts the nodes and waits for them to form a cluster. Backends connect to the first node and clients to the
 // last, so that every message crosses a link if there are several nodes.
-func (e *environment) startCluster(ctx context.Context, cfg clusterConfig) (*server, error) {
+func (e *environment) startCluster(ctx context.Context, binary string, size int, disk bool) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	e.group.Trunkline = cfg.binary
-	nodes, err := e.group.StartNodes(ctx, e.dir, cfg.nodes, cfg.disk, "--pprof", "--log-level=warn", "--drain=1ms")
+	e.group.Trunkline = binary
+	nodes, err := e.group.StartNodes(ctx, e.dir, size, disk, "--pprof", "--log-level=warn", "--drain=1ms")
 	if err != nil {
 		return nil, err
 	}

@@ -36,18 +36,14 @@ func (c *isolationCommand) Run(ctx context.Context, out io.Writer) error {
 	}
 	var rows []*row
 	for _, scenario := range []string{noBroadcasts, separateBroadcasts, sharedBroadcasts} {
-		rows = append(rows, c.nodeRows(scenario, func(ctx context.Context, e *environment, cfg clusterConfig) (sample, error) {
-			return c.measure(ctx, e, cfg, scenario)
+		rows = append(rows, c.nodeRows(scenario, func(ctx context.Context, e *environment, s *server) (sample, error) {
+			return c.measure(ctx, e, s, scenario)
 		})...)
 	}
 	return c.run(ctx, out, rows)
 }
 
-func (c *isolationCommand) measure(ctx context.Context, e *environment, cfg clusterConfig, scenario string) (sample, error) {
-	s, err := e.startCluster(ctx, cfg)
-	if err != nil {
-		return sample{}, err
-	}
+func (c *isolationCommand) measure(ctx context.Context, e *environment, s *server, scenario string) (sample, error) {
 	l := newWorkload(ctx, c.loadFlags, nil)
 	defer l.close()
 	for range quietApps {
@@ -62,6 +58,7 @@ func (c *isolationCommand) measure(ctx context.Context, e *environment, cfg clus
 		l.conns = append(l.conns, conns...)
 	}
 	var noisy *target
+	var err error
 	switch scenario {
 	case separateBroadcasts:
 		noisy, err = e.startBaseline(ctx, legacyTransport, true)

@@ -47,25 +47,24 @@ func loopbackBytes() (float64, error) {
 // tcpHeaderBytes is the size of the IPv4 and TCP headers, with timestamps.
 const tcpHeaderBytes = 52
 
-// tcpSocket is one end of an open connection.
-type tcpSocket struct {
-	local, peer string
-	pid         int
-	sentBytes   float64 // with headers
-}
-
-func listTCPSockets(ctx context.Context) ([]tcpSocket, error) {
+// tcpBytes returns the bytes, with headers, that the open connections have sent: those of clients and backends in both
+// directions, and those from the process pid to other nodes.
+func tcpBytes(ctx context.Context, pid int) (external, toNodes float64, err error) {
 	out, err := exec.CommandContext(ctx, "ss", "--tcp", "--numeric", "--info", "--processes", "--no-header", "--oneline").Output()
 	if err != nil {
-		return nil, fmt.Errorf("list sockets with ss of iproute2: %w", err)
+		return 0, 0, fmt.Errorf("list sockets with ss of iproute2: %w", err)
 	}
-	var sockets []tcpSocket
 	for line := range strings.Lines(string(out)) {
-		if fields := strings.Fields(line); len(fields) > 4 {
-			text := []byte(strings.ReplaceAll(line, ",", " "))
-			sent := numberAfter(text, " bytes_sent:") + tcpHeaderBytes*numberAfter(text, " segs_out:")
-			sockets = append(sockets, tcpSocket{fields[3], fields[4], int(numberAfter(text, " pid=")), sent})
+		fields, text := strings.Fields(line), []byte(strings.ReplaceAll(line, ",", " "))
+		uses := func(port string) bool {
+			return len(fields) > 4 && (strings.HasSuffix(fields[3], port) || strings.HasSuffix(fields[4], port))
+		}
+		sent := numberAfter(text, " bytes_sent:") + tcpHeaderBytes*numberAfter(text, " segs_out:")
+		if uses(clientPort) || uses(tunnelPort) {
+			external += sent
+		} else if uses(nodePort) && int(numberAfter(text, " pid=")) == pid {
+			toNodes += sent
 		}
 	}
-	return sockets, nil
+	return external, toNodes, nil
 }

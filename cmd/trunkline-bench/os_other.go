@@ -4,16 +4,13 @@ package main
 
 import "time"
 
-// ticker falls back to time.Ticker on systems without timerfd.
-type ticker struct{ t *time.Ticker }
-
-func newTicker(every time.Duration) (*ticker, error) { return &ticker{time.NewTicker(every)}, nil }
-
-func (t *ticker) wait() error {
-	<-t.t.C
-	return nil
+// withTicker falls back to Go's timers on systems without timerfd.
+func withTicker(every time.Duration, f func(waitForTick func() error) error) error {
+	ticks := time.Tick(every)
+	return f(func() error {
+		<-ticks
+		return nil
+	})
 }
-
-func (t *ticker) close() { t.t.Stop() }
 
 func lowerPriority() error { return nil }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"runtime"
@@ -112,12 +111,6 @@ func formatMicros(v float64) string {
 	return formatNumber(v) + "µs"
 }
 
-func writeJSON(out io.Writer, rows []*row) error {
-	encoder := json.NewEncoder(out)
-	encoder.SetIndent("", "  ")
-	return encoder.Encode(rows)
-}
-
 func writeMarkdown(out io.Writer, rows []*row) error {
 	var samples []sample
 	var compared []*row
@@ -140,31 +133,33 @@ func writeMarkdown(out io.Writer, rows []*row) error {
 		fmt.Fprint(w, "\nDivided by the result of --against in the same round:\n\n")
 		writeTable(w, compared, measured, column.formatRatios)
 	}
-	otherLoad := 0.0
-	for _, s := range samples {
-		otherLoad = max(otherLoad, s.OtherLoad)
-	}
-	warnOfOtherLoad(w, otherLoad)
+	warnOfOtherLoad(w, samples, func(s sample) float64 { return s.OtherLoad })
 	return w.Flush()
 }
 
-func warnOfOtherLoad(w io.Writer, otherLoad float64) {
+func warnOfOtherLoad[R any](w io.Writer, results []R, loadOf func(R) float64) {
+	otherLoad := 0.0
+	for _, r := range results {
+		otherLoad = max(otherLoad, loadOf(r))
+	}
 	if otherLoad > maxOtherLoad {
 		fmt.Fprintf(w, "\nOther programs used up to %.0f%% of the CPUs. Repeat the run on an idle machine for reliable rates and latencies.\n", 100*otherLoad)
 	}
 }
 
 func writeTable(w io.Writer, rows []*row, columns []column, cell func(column, *row) string) {
-	writeLine := func(first string, text func(column) string) {
-		fmt.Fprintf(w, "| %s\t|", first)
-		for _, c := range columns {
-			fmt.Fprintf(w, " %s\t|", text(c))
-		}
-		fmt.Fprintln(w)
-	}
-	writeLine("", func(c column) string { return c.title })
-	writeLine("---", func(c column) string { return strings.Repeat("-", utf8.RuneCountInString(c.title)) })
+	writeLine(w, "", columns, func(c column) string { return c.title })
+	writeLine(w, "---", columns, func(c column) string { return strings.Repeat("-", utf8.RuneCountInString(c.title)) })
 	for _, r := range rows {
-		writeLine(r.Name, func(c column) string { return cell(c, r) })
+		writeLine(w, r.Name, columns, func(c column) string { return cell(c, r) })
 	}
+}
+
+// writeLine writes one line of a Markdown table to a tabwriter.
+func writeLine[C any](w io.Writer, first string, columns []C, cell func(C) string) {
+	fmt.Fprintf(w, "| %s\t|", first)
+	for _, c := range columns {
+		fmt.Fprintf(w, " %s\t|", cell(c))
+	}
+	fmt.Fprintln(w)
 }

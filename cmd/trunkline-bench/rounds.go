@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -32,16 +33,19 @@ func targetRow(name string, measure measureFunc, start func(context.Context, *en
 	}}
 }
 
-// nodeRows returns a row for each combination of cluster size and binary.
-func (f *commonFlags) nodeRows(label string, measure func(context.Context, *environment, clusterConfig) (sample, error)) []*row {
-	newRow := func(name string, cfg clusterConfig) *row {
-		if cfg.nodes > 1 {
-			name += fmt.Sprintf(", %d nodes", cfg.nodes)
+// nodeRows returns a row for each combination of cluster size and binary. measure receives the running cluster.
+func (f *commonFlags) nodeRows(label string, measure func(context.Context, *environment, *server) (sample, error)) []*row {
+	newRow := func(name, binary string, nodes int) *row {
+		if nodes > 1 {
+			name += fmt.Sprintf(", %d nodes", nodes)
 		}
-		return &row{
-			Name:    name + ", " + label,
-			measure: func(ctx context.Context, e *environment) (sample, error) { return measure(ctx, e, cfg) },
-		}
+		return &row{Name: name + ", " + label, measure: func(ctx context.Context, e *environment) (sample, error) {
+			s, err := e.startCluster(ctx, binary, nodes, f.Disk)
+			if err != nil {
+				return sample{}, err
+			}
+			return measure(ctx, e, s)
+		}}
 	}
 	sizes := []int{1}
 	if f.Nodes > 1 {
@@ -49,10 +53,10 @@ func (f *commonFlags) nodeRows(label string, measure func(context.Context, *envi
 	}
 	var rows []*row
 	for _, nodes := range sizes {
-		r := newRow("trunkline", clusterConfig{binary: binaryPath(f.Binary), nodes: nodes, disk: f.Disk})
+		r := newRow("trunkline", binaryPath(f.Binary), nodes)
 		rows = append(rows, r)
 		if f.Against != "" {
-			r.against = newRow("against", clusterConfig{binary: f.Against, nodes: nodes, disk: f.Disk})
+			r.against = newRow("against", f.Against, nodes)
 			rows = append(rows, r.against)
 		}
 	}
@@ -60,11 +64,7 @@ func (f *commonFlags) nodeRows(label string, measure func(context.Context, *envi
 }
 
 func (f *commonFlags) appRows(tr transport, backend backendCommand, measure measureFunc) []*row {
-	return f.nodeRows(tr.name, func(ctx context.Context, e *environment, cfg clusterConfig) (sample, error) {
-		s, err := e.startCluster(ctx, cfg)
-		if err != nil {
-			return sample{}, err
-		}
+	return f.nodeRows(tr.name, func(ctx context.Context, e *environment, s *server) (sample, error) {
 		t, err := e.startApp(ctx, s, tr, backend)
 		if err != nil {
 			return sample{}, err
@@ -95,7 +95,9 @@ func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error
 		}
 	}
 	if f.JSON {
-		return writeJSON(out, rows)
+		encoder := json.NewEncoder(out)
+		encoder.SetIndent("", "  ")
+		return encoder.Encode(rows)
 	}
 	return writeMarkdown(out, rows)
 }

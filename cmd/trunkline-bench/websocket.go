@@ -70,19 +70,19 @@ func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 		}
 		c.unread = c.unread[n:]
 		switch {
-		case f.op == ws.OpClose:
-			code, reason := ws.ParseCloseFrameData(f.payload)
+		case f.Header.OpCode == ws.OpClose:
+			code, reason := ws.ParseCloseFrameData(f.Payload)
 			err = closeError(int(code), reason)
-		case f.op == ws.OpPing:
-			err = c.write(appendClientFrame(nil, ws.OpPong, f.payload))
-		case f.op == ws.OpPong:
-		case !f.fin:
-			c.fragments = append(c.fragments, f.payload...)
-		case f.op == ws.OpContinuation:
-			err = handle(append(c.fragments, f.payload...))
+		case f.Header.OpCode == ws.OpPing:
+			err = c.write(appendClientFrame(nil, ws.OpPong, f.Payload))
+		case f.Header.OpCode == ws.OpPong:
+		case !f.Header.Fin:
+			c.fragments = append(c.fragments, f.Payload...)
+		case f.Header.OpCode == ws.OpContinuation:
+			err = handle(append(c.fragments, f.Payload...))
 			c.fragments = c.fragments[:0]
 		default:
-			err = handle(f.payload)
+			err = handle(f.Payload)
 		}
 		if err != nil {
 			return err
@@ -90,21 +90,14 @@ func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 	}
 }
 
-// frame is a WebSocket frame. Its payload points into the read buffer.
-type frame struct {
-	op      ws.OpCode
-	fin     bool
-	payload []byte
-}
-
-// splitFrame parses the first frame in b and unmasks it in place. n is the number of bytes consumed, or 0 if the frame is
-// incomplete. The gobwas/ws parser would need an io.Reader and two extra copies.
-func splitFrame(b []byte) (f frame, n int, err error) {
+// splitFrame parses the first frame in b and unmasks it in place, so the payload points into b. n is the number of bytes
+// consumed, or 0 if the frame is incomplete. The gobwas/ws parser would need an io.Reader and two extra copies.
+func splitFrame(b []byte) (f ws.Frame, n int, err error) {
 	if len(b) < 2 {
 		return f, 0, nil
 	}
-	f.fin = b[0]&0x80 != 0
-	f.op = ws.OpCode(b[0] & 0x0f)
+	f.Header.Fin = b[0]&0x80 != 0
+	f.Header.OpCode = ws.OpCode(b[0] & 0x0f)
 	masked := b[1]&0x80 != 0
 	size, at := uint64(b[1]&0x7f), 2
 	switch size {
@@ -129,9 +122,9 @@ func splitFrame(b []byte) (f frame, n int, err error) {
 	if len(b) < end {
 		return f, 0, nil
 	}
-	f.payload = b[at:end:end]
+	f.Payload = b[at:end:end]
 	if masked {
-		ws.Cipher(f.payload, [4]byte(b[at-4:]), 0)
+		ws.Cipher(f.Payload, [4]byte(b[at-4:]), 0)
 	}
 	return f, end, nil
 }
