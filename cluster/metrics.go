@@ -7,13 +7,9 @@ import (
 
 // Collect emits the metrics of the control plane.
 func (n *Node) Collect(emit metrics.Emit) {
-	st, port := n.table.Stats(), n.port.Counters()
+	st := n.table.Stats()
 	until, _ := n.LeaseUntil()
 	n.keeper.stats.LeaseLeft.Store(max(0, until.Sub(n.cfg.Now())))
-	rejected := map[string]uint64{}
-	for reason, count := range port.Rejected {
-		rejected[string(reason)] = count
-	}
 	members := countMembers(n.Members(), n.gossip.Load().Members())
 	members.Joins, members.JoinsRejected = n.admitter.joins.Load(), n.gate.joinsRejected.Load()
 	for _, set := range []any{
@@ -21,8 +17,7 @@ func (n *Node) Collect(emit metrics.Emit) {
 			Rooms: st.Rows, Apps: st.Apps, LiveBackends: st.Backends, GoneBackends: st.Gone, Leases: st.Leases, Keys: st.Keys,
 			Index: n.table.Index(), Waiting: n.leader.commits.queueLen() + n.forwards.queueLen(),
 		},
-		&metrics.NodePort{Open: port.Open, Accepted: port.Accepted, Dialed: port.Dialed, DialFailed: port.DialFailed, Cut: port.Cut, Rejected: rejected},
-		&members, &n.Proposer.stats, &n.leader.stats, &n.keeper.stats, &n.roster.client.Stats, &n.relay.stats,
+		n.port.Stats(), &members, &n.Proposer.stats, &n.leader.stats, &n.keeper.stats, &n.roster.client.Stats, &n.relay.stats,
 	} {
 		metrics.Collect(emit, set)
 	}

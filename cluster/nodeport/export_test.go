@@ -19,3 +19,14 @@ type Hello = hello
 var ReadHello, WriteHello = readHello, writeHello
 
 func PeerOf(c net.Conn) Peer { return c.(*Conn).peer }
+
+func (p *Port) Rejected(r Reason) uint64 { return uint64(p.stats.Rejected.Counts()[string(r)]) }
+
+// Pending counts the inbound handshakes and Join connections.
+func (p *Port) Pending() int { return p.handshakes.len() + p.joins.len() }
+
+func (s *pendingSet) len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.conns)
+}

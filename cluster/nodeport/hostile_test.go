@@ -82,7 +82,7 @@ func TestALongHandshakeIsClosed(t *testing.T) {
 		if _, err := c.Write(record); err != nil {
 			break
 		}
-		if b.Counters().Rejected[nodeport.TooLarge] > 0 {
+		if b.Rejected(nodeport.TooLarge) > 0 {
 			break
 		}
 	}
@@ -127,8 +127,8 @@ func TestStalledConnectionsAreCut(t *testing.T) {
 					t.Errorf("closed after %v, want %v", took, nodeport.HandshakeTimeout)
 				}
 				synctest.Wait()
-				if n := b.Counters(); n.Rejected[nodeport.Stalled] != 1 || n.Pending != 0 {
-					t.Errorf("counters %+v", n)
+				if rejected, pending := b.Rejected(nodeport.Stalled), b.Pending(); rejected != 1 || pending != 0 {
+					t.Errorf("%d rejected, %d pending", rejected, pending)
 				}
 			})
 		})
@@ -147,8 +147,8 @@ func TestJoinConnectionsExpire(t *testing.T) {
 			t.Errorf("after %v: %v", time.Since(start), err)
 		}
 		synctest.Wait()
-		if n := b.Counters(); n.Rejected[nodeport.Expired] != 1 || n.Pending != 0 {
-			t.Errorf("counters %+v", n)
+		if rejected, pending := b.Rejected(nodeport.Expired), b.Pending(); rejected != 1 || pending != 0 {
+			t.Errorf("%d rejected, %d pending", rejected, pending)
 		}
 	})
 }
@@ -185,7 +185,7 @@ func nodeConnectsDuringAFlood(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectRead(t, c, "a\n")
-		if n := b.Counters().Pending; n > nodeport.MaxPendingPerAddr {
+		if n := b.Pending(); n > nodeport.MaxPendingPerAddr {
 			t.Errorf("%d pending connections of one address", n)
 		}
 	}
@@ -217,14 +217,14 @@ func TestBusiestAddressIsEvictedFirst(t *testing.T) {
 		for range nodeport.MaxPendingPerAddr + 14 {
 			dial(crowd)
 		}
-		if !open(first) || b.Counters().Pending != nodeport.MaxPendingPerAddr+1 || b.Counters().Rejected[nodeport.Evicted] != 14 {
-			t.Errorf("after the crowd: open %v, %+v", open(first), b.Counters())
+		if !open(first) || b.Pending() != nodeport.MaxPendingPerAddr+1 || b.Rejected(nodeport.Evicted) != 14 {
+			t.Errorf("after the crowd: open %v, %d pending, %d evicted", open(first), b.Pending(), b.Rejected(nodeport.Evicted))
 		}
 		for i := range nodeport.MaxPending - nodeport.MaxPendingPerAddr { // bring the total to MaxPending+1
 			dial(n.Host(fmt.Sprint("late", i), fmt.Sprint("10.0.2.", i+1)))
 		}
-		if !open(first) || b.Counters().Pending != nodeport.MaxPending || b.Counters().Rejected[nodeport.Evicted] != 15 {
-			t.Errorf("after the late: open %v, %+v", open(first), b.Counters())
+		if !open(first) || b.Pending() != nodeport.MaxPending || b.Rejected(nodeport.Evicted) != 15 {
+			t.Errorf("after the late: open %v, %d pending, %d evicted", open(first), b.Pending(), b.Rejected(nodeport.Evicted))
 		}
 		for _, c := range conns {
 			_ = c.Close()

@@ -45,9 +45,3 @@ func (s *pendingSet) remove(c *Conn) {
 	defer s.mu.Unlock()
 	s.conns = slices.DeleteFunc(s.conns, func(p pendingConn) bool { return p.conn == c })
 }
-
-func (s *pendingSet) len() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.conns)
-}

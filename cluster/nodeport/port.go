@@ -10,9 +10,9 @@ import (
 	"maps"
 	"net"
 	"sync"
-	"sync/atomic"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
 )
 
 // ErrClosed is returned by Dial after Run has returned.
@@ -24,22 +24,24 @@ type Port struct {
 	tls               *tls.Config
 	log               *loglimit.Logger
 	handshakes, joins pendingSet
-
-	accepted, dialed, dialFailed, revoked atomic.Uint64
+	stats             metrics.NodePort
 
 	mu        sync.Mutex
 	conns     map[*Conn]bool // open connections, true if the peer is an authorized member; nil once Run stops
 	listeners map[Kind]*listener
-	rejected  map[Reason]uint64
 }
 
 // New returns a port that starts accepting connections when Run is called.
 func New(cfg Config) *Port {
 	cfg.Log = cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
-	return &Port{
+	p := &Port{
 		cfg: cfg, tls: cfg.Identity.TLS(), log: loglimit.New(cfg.Log, loglimit.Interval),
-		conns: map[*Conn]bool{}, listeners: map[Kind]*listener{}, rejected: map[Reason]uint64{},
+		conns: map[*Conn]bool{}, listeners: map[Kind]*listener{},
 	}
+	for _, reason := range reasons { // each series exists from the start
+		p.stats.Rejected.Add(string(reason), 0)
+	}
+	return p
 }
 
 // Addr returns the listen address.
@@ -50,10 +52,10 @@ func (p *Port) Addr() net.Addr { return p.cfg.Listener.Addr() }
 func (p *Port) Dial(ctx context.Context, addr, nodeID string, kind Kind) (net.Conn, error) {
 	c, err := p.dial(ctx, addr, nodeID, kind)
 	if err != nil {
-		p.dialFailed.Add(1)
+		p.stats.DialFailed.Add(1)
 		return nil, fmt.Errorf("dial %s for %s: %w", addr, kind, err)
 	}
-	p.dialed.Add(1)
+	p.stats.Dialed.Add(1)
 	return c, nil
 }
 
@@ -111,7 +113,7 @@ func (p *Port) Reauthorize() {
 		}
 		if err := p.cfg.Authorize(c.peer); err != nil {
 			p.cfg.Log.Info("node port: peer is no longer authorized", "peer", c.peer.NodeID, "kind", c.peer.Kind, "err", err)
-			p.revoked.Add(1)
+			p.stats.Cut.Add(1)
 			c.abort()
 		}
 	}
@@ -157,30 +159,16 @@ func (p *Port) untrack(c *Conn) {
 	p.joins.remove(c)
 }
 
-// Counters are the connection statistics of a port.
-type Counters struct {
-	Accepted, Dialed, DialFailed uint64
-	Cut                          uint64            // connections closed by Reauthorize
-	Open                         int               // current connections with members
-	Pending                      int               // current inbound handshakes and Join connections
-	Rejected                     map[Reason]uint64 // has an entry for every reason
-}
-
-// Counters returns the current statistics.
-func (p *Port) Counters() Counters {
-	c := Counters{
-		Accepted: p.accepted.Load(), Dialed: p.dialed.Load(), DialFailed: p.dialFailed.Load(), Cut: p.revoked.Load(),
-		Pending: p.handshakes.len() + p.joins.len(), Rejected: map[Reason]uint64{},
-	}
+// Stats returns the port's metrics, with a current count of the members' connections.
+func (p *Port) Stats() *metrics.NodePort {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, reason := range reasons {
-		c.Rejected[reason] = p.rejected[reason]
-	}
+	var open int64
 	for _, member := range p.conns {
 		if member {
-			c.Open++
+			open++
 		}
 	}
-	return c
+	p.stats.Open.Store(open)
+	return &p.stats
 }

@@ -50,8 +50,8 @@ func TestConnectionsAreRoutedByKind(t *testing.T) {
 		if peer := nodeport.PeerOf(in); peer.NodeID != "a" {
 			t.Errorf("raft's connection comes from %+v", peer)
 		}
-		if n := b.Counters(); n.Open != 3 || n.Pending != 0 {
-			t.Errorf("counters %+v", n)
+		if open, pending := b.Stats().Open.Load(), b.Pending(); open != 3 || pending != 0 {
+			t.Errorf("%d open, %d pending", open, pending)
 		}
 		_ = in.Close()
 		expectClosed(t, out)
@@ -61,7 +61,7 @@ func TestConnectionsAreRoutedByKind(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectRead(t, join, "a\n")
-		if n := b.Counters().Pending; n != 1 {
+		if n := b.Pending(); n != 1 {
 			t.Errorf("%d pending connections, want 1", n)
 		}
 		_ = raft.Close()
@@ -78,8 +78,8 @@ func TestDialRejectsAnUnexpectedNode(t *testing.T) {
 		if _, err := from.Dial(t.Context(), b.Addr().String(), "c", nodeport.Raft); err == nil || !strings.Contains(err.Error(), `reached node "b"`) {
 			t.Errorf("dial of the wrong node: %v", err)
 		}
-		if n := from.Counters(); n.DialFailed != 1 || n.Open != 0 {
-			t.Errorf("counters %+v", n)
+		if n := from.Stats(); n.DialFailed.Load() != 1 || n.Open.Load() != 0 {
+			t.Errorf("%d failed dials, %d open", n.DialFailed.Load(), n.Open.Load())
 		}
 	})
 }
@@ -142,7 +142,7 @@ func TestReauthorizeClosesAllConnectionsOfANode(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectRead(t, other, "still")
-		if n := b.Counters().Cut; n != 2 {
+		if n := b.Stats().Cut.Load(); n != 2 {
 			t.Errorf("%d connections cut, want 2", n)
 		}
 	})
@@ -217,7 +217,7 @@ func TestRunClosesAllConnections(t *testing.T) {
 	half := must(net.Dial("tcp", b.Addr().String()))
 	defer half.Close()
 	own := must(b.Dial(t.Context(), from.Addr().String(), "a", nodeport.Raft))
-	testenv.WaitFor(t, "all three are there", func() bool { n := b.Counters(); return n.Open >= 2 && n.Accepted == 3 })
+	testenv.WaitFor(t, "all three are there", func() bool { n := b.Stats(); return n.Open.Load() >= 2 && n.Accepted.Load() == 3 })
 
 	cancel()
 	if err := <-ended; err != nil {

@@ -51,9 +51,7 @@ func rejectionReason(err error) Reason {
 // reject counts and logs a rejection, and closes c. err may be nil.
 func (p *Port) reject(c *Conn, reason Reason, err error, attrs ...any) {
 	defer c.abort()
-	p.mu.Lock()
-	p.rejected[reason]++
-	p.mu.Unlock()
+	p.stats.Rejected.Add(string(reason), 1)
 	attrs = append(attrs, "reason", string(reason), "from", c.raw.RemoteAddr().String())
 	if err != nil {
 		attrs = append(attrs, "err", fmt.Sprintf("%.256s", err))

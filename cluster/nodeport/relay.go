@@ -20,10 +20,10 @@ type Route struct {
 func (p *Port) DialRelayed(ctx context.Context, r Route) (net.Conn, error) {
 	c, err := p.dialRelayed(ctx, r)
 	if err != nil {
-		p.dialFailed.Add(1)
+		p.stats.DialFailed.Add(1)
 		return nil, fmt.Errorf("dial node %s through node %s: %w", r.NodeID, r.RelayID, err)
 	}
-	p.dialed.Add(1)
+	p.stats.Dialed.Add(1)
 	return c, nil
 }
 

@@ -50,7 +50,7 @@ func (p *Port) acceptLoop(ctx context.Context, g *errgroup.Group) error {
 		switch {
 		case err == nil:
 			backoff = 0
-			p.accepted.Add(1)
+			p.stats.Accepted.Add(1)
 			c := &Conn{raw: raw, port: p}
 			p.evict(p.handshakes.add(c))
 			g.Go(func() error {

@@ -84,7 +84,7 @@ func expectClosed(t testing.TB, c net.Conn) {
 // waitRejected waits until the port has rejected at least n connections with reason r.
 func waitRejected(t testing.TB, p *nodeport.Port, r nodeport.Reason, n uint64) {
 	t.Helper()
-	testenv.WaitFor(t, string(r), func() bool { return p.Counters().Rejected[r] >= n })
+	testenv.WaitFor(t, string(r), func() bool { return p.Rejected(r) >= n })
 }
 
 type logBuffer struct{ testenv.Buffer }

@@ -81,7 +81,7 @@ type Links struct {
 	opened      map[streamKey]*stream
 	accepted    map[streamKey]*stream
 	counts      map[wire.LeaseID]*peerCounters
-	endedTotals Peer // accumulated traffic of the peers that End has removed
+	endedTotals metrics.LinkTotals // accumulated traffic of the peers that End has removed
 }
 
 type streamKey struct {
@@ -155,7 +155,7 @@ func (l *Links) End(peer wire.LeaseID) {
 	}
 	l.mu.Lock()
 	if c := l.counts[peer]; c != nil {
-		l.endedTotals.add(c.snapshot(peer))
+		c.addTo(&l.endedTotals)
 		delete(l.counts, peer)
 	}
 	l.mu.Unlock()

@@ -20,21 +20,16 @@ type Peer struct {
 	Links, Connected int
 	// Since is the start of the longest ongoing disconnection, or zero if all links are connected.
 	Since time.Time
-	// Flows counts the flows in both directions.
-	Flows int
-	// Pending is the number of unsent bytes, and Unacked the number of unacknowledged bytes.
-	Pending, Unacked int
-	// BytesOut, BytesIn, FramesOut and FramesIn are running totals. The byte counts exclude TLS overhead.
-	BytesOut, BytesIn, FramesOut, FramesIn uint64
-	// Breaks counts lost connections, and Resumed counts reconnects by the peer.
-	Breaks, Resumed uint64
+	metrics.LinkTotals
 }
 
-func (c *peerCounters) snapshot(lease wire.LeaseID) *Peer {
-	return &Peer{
-		Lease: lease, BytesOut: c.bytesOut.Load(), BytesIn: c.bytesIn.Load(), FramesOut: c.framesOut.Load(),
-		FramesIn: c.framesIn.Load(), Breaks: c.breaks.Load(), Resumed: c.resumed.Load(),
-	}
+func (c *peerCounters) addTo(sum *metrics.LinkTotals) {
+	sum.BytesOut += c.bytesOut.Load()
+	sum.BytesIn += c.bytesIn.Load()
+	sum.FramesOut += c.framesOut.Load()
+	sum.FramesIn += c.framesIn.Load()
+	sum.Breaks += c.breaks.Load()
+	sum.Resumed += c.resumed.Load()
 }
 
 // peerCountersLocked returns the counters of a peer, creating them if necessary.
@@ -52,7 +47,9 @@ func (l *Links) Peers() []Peer {
 	l.mu.Lock()
 	out := make([]Peer, 0, len(l.counts))
 	for lease, c := range l.counts {
-		out = append(out, *c.snapshot(lease))
+		p := Peer{Lease: lease}
+		c.addTo(&p.LinkTotals)
+		out = append(out, p)
 	}
 	l.mu.Unlock()
 	for _, s := range l.streams() {
@@ -68,7 +65,6 @@ func (s *stream) addStatsTo(p *Peer) {
 	p.Flows += s.link.flowCount()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.Pending += int(s.out.end - max(s.sent, s.out.acked))
 	p.Unacked += s.out.len()
 	switch {
 	case s.conn != nil:
@@ -93,25 +89,17 @@ func (l *Links) Unreachable(d time.Duration) []wire.LeaseID {
 // Collect emits the metrics of all links.
 func (l *Links) Collect(emit metrics.Emit) {
 	l.mu.Lock()
-	opened, accepted, sum := len(l.opened), len(l.accepted), l.endedTotals
+	l.stats.Opened.Store(int64(len(l.opened)))
+	l.stats.Accepted.Store(int64(len(l.accepted)))
+	sum := l.endedTotals
+	for _, c := range l.counts {
+		c.addTo(&sum)
+	}
 	l.mu.Unlock()
 	for _, p := range l.Peers() {
-		sum.add(&p)
+		sum.Flows += p.Flows
+		sum.Unacked += p.Unacked
 	}
 	metrics.Collect(emit, &l.stats)
-	metrics.Collect(emit, &metrics.LinkTotals{
-		Opened: opened, Accepted: accepted, Flows: sum.Flows, Unacked: sum.Unacked, BytesOut: sum.BytesOut, BytesIn: sum.BytesIn,
-		FramesOut: sum.FramesOut, FramesIn: sum.FramesIn, Breaks: sum.Breaks, Resumed: sum.Resumed,
-	})
-}
-
-func (p *Peer) add(other *Peer) {
-	p.Flows += other.Flows
-	p.Unacked += other.Unacked
-	p.BytesOut += other.BytesOut
-	p.BytesIn += other.BytesIn
-	p.FramesOut += other.FramesOut
-	p.FramesIn += other.FramesIn
-	p.Breaks += other.Breaks
-	p.Resumed += other.Resumed
+	metrics.Collect(emit, &sum)
 }

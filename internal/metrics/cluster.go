@@ -50,12 +50,12 @@ type Members struct {
 
 // NodePort describes the connections between nodes.
 type NodePort struct {
-	Open       int               `node_port_open:"Open connections with other nodes."`
-	Accepted   uint64            `node_port_accepted_total:"Connections accepted at the node port."`
-	Dialed     uint64            `node_port_dialled_total:"Connections opened to other nodes."`
-	DialFailed uint64            `node_port_dial_failures_total:"Connections to other nodes that could not be opened."`
-	Cut        uint64            `node_port_cut_total:"Connections closed because their node was revoked or removed."`
-	Rejected   map[string]uint64 `node_port_refused_total:"Connections that the node port rejected, by reason." labels:"reason"`
+	Open       atomic.Int64  `node_port_open:"Open connections with other nodes."`
+	Accepted   atomic.Uint64 `node_port_accepted_total:"Connections accepted at the node port."`
+	Dialed     atomic.Uint64 `node_port_dialled_total:"Connections opened to other nodes."`
+	DialFailed atomic.Uint64 `node_port_dial_failures_total:"Connections to other nodes that could not be opened."`
+	Cut        atomic.Uint64 `node_port_cut_total:"Connections closed because their node was revoked or removed."`
+	Rejected   Tally         `node_port_refused_total:"Connections that the node port rejected, by reason." labels:"reason"`
 }
 
 // Calls counts a node's calls to other nodes.

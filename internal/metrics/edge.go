@@ -89,8 +89,10 @@ type TunnelsOfKind struct {
 	Ended     Tally         `tunnel_ended_total:"Closed backend connections, by kind and reason." labels:"reason"`
 }
 
-// Links counts the failures of a node's links.
+// Links counts a node's links and their failures.
 type Links struct {
+	Opened      atomic.Int64  `link_streams:"Ordered streams to and from other nodes." labels:"direction=opened"`
+	Accepted    atomic.Int64  `labels:"direction=taken"`
 	Refused     atomic.Uint64 `link_connections_refused_total:"Rejected link connections."`
 	DialFailed  atomic.Uint64 `link_dials_failed_total:"Failed attempts to open a link connection."`
 	Overflows   atomic.Uint64 `link_overflows_total:"Links closed because their send buffer overflowed."`
@@ -99,10 +101,8 @@ type Links struct {
 	ForwardTime Histogram     `link_forward_seconds:"Time until a peer acknowledges a write, sampled once per 64 writes."`
 }
 
-// LinkTotals has the sums over all peers.
+// LinkTotals has the sums over the links of one peer, or of all peers. The byte counts exclude TLS overhead.
 type LinkTotals struct {
-	Opened    int    `link_streams:"Ordered streams to and from other nodes." labels:"direction=opened"`
-	Accepted  int    `labels:"direction=taken"`
 	Flows     int    `link_flows:"Open flows on links to other nodes."`
 	Unacked   int    `link_unacknowledged_bytes:"Bytes sent to other nodes that they have not acknowledged."`
 	BytesOut  uint64 `link_bytes_total:"Bytes on links, by direction." labels:"direction=out"`
