@@ -10,7 +10,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
-	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -141,7 +140,7 @@ func (in *Inbound) Repeat(channel uint32, first uint64) {
 func (in *Inbound) updateMember(channel uint32, change func(m *owner.Member)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
-			if s.toClient == delivery.Numbered {
+			if s.numbered {
 				change(s.member)
 			}
 		})

@@ -11,7 +11,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -55,8 +54,8 @@ type remoteSession struct {
 	info     tunnel.Session
 	joined   bool
 	accepted bool
-	toClient delivery.Numbering // Numbered once the backend has sent a Sequence frame
-	ackIndex int                // index of the session's latest entry in pendingFlush.acks
+	numbered bool // the backend has stated its count, so the peer may acknowledge
+	ackIndex int  // index of the session's latest entry in pendingFlush.acks
 }
 
 // Accept returns the receiver for a peer's new flow. Each request on the flow is checked against the table later.
@@ -224,7 +223,7 @@ func (rr *remoteRoom) close() {
 
 // lostCode returns the close code for a session that has lost its flow. If possible, the backend lets the client resume.
 func (s *remoteSession) lostCode() wire.Code {
-	if s.toClient == delivery.Numbered {
+	if s.numbered {
 		return wire.CodeAbnormal
 	}
 	return wire.CodeGoingAway
@@ -305,7 +304,7 @@ func (s *remoteSession) Accepted(b *room.Batch) {
 
 // Mute implements owner.Client.
 func (s *remoteSession) Mute() {
-	s.toClient = delivery.Numbered
+	s.numbered = true
 	s.setAccepted(false)
 	s.parent.uplink.Mute(s.channel)
 	s.parent.in.flushSoon()
@@ -325,7 +324,7 @@ func (s *remoteSession) Pause() {
 func (s *remoteSession) mayBeNumbered() bool {
 	in := s.parent.in
 	entry, _ := in.env.LiveBackend(in.target.Backend)
-	return s.toClient == delivery.Numbered || in.bridge.owner.TraitsOf(&entry).Acks && in.env.Table.Level() >= placement.ResumeLevel
+	return s.numbered || in.bridge.owner.TraitsOf(&entry).Acks && in.env.Table.Level() >= placement.ResumeLevel
 }
 
 // Resume implements owner.Client.
@@ -349,7 +348,7 @@ func (s *remoteSession) Gap() {
 
 // Sequence implements owner.Client.
 func (s *remoteSession) Sequence(next, first uint64) {
-	s.toClient = delivery.Numbered
+	s.numbered = true
 	s.parent.uplink.Sequence(s.channel, next, first)
 	s.parent.in.flushSoon()
 }

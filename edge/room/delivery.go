@@ -41,13 +41,6 @@ func (s *Session) ChannelReady() {
 	s.applyToClient(s.toClient.ChannelReady())
 }
 
-// Sequence is called with next, the number of the channel's next message. The backend can resend from first.
-func (s *Session) Sequence(next, first uint64) {
-	loss, then := s.toClient.Sequence(next, first)
-	s.applyToClient(loss)
-	s.applyToClient(then)
-}
-
 // Gap is called when the backend or the owner node reports that the client may have missed messages.
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
 

@@ -309,3 +309,10 @@ func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
 	}
 	return downlink.Conn, false
 }
+
+// Sequence is called with next, the number of the channel's next message. The backend can resend from first.
+func (s *Session) Sequence(next, first uint64) {
+	loss, then := s.toClient.Sequence(next, first)
+	s.applyToClient(loss)
+	s.applyToClient(then)
+}

@@ -188,7 +188,7 @@ type ToClient struct {
 	accepted    bool // the backend of this epoch has accepted the session at least once
 }
 
-// Numbering is the state of a ToClient. The owner node tracks the first two for the sessions of its peers.
+// Numbering is the state of a ToClient.
 type Numbering uint32
 
 const (
