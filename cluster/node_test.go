@@ -377,7 +377,7 @@ func TestLoadReportsAffectPlacementAndExpire(t *testing.T) {
 	if p := l.create(); p.Backend != a.Backend {
 		t.Fatal("an old report counts when choosing")
 	}
-	if l.Loads.outgoing(); len(l.Loads.local) != 0 { // outgoingLoads deletes expired reports
+	if l.Loads.outgoing(); len(l.Loads.local) != 0 { // outgoing deletes expired reports
 		t.Fatal("an old report is kept")
 	}
 	l.must(l.SetDraining(t.Context(), a.Backend, true))

@@ -269,3 +269,15 @@ func (s *Config) checkAddresses() error {
 	}
 	return nil
 }
+
+func (s *Config) checkOTLP() error {
+	switch u, err := url.Parse(s.OTLPEndpoint); {
+	case s.OTLPEndpoint == "" && (s.OTLPEvents || s.OTLPHeadersFile != ""):
+		return errors.New("--otlp-events and --otlp-headers-file require --otlp-endpoint")
+	case s.OTLPEndpoint == "":
+		return nil
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.User != nil:
+		return errors.New("invalid --otlp-endpoint: use a URL such as http://localhost:4318, and put credentials in --otlp-headers-file")
+	}
+	return nil
+}
