@@ -97,7 +97,7 @@ func (a *testNode) readPorts(t *testing.T) {
 func (a *testNode) stop(t *testing.T) int {
 	t.Helper()
 	a.signal <- syscall.SIGTERM
-	status := testenv.Receive(t, a.status, "the node does not stop:\n%s", a.err)
+	status := testenv.Receive(t, a.status, "the node does not stop:\n%s", &a.err)
 	a.status = nil
 	return status
 }
@@ -164,7 +164,7 @@ func startEcho(t *testing.T, a *testNode) {
 		t.Fatal(err)
 	}
 	testenv.Go(t, b.Run)
-	testenv.Receive(t, attached, "the backend does not attach:\n%s", a.err)
+	testenv.Receive(t, attached, "the backend does not attach:\n%s", &a.err)
 }
 
 // The test checks only the fastest of several starts. A busy machine delays some starts, but a regression delays every
