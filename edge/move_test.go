@@ -120,6 +120,9 @@ func TestMoveLosesNothingOfAClientWithoutSDK(t *testing.T) {
 		ann.send("two")
 		m.join(plainJoin, "bob")
 		m.expect(0, `open 7 ann; data 7 ann 1 "one"; store 7`)
+		if n := m.clients.r.env.Stats.FramesDown.Load(); n != 1 {
+			t.Errorf("the client's node has forwarded %d messages, want only the one before the move", n)
+		}
 		m.release(0, 1)
 		m.expectResult(result, "<nil>")
 		m.expect(0, "released 7")
