@@ -11,9 +11,9 @@ import (
 
 // In these mutants, pkg names a test file in sdk/js/test.
 var jsMutants = []mutant{
-	{"JS: a handler waits for the lease", "sdk/js/backend/room.js", "!this.#router.lease.held", "false", "internal/lease", "rooms pause"},
-	{"JS: a lease counts a suspension", "sdk/js/backend/lease.js", "Date.now() < this.#wall", "true", "internal/lease", "suspended"},
-	{"JS: a lease ignores a wall clock that is set back", "sdk/js/backend/lease.js", "performance.now() < this.#monotonic", "true", "internal/lease", "set back"},
+	{"JS: a handler waits for the lease", "sdk/js/backend/room.js", "!this.#router.lease.held", "false", "lease", "rooms pause"},
+	{"JS: a lease counts a suspension", "sdk/js/backend/lease.js", "Date.now() < this.#wall", "true", "lease", "suspended"},
+	{"JS: a lease ignores a wall clock that is set back", "sdk/js/backend/lease.js", "performance.now() < this.#monotonic", "true", "lease", "set back"},
 	{"JS: an opener seals the room", "sdk/js/backend/store.js", "name: recordName(last + 1)", "name: recordName(last + 2)", "store", "no stale commit"},
 	{"JS: an opener stops at a higher epoch", "sdk/js/backend/store.js", "newest.epoch > epoch", "false", "store", "no stale commit"},
 	{"JS: an opener's seal is the newest record", "sdk/js/backend/store.js", "older.pop() !== last + 1", "!older.pop()", "store", "no stale commit"},

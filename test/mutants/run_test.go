@@ -34,7 +34,8 @@ func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
 			if i < 0 {
 				t.Fatal("no mutant has this rule; update the list")
 			}
-			out := allMutants[i].goTest(t, "./test/simulation", "-run", "TestSchedules", "-schedules", "100000")
+			// The run ends with its first violation, and the rarest ones take more than 100,000 schedules.
+			out := allMutants[i].goTest(t, "./test/simulation", "-run", "TestSchedules", "-schedules", "500000")
 			if t.Log(violation.FindString(out)); !violation.MatchString(out) {
 				t.Errorf("no invariant was violated:\n%.2000s", out)
 			}
