@@ -11,11 +11,15 @@ import (
 //	1: version 0.1.0
 //	2: backend versions, bans, moves, rooms that follow their players, resending to clients, reasons for a backend's end,
 //	   and revocations that wait for the lease
-//	3: apps whose rooms end with their backend, the public keys of secrets from format 1, and changes of the profile
+//	3: apps whose rooms end with their backend, the public keys of secrets from format 1, changes of the profile,
+//	   HTTP requests to rooms, and the host names of apps
 const MaxLevel = 3
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.
 const ResumeLevel = 2
+
+// RequestsLevel is the feature level from which all nodes forward the sessions of wire.FeatureRequests.
+const RequestsLevel = 3
 
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of Trunkline is too old")

@@ -81,7 +81,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*Attachment, error) {
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureLeave | wire.FeatureNodes
+	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}

@@ -235,6 +235,7 @@ type JoinBody struct {
 	RTTMs     uint32 // the client's round-trip time when it joined, in milliseconds; 0 if unknown
 	Version   []byte // version of the client program, at most MaxVersionText bytes
 	Region    []byte // region of the client's node, at most MaxRegion bytes; requires FeatureRegion, and is omitted if empty
+	Request   []byte // an encoded RequestHead; requires FeatureRequests, and is omitted if empty
 }
 
 // Append appends the encoded body to dst. It panics if Check fails.
@@ -247,8 +248,11 @@ func (b *JoinBody) Append(dst []byte) []byte {
 	dst = appendField(dst, b.Transport)
 	dst = binary.BigEndian.AppendUint32(dst, b.RTTMs)
 	dst = appendField(dst, b.Version)
-	if len(b.Region) > 0 {
+	if len(b.Region)+len(b.Request) > 0 {
 		dst = appendField(dst, b.Region)
+	}
+	if len(b.Request) > 0 {
+		dst = appendField(dst, b.Request)
 	}
 	return dst
 }
@@ -256,7 +260,7 @@ func (b *JoinBody) Append(dst []byte) []byte {
 // Check returns ErrTooBig if a field exceeds its limit.
 func (b *JoinBody) Check() error {
 	if len(b.Room) > MaxRoomName || len(b.Name) > MaxName || len(b.Data) > MaxJoinData || len(b.Addr) > MaxAddr ||
-		len(b.Transport) > MaxTransport || len(b.Region) > MaxRegion || len(b.Version) > MaxVersionText {
+		len(b.Transport) > MaxTransport || len(b.Region) > MaxRegion || len(b.Version) > MaxVersionText || len(b.Request) > MaxHead {
 		return ErrTooBig
 	}
 	return nil
@@ -271,6 +275,9 @@ func (b *JoinBody) Decode(p []byte) error {
 	}
 	if len(r.Rest) > 2 { // an encoded region is longer than its length prefix
 		b.Region = r.Field16()
+	}
+	if len(r.Rest) > 2 {
+		b.Request = r.Field16()
 	}
 	if err := finish(&r); err != nil {
 		return err

@@ -122,9 +122,26 @@
 //	ConnectBody     │ app 32 │ client 16 │ next u64 │ seen u64 │ room │ token │ version │ required backend version, unless empty │
 //	ConnectedBody   │ room u64 │ next u64 │ down u64 │
 //	JoinBody        │ room │ display name │ data │ address │ transport │ round trip ms u32 │ version │ [region] │
+//	                │ [RequestHead] │
+//	RequestHead     │ flags u8 │ method │ target │ headers │
+//	ResponseHead    │ flags u8 │ status u16 │ headers │
 //
 // "lease ms" is the longest lease that the node grants, or 0 if the backend needs none. ConnectBody and JoinBody contain the
 // room's name, which RoomOf converts to the ID used in frames.
+//
+// # HTTP requests and WebSocket upgrades
+//
+// With FeatureRequests, an Open may carry a RequestHead. B's first reliable message in such a session, not counting an
+// AgentHello, begins with a ResponseHead. If B lacks the feature, O ends the session with CodeNoRequests.
+//
+// A session with HTTPTransport is one request. Its body is the client's only message, and may be empty. B starts the handler
+// when that message arrives, and sends neither Accept, Sequence nor Ack. Its messages after the first continue the response's
+// body. Its Close ends the response, which is complete only with CodeNormal. E's Close cancels the request. E acknowledges
+// the messages that it has written to the client, at least once for each quarter of ResponseWindow. The session is never
+// resumed: if it loses its channel, E decides whether to repeat the request in a new session.
+//
+// A session with AgentTransport is a WebSocket, and an ordinary session. After status 101, E completes the upgrade. Any other
+// status rejects it, and has its whole body in the same message. A resumed session gets no second ResponseHead.
 //
 // # Unreliable messages
 //

@@ -57,6 +57,9 @@ const MaxNodes = 16
 // keep its connection after GoAway, until another node has accepted it. The two ends add it to OurHello.
 const FeatureWaiting Features = 256
 
+// FeatureRequests allows the field JoinBody.Request on a tunnel. Only the two ends of a tunnel add it to OurHello.
+const FeatureRequests Features = 512
+
 // FeatureLeave allows a probe before a registration, and states that a backend probes the next node after a GoAway with
 // CodeTryLater. Only the two ends of a tunnel add it to OurHello.
 const FeatureLeave Features = 1024

@@ -1,0 +1,174 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/binary"
+	"iter"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire/unpack"
+)
+
+// HTTPTransport is the JoinBody.Transport of a session that is one HTTP request. The package comment describes the exchange.
+const HTTPTransport = "http"
+
+// MaxHead is the size limit of an encoded RequestHead or ResponseHead. It leaves space for the headers that a node adds to a
+// client's 16 KiB.
+const MaxHead = 20 << 10
+
+// ResponseWindow is the size of a response's unacknowledged messages at which a backend waits for an Ack.
+const ResponseWindow = 512 << 10
+
+// These codes end a session that has a RequestHead. No WebSocket close frame carries them.
+const (
+	// CodeUnhandled states that no handler has seen the request, so that the client's node can repeat it.
+	CodeUnhandled Code = 998
+	// CodeNoRequests tells the client's node that the room's backend cannot take the request.
+	CodeNoRequests Code = 997
+)
+
+// Headers are HTTP header lines. Each is a name, ": ", a value and CRLF.
+type Headers []byte
+
+// AppendHeader appends one line to h.
+func AppendHeader[N, V string | []byte](h Headers, name N, value V) Headers {
+	return append(append(append(append(h, name...), ": "...), value...), "\r\n"...)
+}
+
+// All returns each name with its value. The lines must be valid.
+func (h Headers) All() iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		for line := range bytes.Lines(h) {
+			name, value, _ := bytes.Cut(line[:len(line)-2], []byte(": "))
+			if !yield(name, value) {
+				return
+			}
+		}
+	}
+}
+
+// Get returns the first value of a header, or nil. It ignores the case of the name.
+func (h Headers) Get(name string) []byte {
+	for n, value := range h.All() {
+		if len(n) == len(name) && bytes.EqualFold(n, []byte(name)) {
+			return value
+		}
+	}
+	return nil
+}
+
+// Valid reports whether each line has a token as its name, and no control character except tabs in its value.
+func (h Headers) Valid() bool {
+	for line := range bytes.Lines(h) {
+		line, ended := bytes.CutSuffix(line, []byte("\r\n"))
+		name, value, found := bytes.Cut(line, []byte(": "))
+		if !ended || !found || !IsHTTPToken(name) || slices.ContainsFunc(value, func(c byte) bool { return c < ' ' && c != '\t' || c == 0x7f }) {
+			return false
+		}
+	}
+	return true
+}
+
+// IsHTTPToken reports whether b is a valid method or header name (RFC 9110 §5.6.2).
+func IsHTTPToken(b []byte) bool {
+	for _, c := range b {
+		switch {
+		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9':
+		case bytes.IndexByte([]byte("!#$%&'*+-.^_`|~"), c) >= 0:
+		default:
+			return false
+		}
+	}
+	return len(b) > 0
+}
+
+// RequestFlags are what the client's node knows about a request. A backend ignores unknown ones.
+type RequestFlags uint8
+
+// The flags of a RequestHead.
+const (
+	RequestOwnHost   RequestFlags = 1 << iota // the request came to the app's own host, and Target is unchanged
+	RequestAnonymous                          // the node has checked no token, and the session's user is empty
+	RequestServer                             // the token has the claim "server", and is signed with the app's secret
+	RequestRepeated                           // a backend may have handled this request with an Idempotency-Key already
+	RequestAgentPath                          // the client came to /agent/, and Headers has only the subprotocols that it offers
+)
+
+// RequestHead is the value of JoinBody.Request: an HTTP request, or a WebSocket upgrade, without its body.
+type RequestHead struct {
+	Flags   RequestFlags
+	Method  []byte
+	Target  []byte // the path and query, still percent-encoded. The path of /room/{room} is empty; any other starts with a slash
+	Headers Headers
+}
+
+// Append appends the encoded head to dst. It panics if Check fails.
+func (h *RequestHead) Append(dst []byte) []byte {
+	must(h.Check())
+	return appendField(appendField(appendField(append(dst, byte(h.Flags)), h.Method), h.Target), h.Headers)
+}
+
+// Check returns ErrTooBig if the head exceeds MaxHead, and ErrField if a field is not valid in HTTP.
+func (h *RequestHead) Check() error {
+	switch {
+	case 7+len(h.Method)+len(h.Target)+len(h.Headers) > MaxHead:
+		return ErrTooBig
+	case !IsHTTPToken(h.Method), !h.Headers.Valid(), len(h.Target) > 0 && h.Target[0] != '/' && h.Target[0] != '?',
+		slices.ContainsFunc(h.Target, func(c byte) bool { return c <= ' ' || c == 0x7f }):
+		return ErrField
+	}
+	return nil
+}
+
+// Decode reads JoinBody.Request. The slices alias p.
+func (h *RequestHead) Decode(p []byte) error {
+	r := unpack.Reader{Rest: p}
+	*h = RequestHead{Flags: RequestFlags(r.U8()), Method: r.Field16(), Target: r.Field16(), Headers: r.Field16()}
+	if err := finish(&r); err != nil {
+		return err
+	}
+	return h.Check()
+}
+
+// ResponseFlags describe the messages that follow a ResponseHead. A node ignores unknown ones.
+type ResponseFlags uint8
+
+// The flags of a ResponseHead.
+const (
+	ResponseWhole  ResponseFlags = 1 << iota // the head's message holds the whole body
+	ResponseMarked                           // after status 101, messages have the markers of AgentTransport
+)
+
+// ResponseHead begins a backend's first message in a session that has a RequestHead. The rest of that message begins the body.
+type ResponseHead struct {
+	Flags   ResponseFlags
+	Status  uint16 // 101, or 200 to 999
+	Headers Headers
+}
+
+// Append appends the encoded head to dst. It panics if Check fails.
+func (h *ResponseHead) Append(dst []byte) []byte {
+	must(h.Check())
+	return appendField(binary.BigEndian.AppendUint16(append(dst, byte(h.Flags)), h.Status), h.Headers)
+}
+
+// Check returns ErrTooBig if the head exceeds MaxHead, and ErrField for an invalid status or header.
+func (h *ResponseHead) Check() error {
+	switch {
+	case 5+len(h.Headers) > MaxHead:
+		return ErrTooBig
+	case h.Status != 101 && (h.Status < 200 || h.Status > 999), !h.Headers.Valid():
+		return ErrField
+	}
+	return nil
+}
+
+// Cut reads the head at the start of a message, and returns the rest. The slices alias the message.
+func (h *ResponseHead) Cut(message []byte) (body []byte, err error) {
+	r := unpack.Reader{Rest: message}
+	*h = ResponseHead{Flags: ResponseFlags(r.U8()), Status: r.U16(), Headers: r.Field16()}
+	if r.Failed {
+		return nil, ErrShort
+	}
+	return r.Rest, h.Check()
+}
