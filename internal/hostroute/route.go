@@ -1,0 +1,166 @@
+// Package hostroute finds the room of a request that arrives at an app's own host, and checks the names of such hosts.
+//
+// It has no state, no goroutine and no I/O. A Route does not change after New, so goroutines may share it.
+package hostroute
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Limits of a route.
+const (
+	MaxRules = 8
+	MaxRule  = 255 // bytes
+)
+
+// Route leads the requests of one host to the rooms of an app.
+type Route struct {
+	App         wire.AppID
+	ServerLogin bool // the app's server checks logins, so the node requires no token
+
+	rules       []rule
+	defaultRoom string
+}
+
+// New parses rules of the forms path:/parties/*/{room}, query:NAME and header:NAME. If defaultRoom is not empty, it takes the
+// requests that match no rule.
+func New(app wire.AppID, rules []string, defaultRoom string, serverLogin bool) (*Route, error) {
+	if len(rules) == 0 && defaultRoom == "" {
+		return nil, errors.New("a route needs a rule for the room, such as path:/{room}, query:room or header:X-Room, or a default room")
+	}
+	if len(rules) > MaxRules {
+		return nil, fmt.Errorf("a route has at most %d rules", MaxRules)
+	}
+	if _, err := wire.RoomOf(app, defaultRoom); defaultRoom != "" && err != nil {
+		return nil, fmt.Errorf("default room: %w", err)
+	}
+	r := &Route{App: app, ServerLogin: serverLogin, defaultRoom: defaultRoom}
+	for _, text := range rules {
+		if len(text) > MaxRule {
+			return nil, fmt.Errorf("a rule has at most %d bytes", MaxRule)
+		}
+		parsed, err := parseRule(text)
+		if err != nil {
+			return nil, fmt.Errorf("rule %q: %w", text, err)
+		}
+		if parsed == queryRule("token") && !serverLogin {
+			return nil, fmt.Errorf("rule %q: that parameter carries Trunkline's token; choose another", text)
+		}
+		r.rules = append(r.rules, parsed)
+	}
+	return r, nil
+}
+
+// Room returns the name that the first matching rule finds, or else the default room. Path and query are percent-encoded, and
+// the query has no "?". The function header must ignore the case of its argument.
+//
+// The caller checks the name with wire.RoomOf. It is empty, and thus invalid, if the request has a malformed name or several,
+// because the app's server might then choose another room than the node.
+func (r *Route) Room(path, query string, header func(name string) string) (name string, ok bool) {
+	for _, rule := range r.rules {
+		if name, ok := rule.find(path, query, header); ok {
+			return name, true
+		}
+	}
+	return r.defaultRoom, r.defaultRoom != ""
+}
+
+type rule interface {
+	find(path, query string, header func(name string) string) (name string, ok bool)
+}
+
+func parseRule(text string) (rule, error) {
+	switch kind, arg, _ := strings.Cut(text, ":"); kind {
+	case "path":
+		return parsePathRule(arg)
+	case "query":
+		if arg == "" || strings.ContainsFunc(arg, func(c rune) bool { return !isVisible(c) || strings.ContainsRune("?&=#%{}", c) }) {
+			return nil, errors.New("give only the parameter's name, as in query:room")
+		}
+		return queryRule(arg), nil
+	case "header":
+		if !wire.IsHTTPToken([]byte(arg)) {
+			return nil, errors.New("give only the header's name, as in header:X-Room")
+		}
+		if strings.EqualFold(arg, "Authorization") || strings.EqualFold(arg, "Cookie") {
+			return nil, errors.New("that header carries secrets, and the names of rooms are shown and logged; choose another")
+		}
+		return headerRule(arg), nil
+	}
+	return nil, errors.New("begin with path:, query: or header:, as in path:/parties/*/{room}")
+}
+
+func isVisible(c rune) bool { return '!' <= c && c <= '~' }
+
+const (
+	roomSegment = "{room}"
+	anySegment  = "*"
+)
+
+// pathRule matches the first segments of a path.
+type pathRule struct{ segments []string }
+
+func parsePathRule(pattern string) (rule, error) {
+	rest, absolute := strings.CutPrefix(pattern, "/")
+	segments := strings.Split(strings.TrimSuffix(rest, "/"), "/")
+	if !absolute || strings.Count(pattern, roomSegment) != 1 || !slices.Contains(segments, roomSegment) {
+		return nil, errors.New("the path must begin with a slash and have {room} as one whole segment, as in path:/docs/{room}")
+	}
+	for _, s := range segments {
+		isSpecial := func(c rune) bool { return !isVisible(c) || strings.ContainsRune("?#%*{}", c) }
+		if s != roomSegment && s != anySegment && (s == "" || s == "." || s == ".." || strings.ContainsFunc(s, isSpecial)) {
+			return nil, fmt.Errorf("the segment %q is not {room}, * or plain ASCII text", s)
+		}
+	}
+	return &pathRule{segments}, nil
+}
+
+func (p *pathRule) find(path, _ string, _ func(string) string) (name string, ok bool) {
+	rest := strings.TrimPrefix(path, "/")
+	for _, want := range p.segments {
+		var segment string
+		if segment, rest, _ = strings.Cut(rest, "/"); segment == "" {
+			return "", false
+		}
+		decoded, _ := url.PathUnescape(segment) // empty after an error
+		if want == roomSegment {
+			name = decoded
+		} else if want != anySegment && want != decoded {
+			return "", false
+		}
+	}
+	return name, true
+}
+
+// queryRule is the name of a query parameter.
+type queryRule string
+
+func (q queryRule) find(_, query string, _ func(string) string) (name string, ok bool) {
+	seen := false
+	for pair := range strings.SplitSeq(query, "&") {
+		key, value, _ := strings.Cut(pair, "=")
+		if key, _ = url.QueryUnescape(key); key != string(q) {
+			continue
+		}
+		decoded, _ := url.QueryUnescape(value) // empty after an error
+		if seen && decoded != name {
+			return "", true
+		}
+		name, ok, seen = decoded, value != "", true
+	}
+	return name, ok
+}
+
+// headerRule is the name of a header.
+type headerRule string
+
+func (h headerRule) find(_, _ string, header func(string) string) (name string, ok bool) {
+	name = header(string(h))
+	return name, name != ""
+}
