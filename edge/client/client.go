@@ -106,6 +106,10 @@ type JoinRequest struct {
 	Transport string // "websocket", "tcp" or StreamInfo.Transport
 	RTT       time.Duration
 	Version   string // version of the client program, if known
+
+	// Request is an encoded wire.RequestHead, or nil. The session keeps the slice. With wire.HTTPTransport, the session is one
+	// request: call Down once with the body, then Flush, and report the response's messages to Received, counting from 1.
+	Request []byte
 }
 
 // CreateRequest is a request to create a room. Only clients of Hathora revisions A and B create rooms over their WebSocket.
