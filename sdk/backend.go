@@ -110,6 +110,9 @@ type BackendConfig struct {
 	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
 	// the store before it attaches the backend.
 	Store store.Bucket
+	// ManualUpgrade is for proxies such as the agent. The first message to each new session that has a [Session.Request] must then
+	// be a wire.ResponseHead. By default, the backend accepts the upgrade before Join, with the first offered subprotocol.
+	ManualUpgrade bool
 	// Log receives connection events and handler panics. The default is slog.Default().
 	Log *slog.Logger
 

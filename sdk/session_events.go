@@ -37,6 +37,7 @@ func (s *Session) handleOpen(e *event) {
 	// Run Join even if the session has moved to another channel, because the inbox may still hold messages from the old
 	// channel.
 	if !joined {
+		s.acceptUpgrade()
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		err := r.callHandler("Join", func() error {
