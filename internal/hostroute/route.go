@@ -1,6 +1,6 @@
 // Package hostroute finds the room of a request that arrives at an app's own host, and checks the names of such hosts.
 //
-// It has no state, no goroutine and no I/O. A Route does not change after New, so goroutines may share it.
+// It has no state, no goroutine and no I/O. No method changes a Route, so goroutines may share it.
 package hostroute
 
 import (
@@ -23,6 +23,9 @@ const (
 type Route struct {
 	App         wire.AppID
 	ServerLogin bool // the app's server checks logins, so the node requires no token
+
+	Host         string // empty for the route of 'trunkline dev'
+	SharedDomain string // the longest parent domain of Host that contains another app's host, or ""
 
 	rules       []rule
 	defaultRoom string

@@ -1,0 +1,86 @@
+package hostroute
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"strings"
+
+	"golang.org/x/net/idna"
+)
+
+// MaxHost is the maximum size of a host name in bytes. The name of a certificate's record in the table contains it twice.
+const MaxHost = 90
+
+// ParseHost returns the form in which browsers send a host name: lowercase ASCII, without a trailing dot. It also accepts a URL
+// without a path, and drops a port, because cookies and certificates apply to all ports of a host.
+func ParseHost(text string) (string, error) {
+	invalid := func(advice string) error { return fmt.Errorf("invalid host %.100q: %s", text, advice) }
+	address := strings.TrimSpace(text)
+	if _, err := netip.ParseAddr(address); err == nil {
+		return "", invalid("use a name, because every IP address belongs to the cluster")
+	}
+	if !strings.Contains(address, "://") {
+		address = "//" + address
+	}
+	u, err := url.Parse(address)
+	switch {
+	case strings.Contains(text, "@"): // the text may have a password, so the error omits it
+		return "", fmt.Errorf("invalid host: remove the part that ends with %q", "@")
+	case err != nil || len(text) > 4*MaxHost+100:
+		return "", invalid("use a name such as docs.example.com")
+	case u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.Fragment != "":
+		return "", fmt.Errorf("invalid host: a route takes all of %.100q; omit the path and the query, and describe them in --room", u.Hostname())
+	case strings.Contains(u.Host, "*"):
+		return "", invalid("wildcards are not supported; set a route for each name")
+	}
+	host, err := idna.New(idna.MapForLookup(), idna.BidiRule(), idna.CheckHyphens(false), idna.Transitional(false)).ToASCII(u.Hostname())
+	host = strings.TrimSuffix(host, ".")
+	labels := strings.Split(host, ".")
+	for _, label := range labels {
+		if err != nil || label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
+			return "", invalid("use a name such as docs.example.com")
+		}
+	}
+	switch {
+	case strings.Trim(labels[len(labels)-1], "0123456789") == "":
+		return "", invalid("use a name, because every IP address belongs to the cluster")
+	case len(labels) == 1:
+		return "", invalid("use a name with a dot, such as docs.example.com or docs.localhost")
+	case len(host) > MaxHost:
+		return "", invalid(fmt.Sprintf("a name has at most %d bytes", MaxHost))
+	}
+	return host, nil
+}
+
+// HostOf returns the name in a Host header, in the form of ParseHost. It does not allocate for a lowercase name.
+func HostOf(header string) string {
+	if i := strings.LastIndexByte(header, ':'); i > strings.LastIndexByte(header, ']') {
+		header = header[:i]
+	}
+	return strings.ToLower(strings.TrimSuffix(header, "."))
+}
+
+// Within reports whether host is domain or one of its subdomains.
+func Within(host, domain string) bool {
+	rest, ok := strings.CutSuffix(host, domain)
+	return ok && domain != "" && (rest == "" || strings.HasSuffix(rest, "."))
+}
+
+// ConfineCookie returns the value of a Set-Cookie header without a Domain attribute that would make browsers send the cookie to
+// another app's host. They then send it only to the host that has set it.
+func (r *Route) ConfineCookie(setCookie string) string {
+	if r.SharedDomain == "" {
+		return setCookie
+	}
+	parts := strings.Split(setCookie, ";")
+	kept := parts[:1]
+	for _, attribute := range parts[1:] {
+		name, value, _ := strings.Cut(attribute, "=")
+		domain := strings.ToLower(strings.TrimPrefix(strings.TrimSpace(value), "."))
+		if !strings.EqualFold(strings.TrimSpace(name), "Domain") || Within(r.Host, domain) && len(domain) > len(r.SharedDomain) {
+			kept = append(kept, attribute)
+		}
+	}
+	return strings.Join(kept, ";")
+}
