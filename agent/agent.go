@@ -1,5 +1,5 @@
-// Package agent makes an existing WebSocket server a backend. It opens one connection to that server for each session, and
-// reconnects either that connection or the client when the server restarts.
+// Package agent makes an existing WebSocket or HTTP server a backend. It opens one connection to that server for each session,
+// and reconnects either that connection or the client when the server restarts. HTTP requests pass through a reverse proxy.
 //
 // Messages for the server wait in memory, up to 1 MiB per session and 256 MiB in total. Each session has two goroutines.
 // [Agent.Run] owns them, and waits for them before returning.
@@ -8,10 +8,9 @@ package agent
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
-	"net/url"
-	"strings"
 	"sync"
 	"time"
 
@@ -23,30 +22,30 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// emptyRoomTTL is how long the agent keeps a room without sessions. Clients that return earlier reach the same server.
-const emptyRoomTTL = 10 * time.Minute
-
 // Config configures an agent.
 type Config struct {
-	// ServerURL is the ws or wss URL of the server. The agent replaces "{room}" with the room's name.
+	// ServerURL is the ws, wss, http or https URL of the server. The agent replaces "{room}" with the room's name.
 	ServerURL string
-	// ServerWait is how long a session waits for an unreachable server.
+	// ServerWait is how long a session or a request waits for an unreachable server.
 	ServerWait time.Duration
 	// Reconnect closes clients with code 1012 when their server or agent has changed, so that they repeat their handshake.
-	// By default, clients stay connected.
+	// That is the default at /room/ and at an app's own host.
 	Reconnect bool
+	// Keep leaves clients connected instead. That is the default at /agent/ and for SDK clients.
+	Keep bool
 	// Binary makes all messages from SDK clients binary. By default, valid UTF-8 is sent as text.
 	Binary bool
 	// Backend configures the tunnel and the log.
 	Backend sdk.BackendConfig
 }
 
-// Agent relays the sessions of one tunnel to one WebSocket server.
+// Agent relays the sessions and requests of one tunnel to one server.
 type Agent struct {
 	cfg            Config
 	backend        *sdk.Backend
 	server         *serverHealth
 	engineIO       string              // the URL's parameter EIO, which is empty unless the server uses Socket.IO
+	pinned         []string            // see pathMap
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
 	outages        outages
 	slowHandshake  time.Duration // how long the server may take to answer, before it counts as down
@@ -54,6 +53,7 @@ type Agent struct {
 	silenceWarning *loglimit.Logger
 	goroutines     sync.WaitGroup
 
+	rooms        sync.Map      // set of *sdk.Room
 	activeRelays sync.Map      // set of *relay
 	moveRequests sync.Map      // maps a *sdk.Room to the channel on which prepareMove interrupts awaitServer
 	stopping     chan struct{} // closed when shutdown begins
@@ -65,22 +65,24 @@ func New(cfg Config) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Backend.Log = cmp.Or(cfg.Backend.Log, slog.Default())
+	if cfg.Reconnect && cfg.Keep {
+		return nil, errors.New("agent: Config.Reconnect and Config.Keep are both set; choose one")
+	}
+	u.Scheme = webSocketScheme(u.Scheme)
+	cfg.Backend.Log, cfg.Backend.ManualUpgrade = cmp.Or(cfg.Backend.Log, slog.Default()), true
 	a := &Agent{
-		cfg: cfg, engineIO: u.Query().Get("EIO"), queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
+		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u),
+		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
 		slowHandshake: serverTimeout, warnings: loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
-		NewRoom: startReleaseTimer,
+		NewRoom: a.openRoom,
 		Join:    a.join,
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { s.Data.(*relay).enqueue(data) },
-		Leave: func(room *sdk.Room, s *sdk.Session) {
-			s.Data.(*relay).leave()
-			room.Data.(*time.Timer).Reset(emptyRoomTTL)
-		},
-		Moving: a.prepareMove,
-		Gone:   func(room *sdk.Room) { room.Data.(*time.Timer).Stop() },
+		Leave:   func(_ *sdk.Room, s *sdk.Session) { s.Data.(*relay).leave() },
+		Moving:  a.prepareMove,
+		Gone:    a.closeRoom,
 	})
 	if err != nil {
 		return nil, err
@@ -112,62 +114,48 @@ func (a *Agent) reportHealth(health sdk.Health) {
 	}
 }
 
-// startReleaseTimer stores a timer in room.Data that releases the room if it is empty.
-func startReleaseTimer(room *sdk.Room, _ string, _ []byte) error {
-	room.Data = time.AfterFunc(emptyRoomTTL, func() {
-		_ = room.Do(func() { // fails only if the room is already gone
-			if len(room.Sessions()) == 0 && room.Release() != nil {
-				room.Data.(*time.Timer).Reset(emptyRoomTTL)
-			}
-		})
-	})
+func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
+	r, err := a.newRelay(room, s)
+	switch { // a resumed client has sent its handshake to another server, and only an SDK client learns of the move
+	case err != nil:
+		return err
+	case s.Resumed() && r.engineIO != "":
+		return errReconnectSocketIO
+	case s.Resumed() && r.reconnects && r.usesMarker:
+		return errRoomMoved
+	}
+	isPending := r.upgrade.isPending // such a client sends no message before the server has responded
+	r.ctx, r.stop = context.WithCancelCause(room.Context())
+	s.Data = r
+	useOf(room).begin()
+	a.activeRelays.Store(r, nil)
+	a.goroutines.Go(r.run)
+	if !isPending && (len(room.Sessions()) > 1 || a.awaitServer(room, r)) {
+		r.sendHello()
+	}
 	return nil
 }
 
-func (a *Agent) join(room *sdk.Room, s *sdk.Session) error {
-	name, info := room.Name(), s.Info()
-	if strings.Contains("/"+name+"/", "/../") || name == "." {
-		return &sdk.CloseError{Code: wire.CodeBadRoomID, Reason: "The room name is a relative path; choose a name without . or .."}
-	}
+func (a *Agent) newRelay(room *sdk.Room, s *sdk.Session) (*relay, error) {
+	info := s.Info()
 	isPlain := info.Transport == wire.AgentTransport
-	switch { // a resumed client has sent its handshake to another server, and only an SDK client learns of the move
-	case s.Resumed() && a.engineIO != "":
-		return errReconnectSocketIO
-	case s.Resumed() && a.cfg.Reconnect && isPlain:
-		return errRoomMoved
-	}
-	target, err := roomURL(a.cfg.ServerURL, name)
+	target, err := a.serverURL(room)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	r := &relay{
-		agent: a, session: s, url: target, queue: newQueue(a.queueBudget), left: make(chan struct{}),
-		responded: make(chan struct{}, 1), keepAlives: make(chan message, 1),
+		agent: a, session: s, url: target, header: http.Header{}, queue: newQueue(a.queueBudget), left: make(chan struct{}),
+		responded: make(chan struct{}, 1), keepAlives: make(chan message, 1), reconnects: a.cfg.Reconnect, engineIO: a.engineIO,
 		usesMarker: isPlain, usesControl: isPlain && info.Version == wire.AgentControlVersion,
-		header: http.Header{
-			"Trunkline-User-Id":   {url.PathEscape(s.User())},
-			"Trunkline-User-Name": {url.PathEscape(info.Name)},
-			"Trunkline-User-Data": {url.PathEscape(string(info.Data))},
-			"Trunkline-Room":      {url.PathEscape(name)},
-			"Trunkline-Region":    {url.PathEscape(info.Region)},
-			"X-Forwarded-For":     {info.Addr},
-		},
 	}
-	r.ctx, r.stop = context.WithCancelCause(room.Context())
-	s.Data = r
-	a.activeRelays.Store(r, nil)
-	a.goroutines.Go(r.run)
-	if len(room.Sessions()) == 1 && !a.awaitServer(room, r) {
-		return nil
+	if req := s.Request(); req != nil {
+		r.forwardUpgrade(req)
 	}
-	if r.usesControl {
-		mode := wire.AgentKeeps
-		if a.cfg.Reconnect || a.engineIO != "" { // no other agent can continue a Socket.IO session
-			mode = wire.AgentReconnects
-		}
-		_ = s.Send(wire.AppendAgentControl(nil, wire.AgentHello, []byte{byte(mode)})) // fails only if the session has ended
+	if r.upgrade.paths != nil {
+		r.reconnects, r.engineIO = !a.cfg.Keep, ""
 	}
-	return nil
+	describeCaller(r.header, room, s.User(), info, r.upgrade.flags)
+	return r, nil
 }
 
 // warn logs at a limited rate, because a server failure affects all sessions at once.

@@ -28,7 +28,7 @@ func newTestRelay(t *testing.T, cfg Config, budget *semaphore.Weighted) *relay {
 }
 
 func TestInvalidServerURLsAreRejected(t *testing.T) {
-	for _, url := range []string{"localhost:3000", "http://localhost", "ws://{room}.example.com", "ws://ann:pw@localhost"} {
+	for _, url := range []string{"localhost:3000", "ftp://localhost", "ws://{room}.example.com", "ws://ann:pw@localhost"} {
 		if _, err := New(Config{ServerURL: url}); err == nil || !strings.Contains(err.Error(), "invalid server URL") {
 			t.Errorf("%s: got %v", url, err)
 		}

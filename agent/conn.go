@@ -34,7 +34,8 @@ const (
 // A *sdk.CloseError from dialServer or readMessage is a deliberate end. Any other error means a broken connection.
 type serverConn struct {
 	net.Conn
-	reader wsutil.Reader
+	response *wsdial.Conn
+	reader   wsutil.Reader
 	// onKeepAlive receives the server's pings and unsolicited pongs. It must be set before the first read.
 	onKeepAlive func(kind wire.AgentControl, payload []byte)
 	unanswered  atomic.Int32 // pings of the client that await their pong
@@ -44,9 +45,10 @@ type serverConn struct {
 	pongs       chan struct{} // closed when the reader has ended
 }
 
-func dialServer(ctx context.Context, u *url.URL, header http.Header) (*serverConn, error) {
-	conn, err := wsdial.Dial(ctx, u, wsdial.Options{Header: header, ConnectTimeout: serverTimeout})
-	if status, ok := errors.AsType[wsdial.StatusError](err); ok && !isTemporary(status) {
+func dialServer(ctx context.Context, u *url.URL, options wsdial.Options) (*serverConn, error) {
+	options.ConnectTimeout = serverTimeout
+	conn, err := wsdial.Dial(ctx, u, options)
+	if status, ok := errors.AsType[wsdial.StatusError](err); ok && !isTemporary(status) && !options.ReadRefusal {
 		reason := fmt.Sprintf("The server rejected the connection with HTTP %d; check the agent's URL and the server's log", int(status))
 		return nil, &sdk.CloseError{Code: wire.CodePolicy, Reason: reason}
 	}
@@ -56,7 +58,7 @@ func dialServer(ctx context.Context, u *url.URL, header http.Header) (*serverCon
 	if err != nil {
 		return nil, err
 	}
-	c := &serverConn{Conn: conn.Conn, pongs: make(chan struct{}, 1)}
+	c := &serverConn{Conn: conn.Conn, response: conn, pongs: make(chan struct{}, 1)}
 	c.reader = wsutil.Reader{
 		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage, OnIntermediate: c.handleControl,
 	}

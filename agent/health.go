@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"sync"
 	"time"
 
@@ -20,6 +21,11 @@ const (
 	probeInterval = 100 * time.Millisecond
 	// restartGrace is how long a server that is down keeps its rooms after its last connection has ended.
 	restartGrace = 3 * time.Second
+	// shortGrace replaces restartGrace at /room/ and at apps' own hosts. A heartbeat and the start of a move add up to 1 s, so
+	// clients reach another server within 3 s.
+	shortGrace = 1500 * time.Millisecond
+	// proxyDropTime is the time in which a proxy such as Docker's closes a connection that it cannot pass on.
+	proxyDropTime = 200 * time.Millisecond
 	// failureTTL is how long a failed handshake counts, if the server's port is open. Only a session can test such a server.
 	failureTTL = 5 * time.Second
 )
@@ -27,6 +33,7 @@ const (
 // serverHealth infers from the sessions' connections whether the server is down. It probes only a closed port, because many
 // servers log each connection without a request as an error.
 type serverHealth struct {
+	addr   string
 	probe  func(context.Context) error // connects to the server's port
 	report func(sdk.Health)            // called for each change
 	failed chan struct{}               // wakes run
@@ -36,7 +43,7 @@ type serverHealth struct {
 	mu         sync.Mutex
 	health     sdk.Health
 	open       int       // established connections
-	closedAt   time.Time // when a connection last ended
+	graceEnd   time.Time // until when the server keeps its rooms without a connection
 	failedAt   time.Time // when a dial last failed
 	answeredAt time.Time // when the server last answered a handshake
 	portClosed bool      // that dial did not reach the server's port
@@ -50,7 +57,7 @@ func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
 		}
 		return err
 	}
-	return &serverHealth{probe: probe, report: report, failed: make(chan struct{}, 1)}
+	return &serverHealth{addr: addr, probe: probe, report: report, failed: make(chan struct{}, 1)}
 }
 
 // meansDown reports whether the result of dialServer concerns the whole server. Of the statuses, only a proxy's do.
@@ -60,6 +67,18 @@ func meansDown(err error) bool {
 	}
 	_, rejected := errors.AsType[*sdk.CloseError](err)
 	return err != nil && !rejected
+}
+
+// isDropped reports whether the server has closed a connection without a response.
+func isDropped(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return errors.Is(err, io.EOF) || ok && op.Op == "read" && !op.Timeout()
+}
+
+// isUnreached reports whether err has occurred before the server's port accepted a connection.
+func isUnreached(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "dial"
 }
 
 // dialed records the result of dialServer. After a success, the caller must call disconnected.
@@ -74,19 +93,34 @@ func (h *serverHealth) dialed(err error) {
 		h.set(sdk.Healthy)
 		return
 	}
-	op, ok := errors.AsType[*net.OpError](err)
-	if dropped := errors.Is(err, io.EOF) || ok && op.Op == "read" && !op.Timeout(); dropped && h.open > 0 {
+	if isDropped(err) && h.open > 0 {
 		return // many servers reject a single request in this way
 	}
-	h.failedAt, h.portClosed = time.Now(), ok && op.Op == "dial"
+	h.failedAt, h.portClosed = time.Now(), isUnreached(err)
 	h.setDown()
 	chans.Wake(h.failed)
 }
 
-func (h *serverHealth) disconnected() {
+// disconnected lets the server keep its rooms for at least grace.
+func (h *serverHealth) disconnected(grace time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.open, h.closedAt = h.open-1, time.Now()
+	if h.open--; time.Until(h.graceEnd) < grace {
+		h.graceEnd = time.Now().Add(grace)
+	}
+}
+
+// isRunning reports whether the server keeps an idle connection open. It tells a server that rejects a client by dropping its
+// connection from one that has crashed.
+func (h *serverHealth) isRunning(ctx context.Context) bool {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", h.addr)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	_ = conn.SetReadDeadline(time.Now().Add(proxyDropTime))
+	_, err = conn.Read(make([]byte, 1))
+	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
 // hasAnswered reports whether the server has answered a handshake within the last d.
@@ -128,7 +162,7 @@ func (h *serverHealth) check(ctx context.Context) (down bool) {
 
 // setDown keeps the rooms of a server that still has connections, or may be restarting. The caller holds h.mu.
 func (h *serverHealth) setDown() {
-	if h.open > 0 || time.Since(h.closedAt) < restartGrace {
+	if h.open > 0 || time.Now().Before(h.graceEnd) {
 		h.set(sdk.Degraded)
 	} else {
 		h.set(sdk.Failed)

@@ -57,7 +57,7 @@ func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
 		h.dialed(nil)
 		h.dialed(errRefused)
 		h.expectAfter(time.Minute, sdk.Degraded) // one connection is still open
-		h.disconnected()
+		h.disconnected(restartGrace)
 		h.expectAfter(restartGrace - probeInterval)
 		h.expectAfter(time.Minute, sdk.Failed)
 		recovery := h.recovered.Next()

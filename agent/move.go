@@ -37,21 +37,23 @@ func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
 	return request.(chan struct{})
 }
 
-// prepareMove delivers the room's queued messages, or closes their sessions.
+// prepareMove delivers the room's queued messages, or closes their sessions, and finishes its requests.
 func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
 	chans.Wake(a.moveRequest(room))
 	_ = room.Do(func() { // fails if the room is already released
-		wait := flushTimeout
-		if a.server.isFailed() {
-			wait = 0
-		}
-		ctx, cancel := context.WithTimeout(room.Context(), wait)
+		requestsCtx, cancel := context.WithTimeout(room.Context(), flushTimeout)
 		defer cancel()
+		ctx, skipFlush := context.WithCancel(requestsCtx)
+		defer skipFlush()
+		if a.server.isFailed() {
+			skipFlush()
+		}
 		var flushes sync.WaitGroup
 		for _, s := range room.Sessions() {
 			flushes.Go(func() { s.Data.(*relay).flush(ctx, errMovedUndelivered) })
 		}
+		useOf(room).finishRequests(requestsCtx)
 		flushes.Wait()
 	})
 }

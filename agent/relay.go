@@ -1,6 +1,7 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +20,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -43,6 +46,7 @@ var (
 	errServerUnreachable = &sdk.CloseError{Code: wire.CodeNoBackend, Reason: "The agent cannot reach its server; start the server"}
 	errServerSlow        = &sdk.CloseError{Code: wire.CodeTryLater, Reason: "The server is not reading messages; try again later"}
 	errServerRestarted   = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The connection to the server broke; reconnect"}
+	errServerDropped     = &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server closed the connection without a valid response"}
 	errRoomMoved         = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The room moved to another server; reconnect"}
 )
 
@@ -51,9 +55,14 @@ type relay struct {
 	agent       *Agent
 	session     *sdk.Session
 	url         *url.URL
+	host        string // the client's header Host, or empty at /agent/
 	header      http.Header
-	usesMarker  bool // binary messages end with wire.BinaryMarker
-	usesControl bool // the client's node understands control messages
+	upgrade     upgrade
+	reconnects  bool      // the client is closed when its server or agent changes
+	engineIO    string    // the parameter EIO of the agent's URL, for a Socket.IO client at /agent/
+	connectedAt time.Time // when the server first accepted the client
+	usesMarker  bool      // binary messages end with wire.BinaryMarker
+	usesControl bool      // the client's node understands control messages
 	queue       *queue
 	namespaces  namespaces
 	conn        atomic.Pointer[serverConn] // nil while the server is disconnected
@@ -103,11 +112,47 @@ func (r *relay) run() {
 	r.stop(r.connectLoop())
 	r.queue.discard()
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
+	defer useOf(r.session.Room()).end(r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
 	if ok {
-		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
+		<-awaitHandlers(r.session.Room()) // a close during Join would look like a room that the backend does not know
+		r.refuseUpgrade(cause)
 	}
 	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
 		ok = sleep.For(r.session.Room().Context(), maxRetryDelay)
+	}
+}
+
+// roomTTL returns how long the ended session keeps its room. Many servers accept any upgrade, and check a login afterwards.
+func (r *relay) roomTTL(kicked bool) time.Duration {
+	switch {
+	case r.connectedAt.IsZero():
+		return rejectedRoomTTL
+	case r.upgrade.flags&wire.RequestAnonymous == 0 || time.Since(r.connectedAt) >= loginTime:
+		return emptyRoomTTL
+	case kicked:
+		return rejectedRoomTTL
+	}
+	return doubtfulRoomTTL
+}
+
+// sendHello tells the client's node what the client will notice of a restart.
+func (r *relay) sendHello() {
+	mode := wire.AgentKeeps
+	if r.reconnects || r.engineIO != "" { // no other agent can continue a Socket.IO session
+		mode = wire.AgentReconnects
+	}
+	if r.usesControl {
+		_ = r.session.Send(wire.AppendAgentControl(nil, wire.AgentHello, []byte{byte(mode)})) // fails only if the session has ended
+	}
+}
+
+// awaitRetry waits for half of delay or more, or until the server has recovered.
+func awaitRetry(ctx context.Context, delay time.Duration, recovery <-chan struct{}) {
+	select {
+	case <-time.After(delay/2 + rand.N(delay/2)):
+	case <-recovery:
+		sleep.For(ctx, rand.N(recoverySpread))
+	case <-ctx.Done():
 	}
 }
 
@@ -122,6 +167,7 @@ func (r *relay) connectLoop() error {
 		conn, err := r.dial()
 		if err == nil {
 			connectedAt := time.Now()
+			r.connectedAt = cmp.Or(r.connectedAt, connectedAt)
 			if err = r.explainEnd(r.serve(conn, writeDelay, isRejoin)); time.Since(connectedAt) >= stableAfter {
 				downSince, delay = time.Now(), minRetryDelay
 			}
@@ -133,19 +179,14 @@ func (r *relay) connectLoop() error {
 		if time.Since(downSince) >= r.agent.cfg.ServerWait {
 			return errServerUnreachable
 		}
-		select {
-		case <-time.After(delay/2 + rand.N(delay/2)):
-		case <-recovery:
-			sleep.For(r.ctx, rand.N(recoverySpread))
-		case <-r.ctx.Done():
-		}
+		awaitRetry(r.ctx, delay, recovery)
 		if r.ctx.Err() != nil && conn == nil {
 			r.agent.outages.suspend(client, downSince)
 		}
 		if r.ctx.Err() != nil || r.finished() {
 			return nil
 		}
-		if delay = min(2*delay, maxRetryDelay); !r.agent.cfg.Reconnect { // otherwise the queue starts with a new handshake
+		if delay = min(2*delay, maxRetryDelay); !r.reconnects && !r.upgrade.isPending { // otherwise the queue starts with a new handshake
 			writeDelay = resumeDelay
 		}
 	}
@@ -162,27 +203,34 @@ func (r *relay) dial() (*serverConn, error) {
 		}
 		cancel()
 	})
-	conn, err := dialServer(ctx, r.url, r.header)
+	conn, err := dialServer(ctx, r.url, wsdial.Options{
+		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
+	})
 	cancel()
 	watching.Wait()
 	if err != nil && r.ctx.Err() != nil {
 		return nil, err
 	}
-	if err != nil {
+	if r.upgrade.passesRefusal() && isDropped(err) && r.agent.server.isRunning(r.ctx) {
+		err = errServerDropped
+	}
+	explained := r.upgrade.explainDial(err)
+	if err != nil && !errors.Is(explained, errRefusedUpgrade) {
 		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
 	}
 	if r.agent.server.dialed(err); !meansDown(err) {
 		chans.Wake(r.responded)
 	}
-	return conn, err
+	return conn, explained
 }
 
 // explainEnd decides what follows an established connection. It returns a *sdk.CloseError unless the agent should reconnect.
 func (r *relay) explainEnd(err error) error {
 	closed, deliberate := errors.AsType[*sdk.CloseError](err)
-	keeps := !r.agent.cfg.Reconnect && r.namespaces.canRejoin(r.agent.engineIO)
+	keeps := !r.reconnects && r.namespaces.canRejoin(r.engineIO)
 	switch {
-	case deliberate && keeps && closed != errReconnectSocketIO && (closed.Code == wire.CodeGoingAway || closed.Code == wire.CodeRestart):
+	case deliberate && keeps && closed != errReconnectSocketIO && closed != errOtherProtocol &&
+		(closed.Code == wire.CodeGoingAway || closed.Code == wire.CodeRestart):
 		return fmt.Errorf("server is shutting down (close code %d)", closed.Code)
 	case deliberate || keeps:
 		return err
@@ -193,9 +241,16 @@ func (r *relay) explainEnd(err error) error {
 // serve relays messages in both directions until conn ends, and returns the reason. isRejoin states that the client has talked
 // to an earlier connection.
 func (r *relay) serve(conn *serverConn, writeDelay time.Duration, isRejoin bool) error {
-	defer r.agent.server.disconnected()
+	grace := restartGrace
+	if r.upgrade.paths != nil {
+		grace = shortGrace
+	}
+	defer r.agent.server.disconnected(grace)
 	defer conn.Close()
 	defer context.AfterFunc(r.ctx, func() { r.disconnect(conn) })()
+	if err := r.acceptUpgrade(conn.response); err != nil {
+		return err
+	}
 	connectPackets, rejoined, err := r.namespaces.beginRejoin()
 	if err != nil {
 		return err
@@ -234,7 +289,7 @@ func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 			if err := conn.writeFrame(m.op, m.data); err != nil {
 				return err
 			}
-			if r.agent.engineIO != "" {
+			if r.engineIO != "" {
 				r.namespaces.observeClient(m)
 			}
 			conn.unconfirmed.Store(true)
@@ -262,7 +317,7 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 		}
 	}
 	stopWarning := func() bool { return false }
-	if isRejoin && !r.agent.cfg.Reconnect {
+	if isRejoin && !r.reconnects {
 		stopWarning = time.AfterFunc(silenceWait, r.agent.warnOfSilence).Stop
 	}
 	defer stopWarning()
@@ -274,12 +329,12 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 		if first {
 			stopWarning()
 		}
-		if first && r.agent.engineIO == "" && isEngineIOOpen(m) { // a URL without EIO selects version 3
+		if first && r.upgrade.paths == nil && r.engineIO == "" && isEngineIOOpen(m) { // a URL without EIO selects version 3
 			if r.namespaces.markUnknown(); isRejoin {
 				return errReconnectSocketIO
 			}
 		}
-		if r.agent.engineIO != "" {
+		if r.engineIO != "" {
 			r.namespaces.observeServer(m)
 		}
 		if r.usesMarker && m.op == ws.OpBinary {

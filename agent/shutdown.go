@@ -35,17 +35,25 @@ func (a *Agent) flushAll() {
 	close(a.stopping)
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	undelivered := errUndelivered
-	if a.cfg.Reconnect {
-		undelivered = errUndeliveredRestart
-	}
 	var flushes sync.WaitGroup
 	var closedAny atomic.Bool
 	for key := range a.activeRelays.Range {
-		r := key.(*relay)
+		r, undelivered := key.(*relay), errUndelivered
+		if r.reconnects {
+			undelivered = errUndeliveredRestart
+		}
 		flushes.Go(func() {
-			chans.Wait(ctx, r.awaitHandlers())
+			chans.Wait(ctx, awaitHandlers(r.session.Room()))
 			if r.flush(ctx, undelivered) {
+				closedAny.Store(true)
+			}
+		})
+	}
+	for key := range a.rooms.Range {
+		room := key.(*sdk.Room)
+		flushes.Go(func() {
+			chans.Wait(ctx, awaitHandlers(room))
+			if useOf(room).finishRequests(ctx) {
 				closedAny.Store(true)
 			}
 		})
@@ -56,11 +64,11 @@ func (a *Agent) flushAll() {
 }
 
 // awaitHandlers returns a channel that is closed once the room's running handlers have returned, or the room is gone.
-func (r *relay) awaitHandlers() <-chan struct{} {
+func awaitHandlers(room *sdk.Room) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = r.session.Room().Do(func() {})
+		_ = room.Do(func() {})
 	}()
 	return done
 }

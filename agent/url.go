@@ -16,8 +16,8 @@ var otherPlaceholder = regexp.MustCompile(`(?i)\{[\w .$-]*\}|<[\w-]+>|/[:$][a-z_
 // parseServerURL validates Config.ServerURL. An unknown placeholder is an error, because it would send all rooms to one path.
 func parseServerURL(text string) (*url.URL, error) {
 	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" || u.Scheme != "ws" && u.Scheme != "wss" {
-		return nil, fmt.Errorf("invalid server URL %.64q: use the form ws://localhost:3000/rooms/{room}", text)
+	if err != nil || u.Hostname() == "" || webSocketScheme(u.Scheme) == "" {
+		return nil, fmt.Errorf("invalid server URL %.64q: use the form http://localhost:3000 or ws://localhost:3000/rooms/{room}", text)
 	}
 	if u.User != nil {
 		return nil, fmt.Errorf("invalid server URL %.64q: remove the user name and password", u.Redacted())
@@ -32,7 +32,22 @@ func parseServerURL(text string) (*url.URL, error) {
 	return u, nil
 }
 
-// roomURL returns the server's URL for a room.
+// webSocketScheme returns ws or wss, or "" for a scheme that is neither HTTP nor WebSocket.
+func webSocketScheme(scheme string) string {
+	switch scheme {
+	case "ws", "http":
+		return "ws"
+	case "wss", "https":
+		return "wss"
+	}
+	return ""
+}
+
+// roomURL returns the server's URL for a room, with the scheme ws or wss.
 func roomURL(serverURL, room string) (*url.URL, error) {
-	return url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, strings.ReplaceAll(url.QueryEscape(room), "+", "%20")))
+	u, err := url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, strings.ReplaceAll(url.QueryEscape(room), "+", "%20")))
+	if err == nil {
+		u.Scheme = webSocketScheme(u.Scheme)
+	}
+	return u, err
 }

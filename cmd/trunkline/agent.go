@@ -16,7 +16,7 @@ import (
 )
 
 type agentCommand struct {
-	URL            string          `arg:"" name:"url" help:"URL of the WebSocket server, such as ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
+	URL            string          `arg:"" name:"url" help:"URL of the server, such as http://localhost:3000 or ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
 	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
 	Node           []string        `help:"Tunnel addresses of one or more nodes." placeholder:"HOST:PORT" default:"localhost:7147" case:"lower"`
 	LearnNodes     bool            `help:"Whether to also try the other nodes that a directly reached node announces." default:"true" negatable:""`
@@ -24,8 +24,8 @@ type agentCommand struct {
 	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
-	ServerWait     server.Duration `help:"Maximum time to keep clients connected while the WebSocket server is unreachable." placeholder:"TIME" default:"30s"`
-	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription." enum:"keep,reconnect" default:"keep"`
+	ServerWait     server.Duration `help:"Maximum time to keep clients and requests waiting while the server is unreachable." placeholder:"TIME" default:"30s"`
+	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription. 'auto' is 'keep' at /agent/ and for SDK clients, and otherwise 'reconnect'." enum:"auto,keep,reconnect" default:"auto"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
 	rawSecretFlag
 }
@@ -52,14 +52,15 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 		return a
 	}}))
 	a, err := agent.New(agent.Config{
-		ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), Reconnect: c.OnRestart == "reconnect", Binary: c.Binary, Backend: backend,
+		ServerURL: c.URL, ServerWait: c.ServerWait.Duration(), Binary: c.Binary, Backend: backend,
+		Reconnect: c.OnRestart == "reconnect", Keep: c.OnRestart == "keep",
 	})
 	if err != nil {
 		return usageError{err}
 	}
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
-	backend.Log.Info("starting the agent; clients connect to /agent/ROOM?token=TOKEN on a node's client port")
+	backend.Log.Info("starting the agent; clients connect to /room/ROOM?token=TOKEN on a node's client port")
 	if err := a.Run(ctx); err != nil {
 		return errors.New(sdkFieldsToFlags.Replace(err.Error()))
 	}

@@ -11,6 +11,7 @@ import (
 	"crypto/sha1"
 	"crypto/tls"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -25,6 +26,9 @@ import (
 const (
 	// maxResponse limits the bytes before the first frame, including interim responses.
 	maxResponse = 256 << 10
+	// maxRefusal and refusalWait limit the body of a Refusal. Many servers state no length, and leave the connection open.
+	maxRefusal  = 16 << 10
+	refusalWait = 500 * time.Millisecond
 	// acceptSuffix is the constant of RFC 6455 §1.3.
 	acceptSuffix = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 )
@@ -36,6 +40,16 @@ func (e StatusError) Error() string {
 	return "unexpected HTTP response status: " + strconv.Itoa(int(e))
 }
 
+// Refusal is a response that refuses the upgrade. It wraps a StatusError.
+type Refusal struct {
+	Status int
+	Header http.Header // nil if it is malformed
+	Body   []byte      // at most the first 16 KiB
+}
+
+func (r *Refusal) Error() string { return r.Unwrap().Error() }
+func (r *Refusal) Unwrap() error { return StatusError(r.Status) }
+
 // HandshakeError describes a response that a browser would reject too.
 type HandshakeError string
 
@@ -44,18 +58,22 @@ func (e HandshakeError) Error() string { return "invalid WebSocket handshake: " 
 // Options are the optional parts of a request.
 type Options struct {
 	Header   http.Header
-	Protocol string // the subprotocol to offer
+	Host     string // replaces the URL's host in the header Host
+	Protocol string // the subprotocols to offer, separated by commas
 	TLS      *tls.Config
 	Addr     string // replaces the host and the port that are dialed, but not the name that TLS verifies
 	// ConnectTimeout, if set, limits the TCP connect, but not the wait for the server.
 	ConnectTimeout time.Duration
+	// ReadRefusal makes Dial read the rest of a refusing response, and return a *Refusal.
+	ReadRefusal bool
 }
 
 // Conn is an upgraded connection. Read its frames from Reader, which may hold the first ones already.
 type Conn struct {
 	net.Conn
 	Reader   io.Reader
-	Protocol string // the subprotocol that the server has chosen, if any
+	Protocol string      // the subprotocol that the server has chosen, if any
+	Header   http.Header // of the response
 }
 
 // Addr returns the host and the port of a ws or wss URL.
@@ -106,17 +124,21 @@ func upgrade(nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	if err == io.EOF && limited.N == 0 {
 		err = HandshakeError("the response is longer than 256 KiB")
 	}
+	if status, refused := errors.AsType[StatusError](err); refused && o.ReadRefusal {
+		_ = nc.SetReadDeadline(time.Now().Add(refusalWait))
+		err = readRefusal(int(status), r)
+	}
 	if err != nil {
 		return nil, err
 	}
 	protocol, err := checkResponse(header, key, o.Protocol)
 	early, _ := r.Peek(r.Buffered())
-	return &Conn{nc, io.MultiReader(bytes.NewReader(early), nc), protocol}, err
+	return &Conn{nc, io.MultiReader(bytes.NewReader(early), nc), protocol, header}, err
 }
 
 func request(u *url.URL, key string, o Options) []byte {
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "GET %s HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n", u.RequestURI(), u.Host)
+	fmt.Fprintf(&b, "GET %s HTTP/1.1\r\nHost: %s\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n", u.RequestURI(), cmp.Or(o.Host, u.Host))
 	fmt.Fprintf(&b, "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n", key)
 	if o.Protocol != "" {
 		fmt.Fprintf(&b, "Sec-WebSocket-Protocol: %s\r\n", o.Protocol)
@@ -137,7 +159,7 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 			continue
 		}
 		status, err := strconv.Atoi(words[1])
-		if err != nil || !strings.HasPrefix(strings.ToUpper(words[0]), "HTTP/") {
+		if err != nil || status < 100 || status > 999 || !strings.HasPrefix(strings.ToUpper(words[0]), "HTTP/") {
 			return nil, HandshakeError("the response is not HTTP")
 		}
 		if status/100 != 1 {
@@ -149,7 +171,23 @@ func readResponse(r *bufio.Reader) (http.Header, error) {
 	}
 }
 
-// readHeader returns the fields with their values split at commas. It ignores empty values and lines without a colon.
+// readRefusal reads a response after its status line.
+func readRefusal(status int, r io.Reader) *Refusal {
+	refusal, line := &Refusal{Status: status}, fmt.Sprintf("HTTP/1.1 %d\r\n", status)
+	response, err := http.ReadResponse(bufio.NewReader(io.MultiReader(strings.NewReader(line), r)), nil)
+	if err != nil {
+		return refusal
+	}
+	refusal.Header = response.Header
+	refusal.Body, _ = io.ReadAll(io.LimitReader(response.Body, maxRefusal))              // the body may end with the deadline or a reset
+	if len(refusal.Body) == maxRefusal && refusal.Header.Get("Content-Encoding") != "" { // a part cannot be decoded
+		refusal.Body = nil
+		refusal.Header.Del("Content-Encoding")
+	}
+	return refusal
+}
+
+// readHeader ignores empty values and lines without a colon. A continuation line becomes a value of its own.
 func readHeader(r *bufio.Reader) (http.Header, error) {
 	header, name := http.Header{}, ""
 	for {
@@ -160,17 +198,20 @@ func readHeader(r *bufio.Reader) (http.Header, error) {
 		if line[0] != ' ' && line[0] != '\t' { // otherwise the line continues the previous field
 			name, line, _ = strings.Cut(line, ":")
 		}
-		for value := range strings.SplitSeq(line, ",") {
-			if value = strings.TrimSpace(value); value != "" {
-				header.Add(strings.TrimSpace(name), value)
-			}
+		if value := strings.TrimSpace(line); value != "" {
+			header.Add(strings.TrimSpace(name), value)
 		}
 	}
 }
 
+// splitList returns the elements of comma-separated lists.
+func splitList(lists ...string) []string {
+	return strings.FieldsFunc(strings.Join(lists, ","), func(c rune) bool { return c == ',' || c == ' ' || c == '\t' })
+}
+
 // checkResponse applies RFC 6455 §4.1, and returns the chosen subprotocol.
 func checkResponse(header http.Header, key, offered string) (protocol string, err error) {
-	accept, protocol := sha1.Sum([]byte(key+acceptSuffix)), header.Get("Sec-WebSocket-Protocol")
+	accept, protocol := sha1.Sum([]byte(key+acceptSuffix)), append(splitList(header.Values("Sec-WebSocket-Protocol")...), "")[0]
 	switch {
 	case !hasToken(header, "Upgrade", "websocket"):
 		err = HandshakeError("the header Upgrade must be websocket")
@@ -180,12 +221,12 @@ func checkResponse(header http.Header, key, offered string) (protocol string, er
 		err = HandshakeError("the header Sec-WebSocket-Accept is missing or wrong")
 	case header.Get("Sec-WebSocket-Extensions") != "":
 		err = HandshakeError("the server chose an extension that was not offered")
-	case protocol != "" && protocol != offered:
+	case protocol != "" && !slices.Contains(splitList(offered), protocol):
 		err = HandshakeError("the server chose a subprotocol that was not offered")
 	}
 	return protocol, err
 }
 
 func hasToken(header http.Header, name, token string) bool {
-	return slices.ContainsFunc(header.Values(name), func(value string) bool { return strings.EqualFold(value, token) })
+	return slices.ContainsFunc(splitList(header.Values(name)...), func(value string) bool { return strings.EqualFold(value, token) })
 }

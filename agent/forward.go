@@ -1,0 +1,65 @@
+package agent
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has what upgrades and requests have in common on their way to the server.
+
+var errRelativeRoom = &sdk.CloseError{Code: wire.CodeBadRoomID, Reason: "The room name is a relative path; choose a name without . or .."}
+
+// serverURL is like roomURL, but rejects a name that would leave the URL's path.
+func (a *Agent) serverURL(room *sdk.Room) (*url.URL, error) {
+	name := room.Name()
+	if strings.Contains("/"+name+"/", "/../") || name == "." {
+		return nil, errRelativeRoom
+	}
+	return roomURL(a.cfg.ServerURL, name)
+}
+
+// mapPaths returns the translation for req. server is the result of serverURL.
+func (a *Agent) mapPaths(server *url.URL, req *http.Request) *pathMap {
+	m := &pathMap{server: server, pinned: a.pinned, scheme: cmp.Or(req.Header.Get("X-Forwarded-Proto"), "http"), host: req.Host}
+	if sdk.RequestFlags(req)&wire.RequestOwnHost != 0 {
+		m.server = &url.URL{Scheme: server.Scheme, Host: server.Host}
+	} else {
+		m.prefix = req.Header.Get("X-Forwarded-Prefix")
+	}
+	return m
+}
+
+// describeCaller adds the headers that the server may trust. The client's node has removed any that the client has sent.
+func describeCaller(header http.Header, room *sdk.Room, user string, info sdk.Info, flags wire.RequestFlags) {
+	header["Trunkline-Room"] = []string{url.PathEscape(room.Name())}
+	header["Trunkline-Epoch"] = []string{strconv.FormatUint(uint64(room.Epoch()), 10)}
+	header["Trunkline-Region"] = []string{url.PathEscape(info.Region)}
+	if flags&wire.RequestAnonymous == 0 {
+		header["Trunkline-User-Id"] = []string{url.PathEscape(user)}
+		header["Trunkline-User-Name"] = []string{url.PathEscape(info.Name)}
+		header["Trunkline-User-Data"] = []string{url.PathEscape(string(info.Data))}
+	}
+	if flags&wire.RequestServer != 0 {
+		header["Trunkline-Server"] = []string{"true"}
+	}
+	if header["X-Forwarded-For"] == nil {
+		header["X-Forwarded-For"] = []string{info.Addr}
+	}
+}
+
+// statusOf returns the HTTP status for a failure of the agent.
+func statusOf(failure *sdk.CloseError) int {
+	switch failure {
+	case errRelativeRoom:
+		return http.StatusBadRequest
+	case errServerUnreachable:
+		return http.StatusServiceUnavailable
+	}
+	return http.StatusBadGateway
+}

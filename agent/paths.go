@@ -1,0 +1,102 @@
+package agent
+
+import (
+	"cmp"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
+)
+
+// pathMap translates between a client's URLs and the server's, for one request.
+type pathMap struct {
+	server *url.URL // the agent's URL for the room, or only its origin at an app's own host
+	pinned []string // the names of the query parameters that contain the room's name
+	scheme string   // of the client's URL
+	host   string   // of the client's URL
+	prefix string   // /room/{room}, or empty at an app's own host
+}
+
+// pinnedParameters returns the names of the query parameters in which the agent's URL has the room's placeholder.
+func pinnedParameters(u *url.URL) (names []string) {
+	for pair := range strings.SplitSeq(u.RawQuery, "&") {
+		if strings.Contains(pair, roomPlaceholder) {
+			names = append(names, parameterName(pair))
+		}
+	}
+	return names
+}
+
+func parameterName(pair string) string {
+	name, _, _ := strings.Cut(pair, "=")
+	if decoded, err := url.QueryUnescape(name); err == nil {
+		return decoded
+	}
+	return name
+}
+
+// toServer returns the server's URL for a RequestHead's target. It does not change the target's encoding.
+func (m *pathMap) toServer(target string) *url.URL {
+	rest, query, hasQuery := strings.Cut(target, "?")
+	path := m.server.EscapedPath()
+	if rest != "" {
+		path = strings.TrimSuffix(path, "/") + rest
+	}
+	u := &url.URL{Scheme: m.server.Scheme, Host: m.server.Host, Opaque: path, RawQuery: m.mergeQuery(query), ForceQuery: hasQuery}
+	if decoded, err := url.PathUnescape(path); err == nil && strings.HasPrefix(path, "//") { // as Opaque, it would name a host
+		u.Opaque, u.Path, u.RawPath = "", decoded, path
+	}
+	return u
+}
+
+// mergeQuery lets the client's parameters replace the agent's, except those that name the room.
+func (m *pathMap) mergeQuery(query string) string {
+	if query == "" || m.server.RawQuery == "" {
+		return cmp.Or(query, m.server.RawQuery)
+	}
+	theirs := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool { return slices.Contains(m.pinned, parameterName(pair)) })
+	ours := slices.DeleteFunc(strings.Split(m.server.RawQuery, "&"), func(pair string) bool {
+		return slices.ContainsFunc(theirs, func(other string) bool { return parameterName(other) == parameterName(pair) })
+	})
+	return strings.Join(append(ours, theirs...), "&")
+}
+
+// rewriteLocation makes a redirect within the server lead through the node.
+func (m *pathMap) rewriteLocation(header http.Header) {
+	location := header.Get("Location")
+	u, err := url.Parse(location)
+	if err != nil || u.Host == "" && !strings.HasPrefix(location, "/") {
+		return
+	}
+	switch {
+	case u.Host == "" || strings.EqualFold(u.Host, m.host) && m.prefix == "":
+	case strings.EqualFold(u.Host, m.host) || m.isServer(u) && m.host != "":
+		u.Scheme, u.Host = m.scheme, m.host
+	default:
+		return
+	}
+	path := u.EscapedPath()
+	_, knowsPrefix := cutSegments(path, m.prefix) // the server has used X-Forwarded-Prefix
+	if rest, inside := cutSegments(path, strings.TrimSuffix(m.server.EscapedPath(), "/")); inside && !knowsPrefix {
+		u.RawPath = m.prefix + rest
+		u.Path, _ = url.PathUnescape(u.RawPath) // both parts are validly encoded
+	}
+	header.Set("Location", u.String())
+}
+
+// isServer reports whether u has the server's own address.
+func (m *pathMap) isServer(u *url.URL) bool {
+	theirs := &url.URL{Scheme: webSocketScheme(u.Scheme), Host: u.Host}
+	return strings.EqualFold(localAliases.Replace(wsdial.Addr(theirs)), localAliases.Replace(wsdial.Addr(m.server)))
+}
+
+// localAliases unifies the names that a server has for its own machine.
+var localAliases = strings.NewReplacer("127.0.0.1:", "localhost:", "[::1]:", "localhost:", "0.0.0.0:", "localhost:", "[::]:", "localhost:")
+
+// cutSegments removes a prefix that consists of whole segments.
+func cutSegments(path, prefix string) (rest string, found bool) {
+	rest, found = strings.CutPrefix(path, prefix)
+	return rest, found && (rest == "" || rest[0] == '/')
+}

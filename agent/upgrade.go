@@ -1,0 +1,134 @@
+package agent
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const protocolHeader = "Sec-Websocket-Protocol"
+
+// connectionHeaders describe one connection, so they pass between the client's upgrade and the agent's in neither direction.
+var connectionHeaders = []string{
+	"Connection", "Keep-Alive", "Upgrade", "Content-Length", "Transfer-Encoding", "Trailer",
+	"Sec-Websocket-Key", "Sec-Websocket-Accept", "Sec-Websocket-Extensions", protocolHeader,
+}
+
+var (
+	errOtherProtocol  = &sdk.CloseError{Code: wire.CodeRestart, Reason: "The restarted server has chosen another subprotocol; reconnect"}
+	errHeadersTooLong = &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server's response headers exceed 20 KiB"}
+	errRefusedUpgrade = &sdk.CloseError{Code: wire.CodePolicy, Reason: "The server refused the upgrade"}
+)
+
+// upgrade answers a client that waits for its server's response. The relay's goroutine owns it. A session without a RequestHead
+// has the zero value.
+type upgrade struct {
+	flags     wire.RequestFlags
+	paths     *pathMap // nil at /agent/
+	offered   []string // subprotocols
+	isPending bool     // the client has no response yet
+	chosen    *string  // the subprotocol in this agent's response
+	refusal   *wsdial.Refusal
+}
+
+// forwardUpgrade makes the relay's connections repeat the client's request.
+func (r *relay) forwardUpgrade(req *http.Request) {
+	r.upgrade = upgrade{flags: sdk.RequestFlags(req), isPending: !r.session.Resumed()}
+	for name := range strings.SplitSeq(strings.Join(req.Header[protocolHeader], ","), ",") {
+		if name = strings.TrimSpace(name); name != "" {
+			r.upgrade.offered = append(r.upgrade.offered, name)
+		}
+	}
+	if r.upgrade.flags&wire.RequestAgentPath != 0 {
+		return
+	}
+	r.upgrade.paths = r.agent.mapPaths(r.url, req)
+	r.url, r.host, r.header = r.upgrade.paths.toServer(req.RequestURI), req.Host, req.Header
+	for _, name := range append(connectionHeaders, "Sec-Websocket-Version") {
+		delete(r.header, name)
+	}
+}
+
+// passesRefusal reports whether the client receives a refusal as an HTTP response, and not as a close code.
+func (u *upgrade) passesRefusal() bool { return u.isPending && u.paths != nil }
+
+// explainDial ends the wait for the server if it has refused the client. A gateway's statuses mean that the server is down.
+func (u *upgrade) explainDial(err error) error {
+	if !u.passesRefusal() {
+		return err
+	}
+	u.refusal, _ = errors.AsType[*wsdial.Refusal](err)
+	if u.refusal == nil || u.refusal.Status == http.StatusBadGateway || u.refusal.Status == http.StatusGatewayTimeout {
+		return err
+	}
+	return errRefusedUpgrade
+}
+
+// acceptUpgrade passes the server's response to a waiting client, or checks that a later connection has the same subprotocol.
+func (r *relay) acceptUpgrade(conn *wsdial.Conn) error {
+	u := &r.upgrade
+	if !u.isPending {
+		if u.chosen != nil && *u.chosen != conn.Protocol {
+			return errOtherProtocol
+		}
+		return nil
+	}
+	var header http.Header
+	if u.paths != nil {
+		header = conn.Header
+	}
+	// The other offers stay, because some clients send a token among them.
+	if i := slices.Index(u.offered, conn.Protocol); i > 0 {
+		u.offered = slices.Concat(u.offered[i:i+1], u.offered[:i], u.offered[i+1:])
+	}
+	u.chosen = &conn.Protocol
+	return r.respond(http.StatusSwitchingProtocols, header, conn.Protocol, nil)
+}
+
+// refuseUpgrade responds to a client that is still waiting when its session fails.
+func (r *relay) refuseUpgrade(failure *sdk.CloseError) {
+	switch u := &r.upgrade; {
+	case !u.isPending:
+		return
+	case u.paths == nil: // a client at /agent/ expects a close code, and a browser first needs one of its subprotocols
+		_ = r.respond(http.StatusSwitchingProtocols, nil, append(u.offered, "")[0], nil) // the offer has fitted into a head
+		return
+	case u.refusal != nil:
+		if u.paths.rewriteLocation(u.refusal.Header); r.respond(u.refusal.Status, u.refusal.Header, "", u.refusal.Body) == nil {
+			return
+		}
+		failure = errHeadersTooLong
+	}
+	_ = r.respond(statusOf(failure), http.Header{"Content-Type": {"text/plain; charset=utf-8"}}, "", []byte(failure.Reason+"\n"))
+}
+
+// respond sends the session's ResponseHead, without the headers that are invalid. It fails if the others are too long.
+func (r *relay) respond(status int, header http.Header, protocol string, body []byte) error {
+	head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: uint16(status)}
+	if protocol != "" {
+		head.Headers = wire.AppendHeader(nil, "Sec-WebSocket-Protocol", protocol)
+	}
+	for _, name := range slices.Sorted(maps.Keys(header)) {
+		for _, value := range header[name] {
+			if line := wire.AppendHeader(nil, name, value); line.Valid() && !slices.Contains(connectionHeaders, name) {
+				head.Headers = append(head.Headers, line...)
+			}
+		}
+	}
+	if head.Check() != nil {
+		return errHeadersTooLong
+	}
+	if status == http.StatusSwitchingProtocols {
+		head.Flags = wire.ResponseMarked
+		r.sendHello() // no earlier, because another agent can take over a session only until its first message
+	}
+	r.upgrade.isPending = false
+	_ = r.session.Send(append(head.Append(nil), body...)) // fails only if the session has ended
+	return nil
+}
