@@ -22,7 +22,7 @@ type target struct {
 
 func singleNode(n *harness.Node) *target { return &target{harness.Cluster{n}, n, n, n} }
 
-func startTarget(t *testing.T, newNode func(*testing.T, ...string) *harness.Node, flags ...string) *target {
+func startTarget(t *testing.T, newNode func(testing.TB, ...string) *harness.Node, flags ...string) *target {
 	t.Helper()
 	if os.Getenv("TRUNKLINE_CLUSTERED") == "" {
 		return singleNode(newNode(t, flags...).Start())

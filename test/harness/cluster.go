@@ -14,7 +14,7 @@ import (
 type Cluster []*Node
 
 // NewCluster configures size nodes without starting them. It creates each node with newNode, such as NewDev or NewServe.
-func NewCluster(t *testing.T, size int, newNode func(*testing.T, ...string) *Node, flags ...string) Cluster {
+func NewCluster(t testing.TB, size int, newNode func(testing.TB, ...string) *Node, flags ...string) Cluster {
 	t.Helper()
 	var c Cluster
 	for range size {

@@ -38,7 +38,7 @@ type Node struct {
 	DataDir   string // empty for `trunkline dev`
 	KeyFile   string // empty unless the node belongs to a Cluster
 
-	t         *testing.T
+	t         testing.TB
 	portsFile string
 }
 
@@ -66,7 +66,7 @@ func (n *Node) SetIP(ip string) {
 }
 
 // NewDev configures `trunkline dev` with the default ports on its own loopback address.
-func NewDev(t *testing.T, flags ...string) *Node {
+func NewDev(t testing.TB, flags ...string) *Node {
 	ip, file := NewIP(), filepath.Join(t.TempDir(), "ports.json")
 	n := &Node{t: t, Name: "node", portsFile: file}
 	n.Args = append([]string{"dev", "--bind-addr", ip, "--admin-addr", ip + ":7180", "--ports-file", file, "--log-level=info"}, flags...)
@@ -75,7 +75,7 @@ func NewDev(t *testing.T, flags ...string) *Node {
 }
 
 // NewLocalDev configures `trunkline dev` with free ports on 127.0.0.1, for clients that expect localhost.
-func NewLocalDev(t *testing.T, flags ...string) *Node {
+func NewLocalDev(t testing.TB, flags ...string) *Node {
 	file := filepath.Join(t.TempDir(), "ports.json")
 	args := slices.Concat(process.DevArgs(file), []string{"--log-level=info"}, flags)
 	return &Node{t: t, Name: "node", IP: "127.0.0.1", Args: args, portsFile: file}
@@ -83,17 +83,17 @@ func NewLocalDev(t *testing.T, flags ...string) *Node {
 
 // NewServe configures `trunkline serve` on its own loopback address. The node has a data directory, accepts any app and
 // uses no TLS.
-func NewServe(t *testing.T, flags ...string) *Node {
+func NewServe(t testing.TB, flags ...string) *Node {
 	ip := NewIP()
 	return newServe(t, nil, ip, append([]string{"--bind-addr", ip, "--admin-addr", ip + ":7180"}, flags...))
 }
 
 // NewServeOn is like NewServe, but runs the node on a host of a simulated network.
-func NewServeOn(t *testing.T, host *faultnet.Host) *Node {
+func NewServeOn(t testing.TB, host *faultnet.Host) *Node {
 	return newServe(t, host, host.Addr.String(), []string{"--region", host.Region})
 }
 
-func newServe(t *testing.T, host *faultnet.Host, ip string, flags []string) *Node {
+func newServe(t testing.TB, host *faultnet.Host, ip string, flags []string) *Node {
 	n := &Node{t: t, Name: "node", Host: host, DataDir: filepath.Join(t.TempDir(), "data")}
 	n.Args = append([]string{"serve", "--tls", "off", "--apps", "open", "--client-addr", ":8080", "--drain", "1s", "--data-dir", n.DataDir}, flags...)
 	n.SetIP(ip)
