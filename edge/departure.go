@@ -32,7 +32,7 @@ func (r *Router) Admits(app wire.AppID, id wire.RoomID) bool {
 func (r *Router) AskBackendsToLeave(onlyProbing bool) {
 	for _, t := range r.owner.Tunnels() {
 		if t.CanRedirect() && (!onlyProbing || tunnel.Probes(t.Conn)) {
-			tunnel.AskToLeave(t.Conn)
+			t.GoAway(tunnel.AskToLeave)
 		}
 	}
 }

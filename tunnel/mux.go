@@ -25,6 +25,8 @@ type mux struct {
 	queued     int        // bytes in the queues of all rooms
 	waiting    []*muxRoom // rooms with a sender blocked by Admit
 
+	lateReplies []byte // see closeRequest
+
 	unfinishedBytes int        // total size of the messages that are partly sent
 	largeWaiters    []*muxRoom // rooms waiting to start a fragmented message
 
@@ -59,6 +61,7 @@ type channel struct {
 	room                      *muxRoom
 	unreliableSeq             uint64 // sequence number of the last unreliable message sent
 	closedLocal, closedRemote bool
+	responds                  bool // the peer has opened the channel for an HTTP request
 }
 
 // maxHalfClosed limits the number of channels that wait for the peer's CLOSE. Above the limit, closing a channel removes it
@@ -124,10 +127,10 @@ func (m *mux) endRooms() {
 	}
 }
 
-func (m *mux) openChannel(id uint32, r *muxRoom) {
+func (m *mux) openChannel(id uint32, r *muxRoom, responds bool) {
 	m.chans.Lock()
 	defer m.chans.Unlock()
-	m.chans.m[id] = &channel{room: r}
+	m.chans.m[id] = &channel{room: r, responds: responds}
 	if r.chans == nil {
 		r.chans = make(map[uint32]struct{})
 	}

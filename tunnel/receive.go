@@ -217,14 +217,17 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		if r, _ := m.channelRoom(f.Channel); r != nil {
 			return newError(ReasonFrame, fmt.Errorf("open session: channel %d is already open", f.Channel))
 		}
-		if err := new(wire.JoinBody).Decode(f.Payload); err != nil {
+		var join wire.JoinBody
+		if err := join.Decode(f.Payload); err != nil {
 			return newError(ReasonFrame, err)
 		}
-		m.openChannel(f.Channel, m.findOrCreateRoom(f.Room, f.Epoch))
-		h.Open(Session{
+		s := Session{
 			Channel: f.Channel, Room: f.Room, Epoch: f.Epoch, Gen: f.Gen, Conn: f.Conn, Client: f.Client,
 			Next: f.Seq, User: string(f.User), Resumed: f.Flags&wire.Resumed != 0, Join: bytes.Clone(f.Payload),
-		})
+		}
+		s.Classify(&join)
+		m.openChannel(f.Channel, m.findOrCreateRoom(f.Room, f.Epoch), s.IsRequest)
+		h.Open(s)
 	case wire.Close:
 		if f.Channel == 0 {
 			return newError(ReasonRefused, &CodeError{Code: f.Code, Reason: string(f.Payload)})

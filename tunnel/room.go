@@ -40,7 +40,7 @@ const recordHeader = 8
 func (r *muxRoom) sendFrame(f *wire.Frame) {
 	b := r.m.w.Acquire()
 	if r.isOpen() {
-		b = r.appendOrQueue(b, f, 0)
+		b = r.appendOrQueue(r.m.appendLateReplies(b), f, 0)
 	}
 	r.m.w.Release(b)
 }
@@ -105,13 +105,13 @@ func deleteRoom(rooms []*muxRoom, r *muxRoom) []*muxRoom {
 }
 
 // End removes the room and its channels, and drops the queued messages. Queued CLOSE frames are still sent, so that the peer
-// closes those sessions.
+// closes those sessions, and so are the responses that they end.
 func (r *muxRoom) End() {
 	b := r.m.w.Acquire()
 	for rest := r.queue[r.head:]; len(rest) > 0; {
 		frame := rest[recordHeader:]
 		frame = frame[:4+int(binary.BigEndian.Uint32(frame))]
-		if wire.Type(frame[4]) == wire.Close {
+		if t := wire.Type(frame[4]); t == wire.Close || t == wire.Data && r.m.hasEndedResponse(binary.BigEndian.Uint32(frame[6:])) {
 			b = append(pipe.Grow(b, len(frame)), frame...)
 		}
 		rest = rest[recordHeader+len(frame):]
@@ -148,7 +148,7 @@ func (r *muxRoom) Open(s *Session) {
 		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
-	r.m.openChannel(s.Channel, r)
+	r.m.openChannel(s.Channel, r, false)
 	f := wire.Frame{
 		Type: wire.Open, Channel: s.Channel, Seq: s.Next, Room: r.id, Epoch: r.epoch, Gen: s.Gen,
 		Conn: s.Conn, Client: s.Client, User: []byte(s.User), Payload: s.Join,
@@ -172,7 +172,11 @@ func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
 	if s.Ending != nil {
 		f.Code, f.Payload = s.Ending.Code, []byte(s.Ending.Reason)
 	}
-	r.sendClose(&f)
+	if s.IsRequest {
+		r.closeRequest(&f)
+	} else {
+		r.sendClose(&f)
+	}
 }
 
 func (r *muxRoom) Ack(s *Session, seq uint64) {

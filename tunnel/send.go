@@ -194,7 +194,7 @@ func (m *mux) sendControl(f *wire.Frame) { m.appendControl(f, true) }
 func (m *mux) appendControl(f *wire.Frame, urgent bool) {
 	b := m.w.Acquire()
 	if !m.closed.Load() {
-		b = wire.AppendFrame(pipe.Grow(b, maxFrameHeader+len(f.Payload)), f)
+		b = wire.AppendFrame(pipe.Grow(m.appendLateReplies(b), maxFrameHeader+len(f.Payload)), f)
 		m.cfg.Counters.countSent(Native)
 		if urgent {
 			m.markUrgent()

@@ -138,7 +138,8 @@
 // when that message arrives, and sends neither Accept, Sequence nor Ack. Its messages after the first continue the response's
 // body. Its Close ends the response, which is complete only with CodeNormal. E's Close cancels the request. E acknowledges
 // the messages that it has written to the client, at least once for each quarter of ResponseWindow. The session is never
-// resumed: if it loses its channel, E decides whether to repeat the request in a new session.
+// resumed: if it loses its channel, E decides whether to repeat the request in a new session. Before RoomRelease, B closes
+// each request whose handler has begun, and afterwards it begins none. O closes the others with CodeUnhandled.
 //
 // A session with AgentTransport is a WebSocket, and an ordinary session. After status 101, E completes the upgrade. Any other
 // status rejects it, and has its whole body in the same message. A resumed session gets no second ResponseHead.

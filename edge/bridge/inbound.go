@@ -136,11 +136,11 @@ func (in *Inbound) Repeat(channel uint32, first uint64) {
 	in.updateMember(channel, func(m *owner.Member) { m.Repeat(first) })
 }
 
-// updateMember calls change inside Room.Update, if the session's backend numbers its messages.
+// updateMember calls change inside Room.Update, if the session's backend takes acknowledgements.
 func (in *Inbound) updateMember(channel uint32, change func(m *owner.Member)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
-			if s.numbered {
+			if s.numbered || s.info.IsRequest {
 				change(s.member)
 			}
 		})

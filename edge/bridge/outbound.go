@@ -235,7 +235,10 @@ func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
 
 // Pause holds a client's messages on this node until Resume or the next acknowledgement.
 func (out *Outbound) Pause(number uint32) {
-	out.updateChannel(number, func(c *channel) { c.ready.Store(false) })
+	out.updateChannel(number, func(c *channel) {
+		c.ready.Store(false)
+		c.session.Interrupted()
+	})
 }
 
 // SessionAccepted subscribes a session to the room's broadcasts.
@@ -266,7 +269,9 @@ func (out *Outbound) Sequence(number uint32, next, first uint64) {
 // CloseSession disconnects a client that the owner node has removed.
 func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
 	out.updateChannel(number, func(c *channel) {
-		out.env.Stats.Kicks.Add(1)
+		if !c.session.Info.IsRequest {
+			out.env.Stats.Kicks.Add(1)
+		}
 		rt, rooms := c.route, out.bridge.rooms
 		// Fall back to the route's copy of the row, because the owner node may have removed the row already.
 		knowsRoom := out.protocol.Traits().Acks && c.session.EverAccepted() // the row's confirmation may still be on its way

@@ -244,7 +244,7 @@ func (s *remoteSession) join(key room.Key) (hosted bool) {
 		}
 		hosted, s.joined = true, true
 		rr.users[s.info.User]++
-		b.env.Stats.RemoteSessions.Add(1)
+		s.countSession(1)
 		r.SetNameFromJoin(s.info.Join)
 		host.Add(s.member)
 	})
@@ -265,12 +265,18 @@ func (s *remoteSession) leave(code wire.Code) {
 	if len(rr.users) == 0 {
 		rr.host.RemoveAudience(rr)
 	}
-	rr.in.env.Stats.RemoteSessions.Add(-1)
+	s.countSession(-1)
 	chans.Wake(rr.wake)
 	if rr.handover {
 		s.member.Discard()
 	} else {
 		s.member.Close(code)
+	}
+}
+
+func (s *remoteSession) countSession(change int64) {
+	if !s.info.IsRequest {
+		s.parent.in.env.Stats.RemoteSessions.Add(change)
 	}
 }
 

@@ -283,6 +283,7 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 func (rt *route) Close() {
 	out := rt.out
 	rt.closed.Store(true)
+	inUse := len(rt.channels) > 0 // a request closes its channel below
 	for c := range rt.channels {
 		out.channels.Remove(c.number)
 		var loss delivery.Loss
@@ -294,7 +295,7 @@ func (rt *route) Close() {
 		}
 		c.session.RouteLost(loss)
 	}
-	if rt.rejected || len(rt.channels) > 0 {
+	if rt.rejected || inUse {
 		rt.downlink.End()
 	}
 	out.mu.Lock()

@@ -24,7 +24,7 @@ func (t *Tunnel) Redirect(ctx context.Context, force bool) {
 		return
 	}
 	for tick := time.Tick(goAwayInterval); ; {
-		t.Conn.GoAway()
+		t.GoAway(tunnel.Tunnel.GoAway)
 		select {
 		case <-tick:
 		case <-t.ended:

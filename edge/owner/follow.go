@@ -79,12 +79,20 @@ func (o *Owner) roomsToFollow(backends []*backend) map[*Host]string {
 }
 
 // majorityRegion returns the region of at least two thirds of the room's users, or "". A user counts once, with the newest
-// session.
+// session. A session without a user counts as a user of its own.
 func (h *Host) majorityRegion() string {
-	newest := make(map[string]*Member, len(h.members))
+	type player struct {
+		user   string
+		serial uint64
+	}
+	newest := make(map[player]*Member, len(h.members))
 	for _, m := range h.members {
-		if other := newest[m.info.User]; other == nil || other.serial < m.serial {
-			newest[m.info.User] = m
+		p := player{user: m.info.User}
+		if p.user == "" {
+			p.serial = m.serial
+		}
+		if other := newest[p]; !m.info.IsRequest && (other == nil || other.serial < m.serial) {
+			newest[p] = m
 		}
 	}
 	counts := map[string]int{}

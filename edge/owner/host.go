@@ -73,7 +73,7 @@ func (h *Host) Stale(row room.Row) bool {
 
 // Idle implements room.Host.
 func (h *Host) Idle() bool {
-	return len(h.members) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer()
+	return len(h.members) == 0 && !h.local && !h.loading && h.move == nil && !h.awaitsSaveAnswer() && !h.room.Lingers()
 }
 
 // TunnelChanged implements room.Host.

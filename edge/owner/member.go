@@ -84,7 +84,9 @@ func (h *Host) Add(m *Member) {
 		m.closeSuperseded()
 		return
 	}
-	h.members[m.key()] = m
+	if h.members[m.key()] = m; m.info.IsRequest {
+		h.room.Linger()
+	}
 	if h.tunnel != nil && !h.loading && h.move == nil {
 		h.driver.Join(m, first)
 	}
@@ -121,6 +123,9 @@ func (m *Member) Loaded() {
 // Open opens the member's session on the host's tunnel. If sendFrame is false, the backend is not told.
 func (m *Member) Open(sendFrame bool) {
 	h := m.host
+	if m.info.HasHead && !m.mayOpenExchange() {
+		return
+	}
 	if m.announced {
 		m.info.Resumed = true
 		m.reportLosses()
@@ -146,8 +151,9 @@ func (m *Member) Open(sendFrame bool) {
 		}
 		h.sendHandover()
 		h.driver.Sending()
-		h.downlink.Open(m.info)
-		h.room.FlushLater(h.downlink.Conn)
+		if h.downlink.Open(m.info); !m.info.IsRequest { // a request shares a write with its body
+			h.room.FlushLater(h.downlink.Conn)
+		}
 	}
 }
 
@@ -168,6 +174,10 @@ func (m *Member) resume() {
 
 func (m *Member) pause() {
 	h := m.host
+	if m.info.IsRequest && m.state == memberOpen {
+		m.endRequest()
+		return
+	}
 	if h.backend.Sessions && m.state == memberOpen {
 		h.tunnel.channels.Remove(m.info.Channel)
 		if m.info.Conn.Node == h.owner.env.Node { // each node counts its own clients

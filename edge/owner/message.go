@@ -44,6 +44,9 @@ func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 			return
 		}
 	}
+	if m.info.IsRequest {
+		m.toBackend.Acked(seq) // the body is never resent, so it never counts as in flight in a crash
+	}
 	m.host.driver.Sending()
 	m.host.downlink.Data(m.info, seq, payload, unreliable)
 }

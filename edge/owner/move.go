@@ -234,6 +234,7 @@ func (t *Tunnel) RoomHandled(id wire.RoomID, epoch wire.Epoch, handled tunnel.Ha
 
 // releaseForMove lets Move commit the room's next assignment. Move unfreezes the room.
 func (h *Host) releaseForMove() {
+	h.returnRequests(h.move.tunnel)
 	h.move.released = true
 	close(h.move.decided)
 	h.room.Freeze()

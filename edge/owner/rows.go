@@ -132,6 +132,9 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	case t.endSave(id, epoch, (*Host).releaseForMove):
 	case !row.Pending:
 		t.owner.rooms.Update(t.key(id), func(r *room.Room) {
+			if h := hostOf(r); h != nil && h.epoch == epoch {
+				h.returnRequests(t)
+			}
 			if !r.Frozen() {
 				t.owner.freezeWhile(r, nil, func(ctx context.Context) { t.release(ctx, id, epoch) })
 			}

@@ -35,6 +35,8 @@ type Tunnel struct {
 	ended       chan struct{} // closed when the reader has returned and the rooms are paused
 	holdsLeaves atomic.Bool   // see HoldLeaves
 
+	askedToLeave, holdsRequests atomic.Bool // see GoAway
+
 	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch
 	lastHost *Host // caches the last lookup, because consecutive frames usually address the same room
@@ -155,7 +157,9 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 // CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateMember(channel, func(m *Member) {
-		t.env.Stats.Kicks.Add(1)
+		if !m.info.IsRequest {
+			t.env.Stats.Kicks.Add(1)
+		}
 		m.Kick(code, string(reason))
 	})
 }

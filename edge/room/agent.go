@@ -22,6 +22,19 @@ const (
 type agentPeer struct {
 	backend atomic.Uint64
 	mode    atomic.Uint32
+	atRoom  bool // the client came to /room/ or to an app's host
+}
+
+// agentPath is the key of a mode, because an agent's default differs between /agent/ and the other paths.
+type agentPath struct {
+	backend wire.BackendID
+	atRoom  bool
+}
+
+// newAgentPeer takes the session's encoded RequestHead, which may be empty.
+func newAgentPeer(request []byte) *agentPeer {
+	var head wire.RequestHead
+	return &agentPeer{atRoom: head.Decode(request) == nil && head.Flags&wire.RequestAgentPath == 0}
 }
 
 // agentMode returns 0 unless the session's backend is an agent that has sent its hello.
@@ -35,7 +48,7 @@ func (s *Session) agentMode() wire.AgentMode {
 // meetAgent prepares the session for the room's current backend.
 func (s *Session) meetAgent() {
 	if id := s.room.row.Backend; s.agent.backend.Swap(uint64(id)) != uint64(id) {
-		mode, _ := s.room.registry.agentModes.Get(id)
+		mode, _ := s.room.registry.agentModes.Get(agentPath{id, s.agent.atRoom})
 		s.agent.mode.Store(uint32(mode))
 	}
 }
@@ -47,7 +60,8 @@ func (s *Session) consumeHello(message []byte) bool {
 		return false
 	}
 	s.agent.mode.Store(uint32(payload[0]))
-	s.room.registry.agentModes.Add(wire.BackendID(s.agent.backend.Load()), wire.AgentMode(payload[0]), agentModeTTL)
+	path := agentPath{wire.BackendID(s.agent.backend.Load()), s.agent.atRoom}
+	s.room.registry.agentModes.Add(path, wire.AgentMode(payload[0]), agentModeTTL)
 	return true
 }
 
@@ -80,7 +94,8 @@ func (r *Room) closeReconnectingClients() (closedAny bool) {
 // hold that it has missed.
 func (s *Session) admissionWait() time.Duration {
 	g := s.room.registry
-	if mode, _ := g.agentModes.Get(g.Row(s.room.Key).Backend); s.agent != nil && mode == wire.AgentReconnects {
+	atRoom := s.Info.IsRequest || s.agent != nil && s.agent.atRoom // such a client may return with HTTP requests, as Socket.IO does
+	if mode, _ := g.agentModes.Get(agentPath{g.Row(s.room.Key).Backend, atRoom}); (atRoom || s.agent != nil) && mode == wire.AgentReconnects {
 		return max(g.env.Config.Hold, g.env.Config.BackendWait)
 	}
 	return g.env.Config.BackendWait
@@ -90,7 +105,7 @@ func (s *Session) admissionWait() time.Duration {
 // as final.
 func (s *Session) codeForAgentClient(code wire.Code) wire.Code {
 	switch {
-	case s.agentMode() != wire.AgentReconnects:
+	case s.agentMode() != wire.AgentReconnects, s.isExchanging():
 	case code == wire.CodeUndelivered:
 		return wire.CodeRestart
 	case code == wire.CodeSlow:

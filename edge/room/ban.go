@@ -31,6 +31,7 @@ func (r *Room) CloseBanned() {
 			r.users[user].Close(why.Code, why.Reason)
 		}
 	}
+	r.closeBannedRequests()
 	r.joining = slices.DeleteFunc(r.joining, func(s *Session) bool {
 		why := r.registry.CheckBan(r.App, s.Info.User)
 		if why != nil {

@@ -26,9 +26,11 @@ func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.R
 
 // RouteLost records that the session's route to a peer has ended.
 func (s *Session) RouteLost(how delivery.Loss) {
-	_, count := s.toBackend.InFlight()
-	s.room.env.Stats.Unacked.Add(count)
-	s.toClient.RouteLost(how)
+	if !s.isExchanging() {
+		_, count := s.toBackend.InFlight()
+		s.room.env.Stats.Unacked.Add(count)
+		s.toClient.RouteLost(how)
+	}
 	s.Pause()
 }
 

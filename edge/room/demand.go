@@ -63,7 +63,7 @@ func (g *Registry) Demand() map[wire.AppID]Demand {
 		for _, s := range g.Subscribers(app) {
 			if r, isRoom := s.(*Room); !isRoom {
 				d.Creates++
-			} else if n := r.clientsWithoutBackend(); n > 0 {
+			} else if n, waits := r.playersWithoutBackend(); waits {
 				d.Rooms++
 				d.Sessions += n
 			}
@@ -75,12 +75,18 @@ func (g *Registry) Demand() map[wire.AppID]Demand {
 	return all
 }
 
-// clientsWithoutBackend locks the room. A placed room counts as load of its backend, even while that backend is unreachable.
-func (r *Room) clientsWithoutBackend() int {
+// playersWithoutBackend locks the room. waits is also true if only requests wait. A placed room counts as load of its backend,
+// even while that backend is unreachable.
+func (r *Room) playersWithoutBackend() (n int, waits bool) {
 	r.Lock()
 	defer r.Unlock()
 	if r.registry.Row(r.Key).Placed() {
-		return 0
+		return 0, false
 	}
-	return len(r.joining) + len(r.sessions)
+	for _, s := range r.joining {
+		if !s.Info.IsRequest {
+			n++
+		}
+	}
+	return n + len(r.sessions), r.HasClients()
 }

@@ -198,7 +198,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		select {
 		case <-heartbeat:
 			s.heartbeatDue = time.Now().Add(heartbeatInterval)
-			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets the message
+			if s.out.Heartbeat() != nil && (s.usesSDK && a.Since.IsZero() || s.Info.IsRequest) { // a slow backend still gets a player's message
 				return false
 			}
 			continue
@@ -207,6 +207,8 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 			a.awaitedIsolation = a.isolation
 		case <-timeout:
 			a.awaitedIsolation = cmp.Or(a.isolation, a.awaitedIsolation)
+		case <-s.exchange.abandoned:
+			return false
 		case <-a.Space:
 		case <-a.wake:
 		case <-s.room.env.Done():
@@ -288,6 +290,9 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unrelia
 	if s.agent != nil && s.consumeHello(payload) {
 		return
 	}
+	if s.isExchanging() && !s.passesToClient(unreliable) {
+		return
+	}
 	if shared != nil {
 		s.out.DeliverShared(shared, unreliable)
 	} else {
@@ -323,7 +328,9 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	head := r.users[string(user)]
 	for s := head; s != nil; s = s.next {
-		s.Deliver(b, payload, false)
+		if !s.isExchanging() {
+			s.Deliver(b, payload, false)
+		}
 	}
 	return head != nil
 }
@@ -337,7 +344,7 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 		defer shared.Release()
 	}
 	for _, s := range r.sessions {
-		if s.accepted && s.Info.Channel != except {
+		if s.accepted && s.Info.Channel != except && !s.isExchanging() {
 			s.deliver(b, payload, shared, unreliable)
 			n++
 		}

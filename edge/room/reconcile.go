@@ -3,7 +3,6 @@ package room
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
@@ -27,7 +26,7 @@ func (r *Room) reconcile() bool {
 	staleRoute := r.route != nil && r.route.Stale(row)
 	ready := r.route != nil && r.route.Ready() && r.hasPermit()
 	unbound := r.route == nil && r.HasClients() && !r.frozen
-	held := len(r.sessions) > 0 && !ready
+	held := len(r.sessions)+len(r.requests) > 0 && !ready
 
 	switch {
 	case r.removed:
@@ -39,7 +38,7 @@ func (r *Room) reconcile() bool {
 		r.setSubscribed(true)
 	case staleHost || r.Host != nil && r.Host.Idle():
 		r.Host.End()
-	case staleRoute || r.route != nil && !r.HasClients():
+	case staleRoute || r.route != nil && !r.HasClients() && !r.routeLingers(row):
 		r.gracefulShutdown = r.route.ShuttingDown()
 		r.route.Close()
 		r.route = nil
@@ -69,7 +68,7 @@ func (r *Room) reconcile() bool {
 
 	case ready && len(r.joining) > 0:
 		r.admitNext(row)
-	case !r.HasClients() && r.Host == nil && !r.placing && !r.frozen:
+	case !r.HasClients() && r.Host == nil && !r.placing && !r.frozen && !r.lingers:
 		r.resetTimer()
 		r.registry.remove(r, row)
 	default:
@@ -164,9 +163,11 @@ func (r *Room) tryOpenRoute(row Row) bool {
 	}
 	previous := r.row
 	r.row, r.stuckSince = row, time.Time{}
-	for _, s := range slices.Clone(r.sessions) {
-		if refusal := s.checkVersion(row); refusal != nil {
+	for _, s := range r.sessionsAndRequests() {
+		if refusal := s.checkBackend(row); refusal != nil {
 			s.Close(refusal.Code, refusal.Reason)
+		} else if s.isExchanging() {
+			s.reopenExchange()
 		} else {
 			s.reopen(previous)
 		}

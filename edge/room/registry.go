@@ -47,7 +47,8 @@ type Registry struct {
 	shards     [1 << shardBits]shard
 	lastConn   atomic.Uint64
 	denied     env.Expiring[Key, struct{}]
-	agentModes env.Expiring[wire.BackendID, wire.AgentMode]
+	agentModes env.Expiring[agentPath, wire.AgentMode]
+	lingering  sync.Map // maps each *Room that lingers to the time since when
 	rejections rejections
 
 	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
@@ -166,6 +167,7 @@ func (g *Registry) Deny(key Key) { g.denied.Add(key, struct{}{}, g.env.Config.De
 // Sweep deletes the expired entries that Deny and NoteBackendGone added. It also applies changes of the node's lease.
 func (g *Registry) Sweep() {
 	g.sweepLease()
+	g.endLingering()
 	g.denied.Sweep()
 	g.Crashes.sweep()
 	g.agentModes.Sweep()

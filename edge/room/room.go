@@ -19,7 +19,6 @@
 package room
 
 import (
-	"slices"
 	"sync"
 	"time"
 
@@ -100,12 +99,14 @@ type Room struct {
 
 	joining  []*Session // sessions waiting for a ready route, oldest first
 	sessions []*Session
+	requests []*Session          // the HTTP requests that have a channel
 	users    map[string]*Session // head of each user's list of sessions
 
 	route      Route // nil while the room has no backend to send to
 	row        Row   // the row that the latest route was opened for
 	frozen     bool  // the row is being removed
 	subscribed bool  // the registry notifies the room of backend changes
+	lingers    bool  // see Linger
 	placing    bool
 	placeTried bool // a placement has started since the last join, and since the backends last changed
 
@@ -185,7 +186,7 @@ func (r *Room) CloseAll(why *client.Refusal) {
 }
 
 func (r *Room) closeSessions(why *client.Refusal) {
-	for _, s := range slices.Clone(r.sessions) {
+	for _, s := range r.sessionsAndRequests() {
 		s.Close(why.Code, why.Reason)
 	}
 }
@@ -205,7 +206,7 @@ func (r *Room) Unfreeze(refusal *client.Refusal) {
 }
 
 // HasClients reports whether any client of this node has joined the room or is waiting to join.
-func (r *Room) HasClients() bool { return len(r.sessions)+len(r.joining) > 0 }
+func (r *Room) HasClients() bool { return len(r.sessions)+len(r.requests)+len(r.joining) > 0 }
 
 // SetNameFromJoin sets the room's name from an encoded wire.JoinBody, unless the room is already named.
 func (r *Room) SetNameFromJoin(join []byte) {

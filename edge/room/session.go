@@ -27,7 +27,8 @@ type Session struct {
 	output  Output
 	usesSDK bool // the client can resend messages and handle gaps
 
-	agent          *agentPeer // nil unless the client connected to /agent/
+	agent          *agentPeer // nil unless the transport is wire.AgentTransport
+	exchange       exchange   // unused unless Info.HasHead is set
 	backendVersion string     // version that the client requires, or empty
 
 	channel      Channel         // nil until the join completes
@@ -36,7 +37,7 @@ type Session struct {
 	everAccepted bool            // some backend has accepted the session, so its join is complete
 	held         bool            // Registry.OnHold has reported that the session waits
 	wake         chan struct{}   // wakes the client's reader; nil until the reader first waits
-	index        int             // position in Room.sessions
+	index        int             // position in Room.sessions or Room.requests
 	next         *Session        // the same user's next session
 
 	toBackend  delivery.ToBackend
@@ -53,29 +54,21 @@ type Session struct {
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
 func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Session, *client.Refusal) {
-	key, start, stats := Key{q.App, q.Room}, time.Now(), &g.env.Stats
-	if _, denied := g.denied.Get(key); denied {
+	if _, denied := g.denied.Get(Key{q.App, q.Room}); denied {
 		return nil, Refusal(wire.CodeRoomNotFound)
 	}
 	if q.BackendVersion != "" && g.env.Table.Level() < placement.VersionsLevel {
 		return nil, &client.Refusal{Code: wire.CodeTryLater, Reason: reasonVersionsDisabled}
 	}
+	if len(q.Request) > 0 && g.env.Table.Level() < placement.RequestsLevel {
+		return nil, refusalOldCluster
+	}
 	s := g.newSession(q)
-	g.Update(key, func(r *Room) {
-		s.room = r
-		// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
-		if s.closeReason = g.CheckBan(q.App, q.User); s.closeReason != nil {
-			return
-		}
-		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
-			stats.JoinsRateLimited.Add(1)
-			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}
-			return
-		}
-		r.joining = append(r.joining, s)
-		r.placeTried = false // this client may need another version, or the leader no longer holds free rooms after a recovery
-	})
-	if refusal := s.awaitAdmission(ctx); refusal != nil {
+	if s.Info.IsRequest {
+		return g.joinRequest(ctx, s, q)
+	}
+	start, stats := time.Now(), &g.env.Stats
+	if refusal := g.admit(ctx, s, q); refusal != nil {
 		stats.JoinsRefused.Add(1)
 		return nil, refusal
 	}
@@ -86,31 +79,52 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 	return s, nil
 }
 
+// admit adds s to its room, and waits until it has a channel.
+func (g *Registry) admit(ctx context.Context, s *Session, q *client.JoinRequest) *client.Refusal {
+	key := Key{q.App, q.Room}
+	g.Update(key, func(r *Room) {
+		s.room = r
+		// The room's lock ensures that either this check or CloseBanned sees a concurrent ban.
+		if s.closeReason = g.CheckBan(q.App, q.User); s.closeReason != nil {
+			return
+		}
+		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
+			g.env.Stats.JoinsRateLimited.Add(1)
+			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}
+			return
+		}
+		r.joining = append(r.joining, s)
+		r.placeTried = false // this client may need another version, or the leader no longer holds free rooms after a recovery
+	})
+	return s.awaitAdmission(ctx)
+}
+
 func (g *Registry) allowUnknownRoom(q *client.JoinRequest) bool {
 	if g.env.Config.ExemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true
 	}
 	now := time.Now()
-	return g.perAddr.Allow(ratelimit.Host(q.Addr), now) && g.perUser.Allow(appUser{q.App, q.User}, now) && g.perApp.Allow(q.App, now)
+	return g.perAddr.Allow(ratelimit.Host(q.Addr), now) && (q.User == "" || g.perUser.Allow(appUser{q.App, q.User}, now)) && g.perApp.Allow(q.App, now)
 }
 
 func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	body := wire.JoinBody{
 		Room: []byte(q.RoomName), Name: []byte(q.Name), Data: q.Data, Transport: []byte(q.Transport),
-		RTTMs: uint32(q.RTT.Milliseconds()), Version: []byte(q.Version),
+		RTTMs: uint32(q.RTT.Milliseconds()), Version: []byte(q.Version), Request: q.Request,
 	}
 	if q.Addr.IsValid() {
 		body.Addr = []byte(q.Addr.WithZone("").String())
 	}
 	s := &Session{out: q.Out, usesSDK: q.Native, backendVersion: q.BackendVersion, output: Output{To: q.Out}}
 	if q.Transport == wire.AgentTransport {
-		s.agent, body.Version = new(agentPeer), []byte(wire.AgentControlVersion)
+		s.agent, body.Version = newAgentPeer(q.Request), []byte(wire.AgentControlVersion)
 	}
 	s.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
-		Join: bytes.Clone(body.Append(make([]byte, 0, 128))), // the clone drops the spare capacity
+		Join: bytes.Clone(body.Append(make([]byte, 0, 1024))), // the clone drops the spare capacity
 	}
+	s.Info.Classify(&body)
 	if q.Client == (wire.ClientID{}) {
 		_, _ = rand.Read(s.Info.Client[:]) // never fails
 	}
@@ -120,7 +134,7 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	}
 	s.toBackend.Start(q.Next)
 	s.toClient.Start(s.clientKind(), q.Seen, numbering)
-	if !s.usesSDK {
+	if !s.usesSDK && !s.Info.IsRequest {
 		s.kept = &keptMessages{out: q.Out}
 	}
 	return s
@@ -170,18 +184,21 @@ func (r *Room) admitNext(row Row) {
 		row = r.row
 	}
 	s := r.joining[0]
-	r.joining[0], r.joining = nil, r.joining[1:]
-	if s.closeReason = s.checkVersion(row); s.closeReason != nil {
+	if r.joining[0] = nil; len(r.joining) == 1 {
+		r.joining = r.joining[:0] // keeps the capacity
+	} else {
+		r.joining = r.joining[1:]
+	}
+	if s.closeReason = s.checkBackend(row); s.closeReason != nil {
 		chans.Wake(s.wake)
 		return
 	}
 	r.SetNameFromJoin(s.Info.Join)
-	if r.users == nil {
-		r.users = make(map[string]*Session)
+	if s.Info.IsRequest {
+		r.admitRequest(s)
+		return
 	}
-	s.index, s.next = len(r.sessions), r.users[s.Info.User]
-	r.sessions = append(r.sessions, s)
-	r.users[s.Info.User] = s
+	r.addSession(s)
 	s.out.Registered() // the client must receive this confirmation before the backend's first message
 	if r.notice.told != wire.NotWaiting {
 		s.tellWait()
@@ -208,7 +225,10 @@ func (s *Session) Accepted(*Batch) {
 }
 
 // Pause is called when the session loses its tunnel or route.
-func (s *Session) Pause() { s.Mute() }
+func (s *Session) Pause() {
+	s.Mute()
+	s.Interrupted()
+}
 
 // Mute excludes the session from broadcasts until the backend accepts the session again.
 func (s *Session) Mute() {
@@ -217,7 +237,10 @@ func (s *Session) Mute() {
 }
 
 // Resume unblocks a pending Down call after the session's channel has become ready.
-func (s *Session) Resume() { chans.Wake(s.wake) }
+func (s *Session) Resume() {
+	s.exchange.opened = true
+	chans.Wake(s.wake)
+}
 
 // Leave ends the session after the client has disconnected. If an SDK client may resume, the backend keeps its session.
 func (s *Session) Leave(mayResume bool) {
@@ -252,10 +275,15 @@ func (s *Session) Kick(code wire.Code, reason string) {
 }
 
 func (s *Session) close(why *client.Refusal) {
-	if s.closeReason == nil {
-		s.room.AfterUnlock(func() { s.closeConnection(why) })
-		s.remove(why)
+	if s.closeReason != nil {
+		return
 	}
+	told := why
+	if s.Info.HasHead {
+		told = s.exchangeEnding(why)
+	}
+	s.room.AfterUnlock(func() { s.closeConnection(told) })
+	s.remove(told)
 }
 
 // closeConnection disconnects the client. The caller must not hold the room's lock.
@@ -284,12 +312,36 @@ func (s *Session) remove(why *client.Refusal) {
 	}
 }
 
-func (r *Room) removeSession(s *Session) {
-	last := len(r.sessions) - 1
-	r.sessions[last].index = s.index
-	r.sessions[s.index] = r.sessions[last]
-	r.sessions = slices.Delete(r.sessions, last, last+1)
+// hasUser reports whether the session is in Room.users. A route with the server's own login has clients without a user.
+func (s *Session) hasUser() bool { return s.Info.User != "" || !s.Info.HasHead }
 
+func (r *Room) addSession(s *Session) {
+	s.index, r.sessions = len(r.sessions), append(r.sessions, s)
+	if !s.hasUser() {
+		return
+	}
+	if r.users == nil {
+		r.users = make(map[string]*Session)
+	}
+	s.next, r.users[s.Info.User] = r.users[s.Info.User], s
+}
+
+// without removes s from the list that s.index refers to, and moves the last session into its place.
+func without(list []*Session, s *Session) []*Session {
+	last := len(list) - 1
+	list[last].index = s.index
+	list[s.index] = list[last]
+	return slices.Delete(list, last, last+1)
+}
+
+func (r *Room) removeSession(s *Session) {
+	if s.Info.IsRequest {
+		r.requests = without(r.requests, s)
+		return
+	}
+	if r.sessions = without(r.sessions, s); !s.hasUser() {
+		return
+	}
 	head := r.users[s.Info.User]
 	at := &head
 	for *at != s {
@@ -305,7 +357,7 @@ func (r *Room) removeSession(s *Session) {
 
 // WakeReaders makes every blocked Session.Down call in the room retry its message.
 func (r *Room) WakeReaders() {
-	for _, s := range r.sessions {
+	for _, s := range r.sessionsAndRequests() {
 		chans.Wake(s.wake)
 	}
 }

@@ -1,0 +1,70 @@
+package owner
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file is the owner node's part in the rules of edge/room/request.go. A request is opened on one tunnel at most.
+
+// goAwayHold is how long requests wait for a backend's next tunnel after a GoAway. The backend may find no other node.
+const goAwayHold = 2 * time.Second
+
+// mayOpenExchange reports whether a member with a RequestHead can be opened on its host's tunnel. If not, the member waits or
+// has been closed.
+func (m *Member) mayOpenExchange() bool {
+	h := m.host
+	if !tunnel.SupportsRequests(h.tunnel.Conn) {
+		m.Kick(wire.CodeNoRequests, room.NoRequestsReason)
+		return false
+	}
+	return !m.info.IsRequest || !h.backend.shuttingDown.Load() && !h.tunnel.holdsRequests.Load()
+}
+
+// endRequest closes an open request whose tunnel has ended or has lost the room.
+func (m *Member) endRequest() {
+	code := wire.CodeUndelivered
+	if m.toBackend.Next() == 1 { // the body has not passed
+		code = wire.CodeUnhandled
+	}
+	m.Kick(code, "")
+}
+
+// returnRequests closes the open requests of a room that its backend has released on t. The backend has closed all that it has begun.
+func (h *Host) returnRequests(t *Tunnel) {
+	for _, m := range h.members {
+		if h.tunnel == t && m.info.IsRequest && m.state == memberOpen {
+			m.Kick(wire.CodeUnhandled, "")
+		}
+	}
+}
+
+// GoAway asks the backend to reconnect to another node. New requests wait meanwhile, so that few end with the tunnel.
+func (t *Tunnel) GoAway(send func(tunnel.Tunnel)) {
+	if !t.askedToLeave.Swap(true) { // a backend that stays is asked again, and must serve requests meanwhile
+		t.holdsRequests.Store(true)
+		t.env.Go(func(ctx context.Context) {
+			sleep.For(ctx, goAwayHold)
+			t.holdsRequests.Store(false)
+			t.openWaitingRequests()
+		})
+	}
+	send(t.Conn)
+}
+
+func (t *Tunnel) openWaitingRequests() {
+	for _, h := range t.backend.allHosts() {
+		h.room.Update(func() {
+			for _, m := range h.Members() {
+				if h.tunnel == t && h.move == nil && m.info.IsRequest && m.state == memberWaiting {
+					m.Open(true)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,48 @@
+package tunnel
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// This file has what a tunnel does differently for the sessions of wire.FeatureRequests.
+
+// SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
+func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
+
+// Classify sets HasHead and IsRequest from the session's decoded Join.
+func (s *Session) Classify(join *wire.JoinBody) {
+	s.HasHead = len(join.Request) > 0
+	s.IsRequest = s.HasHead && string(join.Transport) == wire.HTTPTransport
+}
+
+// closeRequest ends a request at the end that has opened it. A reply to the peer's Close only frees the channel number, so it
+// waits for the next Open or control frame. That saves a write for each request.
+func (r *muxRoom) closeRequest(f *wire.Frame) {
+	m := r.m
+	b := m.w.Acquire()
+	if m.closeLocal(f.Channel) && r.isOpen() {
+		if unanswered, _ := m.channelRoom(f.Channel); unanswered == nil && r.head == len(r.queue) {
+			m.lateReplies = wire.AppendFrame(m.lateReplies, f)
+			m.cfg.Counters.countSent(Native)
+		} else {
+			b = r.appendOrQueue(b, f, 0)
+		}
+	}
+	m.w.Release(b)
+}
+
+// appendLateReplies moves the replies that closeRequest has kept to the batch. The caller holds the write lock.
+func (m *mux) appendLateReplies(b []byte) []byte {
+	if len(m.lateReplies) > 0 {
+		b = m.w.Append(b, m.lateReplies, nil)
+		m.lateReplies = m.lateReplies[:0]
+	}
+	return b
+}
+
+// hasEndedResponse reports whether this end has answered a request on the channel, and has closed it. The queued messages must then
+// outlive their room, or the Close would declare a truncated response complete.
+func (m *mux) hasEndedResponse(id uint32) bool {
+	m.chans.Lock()
+	defer m.chans.Unlock()
+	ch := m.chans.m[id]
+	return ch != nil && ch.responds && ch.closedLocal
+}
