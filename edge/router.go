@@ -166,6 +166,12 @@ func (r *Router) ServeTunnels(ctx context.Context, ln net.Listener, tlsConfig *t
 	return r.owner.Serve(ctx, ln, tlsConfig)
 }
 
+// AcceptsTunnel implements client.Tunnels.
+func (r *Router) AcceptsTunnel(remote net.Addr) bool { return r.owner.Accepts(remote) }
+
+// AdoptTunnel implements client.Tunnels.
+func (r *Router) AdoptTunnel(nc net.Conn) { r.owner.Adopt(nc) }
+
 // ServeLink attaches an incoming connection from a peer to its link. It closes the connection if the handshake fails.
 func (r *Router) ServeLink(ctx context.Context, nc net.Conn, from wire.LeaseID) {
 	if err := r.bridge.Links.Serve(ctx, nc, from); err != nil && ctx.Err() == nil && r.env.MayLog("link", "") {

@@ -60,6 +60,9 @@ type Handlers struct {
 // BackendConfig configures a backend.
 type BackendConfig struct {
 	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn.
+	//
+	// A URL such as "wss://edge.example.com" opens the tunnel as a WebSocket on the client port instead, through the proxy in
+	// HTTPS_PROXY unless NO_PROXY excludes the host. For "host:port" with TLS, that proxy is tried if the direct dial fails.
 	Addrs []string
 	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
@@ -89,7 +92,7 @@ type BackendConfig struct {
 	TLS *tls.Config
 	// RootCAs replaces the system's root certificates. It is ignored if TLS is set.
 	RootCAs *x509.CertPool
-	// Plain disables TLS.
+	// Plain disables TLS for addresses of the form "host:port". The scheme of a URL decides for itself.
 	Plain bool
 	// Load returns the backend's utilization, from 0 to 1. It is called every 5 seconds. The default is the number of
 	// sessions divided by Capacity.

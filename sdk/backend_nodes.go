@@ -10,17 +10,19 @@ import (
 	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
+func parseNodeAddrs(list []string) (addrs map[string]tunnel.Address, err error) {
+	addrs = make(map[string]tunnel.Address)
+	for _, addr := range list {
+		if addrs[addr], err = tunnel.ParseAddress(addr); err != nil {
+			return nil, fmt.Errorf("sdk: invalid address in BackendConfig.Addrs: %w", err)
+		}
+	}
+	return addrs, nil
+}
+
 // dial connects to addr. If at is valid, it replaces the host and the port, but not the name that TLS verifies.
 func (b *Backend) dial(ctx context.Context, addr string, at netip.AddrPort) (net.Conn, error) {
-	tlsConfig := b.tlsConfig
-	if at.IsValid() {
-		if tlsConfig != nil && tlsConfig.ServerName == "" {
-			tlsConfig = tlsConfig.Clone()
-			tlsConfig.ServerName, _, _ = net.SplitHostPort(addr) // validated by NewBackend
-		}
-		addr = at.String()
-	}
-	return tunnel.Dial(ctx, addr, tlsConfig, writeTimeout, b.tunnelConfig)
+	return b.dialer.Dial(ctx, b.addrs[addr], at)
 }
 
 // acceptedBy records the node that has accepted the backend, and asks it for the addresses of the cluster.

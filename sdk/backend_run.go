@@ -49,7 +49,8 @@ type Backend struct {
 	reg          tunnel.Registration
 	secret       secretSearch
 	nodes        nodeDialer[net.Conn]
-	tlsConfig    *tls.Config // nil without TLS
+	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
+	dialer       *tunnel.Dialer
 
 	lease           lease.Deadline // handlers start only while it is valid
 	sampledLoad     atomic.Uint32  // the last result of BackendConfig.Load, in permille
@@ -76,10 +77,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if len(cfg.Addrs) == 0 {
 		return nil, errors.New("sdk: BackendConfig.Addrs is empty; add a node's tunnel address, such as localhost:7147")
 	}
-	for _, addr := range cfg.Addrs {
-		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return nil, fmt.Errorf("sdk: invalid address %q in BackendConfig.Addrs: %w", addr, err)
-		}
+	addrs, err := parseNodeAddrs(cfg.Addrs)
+	if err != nil {
+		return nil, err
 	}
 	secrets := readSecret(cfg.Secret, cfg.ExactSecret)
 	if len(secrets) == 0 {
@@ -118,9 +118,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	}
 	rand.Read(b.reg.Incarnation[:])
 	b.reg.BackendName = cmp.Or(b.reg.BackendName, hex.EncodeToString(b.reg.Incarnation[:]))
-	if !cfg.Plain {
-		b.tlsConfig = tlsConfigOrDefault(cfg.TLS, cfg.RootCAs)
-	}
+	b.addrs, b.dialer = addrs, tunnel.NewDialer(tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), cfg.Plain, writeTimeout, b.tunnelConfig)
 	return b, nil
 }
 
@@ -154,13 +152,13 @@ func (b *Backend) Run(ctx context.Context) error {
 			continue
 		}
 		if isPermanentRejection(err) {
-			return fmt.Errorf("attach to %s: %w", addr, b.addConfigHint(err))
+			return fmt.Errorf("attach to %s: %w", addr, b.addConfigHint(addr, err))
 		}
 		if attached {
 			retry.reset()
 			logged.Reset()
 		} else if logged.Allow("connect", addr) {
-			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.addConfigHint(err))
+			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.addConfigHint(addr, err))
 		}
 	}
 }
@@ -173,7 +171,7 @@ func isPermanentRejection(err error) bool {
 }
 
 // addConfigHint adds a hint to a connection error that is probably caused by the configuration.
-func (b *Backend) addConfigHint(err error) error {
+func (b *Backend) addConfigHint(addr string, err error) error {
 	var code *tunnel.CodeError
 	var dial *net.OpError
 	var record tls.RecordHeaderError
@@ -182,9 +180,13 @@ func (b *Backend) addConfigHint(err error) error {
 		return fmt.Errorf("no app has this secret: %w; check BackendConfig.Secret, or create an app with 'trunkline apps create'", err)
 	case errors.As(err, &code) && code.Code != wire.CodeProtocol, errors.As(err, &dial) && dial.Op == "dial",
 		errors.Is(err, context.DeadlineExceeded):
-	case b.tlsConfig != nil && (errors.As(err, &record) || errors.Is(err, io.EOF)):
+	case b.addrs[addr].WebSocket != nil:
+		if errors.As(err, &record) {
+			return fmt.Errorf("%w; check the port, or use ws:// if it has no TLS", err)
+		}
+	case !b.cfg.Plain && (errors.As(err, &record) || errors.Is(err, io.EOF)):
 		return fmt.Errorf("open tunnel with TLS: %w; check the port (default 7147), or set Plain: true if the node does not use TLS", err)
-	case b.tlsConfig == nil:
+	case b.cfg.Plain:
 		return fmt.Errorf("open tunnel without TLS: %w; check the port (default 7147), or unset Plain if the node uses TLS", err)
 	}
 	return addCertHint(err)

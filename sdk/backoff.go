@@ -13,6 +13,7 @@ import (
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -67,7 +68,8 @@ func (b *backoff) next() (addr string, wait time.Duration) {
 // recordDial records the result of a backend's dial. A node without a lease ends the TLS handshake at once.
 func (b *backoff) recordDial(err error) {
 	failed, isNetwork := errors.AsType[*net.OpError](err)
-	b.reached = b.reached || err == nil || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
+	_, answered := errors.AsType[wsdial.StatusError](err)
+	b.reached = b.reached || err == nil || answered || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
 }
 
 // rotate returns the next address without counting an attempt.

@@ -31,21 +31,23 @@ type Config struct {
 
 	ForgetAfter Duration `help:"Time before the cluster removes a dead node (at least 10m), or 0 to disable automatic removal." placeholder:"TIME" default:"24h" group:"Cluster"`
 
-	BindAddr      []string `help:"Local addresses to bind to when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
-	ClientAddr    string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
-	QUIC          bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Disabled by 'trunkline serve --tls off'." default:"true" negatable:"" group:"Addresses"`
-	TunnelAddr    string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
-	TCPAddr       string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
-	UDPAddr       string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, UDP is disabled unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
-	InsecureUDP   bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
-	AdminAddr     string   `help:"Listen address for the admin API, metrics and health checks, or unix:PATH for a socket. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
-	MetricsAddr   string   `help:"Listen address, such as :7181, for only metrics and health checks, over plain HTTP and without a token. Default: disabled." placeholder:"[HOST]:PORT" group:"Addresses"`
-	GossipAddr    string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
-	NodeAddr      string   `help:"Listen address for traffic between nodes: Raft, RPC and forwarded messages." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
-	AdvertiseAddr string   `help:"Address that other nodes use to reach this node. PORT must reach --gossip-addr, and PORT+1 must reach --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
-	PublicURL     string   `name:"public-url" help:"Public URL to advertise to clients, with any path prefix. Default: derived from each request's Host header, or from a trusted proxy's headers." placeholder:"URL" group:"Addresses"`
-	AnnounceNodes bool     `help:"Whether SDKs that connect directly learn the addresses of this node and of the other nodes, to try them after a failure." default:"true" negatable:"" group:"Addresses"`
-	PortsFile     string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
+	BindAddr          []string `help:"Local addresses to bind to when a listen address has only a port. Default for 'trunkline serve': all interfaces." placeholder:"HOST" dev:"localhost" group:"Addresses"`
+	ClientAddr        string   `help:"Listen address for clients (HTTPS and WebSocket). Port 0 picks a free port." placeholder:"[HOST]:PORT" default:":443" dev:":8080" group:"Addresses"`
+	QUIC              bool     `name:"quic" help:"Whether to accept QUIC and WebTransport clients on --client-addr. Disabled by 'trunkline serve --tls off'." default:"true" negatable:"" group:"Addresses"`
+	TunnelAddr        string   `help:"Listen address for backends." placeholder:"[HOST]:PORT" default:":7147" group:"Addresses"`
+	TCPAddr           string   `name:"tcp-addr" help:"Listen address for TCP clients." placeholder:"[HOST]:PORT" default:":7148" group:"Addresses"`
+	UDPAddr           string   `name:"udp-addr" help:"Listen address for UDP clients, or 'off'. With --tls off, UDP is disabled unless --insecure-udp is set." placeholder:"[HOST]:PORT" default:":7149" group:"Addresses"`
+	InsecureUDP       bool     `name:"insecure-udp" help:"Whether to disable encryption for UDP clients. Unencrypted UDP is safe only on trusted networks." group:"Addresses"`
+	AdminAddr         string   `help:"Listen address for the admin API, metrics and health checks, or unix:PATH for a socket. A non-loopback address requires --admin-token-file." placeholder:"[HOST]:PORT" default:"localhost:7180" group:"Addresses"`
+	MetricsAddr       string   `help:"Listen address, such as :7181, for only metrics and health checks, over plain HTTP and without a token. Default: disabled." placeholder:"[HOST]:PORT" group:"Addresses"`
+	GossipAddr        string   `help:"Listen address for gossip between nodes (TCP and UDP)." placeholder:"[HOST]:PORT" default:":7946" group:"Addresses"`
+	NodeAddr          string   `help:"Listen address for traffic between nodes: Raft, RPC and forwarded messages." placeholder:"[HOST]:PORT" default:":7947" group:"Addresses"`
+	AdvertiseAddr     string   `help:"Address that other nodes use to reach this node. PORT must reach --gossip-addr, and PORT+1 must reach --node-addr. Default: detected automatically." placeholder:"HOST[:PORT]" group:"Addresses"`
+	PublicURL         string   `name:"public-url" help:"Public URL to advertise to clients, with any path prefix. Default: derived from each request's Host header, or from a trusted proxy's headers." placeholder:"URL" group:"Addresses"`
+	AnnounceNodes     bool     `help:"Whether SDKs that connect directly learn the addresses of this node and of the other nodes, to try them after a failure." default:"true" negatable:"" group:"Addresses"`
+	PortsFile         string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
+	ClientPortTunnels bool     `help:"Whether backends may also open their tunnels on --client-addr, as WebSockets. Disable it if a firewall guards --tunnel-addr." default:"true" negatable:"" group:"Addresses"`
+
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
 	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'. See also --proxy-protocol." placeholder:"CIDR" default:"none" group:"Addresses"`
 	ProxyProtocol string   `help:"Client listeners on which trusted proxies must send a PROXY protocol header." enum:"all,tcp,none" placeholder:"LISTENERS" default:"all" group:"Addresses"`

@@ -162,6 +162,9 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
 	}
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
+	if s.ClientPortTunnels {
+		deps.Tunnels = p.router
+	}
 	n.hooks.ConfigureClients(&cfg, &deps)
 	p.client, err = client.New(cfg, deps)
 	return err

@@ -2,7 +2,6 @@ package tunnel
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
 	"net"
 	"net/netip"
@@ -28,35 +27,6 @@ type Attachment struct {
 	deadline     *lease.Deadline // nil until Renew is called
 	ignoreGrants atomic.Bool
 	mustProbe    atomic.Bool
-}
-
-// Dial connects to a node's tunnel port at addr. It uses plain TCP if tlsConfig is nil. The TLS server name defaults to the
-// host in addr. The connection closes if a write stalls for longer than writeTimeout.
-func Dial(ctx context.Context, addr string, tlsConfig *tls.Config, writeTimeout time.Duration, cfg Config) (net.Conn, error) {
-	var d net.Dialer
-	nc, err := d.DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return nil, err
-	}
-	base := pipe.NewConn(nc, cfg.PipeOptions(writeTimeout))
-	if tlsConfig == nil {
-		return base, nil
-	}
-	if tlsConfig.ServerName == "" {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			base.Close()
-			return nil, err
-		}
-		tlsConfig = tlsConfig.Clone()
-		tlsConfig.ServerName = host
-	}
-	c := tls.Client(base, tlsConfig)
-	if err := c.HandshakeContext(ctx); err != nil {
-		base.Close()
-		return nil, fmt.Errorf("TLS handshake with %s: %w", addr, err)
-	}
-	return c, nil
 }
 
 // Attach registers a backend over nc and takes ownership of nc. If the node rejects the backend, the error wraps a

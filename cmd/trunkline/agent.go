@@ -12,15 +12,16 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/usertext"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 type agentCommand struct {
 	URL            string          `arg:"" name:"url" help:"URL of the WebSocket server, such as ws://localhost:3000/rooms/{room}. {room} stands for the room's name."`
 	AppSecretFile  string          `help:"File (mode 0600) with the app secret. Default: the secret of 'trunkline dev'." placeholder:"FILE"`
-	Node           []string        `help:"Tunnel addresses of one or more nodes." placeholder:"HOST:PORT" default:"localhost:7147" case:"lower"`
+	Node           []string        `help:"Tunnel addresses of one or more nodes, or URLs of their client ports, such as wss://edge.example.com." placeholder:"HOST:PORT|URL" default:"localhost:7147"`
 	LearnNodes     bool            `help:"Whether to also try the other nodes that a directly reached node announces." default:"true" negatable:""`
-	TLS            string          `name:"tls" help:"TLS mode of the tunnel. 'auto' uses TLS unless every --node is a loopback address." enum:"auto,on,off" default:"auto"`
+	TLS            string          `name:"tls" help:"TLS mode for a --node without a scheme. 'auto' uses TLS unless every --node is a loopback address." enum:"auto,on,off" default:"auto"`
 	CA             string          `name:"ca" help:"PEM file with additional CA certificates for verifying the nodes." placeholder:"FILE"`
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
@@ -76,11 +77,14 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	}
 	allLoopback := true
 	for _, addr := range c.Node {
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil || strings.Contains(addr, "/") {
-			return cfg, usageErrorf("invalid --node %.64q: must have the form HOST:PORT, such as edge.example.com:7147", addr)
+		node, err := tunnel.ParseAddress(addr)
+		if err != nil {
+			return cfg, usageErrorf("invalid --node %v", err)
 		}
-		allLoopback = allLoopback && (host == "localhost" || net.ParseIP(host).IsLoopback())
+		if node.WebSocket != nil && node.WebSocket.Scheme == "ws" && c.TLS == "on" {
+			return cfg, usageErrorf("--node %.64q has no TLS, but --tls is on; use wss://", addr)
+		}
+		allLoopback = allLoopback && (strings.EqualFold(node.Host, "localhost") || net.ParseIP(node.Host).IsLoopback())
 	}
 	cfg.Plain = c.TLS == "off" || c.TLS == "auto" && allLoopback
 	if c.AppSecretFile == "" && !allLoopback {

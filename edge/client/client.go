@@ -186,6 +186,8 @@ type Deps struct {
 	IsListed func(wire.AppID) bool
 	// Nodes, if set, has the addresses that SDK clients may learn.
 	Nodes *nodelist.Directory
+	// Tunnels, if set, lets backends open their tunnels on the HTTP port.
+	Tunnels Tunnels
 	// Recorder observes the sessions.
 	Recorder Recorder
 	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
@@ -196,7 +198,7 @@ type Deps struct {
 type Config struct {
 	// PlainHTTP allows HTTP and WebSocket connections without TLS. It is required if Deps.TLS is nil.
 	PlainHTTP bool
-	// PlainFrom lists the networks that may use the TCP port without TLS.
+	// PlainFrom lists the networks that may use the TCP port, or open a tunnel, without TLS.
 	PlainFrom []netip.Prefix
 	// ProxyFrom lists the networks of load balancers and HTTP proxies that are trusted to report client addresses.
 	ProxyFrom []netip.Prefix

@@ -26,6 +26,9 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	echo := r == routeRoom && room == "ws" && len(h.query) == 0
 	var claims Claims
 	switch {
+	case r == routeNone && hs.srv.isTunnelPath(h.path):
+		hs.upgradeForTunnel(raw)
+		return
 	case r == routeNone:
 		hs.countFailure("not_found")
 		hs.rejectHTTP(http.StatusNotFound, "not_found", "")

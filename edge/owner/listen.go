@@ -48,7 +48,7 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 	for {
 		switch nc, err := ln.Accept(); {
 		case err == nil:
-			o.admitConn(nc, tlsConfig)
+			o.accept(nc, tlsConfig)
 		case ctx.Err() != nil:
 			return nil
 		case os.IsTimeout(err), errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ECONNABORTED):
@@ -60,17 +60,44 @@ func (o *Owner) Serve(ctx context.Context, ln net.Listener, tlsConfig *tls.Confi
 	}
 }
 
+// securing returns a connection that meets the requirements for TLS, or else the reason for a refusal.
+type securing func(context.Context) (_ net.Conn, refusal string)
+
+func (o *Owner) accept(nc net.Conn, tlsConfig *tls.Config) {
+	if !o.Accepts(nc.RemoteAddr()) {
+		nc.Close()
+		return
+	}
+	raw := pipe.NewConn(nc, o.pipeOptions())
+	o.admitConn(raw, func(ctx context.Context) (net.Conn, string) { return o.negotiateTLS(ctx, raw, tlsConfig) })
+}
+
+// Accepts reports whether the node takes new tunnels, and records a refusal if not.
+func (o *Owner) Accepts(remote net.Addr) bool {
+	switch {
+	case o.env.Stopping.Load():
+		o.logRefusal(remote, refusedDraining)
+	case !o.env.Lease.Held(): // the backend would get no lease here
+		o.logRefusal(remote, refusedNoLease)
+	default:
+		return true
+	}
+	return false
+}
+
+// Adopt serves a tunnel that has arrived on another port. nc must have a pipe.Conn underneath. The caller is responsible for TLS.
+func (o *Owner) Adopt(nc net.Conn) {
+	pipe.Base(nc).SetLimits(o.pipeOptions())
+	o.admitConn(nc, func(context.Context) (net.Conn, string) { return nc, "" })
+}
+
+func (o *Owner) pipeOptions() pipe.Options {
+	return pipe.Options{MaxPending: maxPendingBytes, Stall: o.env.Config.TunnelStall, Budget: o.env.Memory}
+}
+
 // admitConn starts serving a connection. When Config.MaxTunnels is reached, it evicts an unregistered connection, so that
 // idle connections cannot lock backends out. If it cannot evict one, it rejects nc.
-func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
-	if o.env.Stopping.Load() {
-		o.refuse(nc, refusedDraining)
-		return
-	}
-	if !o.env.Lease.Held() { // the backend would get no lease here
-		o.refuse(nc, refusedNoLease)
-		return
-	}
+func (o *Owner) admitConn(nc net.Conn, secure securing) {
 	open := &o.env.Stats.TunnelConns
 	if open.Load() < int64(o.env.Config.MaxTunnels) {
 		o.unregistered.Add(nc, o.env.Config.MaxTunnels)
@@ -84,7 +111,7 @@ func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
 	open.Add(1)
 	o.env.Go(func(ctx context.Context) {
 		defer open.Add(-1)
-		reg, conn, refusal := o.readRegistration(ctx, nc, tlsConfig)
+		reg, conn, refusal := o.readRegistration(ctx, nc, secure)
 		switch kept := o.unregistered.Remove(nc); {
 		case kept && refusal == "":
 			o.ServeTunnel(ctx, reg, conn, nc.RemoteAddr())
@@ -97,15 +124,15 @@ func (o *Owner) admitConn(nc net.Conn, tlsConfig *tls.Config) {
 }
 
 // readRegistration negotiates TLS and reads the backend's registration. On failure it closes nc and returns the reason.
-func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, tlsConfig *tls.Config) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
+func (o *Owner) readRegistration(ctx context.Context, nc net.Conn, secure securing) (_ *tunnel.Registration, _ tunnel.Tunnel, refusal string) {
 	stop := context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })
 	defer stop()
-	raw := pipe.NewConn(nc, pipe.Options{MaxPending: maxPendingBytes, Stall: o.env.Config.TunnelStall, Budget: o.env.Memory})
+	raw := pipe.Base(nc)
 	defer o.env.Recover(func() {
 		raw.Close()
 		refusal = tunnel.ReasonPanic
 	})
-	secured, refusal := o.negotiateTLS(ctx, raw, tlsConfig)
+	secured, refusal := secure(ctx)
 	if refusal != "" {
 		raw.Close()
 		return nil, nil, refusal
@@ -151,7 +178,7 @@ func (o *Owner) negotiateTLS(ctx context.Context, conn *pipe.Conn, tlsConfig *tl
 }
 
 func (o *Owner) refuse(nc net.Conn, reason string) {
-	nc.Close()
+	pipe.Base(nc).Close()
 	o.logRefusal(nc.RemoteAddr(), reason)
 }
 

@@ -60,8 +60,8 @@ type Conn struct {
 	err        error
 	linger     *time.Timer
 	maxPending int32
-	stall      int32 // Stall in milliseconds; never changes
-	maxDelay   int32 // MaxDelay in milliseconds; never changes
+	stall      int32 // Stall in milliseconds
+	maxDelay   int32 // MaxDelay in milliseconds; constant while a Writer is in use
 
 	// The reading goroutine owns the next three fields.
 	rawFD     int32 // descriptor for non-blocking reads during a Reader's callback, or -1
@@ -76,16 +76,8 @@ type Conn struct {
 // NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
 // does all writing.
 func NewConn(nc net.Conn, opt Options) *Conn {
-	if opt.MaxPending <= 0 {
-		opt.MaxPending = defaultMaxPending
-	}
-	if opt.Stall <= 0 {
-		opt.Stall = defaultStall
-	}
 	c := &Conn{Conn: nc, rawFD: -1, peeked: -1, budget: opt.Budget}
-	c.maxDelay = int32(min(opt.MaxDelay.Milliseconds(), math.MaxInt32))
-	c.maxPending = int32(min(opt.MaxPending, math.MaxInt32))
-	c.stall = int32(min(max(opt.Stall, time.Millisecond).Milliseconds(), math.MaxInt32))
+	c.SetLimits(opt)
 	if sc, ok := nc.(syscall.Conn); ok && rawSockets {
 		if raw, err := sc.SyscallConn(); err == nil {
 			c.raw, c.writeFunc = raw, c.writeSocket
@@ -95,6 +87,21 @@ func NewConn(nc net.Conn, opt Options) *Conn {
 		c.limitUnsent()
 	}
 	return c
+}
+
+// SetLimits replaces all options except the Budget, for a connection that changes its purpose. No Writer may be in use.
+func (c *Conn) SetLimits(opt Options) {
+	if opt.MaxPending <= 0 {
+		opt.MaxPending = defaultMaxPending
+	}
+	if opt.Stall <= 0 {
+		opt.Stall = defaultStall
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.maxDelay = int32(min(opt.MaxDelay.Milliseconds(), math.MaxInt32))
+	c.maxPending = int32(min(opt.MaxPending, math.MaxInt32))
+	c.stall = int32(min(max(opt.Stall, time.Millisecond).Milliseconds(), math.MaxInt32))
 }
 
 // Base returns the Conn underneath c, or nil if there is none. It unwraps every layer with a NetConn method, such as
@@ -172,10 +179,10 @@ func (c *Conn) drain() {
 			}
 			return
 		}
-		out := c.pending
+		out, stall := c.pending, time.Duration(c.stall)*time.Millisecond
 		c.pending = nil
 		c.mu.Unlock()
-		err := c.writeAll(out)
+		err := c.writeAll(out, stall)
 		c.Charge(-chargedSize(out))
 		ReturnBuffer(out)
 		if err != nil {
@@ -185,14 +192,14 @@ func (c *Conn) drain() {
 	}
 }
 
-// writeAll writes all of p. It returns ErrSlow if the peer reads nothing for Options.Stall.
-func (c *Conn) writeAll(p []byte) error {
+// writeAll writes all of p. It returns ErrSlow if the peer reads nothing for stall.
+func (c *Conn) writeAll(p []byte, stall time.Duration) error {
 	defer func() {
 		_ = c.Conn.SetWriteDeadline(time.Time{})
 		c.queued.Add(-int64(len(p))) // p is empty unless the write failed
 	}()
 	for len(p) > 0 {
-		if err := c.Conn.SetWriteDeadline(time.Now().Add(time.Duration(c.stall) * time.Millisecond)); err != nil {
+		if err := c.Conn.SetWriteDeadline(time.Now().Add(stall)); err != nil {
 			return err
 		}
 		var n int

@@ -1,7 +1,6 @@
 package pipe
 
 import (
-	"crypto/tls"
 	"io"
 	"net"
 	"sync"
@@ -165,8 +164,8 @@ func (w *Writer) CloseAfterFlush(linger time.Duration) {
 }
 
 func (w *Writer) closeConn(linger time.Duration) {
-	if t, ok := w.c.(*tls.Conn); ok {
-		_ = t.CloseWrite()
+	if layer, ok := w.c.(interface{ CloseWrite() error }); ok { // TLS or a WebSocket
+		_ = layer.CloseWrite()
 	}
 	if w.base == nil {
 		_ = w.c.Close()

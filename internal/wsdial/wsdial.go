@@ -81,6 +81,11 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 		config.ServerName = cmp.Or(config.ServerName, u.Hostname())
 		nc = tls.Client(nc, config)
 	}
+	return Upgrade(ctx, nc, u, o)
+}
+
+// Upgrade performs the handshake on nc, which already has TLS if u needs it. On failure it closes nc.
+func Upgrade(ctx context.Context, nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = nc.SetDeadline(time.Unix(1, 0)) })
 	conn, err := upgrade(nc, u, o)
 	if !stop() {

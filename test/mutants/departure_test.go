@@ -37,7 +37,7 @@ var departureMutants = []mutant{
 var learningMutants = []mutant{
 	{"a list stays in its scope", "internal/nodelist/nodelist.go", " && scopeOf(addr.Addr()) == scopeOf(reached.Addr())", "", "internal/nodelist", "TheScope"},
 	{"an SDK behind a proxy learns nothing", "internal/nodelist/nodelist.go", "slices.Contains(own, reached)", "len(own) > 0", "internal/nodelist", "TheScope"},
-	{"TLS verifies the configured name", "sdk/backend_nodes.go", `tlsConfig.ServerName == ""`, "false", "sdk", "TLSVerifiesTheConfigured"},
+	{"TLS verifies the configured name", "tunnel/dial.go", "config.ServerName, a.Host)", "config.ServerName, nc.RemoteAddr().(*net.TCPAddr).IP.String())", "sdk", "TLSVerifiesTheConfigured"},
 	{"a learned node cannot stop a backend", "sdk/backend_nodes.go", "case isPermanentRejection(err):", "case false:", "sdk", "RejectionByALearned"},
 	{"a learned node cannot stop a client", "sdk/client_run.go", "c.mayBeAnotherCluster(err)", "false", "sdk", "RejectionByALearned"},
 	{"FixedAddrs learns nothing", "sdk/backend_nodes.go", "!b.cfg.FixedAddrs", "true", "sdk", "FixedAddrs"},

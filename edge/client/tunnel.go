@@ -1,0 +1,91 @@
+package client
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"net"
+	"net/http"
+	"net/netip"
+	"strings"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/internal/forwarded"
+	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/wsstream"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Tunnels takes over the connections of backends that open their tunnel as a WebSocket.
+type Tunnels interface {
+	// AcceptsTunnel reports whether the node takes new backends now.
+	AcceptsTunnel(remote net.Addr) bool
+	// AdoptTunnel serves a tunnel on nc, which has a pipe.Conn underneath and meets the node's requirements for TLS. It does not block.
+	AdoptTunnel(nc net.Conn)
+}
+
+func (s *Server) isTunnelPath(path []byte) bool {
+	return string(path) == wire.TunnelPath || string(path) == s.cfg.PathPrefix+wire.TunnelPath
+}
+
+// upgradeForTunnel passes a backend's WebSocket to Deps.Tunnels. From then on it counts as a tunnel, and not as a client.
+func (hs *handshake) upgradeForTunnel(raw []byte) {
+	reject := func(status int, code, message string) {
+		hs.countFailure("tunnel")
+		hs.rejectHTTP(status, code, message)
+	}
+	tunnels, remote := hs.srv.deps.Tunnels, hs.pc.RemoteAddr()
+	if hs.addr != hs.peerAddr() {
+		remote = net.TCPAddrFromAddrPort(netip.AddrPortFrom(hs.addr, 0))
+	}
+	switch r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw))); {
+	case tunnels == nil:
+		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled (--no-client-port-tunnels).")
+	case err != nil || !hasToken([]byte(strings.Join(r.Header.Values("Sec-WebSocket-Protocol"), ",")), wire.TunnelSubprotocol):
+		reject(http.StatusBadRequest, "bad_request", "A tunnel needs the subprotocol "+wire.TunnelSubprotocol+".")
+	case len(r.Header["Origin"]) > 0: // any page could otherwise run a backend on a node that only its visitor can reach
+		reject(http.StatusForbidden, "forbidden", "A browser cannot open a tunnel.")
+	case !hs.protectsSecret(r.Header):
+		reject(http.StatusBadRequest, "tls_required", "A tunnel from this network requires TLS (--plain-from). Connect with wss://.")
+	case !tunnels.AcceptsTunnel(remote):
+		reject(http.StatusServiceUnavailable, "not_ready", "The node takes no backends now. Try another node.")
+	default:
+		hs.passToTunnels(raw, remote)
+	}
+}
+
+func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
+	up := ws.Upgrader{Protocol: func(p []byte) bool { return string(p) == wire.TunnelSubprotocol }}
+	if _, err := up.Upgrade(struct {
+		io.Reader
+		io.Writer
+	}{bytes.NewReader(raw), hs.nc}); err != nil {
+		hs.countFailure("bad_upgrade")
+		hs.closeGracefully()
+		return
+	}
+	input := io.MultiReader(bytes.NewReader(bytes.Clone(hs.rd.Buffered()[len(raw):])), hs.nc)
+	hs.srv.halfOpen.Remove(hs)
+	hs.unregister()
+	hs.srv.deps.Tunnels.AdoptTunnel(tunnelConn{wsstream.New(hs.nc, input, ws.StateServerSide), remote})
+	hs.handedOver = true
+	hs.srv.connClosed(hs.addr)
+}
+
+// protectsSecret reports whether each hop that the node knows of has TLS, or comes from Config.PlainFrom.
+func (hs *handshake) protectsSecret(header http.Header) bool {
+	plainFrom, scheme := hs.srv.cfg.PlainFrom, forwarded.ParseOrigin(header).Scheme
+	if hs.srv.isProxy(hs.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, hs.addr) {
+		return false
+	}
+	return hs.nc != net.Conn(hs.pc) || ratelimit.Contains(plainFrom, hs.peerAddr())
+}
+
+// tunnelConn has the backend's own address, even behind a trusted proxy.
+type tunnelConn struct {
+	*wsstream.Conn
+	remote net.Addr
+}
+
+func (c tunnelConn) RemoteAddr() net.Addr { return c.remote }

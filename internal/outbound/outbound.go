@@ -1,0 +1,170 @@
+// Package outbound opens a backend's connections, directly or through the HTTP proxy that the environment names.
+// sdk/js/backend/outbound.js has the same rules. No error contains the proxy's credentials. Goroutines end with their dial.
+package outbound
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/http/httpproxy"
+)
+
+const (
+	// maxResponse limits the head of a proxy's response, in bytes.
+	maxResponse = 16 << 10
+	// slowFailure is the time from which later dials no longer wait for a direct dial to fail.
+	slowFailure = 250 * time.Millisecond
+)
+
+// Dialer opens connections. It is safe for concurrent use.
+type Dialer struct {
+	// Direct opens a TCP connection, to a proxy or to the destination.
+	Direct func(ctx context.Context, addr string) (net.Conn, error)
+	// Env has the variables HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
+	Env httpproxy.Config
+	// TLS verifies a proxy with the scheme https. Only its RootCAs are used.
+	TLS *tls.Config
+
+	directWorks atomic.Bool // a direct dial of DialDirectFirst has succeeded
+	failsSlowly atomic.Bool // one has failed only after slowFailure, as behind a firewall that drops packets
+}
+
+// Dial connects to addr through the proxy, if one applies. secure says whether the caller will use TLS.
+func (d *Dialer) Dial(ctx context.Context, addr string, secure bool) (net.Conn, error) {
+	if variable, value := d.setting(addr, secure); value != "" {
+		return d.throughProxy(ctx, addr, variable, value)
+	}
+	return d.Direct(ctx, addr)
+}
+
+// DialDirectFirst connects to addr for TLS, and tries the proxy only if the direct dial fails. After a slow failure it tries
+// both at once. After a direct success it never tries the proxy again, so that a node's outage costs no further time.
+func (d *Dialer) DialDirectFirst(ctx context.Context, addr string) (net.Conn, error) {
+	variable, value := d.setting(addr, true)
+	if value == "" || d.directWorks.Load() {
+		return d.Direct(ctx, addr)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var direct net.Conn
+	var directErr error
+	began, ended, wait := time.Now(), make(chan struct{}), !d.failsSlowly.Load()
+	go func() {
+		defer close(ended)
+		if direct, directErr = d.Direct(ctx, addr); directErr == nil {
+			d.directWorks.Store(true)
+			cancel()
+		} else if time.Since(began) >= slowFailure {
+			d.failsSlowly.Store(true)
+		}
+	}()
+	if wait {
+		if <-ended; ctx.Err() != nil {
+			return direct, directErr
+		}
+	}
+	proxied, err := d.throughProxy(ctx, addr, variable, value)
+	if err == nil {
+		cancel()
+	}
+	switch <-ended; {
+	case directErr == nil && err == nil:
+		_ = proxied.Close()
+		return direct, nil
+	case directErr == nil:
+		return direct, nil
+	case err != nil:
+		return nil, fmt.Errorf("%w; then %w", directErr, err)
+	}
+	return proxied, nil
+}
+
+// setting returns the variable that names the proxy for addr, and its value. The value is empty if no proxy applies.
+func (d *Dialer) setting(addr string, secure bool) (variable, value string) {
+	// Package httpproxy only matches NO_PROXY here, because it would take a malformed value for a host name.
+	match := (&httpproxy.Config{HTTPProxy: "proxy", NoProxy: d.Env.NoProxy}).ProxyFunc()
+	if applies, _ := match(&url.URL{Scheme: "http", Host: strings.ToLower(addr)}); applies == nil {
+		return "", ""
+	}
+	if secure {
+		return "HTTPS_PROXY", strings.TrimSpace(d.Env.HTTPSProxy)
+	}
+	return "HTTP_PROXY", strings.TrimSpace(d.Env.HTTPProxy)
+}
+
+var defaultPorts = map[string]string{"http": "80", "https": "443"}
+
+func (d *Dialer) throughProxy(ctx context.Context, addr, variable, value string) (net.Conn, error) {
+	if !strings.Contains(value, "://") {
+		value = "http://" + value
+	}
+	// An @ after the host is part of an unescaped password, whose beginning would pass for the host and the port.
+	proxy, err := url.Parse(value)
+	if err != nil || defaultPorts[proxy.Scheme] == "" || proxy.Hostname() == "" || strings.Contains(proxy.Path+proxy.RawQuery+proxy.Fragment, "@") {
+		return nil, fmt.Errorf("invalid %s: use http://HOST:PORT or https://HOST:PORT, with a percent-encoded USER:PASSWORD@ if needed", variable)
+	}
+	at := net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), defaultPorts[proxy.Scheme]))
+	nc, err := d.Direct(ctx, at)
+	if err == nil {
+		nc, err = d.connect(ctx, nc, proxy, addr)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("connect through the proxy %s (%s): %w", at, variable, err)
+	}
+	return nc, nil
+}
+
+// connect asks the proxy on raw for a connection to addr. On failure it closes raw.
+func (d *Dialer) connect(ctx context.Context, raw net.Conn, proxy *url.URL, addr string) (net.Conn, error) {
+	nc := raw
+	if proxy.Scheme == "https" { // the first write performs the handshake
+		nc = tls.Client(raw, &tls.Config{ServerName: proxy.Hostname(), RootCAs: cmp.Or(d.TLS, new(tls.Config)).RootCAs})
+	}
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	err := exchange(nc, proxy.User, addr)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = raw.Close()
+		return nil, err
+	}
+	return nc, nil
+}
+
+// exchange loses no byte after the response, because a node never speaks first.
+func exchange(nc net.Conn, user *url.Userinfo, addr string) error {
+	request := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: addr}, Host: addr, Header: http.Header{}}
+	if user != nil {
+		password, _ := user.Password()
+		request.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	if err := request.Write(nc); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(bufio.NewReader(io.LimitReader(nc, maxResponse)), request) //nolint:bodyclose // the body is nc
+	if err != nil {
+		return err
+	}
+	switch status := response.StatusCode; {
+	case status/100 == 2:
+		return nil
+	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized: // tinyproxy answers a wrong password with 401
+		return fmt.Errorf("it wants valid credentials (HTTP %d); check USER:PASSWORD@ in its URL", status)
+	case status == http.StatusForbidden:
+		return fmt.Errorf("it forbids connections to %s (HTTP 403); allow that host and port there, or add the host to NO_PROXY", addr)
+	default:
+		return fmt.Errorf("it did not reach %s (HTTP %d)", addr, status)
+	}
+}
