@@ -53,7 +53,6 @@ type Agent struct {
 	silenceWarning *loglimit.Logger
 	goroutines     sync.WaitGroup
 
-	rooms        sync.Map      // set of *sdk.Room
 	activeRelays sync.Map      // set of *relay
 	moveRequests sync.Map      // maps a *sdk.Room to the channel on which prepareMove interrupts awaitServer
 	stopping     chan struct{} // closed when shutdown begins
@@ -77,12 +76,12 @@ func New(cfg Config) (*Agent, error) {
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
-		NewRoom: a.openRoom,
+		NewRoom: openRoom,
 		Join:    a.join,
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { s.Data.(*relay).enqueue(data) },
 		Leave:   func(_ *sdk.Room, s *sdk.Session) { s.Data.(*relay).leave() },
 		Moving:  a.prepareMove,
-		Gone:    a.closeRoom,
+		Gone:    closeRoom,
 	})
 	if err != nil {
 		return nil, err

@@ -37,23 +37,22 @@ func (a *Agent) moveRequest(room *sdk.Room) chan struct{} {
 	return request.(chan struct{})
 }
 
-// prepareMove delivers the room's queued messages, or closes their sessions, and finishes its requests.
+// prepareMove delivers the room's queued messages, or closes their sessions.
 func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
 	chans.Wake(a.moveRequest(room))
 	_ = room.Do(func() { // fails if the room is already released
-		requestsCtx, cancel := context.WithTimeout(room.Context(), flushTimeout)
-		defer cancel()
-		ctx, skipFlush := context.WithCancel(requestsCtx)
-		defer skipFlush()
+		useOf(room).leaving.Broadcast()
+		wait := flushTimeout
 		if a.server.isFailed() {
-			skipFlush()
+			wait = 0
 		}
+		ctx, cancel := context.WithTimeout(room.Context(), wait)
+		defer cancel()
 		var flushes sync.WaitGroup
 		for _, s := range room.Sessions() {
 			flushes.Go(func() { s.Data.(*relay).flush(ctx, errMovedUndelivered) })
 		}
-		useOf(room).finishRequests(requestsCtx)
 		flushes.Wait()
 	})
 }

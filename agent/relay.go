@@ -114,7 +114,7 @@ func (r *relay) run() {
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
 	defer useOf(r.session.Room()).end(r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
 	if ok {
-		<-awaitHandlers(r.session.Room()) // a close during Join would look like a room that the backend does not know
+		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
 		r.refuseUpgrade(cause)
 	}
 	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {

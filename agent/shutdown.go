@@ -43,17 +43,8 @@ func (a *Agent) flushAll() {
 			undelivered = errUndeliveredRestart
 		}
 		flushes.Go(func() {
-			chans.Wait(ctx, awaitHandlers(r.session.Room()))
+			chans.Wait(ctx, r.awaitHandlers())
 			if r.flush(ctx, undelivered) {
-				closedAny.Store(true)
-			}
-		})
-	}
-	for key := range a.rooms.Range {
-		room := key.(*sdk.Room)
-		flushes.Go(func() {
-			chans.Wait(ctx, awaitHandlers(room))
-			if useOf(room).finishRequests(ctx) {
 				closedAny.Store(true)
 			}
 		})
@@ -64,11 +55,11 @@ func (a *Agent) flushAll() {
 }
 
 // awaitHandlers returns a channel that is closed once the room's running handlers have returned, or the room is gone.
-func awaitHandlers(room *sdk.Room) <-chan struct{} {
+func (r *relay) awaitHandlers() <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = room.Do(func() {})
+		_ = r.session.Room().Do(func() {})
 	}()
 	return done
 }
