@@ -1,0 +1,297 @@
+package edge
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func httpRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	q := plainJoin(secret, id, user, out)
+	q.Transport, q.Request = wire.HTTPTransport, (&wire.RequestHead{Method: []byte("POST"), Target: []byte("/")}).Append(nil)
+	return q
+}
+
+func upgradeRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	q := httpRequest(secret, id, user, out)
+	q.Transport = wire.AgentTransport
+	return q
+}
+
+// withRequests is like withMove, with backends that take requests.
+func withRequests(t *testing.T, f func(t *testing.T, m *moveFixture)) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		m.nodes[0].placer.apply(&placement.RaiseLevel{Level: placement.RequestsLevel})
+		synctest.Wait()
+		for _, b := range m.backends {
+			b.features |= wire.FeatureRequests
+		}
+		f(t, m)
+	})
+}
+
+func (m *moveFixture) post(user string) *player {
+	p := m.join(httpRequest, user)
+	p.send("body")
+	return p
+}
+
+func (m *moveFixture) fromOldBackend(f func(s tunnel.Sink)) {
+	m.nodes[0].fromBackend(m.backends[0], f)
+}
+
+func expectEnd(t *testing.T, p *player, before string, code wire.Code) {
+	t.Helper()
+	if got, want := p.takeFrames(), fmt.Sprintf("%sclosed %d ", before, code); !strings.HasPrefix(got, want) {
+		t.Errorf("the client received %q, want %q", got, want)
+	}
+}
+
+func TestRequestIsAnsweredAndIsNoPlayer(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		ann := m.post("ann")
+		m.expect(0, `open 7 ann; data 7 ann 1 "body"`)
+		epoch := m.row().Epoch
+		m.fromOldBackend(func(s tunnel.Sink) {
+			s.ToSession(m.channel, 1, []byte("head"), false)
+			s.SessionAccepted(m.channel)
+			s.ToAll(7, epoch, 0, []byte("broadcast"), false)
+			s.ToUser(7, epoch, []byte("ann"), []byte("to the user"))
+		})
+		r := m.clients.r
+		_, joins := r.Traffic()
+		for name, n := range map[string]int{
+			"sessions": r.Sessions(), "joins": int(joins), "sessions in the room": r.SessionsIn(room7.App, 7),
+			"listed sessions": len(r.ListSessions(room7.App, 7)), "occupied rooms": len(r.OccupiedRooms(nil)),
+			"remote sessions": int(m.nodes[0].r.env.Stats.RemoteSessions.Load()),
+		} {
+			if n != 0 {
+				t.Errorf("the request counts in %s", name)
+			}
+		}
+		ann.session.Received(1)
+		synctest.Wait()
+		m.expect(0, "ack ann 1")
+		m.fromOldBackend(func(s tunnel.Sink) { s.CloseSession(m.channel, wire.CodeNormal, nil) })
+		expectEnd(t, ann, "head; ", wire.CodeNormal)
+		ann.leave()
+
+		kept := r.rooms.Find(room7)
+		m.post("bob").leave()
+		m.expect(0, `close 7 ann; open 7 bob; data 7 bob 1 "body"; close 7 bob`)
+		if kept == nil || r.rooms.Find(room7) != kept {
+			t.Error("the second request did not find the room of the first")
+		}
+		time.Sleep(3 * time.Second)
+		if r.rooms.Find(room7) != nil || m.nodes[0].r.rooms.Find(room7) != nil {
+			t.Error("the room is still in memory")
+		}
+	})
+}
+
+func TestRequestThatABackendMayHaveSeenIsNotRepeated(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		seen, unseen := m.post("ann"), m.join(httpRequest, "bob")
+		m.nodes[0].breakTunnel(m.backends[0])
+		expectEnd(t, seen, "", wire.CodeUndelivered)
+		expectEnd(t, unseen, "", wire.CodeUnhandled)
+
+		held := &player{fakeOut: &fakeOut{}, w: m.clients}
+		go func() {
+			held.session, _ = m.clients.r.Join(m.clients.ctx, httpRequest(secret, 7, "cy", held.fakeOut))
+			_ = held.session.Down([]byte("body"))
+			held.session.Flush()
+		}()
+		awaitTimers()
+		m.expect(1, `open 7 cy; data 7 cy 1 "body"`)
+		checkReceived(t, "the held client", held.takeFrames(), "registered")
+	})
+}
+
+func TestRequestEndsWithItsFlow(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		flows := m.nodes[0].r.bridge.Inbound
+		seen, unseen := m.post("ann"), m.join(httpRequest, "bob")
+		if len(flows()) == 0 {
+			return
+		}
+		m.backends[0].takeFrames()
+		flows()[0].Cut()
+		awaitTimers()
+		expectEnd(t, seen, "", wire.CodeUndelivered)
+		unseen.send("body")
+		if got := m.backends[0].takeFrames(); strings.Count(got, "data") != 1 || !strings.Contains(got, `data 7 bob 1 "body"`) {
+			t.Errorf("the backend received %q, want only the body that had not been sent", got)
+		}
+	})
+}
+
+func TestMoveCostsNoRequest(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		answered := m.post("ann")
+		channel, epoch := m.channel, m.row().Epoch
+		ignored := m.post("bob")
+		result := m.start(0)
+		held := m.post("cy")
+		m.expect(0, `open 7 ann; data 7 ann 1 "body"; open 7 bob; data 7 bob 1 "body"; store 7`)
+		m.fromOldBackend(func(s tunnel.Sink) {
+			s.ToSession(channel, 1, []byte("head"), false)
+			s.CloseSession(channel, wire.CodeNormal, nil)
+			s.RoomReleased(7, epoch)
+		})
+		if err := <-result; err != nil {
+			t.Fatal(err)
+		}
+		awaitTimers()
+		expectEnd(t, answered, "head; ", wire.CodeNormal)
+		expectEnd(t, ignored, "", wire.CodeUnhandled)
+		checkReceived(t, "the held client", held.takeFrames(), "")
+		m.expect(1, `open 7 cy; data 7 cy 1 "body"`)
+	})
+}
+
+func TestRequestThatCrossesAReleaseIsUnhandled(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		ann, epoch := m.post("ann"), m.row().Epoch
+		m.fromOldBackend(func(s tunnel.Sink) { s.RoomReleased(7, epoch) })
+		expectEnd(t, ann, "", wire.CodeUnhandled)
+	})
+}
+
+func TestRequestWaitsWhileItsBackendLeaves(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.AskToLeave)
+		m.post("ann")
+		m.expect(0, "goaway")
+		time.Sleep(2 * time.Second) // the backend finds no other node
+		synctest.Wait()
+		m.expect(0, `open 7 ann; data 7 ann 1 "body"`)
+
+		m.fromOldBackend(tunnel.Sink.Leaving)
+		m.post("bob")
+		m.expect(0, "")
+		m.nodes[0].breakTunnel(m.backends[0])
+		awaitTimers()
+		m.expect(1, `open 7 bob; data 7 bob 1 "body"`)
+	})
+}
+
+func TestAbandonedRequestStopsWaiting(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		m.fromOldBackend(tunnel.Sink.Leaving)
+		ctx, cancel := context.WithTimeout(m.clients.ctx, 100*time.Millisecond)
+		defer cancel()
+		start := time.Now()
+		s, _ := m.clients.r.Join(ctx, httpRequest(secret, 7, "ann", &fakeOut{}))
+		if err := s.Down(nil); err == nil || time.Since(start) != 100*time.Millisecond {
+			t.Errorf("Down returned %v after %v", err, time.Since(start))
+		}
+		s.Leave(false)
+	})
+}
+
+func TestRequestIsNoSuspectInACrash(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		post := func() (info tunnel.Session) {
+			q := httpRequest(secret, 7, "ann", &fakeOut{})
+			q.Client = wire.ClientID{9}
+			s, _ := m.clients.r.Join(m.clients.ctx, q)
+			(&player{session: s, w: m.clients}).send("body")
+			return tunnel.Session{Room: 7, User: q.User, Client: q.Client}
+		}
+		var info tunnel.Session
+		for i, node := range m.nodes {
+			info = post()
+			node.breakTunnel(m.backends[i])
+			awaitTimers()
+		}
+		if last := m.clients.r.rooms.Crashes.LastSuspect(room7.App, &info); last != 0 {
+			t.Errorf("message %d is suspect", last)
+		}
+	})
+}
+
+func TestBanEndsARequest(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		ann, anonymous := m.post("ann"), m.post("")
+		m.nodes[0].banForAMinute("ann", "")
+		expectEnd(t, ann, "", wire.CodeBanned)
+		checkReceived(t, "the anonymous client", anonymous.takeFrames(), "")
+	})
+}
+
+func TestOldClustersAndBackendsRefuseRequests(t *testing.T) {
+	for _, request := range []func(string, wire.RoomID, string, client.Out) client.JoinRequest{httpRequest, upgradeRequest} {
+		withMove(t, func(t *testing.T, m *moveFixture) {
+			join := func(secret string) (*fakeOut, *client.Refusal) {
+				out := &fakeOut{}
+				_, refusal := m.clients.r.Join(m.clients.ctx, request(secret, 7, "ann", out))
+				synctest.Wait()
+				return out, refusal
+			}
+			if _, why := join(secret); why == nil || why.Code != wire.CodeNoRequests || !strings.Contains(why.Reason, "feature level") {
+				t.Errorf("an old cluster responded with %v", why)
+			}
+			m.nodes[0].placer.apply(&placement.RaiseLevel{Level: placement.RequestsLevel})
+			out, _ := join(secret)
+			checkReceived(t, "the client", out.takeFrames(), "registered; closed 997 "+room.NoRequestsReason)
+			m.expect(0, "")
+
+			legacy := m.nodes[0].attachBackend(tunnel.Legacy, "another secret", "legacy")
+			if _, why := join("another secret"); why == nil || why.Code != wire.CodeNoRequests {
+				t.Errorf("a Hathora backend responded with %v", why)
+			}
+			checkReceived(t, "the Hathora backend", legacy.takeFrames(), "confirm")
+		})
+	}
+}
+
+func TestUpgradeGetsItsHeadFirstAndResumesOnlyAfterIt(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		ann, bob, epoch := m.join(upgradeRequest, ""), m.join(upgradeRequest, ""), m.row().Epoch
+		m.fromOldBackend(func(s tunnel.Sink) {
+			s.SessionAccepted(1)
+			s.ToAll(7, epoch, 0, []byte("early"), false)
+			s.ToSession(1, 1, []byte("unreliable"), true)
+			s.ToSession(1, 1, []byte("head"), false)
+			s.ToAll(7, epoch, 0, []byte("broadcast"), false)
+		})
+		checkReceived(t, "ann", ann.takeFrames(), "head; broadcast")
+		m.nodes[0].breakTunnel(m.backends[0])
+		expectEnd(t, bob, "", wire.CodeUndelivered)
+		awaitTimers()
+		m.expect(1, "open 7 ")
+		checkReceived(t, "ann", ann.takeFrames(), "")
+		ann.leave()
+	})
+}
+
+func TestAnonymousCallersShareNoLimitPerUser(t *testing.T) {
+	withNode(t, func(c *Config) { c.UnknownRate = UnknownRate{PerUser: 1, PerApp: 2} }, func(w *testNode) {
+		w.placer.apply(&placement.RaiseLevel{Level: placement.RequestsLevel})
+		b := newFakeTunnel(tunnel.Native)
+		b.features = wire.FeatureRequests
+		w.attach(b, secret, "s1")
+		for id := wire.RoomID(1); id <= 9; id++ { // the app's burst is 8
+			s, refusal := w.r.Join(w.ctx, httpRequest(secret, id, "", &fakeOut{}))
+			if (refusal != nil) != (id == 9) {
+				t.Fatalf("room %d: the refusal is %v", id, refusal)
+			} else if refusal == nil {
+				s.Leave(false)
+			}
+		}
+		time.Sleep(Default().TentativeTTL + 4*time.Second)
+		if _, ok := w.r.env.Table.Lookup(room7.App, 7); ok {
+			t.Error("a room that has never answered is still in the table")
+		}
+	})
+}
