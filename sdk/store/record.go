@@ -23,6 +23,8 @@ type State struct {
 	Failed []Message
 	// Name is the room's name, or empty if it is unknown. The room keeps the first name that was committed.
 	Name string
+	// Requests lists the keyed requests that Content includes, oldest first. SDKs of version 0.2.0 cannot open such a state.
+	Requests []Request
 }
 
 // Message identifies one message of a client.
@@ -33,9 +35,10 @@ type Message struct {
 }
 
 const (
-	magic     = "TRS1"
-	kindSeal  = 1
-	kindState = 2
+	magic         = "TRS1"
+	magicSections = "TRS2"
+	kindSeal      = 1
+	kindState     = 2
 	// headerSize covers the magic, the kind, the epoch and the base.
 	headerSize = 4 + 1 + 8 + 8
 	// messageSize covers the client ID, the number and the length of the user ID.
@@ -50,8 +53,16 @@ type record struct {
 	state State
 }
 
+var (
+	errDamaged = errors.New("the record is damaged")
+	errNewer   = errors.New("the record has an unknown format")
+)
+
 func (s State) check() error {
-	size := headerSize + 2*4 + len(s.Content) + sha256.Size
+	if slices.ContainsFunc(s.Requests, func(r Request) bool { return !r.valid() }) {
+		return errors.New("a request has an invalid status or response")
+	}
+	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
 	for _, m := range slices.Concat(s.Handled, s.Failed) {
 		if size += messageSize + len(m.User); len(m.User) > math.MaxUint16 {
 			return errors.New("a user ID exceeds 65,535 bytes")
@@ -64,7 +75,12 @@ func (s State) check() error {
 }
 
 func (r record) encode() []byte {
-	b := append([]byte(magic), r.kind)
+	sections, version := r.state.sectionsSize(), magic
+	if sections > 0 {
+		version = magicSections
+	}
+	b := make([]byte, 0, headerSize+2*4+sections+len(r.state.Content)+sha256.Size)
+	b = append(append(b, version...), r.kind)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.epoch))
 	b = binary.BigEndian.AppendUint64(b, r.base)
 	for _, list := range [][]Message{r.state.Handled, r.state.Failed} {
@@ -74,15 +90,22 @@ func (r record) encode() []byte {
 			b = append(binary.BigEndian.AppendUint16(b, uint16(len(m.User))), m.User...)
 		}
 	}
+	if sections > 0 {
+		b = r.state.appendSections(b)
+	}
 	b = append(b, r.state.Content...)
 	sum := sha256.Sum256(b)
 	return append(b, sum[:]...)
 }
 
-func decodeRecord(data []byte) (r record, ok bool) {
+func decodeRecord(data []byte) (r record, err error) {
 	end := len(data) - sha256.Size
-	if end < headerSize || string(data[:4]) != magic || sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
-		return record{}, false
+	if end < headerSize || string(data[:3]) != magic[:3] || sha256.Sum256(data[:end]) != [sha256.Size]byte(data[end:]) {
+		return record{}, errDamaged
+	}
+	version := string(data[:len(magic)])
+	if version != magic && version != magicSections {
+		return record{}, errNewer
 	}
 	in := unpack.Reader{Rest: data[len(magic):end:end]}
 	r = record{kind: in.U8(), epoch: wire.Epoch(in.U64()), base: in.U64()}
@@ -91,8 +114,13 @@ func decodeRecord(data []byte) (r record, ok bool) {
 			*list = append(*list, Message{Client: wire.ClientID(in.Fixed(16)), Seq: in.U64(), User: string(in.Field16())})
 		}
 	}
-	r.state.Content = in.Rest
-	return r, !in.Failed && (r.kind == kindSeal || r.kind == kindState)
+	if version == magicSections {
+		err = r.state.readSections(&in)
+	}
+	if r.state.Content = in.Rest; in.Failed || r.kind != kindSeal && r.kind != kindState {
+		err = errDamaged
+	}
+	return r, err
 }
 
 // readLimited reads at most one byte more than the largest record. A larger file then fails its checksum.

@@ -236,8 +236,10 @@ func (w *Writer) read(ctx context.Context, number uint64) (record, error) {
 	} else if err != nil {
 		return record{}, err
 	}
-	r, ok := decodeRecord(data)
-	if !ok {
+	r, err := decodeRecord(data)
+	if errors.Is(err, errNewer) {
+		return record{}, fmt.Errorf("a newer SDK has written record %d of the folder %s; upgrade this backend's SDK", number, w.folder)
+	} else if err != nil {
 		return record{}, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, w.folder)
 	}
 	return r, nil

@@ -53,7 +53,7 @@ func FuzzRecord(f *testing.F) {
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sum := sha256.Sum256(body)
 		data := string(body) + string(sum[:])
-		if r, ok := decodeRecord([]byte(data)); ok && string(r.encode()) != data {
+		if r, err := decodeRecord([]byte(data)); err == nil && string(r.encode()) != data {
 			t.Errorf("the record %x changed", data)
 		}
 	})

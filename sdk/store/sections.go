@@ -1,0 +1,80 @@
+package store
+
+import (
+	"encoding/binary"
+
+	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/unpack"
+)
+
+// Request records an HTTP request with an Idempotency-Key. docs/internals/design/store.md defines the two hashes.
+type Request struct {
+	Key, Fingerprint [16]byte
+	Status           uint16
+	// Response is empty if only the status is kept. Otherwise it has the header lines after their 2-byte length, and the body.
+	Response []byte
+}
+
+// Parts returns the headers and the body in r.Response.
+func (r *Request) Parts() (wire.Headers, []byte) {
+	in := unpack.Reader{Rest: r.Response}
+	return in.Field16(), in.Rest
+}
+
+func (r *Request) valid() bool {
+	in := unpack.Reader{Rest: r.Response}
+	return r.Status >= 200 && r.Status <= 999 && (len(r.Response) == 0 || wire.Headers(in.Field16()).Valid() && !in.Failed)
+}
+
+const (
+	tagRequests = 1
+	// requestSize covers the hashes, the status and the length of the response.
+	requestSize = 16 + 16 + 2 + 4
+	// sectionHeaderSize covers the tag and the length.
+	sectionHeaderSize = 1 + 4
+)
+
+// sectionsSize returns the size of the encoded sections with their count, or 0 if the state has none.
+func (s *State) sectionsSize() int {
+	if len(s.Requests) == 0 {
+		return 0
+	}
+	return 1 + sectionHeaderSize + s.requestsSize()
+}
+
+func (s *State) requestsSize() (size int) {
+	for i := range s.Requests {
+		size += requestSize + len(s.Requests[i].Response)
+	}
+	return size
+}
+
+func (s *State) appendSections(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(append(b, 1, tagRequests), uint32(s.requestsSize()))
+	for i := range s.Requests {
+		r := &s.Requests[i]
+		b = binary.BigEndian.AppendUint16(append(append(b, r.Key[:]...), r.Fingerprint[:]...), r.Status)
+		b = append(binary.BigEndian.AppendUint32(b, uint32(len(r.Response))), r.Response...)
+	}
+	return b
+}
+
+func (s *State) readSections(in *unpack.Reader) error {
+	var previous uint8
+	for count := in.U8(); count > 0; count-- {
+		tag, section := in.U8(), unpack.Reader{Rest: in.Take(uint64(in.U32()))}
+		if in.Failed || tag <= previous {
+			return errDamaged
+		} else if previous = tag; tag != tagRequests {
+			return errNewer
+		}
+		for section.More() {
+			r := Request{Key: [16]byte(section.Fixed(16)), Fingerprint: [16]byte(section.Fixed(16)), Status: section.U16()}
+			if r.Response = section.Take(uint64(section.U32())); section.Failed || !r.valid() {
+				return errDamaged
+			}
+			s.Requests = append(s.Requests, r)
+		}
+	}
+	return nil
+}
