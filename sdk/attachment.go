@@ -25,6 +25,10 @@ type attachment struct {
 	flushScheduled atomic.Bool   // flushTimer is running
 	inputs         map[uint32]*inboundChannel
 	dirty          []*Room // rooms with new events since the last call to Flush
+
+	requests        map[uint32]*request // by channel, until the node has closed it
+	hadRequests     atomic.Bool
+	refusesRequests atomic.Bool // the tunnel is about to close
 }
 
 // inboundChannel tracks the incoming messages of one session on one tunnel channel.
@@ -41,7 +45,7 @@ type inboundChannel struct {
 func newAttachment(b *Backend, a *tunnel.Attachment) *attachment {
 	att := &attachment{
 		b: b, tun: a, flushRequests: make(chan struct{}, 1), goAway: make(chan struct{}, 1),
-		inputs: make(map[uint32]*inboundChannel),
+		inputs: make(map[uint32]*inboundChannel), requests: make(map[uint32]*request),
 	}
 	att.flushTimer = time.AfterFunc(time.Hour, func() {
 		att.flushScheduled.Store(false)
@@ -81,8 +85,10 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			return
 		case <-done:
 			done = nil
+			att.tun.IgnoreGrants(true)
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
+			att.finishRequests(finishTimeout)
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.
@@ -134,7 +140,16 @@ func (att *attachment) NewRoom(id wire.RoomID, epoch wire.Epoch, user, data []by
 func (att *attachment) Open(o tunnel.Session) {
 	r, created := att.b.findOrCreateRoom(att, o.Room, o.Epoch)
 	if created {
+		r.use.watch(&o)
 		att.enqueue(r, event{kind: evLoad}, nil)
+	}
+	if r.channels == nil {
+		r.channels = make(map[uint32]struct{})
+	}
+	r.channels[o.Channel] = struct{}{}
+	if o.IsRequest {
+		att.openRequest(r, &o)
+		return
 	}
 	session := r.bindSession(att, &o)
 	in := &inboundChannel{att: att, conn: o.Conn, channel: o.Channel, session: session, nextSeq: o.Next}
@@ -142,10 +157,6 @@ func (att *attachment) Open(o tunnel.Session) {
 		in.prev = latest
 	}
 	session.newestChannel, att.inputs[o.Channel] = in, in
-	if r.channels == nil {
-		r.channels = make(map[uint32]struct{})
-	}
-	r.channels[o.Channel] = struct{}{}
 	att.enqueue(r, event{kind: evOpen, session: session, channel: o.Channel}, nil)
 }
 
@@ -153,6 +164,9 @@ func (att *attachment) Open(o tunnel.Session) {
 func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliable bool) {
 	in := att.inputs[channel]
 	if in == nil {
+		if q := att.requests[channel]; q != nil && !unreliable {
+			q.receiveBody(payload)
+		}
 		return
 	}
 	r := in.session.room
@@ -181,6 +195,11 @@ func (att *attachment) Data(channel uint32, seq uint64, payload []byte, unreliab
 func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason []byte) {
 	in := att.inputs[channel]
 	if in == nil {
+		if q := att.requests[channel]; q != nil {
+			delete(att.requests, channel)
+			delete(q.room.channels, channel)
+			q.closedByNode()
+		}
 		return
 	}
 	r := in.session.room
@@ -218,6 +237,7 @@ func (att *attachment) evict(id wire.RoomID, epoch wire.Epoch) {
 	if r := att.b.findRoom(id, epoch); r != nil {
 		for channel := range r.channels {
 			delete(att.inputs, channel)
+			delete(att.requests, channel)
 		}
 		r.channels = nil
 		att.b.removeRoom(r)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -35,6 +36,14 @@ type Handlers struct {
 	Leave func(r *Room, session *Session)
 	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
+	// Request handles an HTTP request to the room, whose whole body has arrived. The path is what follows the room's name, so an
+	// http.ServeMux can route it. The response is buffered, and leaves after the room's changes are committed to
+	// BackendConfig.Store. Call [Detach] to stream a response or to wait for something. A request is no session: it causes
+	// neither Join nor Leave. If Request is nil, the status is 501.
+	//
+	// With a Store, a request with an Idempotency-Key runs the handler once, and a duplicate gets the first response. A panic
+	// gives status 500, and the backend gives up the room only if it has a Store.
+	Request func(r *Room, w http.ResponseWriter, req *http.Request, caller Caller)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. If Save returns an error, the
 	// backend logs the error and calls Save again after a second. Load reads the content with Room.Saved.
 	//

@@ -31,9 +31,9 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 		}
 		for range retry.addrs { // the current address comes last, and may lead to another node by now
 			addr := retry.rotate()
-			next, keepOld, err := b.tryReplacement(ctx, old.tun, addr, retry, old.tun.MustProbe())
+			next, keepOld, err := b.tryReplacement(ctx, old, addr, retry, old.tun.MustProbe())
 			if errors.Is(err, tunnel.ErrNoProbes) {
-				next, keepOld, err = b.tryReplacement(ctx, old.tun, addr, retry, false)
+				next, keepOld, err = b.tryReplacement(ctx, old, addr, retry, false)
 			}
 			if err != nil && ctx.Err() == nil && logged.Allow("connect", addr) {
 				b.cfg.Log.Warn("cannot move the tunnel to "+addr, "err", err)
@@ -51,7 +51,7 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet, so the
 // backend ignores its grants from the moment it sends the registration.
 func (b *Backend) tryReplacement(
-	ctx context.Context, old *tunnel.Attachment, addr string, retry *backoff, probe bool,
+	ctx context.Context, old *attachment, addr string, retry *backoff, probe bool,
 ) (next *registered, keepOld bool, err error) {
 	attempt, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -69,7 +69,8 @@ func (b *Backend) tryReplacement(
 		if sent = stopProbeTimer(); !sent {
 			return context.DeadlineExceeded
 		}
-		old.IgnoreGrants(true)
+		old.finishRequests(retry.timeout / 3) // the registration ends the old tunnel
+		old.tun.IgnoreGrants(true)
 		return nil
 	})
 	if err == nil || ctx.Err() != nil { // during a shutdown, the old tunnel must still announce the exit
@@ -78,6 +79,7 @@ func (b *Backend) tryReplacement(
 	if refusal, ok := errors.AsType[*tunnel.CodeError](err); sent && (!ok || refusal.Code != wire.CodeRestart) {
 		return nil, false, err
 	}
-	old.IgnoreGrants(false)
+	old.tun.IgnoreGrants(false)
+	old.refusesRequests.Store(false)
 	return nil, true, err
 }

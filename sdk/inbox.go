@@ -18,6 +18,8 @@ const (
 	evMove                            // the node asks the backend to save and release the room
 	evSave                            // a scheduled commit is due
 	evRelease                         // Release was called for a stored room
+	evRequest                         // an HTTP request has arrived with its body
+	evUnused                          // the room may have no use any more
 	evGone                            // the room was evicted
 )
 
@@ -29,6 +31,7 @@ type event struct {
 	channel     uint32
 	att         *attachment
 	session     *Session
+	request     *request
 	seq         uint64
 	from, to    int
 	user        string
@@ -78,10 +81,12 @@ func (in *inbox) add(e event, payload []byte) (first, queued bool) {
 	return first, true
 }
 
-// trim removes the evOpen events of the sessions that Session.skip has discarded.
+// trim removes the evOpen events of the sessions that Session.skip has discarded, and the requests that have ended.
 func (in *inbox) trim() {
 	n := len(in.events)
-	in.events = slices.DeleteFunc(in.events, func(e event) bool { return e.kind == evOpen && e.session.left })
+	in.events = slices.DeleteFunc(in.events, func(e event) bool {
+		return e.kind == evOpen && e.session.left || e.kind == evRequest && e.request.state == exchangeEnded
+	})
 	if len(in.events) > n/2 { // the scan freed little space, so grow the inbox to postpone the next scan
 		in.events = slices.Grow(in.events, n)
 	}

@@ -44,7 +44,10 @@ type UserToken struct {
 //
 // Like the command line, IssueToken ignores a byte order mark and white space around the secret, unless t.App is derived from
 // them, or a backend of this process has attached with them.
-func IssueToken(secret Secret, t UserToken) (string, error) {
+func IssueToken(secret Secret, t UserToken) (string, error) { return issueToken(secret, t, false) }
+
+// issueToken adds the claim of wire.RequestServer if server is set.
+func issueToken(secret Secret, t UserToken, server bool) (string, error) {
 	secret, app, err := t.signer(secret)
 	if err != nil {
 		return "", fmt.Errorf("issue token: %w", err)
@@ -82,7 +85,8 @@ func IssueToken(secret Secret, t UserToken) (string, error) {
 		Name     string          `json:"name,omitempty"`
 		Room     string          `json:"room,omitempty"`
 		Data     json.RawMessage `json:"data,omitempty"`
-	}{t.User, app.String(), now.Unix(), now.Add(t.Lifetime).Unix(), t.Name, t.Room, data})
+		Server   bool            `json:"server,omitempty"`
+	}{t.User, app.String(), now.Unix(), now.Add(t.Lifetime).Unix(), t.Name, t.Room, data, server})
 	if err != nil {
 		return "", fmt.Errorf("issue token: encode claims: %w", err)
 	}

@@ -61,6 +61,8 @@ func (att *attachment) Acked(channel uint32, seq uint64) {
 		s.room.mu.Lock()
 		defer s.room.mu.Unlock()
 		s.sent.ack(seq)
+	} else if q := att.requests[channel]; q != nil {
+		q.acked(seq)
 	}
 }
 

@@ -17,7 +17,7 @@ type phase uint8
 const (
 	phaseLoading   phase = iota // NewRoom or Load has not returned yet
 	phaseActive                 // the room is running and survives a reconnect
-	phaseSaving                 // like phaseReleasing, but the worker notifies the node, after the room's last commit
+	phaseSaving                 // like phaseReleasing, but the worker notifies the node, after the last commit and response
 	phaseReleasing              // the node has not confirmed Release yet
 	phaseGone                   // the room was evicted, and only Gone may still run
 )
@@ -52,6 +52,9 @@ type Room struct {
 	joining       *Session // set while the Join handler runs
 	inbox         inbox
 
+	requests requestSet
+	use      roomUse
+
 	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 
 	// Owned by the worker that runs the room's handlers.
@@ -65,8 +68,12 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 		att: att, up: att.tun.Uplink(id, epoch), uplinkAtt: att,
 	}
 	if b.cfg.Store != nil {
-		r.stored = &storedRoom{room: r, bucket: b.cfg.Store, id: id, epoch: epoch, log: b.cfg.Log, handled: make(map[clientKey]handledMessage)}
+		r.stored = &storedRoom{
+			room: r, unwanted: &r.use.unwanted, bucket: b.cfg.Store, id: id, epoch: epoch, log: b.cfg.Log,
+			handled: make(map[clientKey]handledMessage),
+		}
 	}
+	r.requests.room, r.use.room = r, r
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	return r
 }
@@ -221,7 +228,8 @@ func (r *Room) Flush() {
 // Release removes the room from this backend. Save the room's data first. No further Join or Message handlers run, and Gone
 // is called once the node confirms the release. When a client connects again, any of the app's backends may load the room.
 //
-// With BackendConfig.Store, the backend saves the room before it notifies the node.
+// With BackendConfig.Store, the backend saves the room before it notifies the node. Responses that have begun get up to
+// 3 seconds to finish.
 //
 // Release returns [ErrDetached] while the tunnel is down. It returns [ErrGone] if the room is still loading or has already
 // left.
@@ -235,7 +243,7 @@ func (r *Room) Release() error {
 		return ErrDetached
 	}
 	r.cancel()
-	if r.stored != nil {
+	if r.stored != nil || len(r.requests.open) > 0 {
 		r.phase = phaseSaving
 		r.postLocked(event{kind: evRelease, att: r.att})
 		return nil
@@ -300,6 +308,7 @@ func (r *Room) resume(att *attachment) {
 func (r *Room) suspend() (keep bool) {
 	r.mu.Lock()
 	r.att = nil
+	r.requests.dropAll()
 	keep = r.phase == phaseActive
 	r.mu.Unlock()
 	if !keep {
@@ -319,6 +328,8 @@ func (r *Room) evict() {
 	r.b.sessions.Add(-int64(len(r.sessions)))
 	r.postLocked(event{kind: evGone, initialized: r.phase != phaseLoading})
 	r.phase, r.att, r.sessions = phaseGone, nil, nil
+	r.requests.dropAll()
+	r.use.stop()
 }
 
 func (r *Room) inPhase(p phase) bool {

@@ -79,6 +79,7 @@ func (r *Room) drainInbox() {
 		for i := range b.events {
 			e := &b.events[i]
 			if !r.b.lease.HeldAt(now) {
+				r.requests.commit()
 				r.sendAcks()
 				r.b.lease.Wait(r.ctx.Done())
 			}
@@ -88,6 +89,7 @@ func (r *Room) drainInbox() {
 				r.sendAcks()
 			}
 		}
+		r.requests.commit()
 		r.stored.saveBatch(len(r.pendingAcks) > 0)
 		r.sendAcks()
 		r.inbox.recycle(b)
@@ -119,6 +121,10 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		e.session.remove(func() bool { return e.session.binds != e.seq })
 	case evRepeat:
 		e.session.resend(e)
+	case evRequest:
+		e.request.run()
+	case evUnused:
+		r.use.releaseIfUnused()
 	case evDo:
 		e.done <- r.handleDo(e.do)
 	case evMove:
@@ -127,7 +133,9 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		r.stored.saveScheduled()
 	case evRelease:
 		r.stored.saveWithRetries()
+		r.requests.commit()
 		r.sendAcks()
+		finishRequests([]*Room{r}, finishTimeout) // the node repeats every request that is open at the release
 		r.stored.delayRelease()
 		r.withUplink(e.att, tunnel.Uplink.Release)
 	case evGone:
@@ -299,16 +307,20 @@ func (r *Room) callHandler(name string, handler func() error) (err error) {
 		p := recover()
 		r.stored.handlerRan(p != nil)
 		if p != nil {
-			log := r.b.cfg.Log
-			if !log.Enabled(context.Background(), slog.LevelError) {
-				log = slog.Default() // report the panic even if the configured logger discards errors
-			}
-			// The default log handler preserves line breaks in the message, but escapes them in attributes.
-			log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", name, r.id, p, debug.Stack()))
+			logPanic(r, name, p)
 			err = errPanic
 		}
 	}()
 	return handler()
+}
+
+func logPanic(r *Room, handlerName string, p any) {
+	log := r.b.cfg.Log
+	if !log.Enabled(context.Background(), slog.LevelError) {
+		log = slog.Default() // report the panic even if the configured logger discards errors
+	}
+	// The default log handler preserves line breaks in the message, but escapes them in attributes.
+	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handlerName, r.id, p, debug.Stack()))
 }
 
 var errPanic = errors.New("handler panicked")

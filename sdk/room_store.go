@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -47,6 +48,9 @@ type storedRoom struct {
 	epoch  wire.Epoch
 	log    *slog.Logger
 
+	unwanted *atomic.Bool // the room has admitted no one, so the store gets no new folder
+	required bool         // overrides unwanted
+
 	writer    *store.Writer // nil until the first commit of a room that the store does not have
 	committed store.State
 	handled   map[clientKey]handledMessage
@@ -55,6 +59,11 @@ type storedRoom struct {
 	dirty     bool // a handler has run since the last commit
 	abandoned bool // a handler panicked or the room was fenced, so the content must never be saved again
 	timerSet  bool // an evSave event is scheduled
+
+	newKeys   []store.Request // keyed requests since the last commit
+	differs   bool            // the store needs a commit even if the content is the same
+	writtenAt time.Time       // time of the last commit
+	skipDelay bool            // the room's next backend will not fail in the same way
 }
 
 type handledMessage struct {
@@ -83,6 +92,13 @@ func (st *storedRoom) handlerRan(panicked bool) {
 	}
 }
 
+// require makes the next save write the room, even if the room has admitted no one.
+func (st *storedRoom) require() {
+	if st != nil {
+		st.required = true
+	}
+}
+
 // open fences the earlier backends of a room that the store has, and returns the stored name. Any client can make up a room,
 // so the store gets a folder only at the first commit.
 func (st *storedRoom) open(ctx context.Context, loading bool) (name string, err error) {
@@ -103,7 +119,7 @@ func (st *storedRoom) open(ctx context.Context, loading bool) (name string, err 
 	for _, m := range st.committed.Handled {
 		st.markHandled(clientKey{m.User, m.Client}, m.Seq)
 	}
-	st.restored = len(st.handled)
+	st.restored, st.differs = len(st.handled), st.committed.Content == nil
 	return st.committed.Name, nil
 }
 
@@ -113,19 +129,29 @@ func (st *storedRoom) failStart(err error) error {
 	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
 }
 
-// save calls Handlers.Save, and commits the content together with the numbers of the handled messages.
+// save calls Handlers.Save, and commits the content together with the handled messages and keys. It skips a commit that would
+// change nothing.
 func (st *storedRoom) save() error {
 	if !st.uncommitted() {
 		return nil
 	} else if st.abandoned {
 		return errAbandoned
+	} else if st.writer == nil && st.unwanted.Load() && !st.required {
+		st.dirty = false
+		return nil
 	}
 	content, err := st.room.callSave()
 	if err != nil {
 		return fmt.Errorf("call Save: %w", err)
 	}
-	err = st.commit(store.State{Content: bytes.Clone(content), Handled: st.handledMessages(), Failed: st.committed.Failed})
-	st.dirty = err != nil
+	if st.differs || !bytes.Equal(content, st.committed.Content) || st.committed.Name != st.room.givenName() {
+		err = st.commit(store.State{
+			Content: bytes.Clone(content), Handled: st.handledMessages(), Failed: st.committed.Failed, Requests: st.keysToCommit(),
+		})
+	}
+	if st.dirty, st.differs = err != nil, err != nil; err == nil { // a failed commit may have reached the store
+		st.newKeys, st.skipDelay = nil, true
+	}
 	return err
 }
 
@@ -137,6 +163,7 @@ func (st *storedRoom) commit(state store.State) error {
 		if err != nil {
 			return err
 		} else if found.Content != nil {
+			st.abandoned = true
 			return errors.New("another backend has stored the room while this one loaded it")
 		}
 		st.writer = writer
@@ -144,7 +171,7 @@ func (st *storedRoom) commit(state store.State) error {
 	state.Name = st.room.givenName()
 	err := st.writer.Commit(ctx, state)
 	if err == nil {
-		st.committed = state
+		st.committed, st.writtenAt = state, time.Now()
 	} else if errors.Is(err, store.ErrFenced) {
 		st.abandoned = true
 	}
@@ -153,7 +180,7 @@ func (st *storedRoom) commit(state store.State) error {
 
 // saveWithRetries blocks the room until its changes are committed, or until the room must end.
 func (st *storedRoom) saveWithRetries() {
-	for !st.abandoned && !st.room.inPhase(phaseGone) {
+	for st.uncommitted() && !st.abandoned && !st.room.inPhase(phaseGone) {
 		err := st.save()
 		if err == nil {
 			return
@@ -188,6 +215,9 @@ func (st *storedRoom) saveScheduled() {
 // delayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
 // and would fail at once.
 func (st *storedRoom) delayRelease() {
+	if st == nil || st.writer == nil || st.skipDelay {
+		return
+	}
 	if opens := st.writer.OpensSinceCommit(); st.abandoned && opens > 1 {
 		for left := min(saveInterval<<min(opens-2, 8), maxReleaseDelay); left > 0 && !st.room.inPhase(phaseGone); left -= saveInterval {
 			time.Sleep(saveInterval)
@@ -237,6 +267,7 @@ func (c clientKey) message(seq uint64) store.Message {
 
 func (st *storedRoom) markHandled(client clientKey, seq uint64) {
 	st.clock++
+	st.differs = true
 	st.handled[client] = handledMessage{seq, st.clock}
 }
 

@@ -195,6 +195,10 @@ func (s *Session) Info() Info {
 	var body wire.JoinBody
 	_ = body.Decode(s.joinBody) // already validated by the tunnel
 	s.room.mu.Unlock()
+	return infoOf(&body)
+}
+
+func infoOf(body *wire.JoinBody) Info {
 	return Info{
 		Name: string(body.Name), Data: bytes.Clone(body.Data), Addr: string(body.Addr), Transport: string(body.Transport),
 		RTT: time.Duration(body.RTTMs) * time.Millisecond, Version: string(body.Version), Region: string(body.Region),

@@ -56,6 +56,8 @@ func (s *Session) handleOpen(e *event) {
 			return
 		}
 		s.joined = true
+		r.use.admit()
+		r.use.stop()
 		for _, channel := range s.openChannels() { // bindSession confirms later channels
 			up.Join(channel)
 		}
@@ -164,6 +166,8 @@ func (s *Session) remove(resumed func() bool) {
 	r.mu.Unlock()
 	if joined {
 		s.callLeave()
+	} else {
+		r.use.releaseIfUnused()
 	}
 }
 

@@ -1,10 +1,7 @@
 package sdk
 
 import (
-	"context"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -42,32 +39,4 @@ func (s *Session) acceptUpgrade() {
 			s.sendReliable(head.Append(nil))
 		}
 	})
-}
-
-type requestFlagsKey struct{}
-
-// RequestFlags returns what the client's node knows about a request that came from this package.
-func RequestFlags(req *http.Request) wire.RequestFlags {
-	flags, _ := req.Context().Value(requestFlagsKey{}).(wire.RequestFlags)
-	return flags
-}
-
-// newHTTPRequest converts a head as a server of net/http would. RequestURI is the head's target, whose path may be empty.
-func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *http.Request {
-	req := &http.Request{
-		Method: string(head.Method), RequestURI: string(head.Target), Header: http.Header{}, Body: http.NoBody,
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, RemoteAddr: net.JoinHostPort(addr, "0"),
-	}
-	for name, value := range head.Headers.All() {
-		req.Header.Add(string(name), string(value))
-	}
-	req.Host = req.Header.Get("Host")
-	delete(req.Header, "Host")
-	target := "/" + strings.TrimPrefix(req.RequestURI, "/")
-	var err error
-	if req.URL, err = url.ParseRequestURI(target); err != nil { // an invalid escape stays literal
-		path, query, _ := strings.Cut(target, "?")
-		req.URL = &url.URL{Path: path, RawQuery: query}
-	}
-	return req.WithContext(context.WithValue(ctx, requestFlagsKey{}, head.Flags))
 }

@@ -1,0 +1,84 @@
+package sdk
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// serverTokenLifetime leaves time for clocks that differ.
+const serverTokenLifetime = 5 * time.Minute
+
+// FetchConfig tells [FetchRoom] how to reach an app's rooms.
+type FetchConfig struct {
+	// URL is the base URL of any node's client port, such as "https://edge.example.com".
+	URL string
+	// Secret is the app's secret. It is not sent.
+	Secret Secret
+	// App and ExactSecret are optional, as in UserToken.
+	App         string
+	ExactSecret bool
+	// HTTPClient sends the request. The default is http.DefaultClient.
+	HTTPClient *http.Client
+}
+
+// FetchRoom sends a request from a server or another room to a room, whose handler sees Caller.Server. Only the path and the
+// query of req.URL count, as in http.NewRequest("POST", "/announce", body). The results are those of http.Client.Do, but
+// FetchRoom follows no redirect.
+//
+// A handler that calls FetchRoom blocks its room until the response arrives. If the other room may call back, use a goroutine.
+func FetchRoom(cfg FetchConfig, room string, req *http.Request) (*http.Response, error) {
+	out, err := cfg.address(room, req)
+	if err != nil {
+		if req.Body != nil {
+			req.Body.Close()
+		}
+		return nil, fmt.Errorf("fetch room %q: %w", room, err)
+	}
+	client := *cmp.Or(cfg.HTTPClient, http.DefaultClient)
+	client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	resp, err := client.Do(out)
+	if failure, ok := errors.AsType[*url.Error](err); ok {
+		failure.URL, _, _ = strings.Cut(failure.URL, "?") // the query may have the token
+	}
+	return resp, err
+}
+
+// address returns a copy of req with the room's URL and a token.
+func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, error) {
+	base, err := url.Parse(strings.TrimSuffix(cfg.URL, "/"))
+	switch {
+	case err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" || base.RawQuery != "":
+		return nil, fmt.Errorf("invalid FetchConfig.URL %q: want http://HOST[:PORT] or https://HOST[:PORT]", cfg.URL)
+	case room == "":
+		return nil, errors.New("the room's name is empty")
+	case req.URL.Query().Has("token"):
+		return nil, errors.New(`the query parameter "token" is reserved; rename it`)
+	}
+	claims := UserToken{User: "server", Room: room, Lifetime: serverTokenLifetime, App: cfg.App, ExactSecret: cfg.ExactSecret}
+	token, err := issueToken(cfg.Secret, claims, true)
+	if err != nil {
+		return nil, err
+	}
+	out, path := req.Clone(req.Context()), req.URL.EscapedPath()
+	if path != "" && path[0] != '/' {
+		path = "/" + path
+	}
+	if out.URL, err = url.Parse(base.String() + "/room/" + url.PathEscape(room) + path); err != nil {
+		return nil, err
+	}
+	out.URL.RawQuery, out.Host, out.RequestURI = req.URL.RawQuery, "", ""
+	if out.Header == nil {
+		out.Header = http.Header{}
+	}
+	if out.Header.Get("Authorization") == "" {
+		out.Header.Set("Authorization", "Bearer "+token)
+	} else { // the room gets that header
+		out.URL.RawQuery = strings.TrimPrefix(out.URL.RawQuery+"&token="+token, "&")
+	}
+	return out, nil
+}

@@ -1,0 +1,196 @@
+package sdk
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Caller describes the sender of an HTTP request.
+type Caller struct {
+	// User is the user ID from the token. It is empty for an anonymous caller.
+	User string
+	// Server is true if the caller has the app's secret, as with [FetchRoom]. A user ID alone does not prove that.
+	Server bool
+	// Anonymous is true if the node has checked no token, because the app's route leaves the login to the backend.
+	Anonymous bool
+	// ByID is true if the caller asked for the room by its ID. See [Session.JoinedByID].
+	ByID bool
+
+	Info
+}
+
+// ErrUnhandled is a panic value for a detached handler that has had no effect and has sent nothing, such as a proxy that
+// cannot reach its server. The client's node then repeats the request, whatever its method.
+var ErrUnhandled = errors.New("the request was not handled")
+
+// Detach lets handler write the response to req, or the rest of it, without blocking the room. Call Detach at most once,
+// inside Handlers.Request. Use it for server-sent events, long polls and proxies.
+//
+// handler runs on its own goroutine, after Handlers.Request has returned and the room's changes are committed. It does not run
+// if that commit fails. It must use [Room.Do] to access the room's state, and can flush its ResponseWriter. It must return when
+// the request's context ends, which happens when the client leaves or the room leaves this backend.
+func Detach(req *http.Request, handler http.Handler) {
+	q, _ := req.Context().Value(requestKey{}).(*request)
+	if q == nil || !q.mayDetach.Swap(false) {
+		panic("sdk: Detach must be called at most once, inside Handlers.Request")
+	}
+	q.detached = func() { handler.ServeHTTP(&q.response, req) }
+}
+
+type requestKey struct{}
+
+// request is one HTTP request to a room. The room's worker runs its handler, and owns it until the response starts to leave.
+type request struct {
+	exchange
+	user     string
+	join     wire.JoinBody
+	head     wire.RequestHead
+	body     []byte // guarded by room.mu until the request has begun
+	response responseWriter
+	detached func()
+	aborted  bool // the handler has panicked with http.ErrAbortHandler
+}
+
+func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
+	q := &request{user: o.User}
+	_ = q.join.Decode(o.Join) // already validated by the tunnel
+	q.room, q.att, q.channel, q.response.out = r, att, o.Channel, &q.exchange
+	q.ctx, q.cancel = context.WithCancel(context.Background())
+	if q.head.Decode(q.join.Request) != nil {
+		q.head = wire.RequestHead{} // run answers 400
+	}
+	q.response.isHead = string(q.head.Method) == http.MethodHead
+	q.readOnly = q.response.isHead || string(q.head.Method) == http.MethodGet
+	return q
+}
+
+func (q *request) has(flag wire.RequestFlags) bool { return q.head.Flags&flag != 0 }
+
+// run calls the handler, unless the backend must answer by itself. The response leaves after the room's next commit.
+func (q *request) run() {
+	r := q.room
+	if !r.requests.begin(q) {
+		return
+	}
+	switch {
+	case q.head.Method == nil:
+		q.response.fail(http.StatusBadRequest, "the request's head is invalid")
+	case r.b.handlers.Request == nil:
+		q.response.fail(http.StatusNotImplemented, "the room's backend has no handler for requests; set Handlers.Request")
+	case r.stored == nil && q.has(wire.RequestRepeated):
+		q.response.fail(http.StatusBadGateway, "the room's backend has failed, and has no store to tell whether it handled the request")
+	case !q.handleOnce():
+		q.response.fail(http.StatusInternalServerError, "the room's handler has failed")
+		if r.stored != nil {
+			q.respond()
+			r.stored.skipDelay = true // no one repeats the request
+			r.releaseAfterPanic()
+			return
+		}
+	}
+	r.requests.respondAfterCommit(q)
+}
+
+// handleOnce calls the handler, or replays the response to an earlier request with the same key. It returns false after a panic.
+func (q *request) handleOnce() bool {
+	r, w := q.room, &q.response
+	entry, keyed := q.keyEntry()
+	if keyed {
+		if earlier := r.stored.findKey(entry.Key); earlier != nil {
+			r.use.admit()
+			w.replay(earlier, entry.Fingerprint)
+			return true
+		}
+	}
+	q.mayDetach.Store(true)
+	err := r.callHandler("Request", q.callHandler)
+	q.mayDetach.Store(false)
+	if err != nil {
+		q.detached = nil
+		return false
+	}
+	if q.aborted {
+		q.detached = nil
+		w.fail(http.StatusInternalServerError, "the room's handler has aborted the request")
+	} else if q.detached == nil {
+		w.complete()
+	}
+	switch undecided := w.status == 0; {
+	case q.has(wire.RequestAnonymous) && w.status >= http.StatusBadRequest:
+		return true
+	case q.has(wire.RequestAnonymous) && undecided:
+		q.admits = true
+		r.stored.require()
+	default:
+		r.use.admit()
+	}
+	if keyed {
+		r.stored.addKey(w.keep(entry))
+	}
+	return true
+}
+
+func (q *request) callHandler() error {
+	defer func() {
+		if p := recover(); p == http.ErrAbortHandler {
+			q.aborted = true
+		} else if p != nil {
+			panic(p) // the logged stack still has the handler's frames
+		}
+	}()
+	req := newHTTPRequest((*requestContext)(q), &q.head, string(q.join.Addr))
+	if len(q.body) > 0 {
+		req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(q.body)), nil }
+		req.Body, _ = req.GetBody()
+		req.ContentLength = int64(len(q.body))
+	}
+	q.room.b.handlers.Request(q.room, &q.response, req, Caller{
+		User: q.user, Server: q.has(wire.RequestServer), Anonymous: q.has(wire.RequestAnonymous), ByID: len(q.join.Room) == 0,
+		Info: infoOf(&q.join),
+	})
+	return nil
+}
+
+// respond starts to send the response. Only a response that fits into one message is sent by the calling worker, because the
+// others may wait for a slow client.
+func (q *request) respond() {
+	switch w := &q.response; {
+	case q.aborted:
+		q.end(wire.CodeInternal)
+	case q.detached == nil && w.size() <= q.chunkSize():
+		w.finish()
+	default:
+		q.room.b.wg.Go(q.respondDetached)
+	}
+}
+
+func (q *request) respondDetached() {
+	w, returned := &q.response, false
+	defer func() {
+		switch p := recover(); {
+		case returned:
+		case p == ErrUnhandled && !w.headSent:
+			q.end(wire.CodeUnhandled)
+		case p == nil, p == ErrUnhandled, p == http.ErrAbortHandler:
+			q.end(wire.CodeInternal)
+		default:
+			logPanic(q.room, "a detached request", p)
+			w.fail(http.StatusInternalServerError, "the room's handler has failed")
+			w.finish()
+		}
+	}()
+	if w.streaming = true; q.detached != nil {
+		if w.flushWanted {
+			w.Flush()
+		}
+		q.detached()
+	}
+	returned = true
+	w.finish()
+}

@@ -1,0 +1,149 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type exchangeState uint8
+
+const (
+	exchangeOpened  exchangeState = iota // the body has not arrived
+	exchangeWaiting                      // the request is in the room's inbox
+	exchangeBegun                        // a handler may have seen the request
+	exchangeEnded
+)
+
+// exchange is the tunnel's side of a request: its channel, its lifetime, and the flow control of its response.
+type exchange struct {
+	room      *Room
+	att       *attachment
+	up        tunnel.Uplink
+	channel   uint32
+	ctx       context.Context // ends with the exchange
+	cancel    context.CancelFunc
+	readOnly  bool // GET or HEAD
+	admits    bool // a status below 400 admits an anonymous caller to the room
+	mayDetach atomic.Bool
+
+	// Guarded by room.mu.
+	state       exchangeState
+	endless     bool   // the response is an event stream
+	sent        uint64 // number of the last message
+	unacked     []int  // sizes of the last messages
+	unackedSize int
+	deadline    time.Time     // from http.ResponseController
+	changed     chan struct{} // wakes a blocked send; nil until the first one
+}
+
+// chunkSize returns the size limit of the response's messages.
+func (x *exchange) chunkSize() int { return min(wire.MaxFragment, x.room.b.cfg.MaxMessage) }
+
+// send sends a message of the response, and completes the response if last is set. It waits for the client and for the tunnel.
+func (x *exchange) send(message []byte, last bool) error {
+	for {
+		tunnelFull, deadline, err := x.trySend(message, last)
+		if err != errMustWait {
+			return err
+		}
+		x.att.tun.Flush()
+		var expired <-chan time.Time
+		if !deadline.IsZero() {
+			expired = time.After(time.Until(deadline))
+		}
+		select {
+		case <-tunnelFull:
+		case <-x.changed:
+		case <-expired:
+		case <-x.ctx.Done():
+		}
+	}
+}
+
+var errMustWait = errors.New("the response must wait")
+
+func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{}, deadline time.Time, err error) {
+	x.room.mu.Lock()
+	defer x.room.mu.Unlock()
+	if !x.deadline.IsZero() && !time.Now().Before(x.deadline) {
+		x.endLocked(wire.CodeInternal)
+		return nil, deadline, os.ErrDeadlineExceeded
+	} else if x.state == exchangeEnded {
+		return nil, deadline, context.Canceled
+	}
+	if len(message) > 0 {
+		if tunnelFull = x.up.Admit(len(message)); tunnelFull != nil || x.unackedSize >= wire.ResponseWindow {
+			if x.changed == nil {
+				x.changed = make(chan struct{}, 1)
+			}
+			return tunnelFull, x.deadline, errMustWait
+		}
+		x.sent++
+		x.up.ToSession(x.channel, x.sent, message, false)
+	}
+	if last {
+		x.endLocked(wire.CodeNormal)
+	} else {
+		x.unacked, x.unackedSize = append(x.unacked, len(message)), x.unackedSize+len(message)
+	}
+	return nil, deadline, nil
+}
+
+// acked records that the client has received the messages up to seq.
+func (x *exchange) acked(seq uint64) {
+	x.room.mu.Lock()
+	defer x.room.mu.Unlock()
+	for len(x.unacked) > 0 && x.sent-uint64(len(x.unacked)) < seq {
+		x.unacked, x.unackedSize = x.unacked[1:], x.unackedSize-x.unacked[0]
+	}
+	chans.Wake(x.changed)
+}
+
+func (x *exchange) setDeadline(deadline time.Time) {
+	x.room.mu.Lock()
+	defer x.room.mu.Unlock()
+	x.deadline = deadline
+	chans.Wake(x.changed)
+}
+
+// describe records what the head of a detached response reveals.
+func (x *exchange) describe(status int, endless bool) {
+	if x.admits && status < 400 {
+		x.room.use.admit()
+	}
+	x.room.mu.Lock()
+	defer x.room.mu.Unlock()
+	x.endless = endless
+}
+
+// end closes the channel. Only the first call has an effect.
+func (x *exchange) end(code wire.Code) {
+	x.room.mu.Lock()
+	defer x.room.mu.Unlock()
+	x.endLocked(code)
+}
+
+func (x *exchange) endLocked(code wire.Code) {
+	if x.state != exchangeEnded {
+		x.up.CloseSession(x.channel, x.sent+1, code, "")
+		x.att.scheduleFlush()
+		x.drop()
+	}
+}
+
+// drop ends the exchange without a frame. Nothing is sent afterwards, so the node can reuse the channel's number. The caller
+// holds room.mu.
+func (x *exchange) drop() {
+	if x.state != exchangeEnded {
+		x.room.requests.remove(x)
+		x.state = exchangeEnded
+		x.cancel()
+	}
+}

@@ -1,0 +1,87 @@
+package sdk
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+type requestHeadKey struct{}
+
+// RequestFlags returns what the client's node knows about a request that came from this package.
+func RequestFlags(req *http.Request) wire.RequestFlags { return headOf(req).Flags }
+
+// RequestTarget is like the RequestURI of a request that came from this package, but its path is empty if the client's URL ends
+// with the room's name. Only a proxy needs that difference.
+func RequestTarget(req *http.Request) string { return string(headOf(req).Target) }
+
+func headOf(req *http.Request) *wire.RequestHead {
+	if head, ok := req.Context().Value(requestHeadKey{}).(*wire.RequestHead); ok {
+		return head
+	}
+	return new(wire.RequestHead)
+}
+
+// newHTTPRequest converts a head as a server of net/http would. The request has no body.
+func newHTTPRequest(ctx context.Context, head *wire.RequestHead, addr string) *http.Request {
+	req := http.Request{
+		Method: string(head.Method), RequestURI: string(head.Target), Body: http.NoBody,
+		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, RemoteAddr: net.JoinHostPort(addr, "0"),
+	}
+	req.Header, req.Host = parseHeaders(head.Headers)
+	if !strings.HasPrefix(req.RequestURI, "/") {
+		req.RequestURI = "/" + req.RequestURI
+	}
+	var err error
+	if req.URL, err = url.ParseRequestURI(req.RequestURI); err != nil { // an invalid escape stays literal
+		path, query, _ := strings.Cut(req.RequestURI, "?")
+		req.URL = &url.URL{Path: path, RawQuery: query}
+	}
+	return req.WithContext(context.WithValue(ctx, requestHeadKey{}, head))
+}
+
+// parseHeaders converts valid lines. All names and values share two allocations.
+func parseHeaders(lines wire.Headers) (header http.Header, host string) {
+	text := string(lines)
+	count := strings.Count(text, "\n")
+	header, values := make(http.Header, count), make([]string, 0, count)
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
+		switch name = http.CanonicalHeaderKey(name); {
+		case name == "Host":
+			host = value
+		case header[name] != nil:
+			header[name] = append(header[name], value)
+		default:
+			values = append(values, value)
+			header[name] = values[len(values)-1 : len(values) : len(values)]
+		}
+	}
+	return header, host
+}
+
+// requestContext is the context of a request.
+type requestContext request
+
+// placeholderServer makes httputil.ReverseProxy abort a response that its server has cut off. Without a server in the context,
+// the response would end as if it were complete.
+var placeholderServer = new(http.Server)
+
+func (c *requestContext) Deadline() (time.Time, bool) { return time.Time{}, false }
+func (c *requestContext) Done() <-chan struct{}       { return c.ctx.Done() }
+func (c *requestContext) Err() error                  { return c.ctx.Err() }
+
+func (c *requestContext) Value(key any) any {
+	switch key {
+	case requestKey{}:
+		return (*request)(c)
+	case http.ServerContextKey:
+		return placeholderServer
+	}
+	return c.ctx.Value(key)
+}

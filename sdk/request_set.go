@@ -1,0 +1,205 @@
+package sdk
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxWaitingRequests limits the requests that wait for a room's handler. Further ones get status 503.
+	maxWaitingRequests = 1024
+	// maxCommitDelay is how long a response waits for further handlers to share its commit.
+	maxCommitDelay = 100 * time.Millisecond
+	// finishTimeout is how long a release or a shutdown waits for the responses that have begun.
+	finishTimeout = 3 * time.Second
+	finishPoll    = 5 * time.Millisecond
+)
+
+// requestSet holds a room's requests.
+type requestSet struct {
+	room *Room
+
+	// Guarded by room.mu.
+	open    map[*exchange]*request // the requests that have not ended
+	waiting int                    // number of requests in exchangeWaiting
+
+	// Owned by the room's worker.
+	answered   []*request // their responses wait for the commit
+	answeredAt time.Time  // when the first of them was added
+}
+
+// openRequest registers a request on the tunnel's reader. Its body follows.
+func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
+	q := newRequest(r, att, o)
+	att.requests[o.Channel] = q
+	att.hadRequests.Store(true)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.name == "" {
+		r.name = string(q.join.Room)
+	}
+	if r.requests.open == nil {
+		r.requests.open = make(map[*exchange]*request)
+	}
+	q.up, r.requests.open[&q.exchange] = r.up, q
+	if r.phase == phaseGone { // the node closes the room's channels
+		q.drop()
+	} else if att.refusesRequests.Load() {
+		q.endLocked(wire.CodeUnhandled)
+	}
+}
+
+// receiveBody queues the request for its handler. The body keeps its credit while it waits, which limits the bytes in a room
+// that hangs.
+func (q *request) receiveBody(body []byte) {
+	r := q.room
+	r.mu.Lock()
+	expected := q.state == exchangeOpened
+	queued := expected && r.requests.waiting < maxWaitingRequests
+	if queued {
+		q.state, q.body = exchangeWaiting, bytes.Clone(body)
+		r.requests.waiting++
+	} else if q.up.Consumed(len(body)); expected { // a whole message needs no Admit, which would block the reader
+		head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: http.StatusServiceUnavailable, Headers: wire.Headers(busyHeaders)}
+		q.sent++
+		q.up.ToSession(q.channel, q.sent, append(head.Append(nil), "too many requests are waiting for the room\n"...), false)
+		q.endLocked(wire.CodeNormal)
+	}
+	r.mu.Unlock()
+	if queued && !q.att.enqueue(r, event{kind: evRequest, request: q}, nil) {
+		q.end(wire.CodeUnhandled)
+	}
+}
+
+const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
+
+// closedByNode cancels the request and replies to the node's Close.
+func (q *request) closedByNode() {
+	q.room.mu.Lock()
+	if q.sent > 0 && q.room.phase != phaseGone { // the reply must follow the queued messages
+		q.endLocked(wire.CodeNormal)
+	}
+	q.drop()
+	q.room.mu.Unlock()
+	q.att.tun.CloseChannel(q.channel)
+}
+
+// begin reports whether the request's handler may run.
+func (rs *requestSet) begin(q *request) bool {
+	r := rs.room
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.phase != phaseActive || r.b.messagesStopped.Load() {
+		q.endLocked(wire.CodeUnhandled)
+	}
+	if q.state != exchangeWaiting {
+		return false
+	}
+	rs.stopWaiting(q)
+	q.state = exchangeBegun
+	return true
+}
+
+func (rs *requestSet) stopWaiting(q *request) {
+	rs.waiting--
+	q.up.Consumed(len(q.body))
+}
+
+// remove forgets a request that ends. The caller holds room.mu.
+func (rs *requestSet) remove(x *exchange) {
+	if q := rs.open[x]; x.state == exchangeWaiting {
+		rs.stopWaiting(q)
+		q.body = nil
+	}
+	delete(rs.open, x)
+	if len(rs.open) == 0 {
+		rs.room.use.lastRequestEnded()
+	}
+}
+
+// dropAll cancels the requests after their tunnel or room has ended. The caller holds room.mu.
+func (rs *requestSet) dropAll() {
+	for x := range rs.open {
+		x.drop()
+	}
+}
+
+// respondAfterCommit lets the response wait for the commit at the end of the inbox's batch.
+func (rs *requestSet) respondAfterCommit(q *request) {
+	if !rs.room.stored.uncommitted() && len(rs.answered) == 0 {
+		q.respond()
+		return
+	}
+	if rs.answered = append(rs.answered, q); len(rs.answered) == 1 {
+		rs.answeredAt = time.Now()
+	} else if time.Since(rs.answeredAt) > maxCommitDelay {
+		rs.commit()
+	}
+}
+
+// commit saves the room if responses wait for that, and sends them. If the room cannot be saved any more, their requests fail.
+func (rs *requestSet) commit() {
+	if len(rs.answered) == 0 {
+		return
+	}
+	rs.room.stored.saveWithRetries()
+	for _, q := range rs.answered {
+		if rs.room.stored.uncommitted() {
+			q.end(wire.CodeUndelivered)
+		} else {
+			q.respond()
+		}
+	}
+	clear(rs.answered)
+	rs.answered = rs.answered[:0]
+}
+
+// interrupt ends the requests that need no time to finish, or all requests, and reports whether none remains. The node repeats
+// a GET whose response has not begun, and the client reopens an event stream.
+func (rs *requestSet) interrupt(all bool) (done bool) {
+	rs.room.mu.Lock()
+	defer rs.room.mu.Unlock()
+	done = true
+	for x := range rs.open {
+		if x.state == exchangeBegun && (all || x.endless || x.readOnly && x.sent == 0) {
+			x.endLocked(wire.CodeUndelivered)
+		}
+		done = done && x.state != exchangeBegun
+	}
+	if done { // an earlier refusal would only bring the requests back
+		for x := range rs.open {
+			x.endLocked(wire.CodeUnhandled)
+		}
+	}
+	return done
+}
+
+// finishRequests ends all requests of the rooms, within the timeout. It modifies the slice.
+func finishRequests(rooms []*Room, timeout time.Duration) {
+	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {
+		late := time.Now().After(deadline)
+		if rooms = slices.DeleteFunc(rooms, func(r *Room) bool { return r.requests.interrupt(late) }); len(rooms) == 0 {
+			return
+		}
+	}
+}
+
+// finishRequests prepares the tunnel for its end. It then waits for one round trip, so that the requests that are on their way
+// are refused too, and the node knows that it can repeat them.
+func (att *attachment) finishRequests(timeout time.Duration) {
+	att.refusesRequests.Store(true)
+	if !att.hadRequests.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout+timeout/3)
+	defer cancel()
+	finishRequests(att.b.allRooms(), timeout)
+	_ = att.tun.Probe(ctx) // the tunnel closes in any case
+	att.tun.Flush()
+}

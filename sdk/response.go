@@ -1,0 +1,229 @@
+package sdk
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxBufferedResponse limits what Handlers.Request can write. A detached handler has no limit.
+const maxBufferedResponse = 64 << 20
+
+var errResponseTooBig = errors.New("the response exceeds 64 MiB; use sdk.Detach to stream it")
+
+// droppedHeaders concern the framing, which is the node's job. Trailers are not supported.
+var droppedHeaders = map[string]bool{"Transfer-Encoding": true, "Trailer": true}
+
+// responseWriter behaves like the http.ResponseWriter of net/http's server. It buffers everything until streaming is set.
+type responseWriter struct {
+	out       *exchange
+	isHead    bool // the request's method is HEAD
+	streaming bool
+
+	header      http.Header
+	status      int         // 0 until WriteHeader
+	lines       headerLines // the headers at the time of WriteHeader
+	sniffs      bool        // lines still needs a Content-Type
+	length      int64       // the declared Content-Length, or -1
+	written     int64
+	body        []byte // not sent yet
+	flushWanted bool
+	completed   bool // the handler can write nothing more
+	broken      bool // the response must not end as if it were whole
+	headSent    bool
+}
+
+type headerLines wire.Headers
+
+func (h *headerLines) Write(p []byte) (int, error) { *h = append(*h, p...); return len(p), nil }
+
+func (h *headerLines) WriteString(s string) (int, error) { *h = append(*h, s...); return len(s), nil }
+
+func (h *headerLines) add(name, value string) {
+	*h = headerLines(wire.AppendHeader(wire.Headers(*h), name, value))
+}
+
+func (w *responseWriter) Header() http.Header {
+	if w.header == nil {
+		w.header = http.Header{}
+	}
+	return w.header
+}
+
+func (w *responseWriter) WriteHeader(status int) {
+	if w.status != 0 {
+		return
+	} else if status < 100 || status > 999 {
+		panic(fmt.Sprintf("invalid WriteHeader code %v", status))
+	} else if status < http.StatusOK { // the protocol has no informational responses
+		return
+	}
+	w.status, w.length = status, -1
+	if length, err := strconv.ParseUint(w.header.Get("Content-Length"), 10, 63); err == nil && w.allowsBody() {
+		w.length = int64(length)
+	} else {
+		delete(w.header, "Content-Length")
+	}
+	if status == http.StatusNotModified {
+		delete(w.header, "Content-Type")
+	}
+	_, hasType := w.header["Content-Type"]
+	w.sniffs = !hasType && w.header.Get("Content-Encoding") == ""
+	w.lines = make(headerLines, 0, 128)
+	_ = w.header.WriteSubset(&w.lines, droppedHeaders) // headerLines cannot fail
+}
+
+func (w *responseWriter) allowsBody() bool {
+	return w.status != http.StatusNoContent && w.status != http.StatusNotModified
+}
+
+func (w *responseWriter) Write(p []byte) (int, error) {
+	w.WriteHeader(http.StatusOK)
+	switch {
+	case len(p) == 0:
+		return 0, nil
+	case !w.allowsBody():
+		return 0, http.ErrBodyNotAllowed
+	case w.completed:
+		return 0, ErrGone
+	case w.length >= 0 && w.written+int64(len(p)) > w.length:
+		return 0, http.ErrContentLength
+	case !w.streaming && len(w.body)+len(p) > maxBufferedResponse:
+		w.fail(http.StatusInternalServerError, errResponseTooBig.Error())
+		return 0, errResponseTooBig
+	case w.streaming && w.out.ctx.Err() != nil:
+		return 0, w.out.ctx.Err()
+	}
+	w.written += int64(len(p))
+	if w.body = append(w.body, p...); w.streaming && len(w.body) >= w.out.chunkSize() {
+		if err := w.send(false); err != nil {
+			return 0, err
+		}
+	}
+	return len(p), nil
+}
+
+// Flush implements http.Flusher. In Handlers.Request, it takes effect after the commit.
+func (w *responseWriter) Flush() { _ = w.FlushError() }
+
+// FlushError and the following methods serve http.ResponseController.
+func (w *responseWriter) FlushError() error {
+	w.WriteHeader(http.StatusOK)
+	if w.flushWanted = true; !w.streaming {
+		return nil
+	}
+	return w.send(false)
+}
+
+func (w *responseWriter) SetWriteDeadline(t time.Time) error { w.out.setDeadline(t); return nil }
+func (w *responseWriter) SetReadDeadline(time.Time) error    { return nil } // the body is in memory
+func (w *responseWriter) EnableFullDuplex() error            { return nil }
+
+// fail replaces the response with an error, or breaks it off if it has begun.
+func (w *responseWriter) fail(status int, text string) {
+	if w.headSent {
+		w.broken = true
+		return
+	}
+	*w = responseWriter{out: w.out, isHead: w.isHead}
+	http.Error(w, text, status)
+	w.complete()
+}
+
+// complete adds the headers that depend on the whole body.
+func (w *responseWriter) complete() {
+	if w.completed {
+		return
+	}
+	w.WriteHeader(http.StatusOK)
+	w.completed, w.broken = true, w.broken || w.written < w.length && !w.isHead
+	if w.headSent {
+		return
+	}
+	if w.length < 0 && w.allowsBody() && (w.written > 0 || !w.isHead) {
+		w.lines.add("Content-Length", strconv.FormatInt(w.written, 10))
+	}
+	w.completeHead()
+}
+
+// completeHead sniffs the content type, and replaces a response whose head cannot be sent.
+func (w *responseWriter) completeHead() {
+	if w.sniffs && len(w.body) > 0 {
+		w.lines.add("Content-Type", http.DetectContentType(w.body))
+	}
+	w.sniffs = false
+	head := wire.ResponseHead{Status: uint16(w.status), Headers: wire.Headers(w.lines)}
+	if head.Check() != nil || responseHeadSize+len(w.lines) > max(w.out.chunkSize(), minResponseHead) {
+		w.fail(http.StatusInternalServerError, "the room's response has an invalid header, or its headers are too large")
+	}
+}
+
+const (
+	// responseHeadSize is the size of an encoded wire.ResponseHead without headers.
+	responseHeadSize = 5
+	// minResponseHead holds the head of any error of this package.
+	minResponseHead = 256
+)
+
+// size returns the number of bytes to send.
+func (w *responseWriter) size() int { return responseHeadSize + len(w.lines) + len(w.body) }
+
+// finish sends the rest of the response, and ends the request.
+func (w *responseWriter) finish() {
+	if w.complete(); w.send(!w.broken) != nil || w.broken {
+		w.out.end(wire.CodeInternal)
+	}
+}
+
+// send sends what is buffered, and completes the response if last is set.
+func (w *responseWriter) send(last bool) error {
+	if w.streaming {
+		defer w.out.att.flushOutput(true) // lets several streams share one write
+	}
+	if !w.headSent && !w.completed {
+		w.completeHead()
+	}
+	rest, limit := w.body, w.out.chunkSize()
+	if w.body = w.body[:0]; w.isHead {
+		rest = nil
+	}
+	if cap(w.body) > 2*wire.MaxFragment {
+		w.body = nil
+	}
+	message := rest[:min(len(rest), limit)]
+	if w.headSent {
+		rest = rest[len(message):]
+	} else {
+		message, rest = w.firstMessage(rest, limit, last)
+	}
+	for len(rest) > 0 {
+		if err := w.out.send(message, false); err != nil {
+			return err
+		}
+		message = rest[:min(len(rest), limit)]
+		rest = rest[len(message):]
+	}
+	if len(message) == 0 && !last {
+		return w.out.ctx.Err()
+	}
+	return w.out.send(message, last)
+}
+
+// firstMessage returns the head with the start of the body, and the rest of the body.
+func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (message, rest []byte) {
+	head := wire.ResponseHead{Status: uint16(w.status), Headers: wire.Headers(w.lines)}
+	headSize := responseHeadSize + len(w.lines)
+	n := min(len(body), max(limit-headSize, 0))
+	if last && n == len(body) {
+		head.Flags = wire.ResponseWhole
+	}
+	if w.headSent = true; w.streaming {
+		w.out.describe(w.status, !last && strings.HasPrefix(string(head.Headers.Get("Content-Type")), "text/event-stream"))
+	}
+	return append(head.Append(make([]byte, 0, headSize+n)), body[:n]...), body[n:]
+}
