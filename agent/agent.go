@@ -44,8 +44,10 @@ type Agent struct {
 	cfg            Config
 	backend        *sdk.Backend
 	server         *serverHealth
-	engineIO       string              // the URL's parameter EIO, which is empty unless the server uses Socket.IO
-	pinned         []string            // see pathMap
+	engineIO       string   // the URL's parameter EIO, which is empty unless the server uses Socket.IO
+	pinned         []string // see pathMap
+	transport      *http.Transport
+	buffers        copyBuffers
 	queueBudget    *semaphore.Weighted // bytes in the queues of all sessions
 	outages        outages
 	slowHandshake  time.Duration // how long the server may take to answer, before it counts as down
@@ -70,7 +72,7 @@ func New(cfg Config) (*Agent, error) {
 	u.Scheme = webSocketScheme(u.Scheme)
 	cfg.Backend.Log, cfg.Backend.ManualUpgrade = cmp.Or(cfg.Backend.Log, slog.Default()), true
 	a := &Agent{
-		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u),
+		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), transport: newTransport(),
 		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
 		slowHandshake: serverTimeout, warnings: loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
@@ -80,6 +82,7 @@ func New(cfg Config) (*Agent, error) {
 		Join:    a.join,
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { s.Data.(*relay).enqueue(data) },
 		Leave:   func(_ *sdk.Room, s *sdk.Session) { s.Data.(*relay).leave() },
+		Request: a.request,
 		Moving:  a.prepareMove,
 		Gone:    closeRoom,
 	})
@@ -93,6 +96,7 @@ func New(cfg Config) (*Agent, error) {
 // It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.goroutines.Wait()
+	defer a.transport.CloseIdleConnections()
 	tunnelCtx, closeTunnel := context.WithCancel(context.WithoutCancel(ctx))
 	defer closeTunnel()
 	defer context.AfterFunc(ctx, func() {

@@ -49,7 +49,7 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 		return
 	}
 	r.upgrade.paths = r.agent.mapPaths(r.url, req)
-	r.url, r.host, r.header = r.upgrade.paths.toServer(req.RequestURI), req.Host, req.Header
+	r.url, r.host, r.header = r.upgrade.paths.toServer(sdk.RequestTarget(req)), req.Host, req.Header
 	for _, name := range append(connectionHeaders, "Sec-Websocket-Version") {
 		delete(r.header, name)
 	}

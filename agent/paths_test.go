@@ -1,0 +1,69 @@
+package agent
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+func newTestPaths(t testing.TB, serverURL, prefix string) *pathMap {
+	template, err := parseServerURL(serverURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, _ := roomURL(serverURL, "a b")
+	return &pathMap{server: server, pinned: pinnedParameters(template), scheme: "https", host: "edge.example.com", prefix: prefix}
+}
+
+func TestTargetIsAppendedToTheAgentsURL(t *testing.T) {
+	for _, test := range []struct{ server, target, want string }{
+		{"", "", "/"},
+		{"", "?", "/?"},
+		{"", "//a%2Fb", "//a%2Fb"},
+		{"/", "/a%2Fb|%zz?c=%zz;d", "/a%2Fb|%zz?c=%zz;d"},
+		{"/docs/{room}", "", "/docs/a%20b"},
+		{"/docs/{room}", "/", "/docs/a%20b/"},
+		{"/docs/", "?a", "/docs/?a"},
+		{"/socket.io/?EIO=4&transport=websocket", "/?transport=polling&t=1", "/socket.io/?EIO=4&transport=polling&t=1"},
+		{"/?doc={room}", "?d%6Fc=other&doc&a=1", "/?doc=a%20b&a=1"},
+	} {
+		if got := newTestPaths(t, "http://localhost:3000"+test.server, "").toServer(test.target).RequestURI(); got != test.want {
+			t.Errorf("%q at %q: got %q, want %q", test.target, test.server, got, test.want)
+		}
+	}
+}
+
+func TestRedirectsLeadThroughTheNode(t *testing.T) {
+	const prefix, public = "/room/a%20b", "https://edge.example.com"
+	for _, test := range []struct{ server, prefix, location, want string }{
+		{"", prefix, "/next%2F?a=/b#c", prefix + "/next%2F?a=/b#c"},
+		{"", prefix, "next", "next"},
+		{"", prefix, prefix + "/next", prefix + "/next"},
+		{"", prefix, "http://127.0.0.1:3000/next", public + prefix + "/next"},
+		{"", prefix, "http://edge.example.com/next", public + prefix + "/next"},
+		{"", prefix, "http://localhost:3001/next", "http://localhost:3001/next"},
+		{"", prefix, "//example.com/next", "//example.com/next"},
+		{"/docs/{room}", prefix, "/docs/a%20b/", prefix + "/"},
+		{"/docs/{room}", prefix, "/docs/a%20bc", "/docs/a%20bc"},
+		{"", "", "/next", "/next"},
+		{"", "", "http://edge.example.com/next", "http://edge.example.com/next"},
+		{"", "", "http://localhost:3000//example.com", public + "//example.com"},
+	} {
+		header := http.Header{"Location": {test.location}}
+		if newTestPaths(t, "ws://localhost:3000"+test.server, test.prefix).rewriteLocation(header); header.Get("Location") != test.want {
+			t.Errorf("%+v: got %q", test, header.Get("Location"))
+		}
+	}
+}
+
+func FuzzTargetKeepsItsRoom(f *testing.F) {
+	f.Add("/a%2Fb?doc=other")
+	m := newTestPaths(f, "ws://localhost:3000/{room}?doc={room}", "/room/a")
+	f.Fuzz(func(t *testing.T, target string) {
+		u := m.toServer("/" + target)
+		if docs := u.Query()["doc"]; !strings.HasPrefix(u.RequestURI(), "/a%20b/") || u.Host != "localhost:3000" || len(docs) != 1 || docs[0] != "a b" {
+			t.Errorf("%q leads to %s", target, u.RequestURI())
+		}
+		m.rewriteLocation(http.Header{"Location": {target}})
+	})
+}

@@ -1,0 +1,183 @@
+package agent
+
+import (
+	"crypto/tls"
+	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httputil"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+const (
+	maxIdleConns = 256
+	// idleConnTimeout is below the servers' own, such as Gunicorn's 2 s. A request fails if the server closes its connection just then.
+	idleConnTimeout = 1500 * time.Millisecond
+	// flushInterval is how long a part of a response with a known length may wait for more. Other responses never wait.
+	flushInterval = 10 * time.Millisecond
+)
+
+// newTransport returns a transport that uses no proxy, and adds no header.
+func newTransport() *http.Transport {
+	return &http.Transport{
+		DialContext: (&net.Dialer{Timeout: serverTimeout}).DialContext, TLSHandshakeTimeout: serverTimeout, DisableCompression: true,
+		MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleConnTimeout, MaxResponseHeaderBytes: 256 << 10,
+	}
+}
+
+// quietLog replaces the proxy's log, which has a line for each response that breaks off.
+var quietLog = log.New(io.Discard, "", 0)
+
+// copyBuffers is an httputil.BufferPool.
+type copyBuffers struct{ pool sync.Pool }
+
+const copyBufferSize = 32 << 10
+
+func (b *copyBuffers) Put(buffer []byte) { b.pool.Put((*[copyBufferSize]byte)(buffer)) }
+
+func (b *copyBuffers) Get() []byte {
+	if buffer, ok := b.pool.Get().(*[copyBufferSize]byte); ok {
+		return buffer[:]
+	}
+	return make([]byte, copyBufferSize)
+}
+
+// exchange passes one HTTP request to the server, outside the room's order.
+type exchange struct {
+	agent   *Agent
+	room    *sdk.Room
+	caller  sdk.Caller
+	paths   *pathMap
+	leaving <-chan struct{} // closed when the room begins to move
+
+	answered bool
+	roomTTL  time.Duration
+}
+
+func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request, caller sdk.Caller) {
+	use := useOf(room)
+	use.begin()
+	server, err := a.serverURL(room)
+	if err != nil {
+		respondWithFailure(w, err)
+		use.end(rejectedRoomTTL)
+		return
+	}
+	x := &exchange{agent: a, room: room, caller: caller, paths: a.mapPaths(server, req), leaving: use.leaving.Next(), roomTTL: rejectedRoomTTL}
+	sdk.Detach(req, x)
+}
+
+func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	defer func() {
+		if useOf(x.room).end(x.roomTTL); x.answered {
+			x.agent.server.disconnected(shortGrace)
+		}
+	}()
+	proxy := httputil.ReverseProxy{
+		Rewrite: x.rewrite, Transport: x, FlushInterval: flushInterval, BufferPool: &x.agent.buffers, ErrorLog: quietLog,
+		ModifyResponse: func(response *http.Response) error {
+			x.paths.rewriteLocation(response.Header)
+			w.Header()["Content-Type"] = nil // prevents a guess
+			return nil
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			if errors.Is(err, sdk.ErrUnhandled) {
+				panic(sdk.ErrUnhandled)
+			}
+			respondWithFailure(w, err)
+		},
+	}
+	proxy.ServeHTTP(w, req)
+}
+
+func respondWithFailure(w http.ResponseWriter, err error) {
+	failure, ok := errors.AsType[*sdk.CloseError](err)
+	if !ok {
+		failure = errServerDropped
+	}
+	http.Error(w, failure.Reason, statusOf(failure))
+}
+
+func (x *exchange) rewrite(r *httputil.ProxyRequest) {
+	r.Out.URL = x.paths.toServer(sdk.RequestTarget(r.In))
+	r.Out.URL.Scheme = strings.Replace(r.Out.URL.Scheme, "ws", "http", 1)
+	header := r.Out.Header
+	for name, values := range r.In.Header {
+		switch {
+		case strings.HasPrefix(name, "X-Forwarded-"): // the node has set them, and the proxy has removed them
+			header[name] = values
+		case strings.HasSuffix(name, "Idempotency-Key"): // the transport would repeat the request, but the server may ignore the key
+			header[strings.ToLower(name)] = values
+			delete(header, name)
+		}
+	}
+	describeCaller(header, x.room, x.caller.User, x.caller.Info, sdk.RequestFlags(r.In))
+}
+
+// RoundTrip waits for a server that is down. It repeats only GET, HEAD and a request that has not reached the server.
+func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
+	a, ctx, start := x.agent, req.Context(), time.Now()
+	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+		recovery := a.server.recovered.Next()
+		response, err := a.transport.RoundTrip(req)
+		if err == nil {
+			a.server.dialed(nil)
+			x.answered, x.roomTTL = true, x.roomTTLAfter(req, response.StatusCode)
+			return response, nil
+		}
+		if ctx.Err() != nil { // the server may still handle the request
+			x.roomTTL = doubtfulRoomTTL
+			return nil, err
+		}
+		a.warn("an HTTP request has failed; check that the server is running at the agent's URL", withoutResponse(err))
+		if !isUnreached(err) && a.server.isRunning(ctx) {
+			return nil, err
+		}
+		if a.server.dialed(err); !isUnreached(err) && !isReadOnly(req) {
+			return nil, err
+		}
+		if time.Since(start) >= a.cfg.ServerWait {
+			return nil, errServerUnreachable
+		}
+		if awaitRetry(ctx, delay, recovery); chans.IsClosed(x.leaving) || chans.IsClosed(a.stopping) {
+			return nil, sdk.ErrUnhandled
+		}
+		if req.GetBody != nil {
+			req = req.Clone(ctx)
+			req.Body, _ = req.GetBody() // the body is in memory
+		}
+	}
+}
+
+// withoutResponse returns an error for the log. The parser's errors quote the response, which may hold cookies.
+func withoutResponse(err error) error {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op
+	} else if invalid, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return invalid
+	}
+	return errServerDropped
+}
+
+// roomTTLAfter returns how long a request keeps its room. Many servers show anyone a page, or redirect to their login.
+func (x *exchange) roomTTLAfter(req *http.Request, status int) time.Duration {
+	hasChanged := !isReadOnly(req) && req.Method != http.MethodOptions && (status < http.StatusMultipleChoices || status == http.StatusSeeOther)
+	switch {
+	case status >= http.StatusBadRequest:
+		return rejectedRoomTTL
+	case x.caller.Anonymous && !hasChanged:
+		return doubtfulRoomTTL
+	}
+	return emptyRoomTTL
+}
+
+func isReadOnly(req *http.Request) bool {
+	return req.Method == http.MethodGet || req.Method == http.MethodHead
+}
