@@ -101,6 +101,7 @@ type App struct {
 	Listed   bool     `json:"listed"`  // whether an operator created the app
 	Secrets  []string `json:"secrets"` // SHA-256 fingerprints in hex
 	Settings Settings `json:"settings"`
+	Hosts    []string `json:"hosts,omitempty"` // of the app's routes
 }
 
 // CreateAppRequest is the request body of POST /v1/apps.

@@ -63,6 +63,9 @@ const (
 	KindPutBan     Kind = 80
 	KindRemoveBan  Kind = 81
 	KindExpireBans Kind = 82
+
+	KindPutRoute    Kind = 96
+	KindDeleteRoute Kind = 97
 )
 
 // Outcome is the status of an applied command.

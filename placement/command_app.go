@@ -43,8 +43,8 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteApp marks an app's backends as gone, lifts its bans and blocks new registrations. The app stays in the table until
-// its last row is removed.
+// DeleteApp marks an app's backends as gone, removes its bans and routes, and blocks new registrations. The app stays in the
+// table until its last row is removed.
 type DeleteApp struct {
 	App    wire.AppID
 	Expect uint64 // expected App.Version
@@ -69,6 +69,7 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	if c.bans.appCounts[d.App] > 0 {
 		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })
 	}
+	c.removeRoutes(func(r Route) bool { return r.App == d.App })
 	c.recordChange(Change{Kind: AppRemoved, App: d.App})
 	live := slices.Clone(e.live)
 	for _, slot := range live {

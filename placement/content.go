@@ -41,8 +41,8 @@ type taintRef struct {
 	rows int
 }
 
-// tableState holds all data of a Table. The fields appIndex, shards, backends and taints allow lock-free reads. Table.mu
-// guards the other fields.
+// tableState holds all data of a Table. The fields appIndex, shards, backends, taints and routes allow lock-free reads.
+// Table.mu guards the other fields.
 type tableState struct {
 	shards   [shardCount]shard // comes first, so that no shard spans two cache lines
 	seed     hashSeed
@@ -50,6 +50,7 @@ type tableState struct {
 	apps     slots[appEntry]
 	backends slots[Backend] // values are never changed, only replaced
 	taints   slots[string]
+	routes   atomic.Pointer[Routes]
 
 	cluster   ClusterInfo // zero until the cluster is formed
 	level     uint16
@@ -80,7 +81,7 @@ type tableState struct {
 }
 
 func newTableState() *tableState {
-	return &tableState{
+	c := &tableState{
 		level:     1,
 		byID:      map[wire.BackendID]uint32{},
 		byName:    map[backendKey]uint32{},
@@ -93,6 +94,8 @@ func newTableState() *tableState {
 		bans:      banSet{byUser: map[banKey]Ban{}, appCounts: map[wire.AppID]int{}},
 		listed:    newListedApps(),
 	}
+	c.routes.Store(&Routes{})
+	return c
 }
 
 func (c *tableState) addApp(id wire.AppID) *appEntry {

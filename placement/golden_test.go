@@ -72,6 +72,8 @@ func sampleCommands() []Command {
 		&ExpireBans{At: 1_700_000_000},
 		&SetProfile{Profile: MultiRegion},
 		&FinishProfile{},
+		&PutRoute{Route{Host: "docs.example.com", App: app, Rules: []string{"path:/{room}", "query:id"}, DefaultRoom: "home", ServerLogin: true}},
+		&DeleteRoute{App: app, Host: "docs.example.com"},
 	}
 }
 

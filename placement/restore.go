@@ -339,6 +339,9 @@ func (s *restorer) readRecords(in *codec) error {
 		}
 		s.c.locks[name] = lease
 	}
+	if err := s.readRoutes(in); err != nil {
+		return err
+	}
 	return s.readList(in, s.readBan)
 }
 

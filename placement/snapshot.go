@@ -64,6 +64,7 @@ type Snapshot struct {
 	records  map[string]Record
 	locks    map[string]wire.LeaseID
 	bans     map[banKey]Ban
+	routes   *Routes
 }
 
 type snapshotApp struct {
@@ -92,7 +93,7 @@ func (t *Table) Snapshot() *Snapshot {
 	}
 	s.requests = c.copyRequests()
 	s.records, s.locks = maps.Clone(c.records), maps.Clone(c.locks)
-	s.bans = maps.Clone(c.bans.byUser)
+	s.bans, s.routes = maps.Clone(c.bans.byUser), c.routes.Load()
 	for i := range c.shards {
 		s.blocks[i] = c.shards[i].block.Load()
 		c.shards[i].shared = true
@@ -117,7 +118,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	taints := s.writeTaints(o)
 	s.writeRows(o, apps, backends, taints)
 	s.writeRequests(o)
-	o.writeSection(sectionRecords, s.appendBans(s.appendRecords(o.buffer())))
+	o.writeSection(sectionRecords, s.appendBans(s.appendRoutes(s.appendRecords(o.buffer()))))
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)
 	if o.err != nil {

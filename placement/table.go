@@ -291,6 +291,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindPutBan:            func() Command { return new(PutBan) },
 	KindRemoveBan:         func() Command { return new(RemoveBan) },
 	KindExpireBans:        func() Command { return new(ExpireBans) },
+	KindPutRoute:          func() Command { return new(PutRoute) },
+	KindDeleteRoute:       func() Command { return new(DeleteRoute) },
 }
 
 // AppendEntry appends an encoded entry to dst. It does not check sizes, so the caller must enforce MaxEntry and the field

@@ -28,6 +28,7 @@ func (n *node) initAdmin() (err error) {
 	parts := adminapi.Node{
 		Started: n.started, MaxVoters: s.MaxVoters, Cluster: n.cluster, Apps: s.appPolicy(n.cluster.Table()), History: n.history, Locations: s.locations,
 		DevApp: wire.AppIDOf(DevSecret), Status: n.status, CheckCluster: n.checkClusterReady, Leave: n.leaveCluster,
+		OwnNames: n.hosts.Own, Certificate: n.certificateState,
 	}
 	n.hooks.ConfigureAdmin(&parts)
 	n.api, err = adminapi.New(parts, admin.Config{

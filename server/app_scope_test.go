@@ -30,6 +30,7 @@ var appRoutes = []string{
 	"GET /v1/disconnects",
 	"GET /v1/usage",
 	"GET /v1/events",
+	"GET /v1/routes",
 	"POST /v1/apps/{app}/tokens",
 	"GET /v1/apps/{app}/scaling",
 	"GET /v1/apps/{app}/bans",
@@ -45,10 +46,11 @@ func createApp(t *testing.T, c *admin.Client, name string) harness.App {
 	return app
 }
 
-// startApp creates an app with a backend, a login, a ban, a disconnect, and sessions in "lobby" and in a room of its own.
+// startApp creates an app with a backend, a route, a login, a ban, a disconnect, and sessions in "lobby" and in a room of its own.
 // Each user ID and that room's name contain name.
 func startApp(t *testing.T, n *node, c *admin.Client, name string) harness.App {
 	app := createApp(t, c, name)
+	harness.Check(t, errOf(c.SetRoute(t.Context(), app.ID, admin.RouteRequest{Host: name + ".test", DefaultRoom: "lobby"})))
 	app.StartBackend(t, sdk.Handlers{}, n.sockets.addr("tunnel"))
 	for user, room := range map[string]string{name: "lobby", name + "-banned": "lobby", name + "-alone": name + "-room"} {
 		token, err := c.MintToken(t.Context(), app.ID, admin.TokenRequest{User: user})

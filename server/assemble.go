@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 )
 
@@ -116,6 +117,8 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	}
 	n.history = history.New(n.cluster.Table(), n.events.TableChanged)
 	n.events.History = n.history
+	files, _ := n.cert.(certs.Files)
+	n.hosts = &hosts.Directory{Table: n.cluster.Table(), Own: s.ownNames(files), Log: n.log}
 	return nil
 }
 
@@ -149,7 +152,7 @@ func (n *node) initTLS() (err error) {
 	if len(s.ACMEDomain) > 0 {
 		cfg := certs.ACMEConfig{
 			Email: s.ACMEEmail, Domains: s.ACMEDomain, Server: s.ACMEServer, Zone: s.zone(), Table: n.cluster, Log: n.log,
-			TLSAddr: n.sockets.addr("client"),
+			TLSAddr: n.sockets.addr("client"), Hosts: n.hosts.Versions,
 		}
 		if list := n.sockets.tcp["http"]; len(list) > 0 {
 			cfg.HTTPAddr = list[0].Addr().String()

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/dev"
@@ -29,6 +30,26 @@ type DevConfig struct {
 	Bots        int      `help:"Number of simulated players, up to 1000. They use a separate app with its own backends." placeholder:"N" default:"0" group:"Node"`
 	TLSName     []string `name:"tls-name" help:"Additional host names for the generated certificate." placeholder:"HOST" case:"lower" group:"TLS"`
 	AllowRemote bool     `help:"Whether to allow unauthenticated access from other machines. If set, --bind-addr defaults to all interfaces." group:"Addresses"`
+
+	RouteFlags `group:"The dev app's route"`
+}
+
+// RouteFlags holds the settings that `trunkline dev` shares with `trunkline apps route set`.
+type RouteFlags struct {
+	Room        []string `help:"Rule that finds the room of a request: path:/parties/*/{room}, query:NAME or header:NAME. If repeated, the first match counts." placeholder:"RULE" sep:"none"`
+	DefaultRoom string   `help:"Room for the requests that match no rule, such as those for the app's page. If omitted, they get status 404." placeholder:"NAME"`
+	Login       string   `help:"Who checks logins. With 'token', the node requires a Trunkline token. With 'server', it passes every request to the app's server." enum:"token,server" default:"token" placeholder:"MODE"`
+}
+
+// devRoute returns nil if the flags ask for no route.
+func (f *RouteFlags) devRoute() (*dev.Route, error) {
+	switch serverLogin := f.Login == admin.LoginServer; {
+	case len(f.Room) > 0 || f.DefaultRoom != "":
+		return dev.NewRoute(f.Room, f.DefaultRoom, serverLogin)
+	case serverLogin:
+		return nil, errors.New("--login server requires --room, such as --room 'path:/{room}'")
+	}
+	return nil, nil
 }
 
 // Check validates the settings. It also adjusts the default listen addresses according to --bind-addr and --allow-remote.
@@ -44,7 +65,8 @@ func (c *DevConfig) Check() error {
 	if c.Bots < 0 || c.Bots > maxBots {
 		return fmt.Errorf("invalid --bots %d: must be between 0 and %d", c.Bots, maxBots)
 	}
-	return cmp.Or(c.Config.Check(), c.checkNodes(), c.checkLoopback())
+	_, routeErr := c.devRoute()
+	return cmp.Or(c.Config.Check(), routeErr, c.checkNodes(), c.checkLoopback())
 }
 
 // Dev runs one or more development nodes until a stop signal arrives or a node fails. The caller must validate c with
@@ -136,6 +158,7 @@ func (c *DevConfig) certificateHosts() []string {
 func (r runner) newDevNode(b sockets, warnings *loglimit.Logger) *dev.Node {
 	s := r.cfg
 	banner := dev.Banner{Version: r.proc.Version, CAFile: r.caFile, DataDir: s.DataDir, TLS: s.TLS, DNSZone: s.DNSZone, InsecureUDP: s.InsecureUDP}
+	banner.Route = r.dev.Route
 	banner.HTTPSError = listenHTTPS(s, b, dev.HTTPSPort)
 	banner.Addrs = b.addresses()
 	local, _ := machineAddrs() // on error, the banner just has no address for other devices

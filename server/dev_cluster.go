@@ -92,7 +92,9 @@ func (c *DevConfig) newCluster(configs []Config) *dev.Cluster {
 			members[i].IP = cfg.BindAddr[0]
 		}
 	}
-	return dev.NewCluster(members, c.Bots, len(c.RTT) > 0)
+	cluster := dev.NewCluster(members, c.Bots, len(c.RTT) > 0)
+	cluster.Route, _ = c.devRoute() // validated by Check
+	return cluster
 }
 
 // runNodes runs the bots and all nodes in this process. Each node gets a copy of base. If one node fails, the other nodes stop.

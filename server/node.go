@@ -20,6 +20,7 @@ import (
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/mesh"
 	"github.com/trunkline-edge/trunkline/server/otlp"
 	"github.com/trunkline-edge/trunkline/server/webhook"
@@ -46,6 +47,7 @@ type node struct {
 	tls     *tls.Config // nil with --tls off
 	cluster *cluster.Node
 	history *history.History
+	hosts   *hosts.Directory
 	events  *events.Source
 	logins  *logins.Store
 	spread  *spread.Node

@@ -11,6 +11,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
@@ -26,12 +27,13 @@ type appsCommand struct {
 		Add    secretAddCommand    `cmd:"" help:"Add a secret to an app. Existing secrets stay valid."`
 		Remove secretRemoveCommand `cmd:"" help:"Remove a secret by its fingerprint."`
 	} `cmd:"" help:"Rotate an app's secrets."`
+	Route   routeCommand      `cmd:"" help:"Give an app its own host names, for unchanged clients and servers."`
 	Webhook webhookCommand    `cmd:"" help:"Send an app's events to an HTTP receiver."`
 	Scaling appScalingCommand `cmd:"" help:"Show how many backends an app needs, for autoscalers."`
 	Key     appKeyCommand     `cmd:"" help:"Print the private key that an app's own server uses to sign tokens."`
 	Share   appShareCommand   `cmd:"" help:"Print a link that lets a team read one app in the console, for a limited time."`
 	Unshare appUnshareCommand `cmd:"" help:"End all share links of an app."`
-	Delete  appDeleteCommand  `cmd:"" help:"Delete an app with its secrets, rooms, usage and webhook."`
+	Delete  appDeleteCommand  `cmd:"" help:"Delete an app with its secrets, rooms, routes, usage and webhook."`
 }
 
 type secretFlags struct {
@@ -123,14 +125,14 @@ type appListCommand struct {
 func (c *appListCommand) Run(ctx context.Context, w *cli, client *admin.Client) error {
 	apps, err := client.Apps(ctx)
 	return c.printResult(w, admin.AppList{Apps: apps}, err, func(t io.Writer) {
-		writeRow(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "FOLLOW PLAYERS", "LOGIN")
+		writeRow(t, "APP", "NAME", "LISTED", "SECRETS", "MAX ROOMS", "MAX MESSAGE", "GREETING", "FOLLOW PLAYERS", "LOGIN", "HOSTS")
 		for _, a := range apps {
 			login := "as registered"
 			if len(a.Settings.PinnedLogin) > 0 {
 				login = "pinned"
 			}
 			writeRow(t, a.ID, orDash(a.Settings.Name), yesNo(a.Listed), len(a.Secrets), formatLimit(a.Settings.MaxRooms), formatLimit(a.Settings.MaxMessage),
-				yesNo(a.Settings.Greeting), yesNo(a.Settings.FollowPlayers), login)
+				yesNo(a.Settings.Greeting), yesNo(a.Settings.FollowPlayers), login, orDash(strings.Join(a.Hosts, ",")))
 		}
 	})
 }
@@ -275,7 +277,7 @@ func (c *appDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client
 	if id == "" {
 		return usageErrorf("missing app name or ID; see 'trunkline apps list'")
 	}
-	if err := c.confirm(w, "This deletes the app "+id+" with its secrets, rooms, usage and webhook.", "the first 6 digits", id[:6]); err != nil {
+	if err := c.confirm(w, "This deletes the app "+id+" with its secrets, rooms, routes, usage and webhook.", "the first 6 digits", id[:6]); err != nil {
 		return err
 	}
 	err := client.DeleteApp(ctx, id)

@@ -35,6 +35,7 @@ func (*devCommand) Help() string {
   trunkline dev                            one node, with the console at http://localhost:7180
   trunkline dev --bots 20                  with simulated players
   trunkline dev --nodes 5 --rtt us,eu,ap   five nodes in three simulated regions
+  trunkline dev --room 'path:/{room}'      for an unchanged server; add --login server if it has its own login
   trunkline dev --allow-remote             reachable from phones in your network
   trunkline dev --client-addr :9000        with another port for clients`
 }

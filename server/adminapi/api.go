@@ -1,8 +1,9 @@
 // Package adminapi implements the endpoints of the admin API and of the console. Package admin serves them, checks the
 // credentials and has their JSON types.
 //
-// routes.go lists every endpoint with its access. The cluster, the apps, the users and the rooms each have a handler type. The
-// file of a resource also holds the calls with which it asks the other nodes. The package starts no goroutine that outlives a request.
+// routes.go lists every endpoint with its access. The cluster, the apps, their hosts, the users and the rooms each have a
+// handler type. The file of a resource also holds the calls with which it asks the other nodes. The package starts no goroutine that
+// outlives a request.
 package adminapi
 
 import (
@@ -24,6 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/server/events"
 	"github.com/trunkline-edge/trunkline/server/history"
+	"github.com/trunkline-edge/trunkline/server/hosts"
 	"github.com/trunkline-edge/trunkline/server/live"
 	"github.com/trunkline-edge/trunkline/server/moves"
 	"github.com/trunkline-edge/trunkline/server/scaling"
@@ -43,11 +45,14 @@ type Node struct {
 	Apps      apps.Policy
 	History   *history.History
 	Locations *dns.Locations // nil without --geo-db
+	OwnNames  hosts.OwnNames
 	// DevApp is the app that 'trunkline dev' creates. The console names it on any node.
 	DevApp wire.AppID
 	Dev    *Dev // nil for a production node
 
 	Status func() admin.Status
+	// Certificate returns the value of [admin.HostRoute.Certificate] for a host.
+	Certificate func(host string) string
 	// CheckCluster returns an error if the node's table may be stale.
 	CheckCluster func() error
 	// Leave drains the node, removes it from the cluster and stops it.
@@ -90,6 +95,7 @@ type API struct {
 	clientURL func(*http.Request) string
 	node      Node
 	cluster   clusterHandler
+	hosts     hostHandler
 	joined    atomic.Bool
 
 	// Join fills in these handlers before it sets joined, so only routes marked afterJoin may use them.
@@ -104,6 +110,7 @@ func New(node Node, cfg admin.Config) (_ *API, err error) {
 	c := node.Cluster
 	a := &API{id: cfg.NodeID, log: cfg.Log, clientURL: cfg.ClientURL, node: node}
 	a.cluster = clusterHandler{node: a.id, cluster: c, maxVoters: node.MaxVoters, leaveCluster: node.Leave}
+	a.hosts = hostHandler{cluster: c, own: node.OwnNames, certificate: node.Certificate, log: a.log}
 	a.Live = live.NewHub(a.overview.observe)
 	if cfg.ConsoleFiles, err = readConsoleFiles(); err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func IsListed(table *placement.Table, app string) bool {
 func (h *appHandler) list(*http.Request) (any, error) {
 	list := []admin.App{}
 	for _, a := range h.cluster.Table().Apps() {
-		list = append(list, describeApp(a))
+		list = append(list, h.describe(a))
 	}
 	return admin.AppList{Apps: list}, nil
 }
@@ -59,11 +59,12 @@ func (h *appHandler) get(_ *http.Request, id wire.AppID) (any, error) {
 	if !ok {
 		return nil, apiError(placement.ErrNoApp)
 	}
-	return describeApp(a), nil
+	return h.describe(a), nil
 }
 
-func describeApp(a placement.App) admin.App {
+func (h *appHandler) describe(a placement.App) admin.App {
 	out := admin.App{ID: a.ID.String(), Listed: a.Listed, Secrets: []string{}, Settings: apiSettings(a.Settings)}
+	out.Hosts = hostsOf(h.cluster.Table().Routes(), a.ID)
 	for _, s := range a.Secrets {
 		out.Secrets = append(out.Secrets, hex.EncodeToString(s.Hash[:]))
 	}
@@ -148,7 +149,7 @@ func (h *appHandler) create(r *http.Request, req admin.CreateAppRequest) (any, e
 		return nil, appChangeError(err)
 	}
 	err = h.cluster.PutApp(r.Context(), id, secret, settings)
-	app := describeApp(placement.App{ID: id, Listed: true, Secrets: []placement.Secret{secret}, Settings: settings})
+	app := h.describe(placement.App{ID: id, Listed: true, Secrets: []placement.Secret{secret}, Settings: settings})
 	return admin.Created{Result: admin.CreatedApp{App: app, Secret: generated}}, appChangeError(err)
 }
 

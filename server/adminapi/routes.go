@@ -76,6 +76,9 @@ func (a *API) routes() []route {
 		{"PUT /v1/apps/{app}/webhook", operator, afterJoin, withAppAndBody(a.apps.setWebhook)},
 		{"DELETE /v1/apps/{app}/webhook", operator, afterJoin, withApp(a.apps.removeWebhook)},
 		{"POST /v1/apps/{app}/webhook/test", operator, afterJoin, withApp(a.apps.testWebhook)},
+		{"GET /v1/routes", ownApp, afterJoin, a.hosts.list},
+		{"POST /v1/apps/{app}/routes", operator, afterJoin, withAppAndBody(a.hosts.set)},
+		{"DELETE /v1/apps/{app}/routes", operator, afterJoin, withApp(a.hosts.remove)},
 
 		{"GET /v1/cluster", operator, anytime, withOldFields(a.cluster.status)},
 		{"PUT /v1/cluster/profile", operator, afterJoin, withBody(a.cluster.setProfile)},

@@ -35,6 +35,9 @@ type ACMEConfig struct {
 	Email   string
 	Domains []string // lowercase names, each with its own certificate
 	Server  string   // URL of the ACME directory
+	// Hosts returns the names of apps, which change while the node runs, and are neither in Domains nor in Zone. A name with a
+	// new version, never 0, is ordered without a pause if it lacks a certificate. Hosts may be nil.
+	Hosts func() map[string]uint64
 	// Zone is the DNS zone that the nodes serve, if any. Domains in the zone use DNS-01 challenges, the only kind that can
 	// validate a wildcard.
 	Zone string
@@ -99,9 +102,17 @@ func (a *ACME) Run(ctx context.Context) error {
 			orders.Go(func() { a.obtainCertificate(ctx, config, domain) })
 		}
 	}
+	hosts := hostOrders{a, r, map[string]hostOrder{}}
+	defer hosts.stop()
+	hosts.update(ctx)
 	close(a.loaded)
-	for every := time.Second; sleep.For(ctx, every); {
-		every = a.renewCheckInterval()
+	for checked := (time.Time{}); sleep.For(ctx, time.Second); {
+		hosts.update(ctx)
+		every := a.renewCheckInterval()
+		if time.Since(checked) < every {
+			continue
+		}
+		checked = time.Now()
 		r.cache.SetOptions(a.cacheOptions(every)) // calling this before the first sleep would race with the cache's goroutine
 		if err := r.cache.RenewManagedCertificates(ctx); err != nil {
 			a.cfg.Log.Error("certificate renewal check failed", "err", err)
@@ -208,15 +219,12 @@ func (a *ACME) obtainCertificate(ctx context.Context, config *certmagic.Config, 
 	}
 }
 
-// renewCheckInterval returns the time between renewal checks: ten minutes, or less if a certificate is short-lived or not
-// issued yet.
+// renewCheckInterval returns the time between renewal checks: ten minutes, or less if a certificate is short-lived.
 func (a *ACME) renewCheckInterval() time.Duration {
 	every := certmagic.DefaultRenewCheckInterval
-	for _, domain := range a.cfg.Domains {
+	for _, domain := range a.names() {
 		if leaf := a.leaf(domain); leaf != nil {
 			every = min(every, leaf.NotAfter.Sub(leaf.NotBefore)/50)
-		} else {
-			every = 0 // check often until the certificate is issued and its lifetime is known
 		}
 	}
 	return max(every, time.Second)
@@ -232,9 +240,9 @@ func (a *ACME) leaf(domain string) *x509.Certificate {
 	return nil
 }
 
-// Certificates returns one entry per domain, including domains that still await a certificate.
+// Certificates returns one entry per domain and host, including those that still await a certificate.
 func (a *ACME) Certificates() (out []Info) {
-	for _, domain := range a.cfg.Domains {
+	for _, domain := range a.names() {
 		c := Info{Names: []string{domain}}
 		if leaf := a.leaf(domain); leaf != nil {
 			c.Expires = leaf.NotAfter
@@ -250,7 +258,7 @@ func (a *ACME) Collect(emit metrics.Emit) { metrics.Collect(emit, &a.stats) }
 func (a *ACME) managesName(name string) bool {
 	name = strings.ToLower(strings.TrimSuffix(name, "."))
 	_, parent, _ := strings.Cut(name, ".")
-	return slices.Contains(a.cfg.Domains, name) || slices.Contains(a.cfg.Domains, "*."+parent)
+	return a.hosts()[name] != 0 || slices.Contains(a.cfg.Domains, name) || slices.Contains(a.cfg.Domains, "*."+parent)
 }
 
 // certificate returns the certificate for the server name in hello, or nil if that certificate has not been issued yet. For
@@ -282,7 +290,7 @@ func (a *ACME) challengeConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) 
 		return nil, errors.New("serve TLS-ALPN-01 challenge: ACME client is not running")
 	}
 	if !a.managesName(hello.ServerName) {
-		return nil, fmt.Errorf("serve TLS-ALPN-01 challenge: domain %.64q is not in --acme-domain", hello.ServerName)
+		return nil, fmt.Errorf("serve TLS-ALPN-01 challenge: domain %.64q is not in --acme-domain and has no route", hello.ServerName)
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{challengeALPN}, GetCertificate: r.config.GetCertificate}, nil
 }

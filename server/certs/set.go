@@ -3,6 +3,7 @@ package certs
 import (
 	"context"
 	"crypto/tls"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,6 +40,12 @@ func (s *Set) Certificates() []Info {
 		return s.Files.Certificates()
 	}
 	return append(s.Files.Certificates(), s.ACME.Certificates()...)
+}
+
+// Covers reports whether the set has a certificate for host, other than the temporary one.
+func (s *Set) Covers(host string) bool {
+	matches := func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil }
+	return slices.ContainsFunc(s.Files, matches) || s.ACME != nil && s.ACME.leaf(host) != nil || s.devCA != nil && slices.Contains(s.devCA.hosts, host)
 }
 
 // DevHash returns the hash that browsers need to trust the dev certificate. It returns "" for other certificates.

@@ -52,6 +52,9 @@ func (s storage) Load(ctx context.Context, key string) ([]byte, error) {
 		}
 		data, ok = s.Record(key)
 	}
+	if !ok && strings.HasPrefix(key, "certificates/") { // ends a failing renewal, and frees its lock, once the host's route is deleted
+		return nil, certmagic.ErrNoRetry{Err: fs.ErrNotExist}
+	}
 	if !ok {
 		return nil, fs.ErrNotExist
 	}

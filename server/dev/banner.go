@@ -17,6 +17,7 @@ type Banner struct {
 	Addrs      map[string][]string // the bound addresses, by socket name
 	RemoteAddr string              // the client address for other devices, if the port is bound on all interfaces
 	HTTPSError string              // why HTTPSPort could not be bound
+	Route      *Route              // nil without --room
 
 	Version, CAFile       string
 	DataDir, TLS, DNSZone string // the values of these flags
@@ -60,10 +61,11 @@ func (b Banner) text(members []Member, hasBots bool) string {
 	for _, other := range members[1:] {
 		line(other.Name, "region "+other.Region, other.IP)
 	}
+	_, port, _ := net.SplitHostPort(addrs["client"][0])
 	_ = bannerExamples.Execute(&out, map[string]any{ // writing to memory cannot fail
 		"App": wire.AppIDOf(Secret).String(), "Secret": Secret, "CA": b.CAFile, "TLS": b.TLS,
 		"Client": localAddr(addrs["client"][0]), "Host": hostOf(localAddr(addrs["client"][0])),
-		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0], "Bots": hasBots,
+		"Tunnel": localAddr(addrs["tunnel"][0]), "Admin": addrs["admin"][0], "Bots": hasBots, "Route": b.Route, "Port": port,
 	})
 	return out.String()
 }
@@ -84,6 +86,17 @@ var bannerExamples = template.Must(template.New("").Parse(`
 {{- with .CA}}
   CA       {{.}}
 {{- end}}
+{{- if .Route}}
+
+Start your server, and then an agent with the server's port in place of 3000:
+  trunkline agent{{if ne .Tunnel "localhost:7147" "127.0.0.1:7147"}} --node {{.Tunnel}}{{end}} ws://localhost:3000
+
+Clients of the room "lobby" then connect to:
+  ws{{if eq .TLS "on"}}s{{end}}://{{.Host}}:{{.Port}}{{.Route.Example}}
+{{- if .Route.NeedsToken}}
+  (TOKEN is from 'trunkline token'. If your server has its own login, add --login server.)
+{{- end}}
+{{- else}}
 
 Backend (in a clone of Trunkline):
   node examples/chat/backend.mjs {{.Tunnel}}
@@ -92,6 +105,7 @@ Backend (in a clone of Trunkline):
 
 Backend on a Hathora SDK:
   {{with .CA}}NODE_EXTRA_CA_CERTS={{.}} {{end}}COORDINATOR_HOST={{.Host}} APP_SECRET={{.Secret}} node YOUR-BACKEND.mjs
+{{- end}}
 {{- end}}
 
 Shell:

@@ -35,6 +35,8 @@ type Member struct {
 
 // Cluster holds what the nodes of one process share.
 type Cluster struct {
+	Route *Route // nil without --room
+
 	members []Member
 	delayed bool
 	keys    *trust.Keys // nil for a single node

@@ -26,12 +26,14 @@ import (
 	"github.com/letsencrypt/pebble/v2/wfe"
 	"github.com/miekg/dns"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
 const (
 	edgeName = "edge.test"
+	lateName = "late.test"
 	// certificateLifetime is the validity period of issued certificates, in seconds.
 	certificateLifetime = 30
 	renewAfter          = 10 * time.Second
@@ -43,6 +45,7 @@ type acmeServer struct {
 	roots        *x509.CertPool // root CAs for verifying the issued certificates
 	nodes        harness.Cluster
 	queries      atomic.Uint32
+	lateResolves atomic.Bool   // whether lateName has an address
 	nodesStarted chan struct{} // closed once all nodes have started; ACME requests block until then
 }
 
@@ -100,6 +103,9 @@ func (a *acmeServer) resolve(w dns.ResponseWriter, q *dns.Msg) {
 			m = answer
 		}
 	case dns.TypeA:
+		if q.Question[0].Name == lateName+"." && !a.lateResolves.Load() {
+			break
+		}
 		host := a.nodes[int(a.queries.Add(1))%len(a.nodes)].IP
 		m.Answer = []dns.RR{&dns.A{
 			Hdr: dns.RR_Header{Name: q.Question[0].Name, Rrtype: dns.TypeA, Class: dns.ClassINET}, A: net.ParseIP(host),
@@ -204,6 +210,45 @@ func TestCertificateIsOrderedByHTTP(t *testing.T) {
 	answer.Body.Close()
 	if to := answer.Header.Get("Location"); to != "https://"+edgeName+"/rooms?a=b" {
 		t.Errorf("plain HTTP redirects to %q", to)
+	}
+}
+
+// A route orders a certificate for its host, which all nodes then serve. A host without a DNS record delays no other name, and
+// is ordered at once when its route is set again.
+func TestHostsOfAppsGetCertificates(t *testing.T) {
+	t.Parallel()
+	a, nodes := startWithACME(t, 9, 8080, 2)
+	a.waitNewCertificate(t, nodes)
+	ctx, api := t.Context(), nodes[0].AdminAPI()
+	app, err := api.CreateApp(ctx, admin.CreateAppRequest{})
+	harness.Check(t, err)
+	setRoute := func(host string) {
+		route, err := api.SetRoute(ctx, app.ID, admin.RouteRequest{Host: host, DefaultRoom: "home"})
+		if err != nil || route.Certificate != admin.CertificatePending {
+			t.Fatalf("set %s: got %+v, %v", host, route, err)
+		}
+	}
+	waitServed := func(host, oldSerial string) (serial string) {
+		harness.WaitFor(t, "a new certificate for "+host+" at both nodes", func() bool {
+			serial, _ = a.fetchSerialForName(nodes[0].Client, host)
+			other, _ := a.fetchSerialForName(nodes[1].Client, host)
+			return serial != "" && serial == other && serial != oldSerial
+		})
+		return serial
+	}
+	setRoute(lateName)
+	harness.WaitFor(t, "the order to fail", func() bool { return strings.Contains(nodes[0].Log()+nodes[1].Log(), "will retry") })
+	setRoute("docs.test")
+	first := waitServed("docs.test", "")
+	waitServed("docs.test", first)
+	a.waitNewCertificate(t, nodes)
+
+	a.lateResolves.Store(true)
+	setRoute(lateName)
+	waitServed(lateName, "")
+	harness.Check(t, api.DeleteRoute(ctx, app.ID, lateName))
+	if _, err := a.fetchSerialForName(nodes[0].Client, lateName); err == nil {
+		t.Error("the certificate of a deleted route is served")
 	}
 }
 

@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+)
+
+// Values of RouteRequest.Login.
+const (
+	LoginToken  = "token"  // the node requires a Trunkline token
+	LoginServer = "server" // the app's server checks logins
+)
+
+// Values of HostRoute.Certificate.
+const (
+	CertificateReady   = "ready"
+	CertificatePending = "pending" // the ACME server has not issued it yet
+	CertificateMissing = "missing" // no file covers the host, and the node does not use ACME
+	CertificateTLSOff  = "tls-off" // a proxy must have the certificate
+)
+
+// RouteRequest is the body of POST /v1/apps/{app}/routes. It needs a rule or a default room.
+type RouteRequest struct {
+	Host        string   `json:"host"`
+	Rules       []string `json:"rules"`                 // path:/docs/{room}, query:NAME or header:NAME; the first match names the room
+	DefaultRoom string   `json:"defaultRoom,omitempty"` // takes the requests that match no rule
+	Login       string   `json:"login"`                 // default: LoginToken
+}
+
+// HostRoute describes a host name of an app.
+type HostRoute struct {
+	App string `json:"appId"`
+	RouteRequest
+	Certificate string `json:"certificate"` // at the node that has responded
+}
+
+// RouteList is the response to GET /v1/routes.
+type RouteList struct {
+	Routes []HostRoute `json:"routes"` // sorted by host
+}
+
+// SetRoute gives a host to an app, or replaces the host's settings. It fails with [Exists] if another app has the host, a parent
+// domain of it, or a subdomain.
+func (c *Client) SetRoute(ctx context.Context, app string, req RouteRequest) (r HostRoute, err error) {
+	return r, c.do(ctx, http.MethodPost, appPath(app)+"/routes", nil, req, &r)
+}
+
+// Routes returns the routes of an app, or of all apps if app is empty.
+func (c *Client) Routes(ctx context.Context, app string) (l RouteList, err error) {
+	return l, c.do(ctx, http.MethodGet, "/v1/routes", url.Values{"app": {app}}, nil, &l)
+}
+
+// DeleteRoute takes a host from an app. It fails with [NotFound] if the app does not have the host.
+func (c *Client) DeleteRoute(ctx context.Context, app, host string) error {
+	return c.do(ctx, http.MethodDelete, appPath(app)+"/routes", url.Values{"host": {host}}, nil, nil)
+}

@@ -1,0 +1,85 @@
+package main
+
+import (
+	"context"
+	"io"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+type routeCommand struct {
+	Set    routeSetCommand    `cmd:"" help:"Give an app a host name, or replace all settings of that host."`
+	List   routeListCommand   `cmd:"" help:"List the hosts of apps, with the state of their certificates."`
+	Delete routeDeleteCommand `cmd:"" help:"Take a host name from an app. Open connections continue."`
+}
+
+type routeHostArg struct {
+	Host string `arg:"" help:"Host name, such as docs.example.com."`
+}
+
+type routeSetCommand struct {
+	appFlags
+	routeHostArg
+	server.RouteFlags
+}
+
+func (c *routeSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	if len(c.Room) == 0 && c.DefaultRoom == "" {
+		return usageErrorf("missing --room; say where requests name their room, as in --room 'path:/{room}', query:room or header:X-Room")
+	}
+	route, err := client.SetRoute(ctx, app, admin.RouteRequest{Host: c.Host, Rules: c.Room, DefaultRoom: c.DefaultRoom, Login: c.Login})
+	if err != nil {
+		return err
+	}
+	defer warnOfMissingCertificate(w, route)
+	return c.print(w, route, func(t io.Writer) {
+		writeRow(t, "host", route.Host)
+		writeRow(t, "room", orDash(strings.Join(route.Rules, " ")))
+		writeRow(t, "default room", orDash(route.DefaultRoom))
+		writeRow(t, "login", route.Login)
+		writeRow(t, "certificate", route.Certificate)
+		if route.Certificate == admin.CertificatePending {
+			writeRow(t, "The order needs a DNS record that leads the host to the nodes. If you add one later, repeat this command to order at once.")
+		}
+	})
+}
+
+func warnOfMissingCertificate(w *cli, route admin.HostRoute) {
+	if route.Certificate == admin.CertificateMissing {
+		w.warn("no certificate covers " + route.Host + ", so its TLS clients will fail; add one with --tls-cert on every node, " +
+			"or see docs/operations/certificates.md")
+	}
+}
+
+type routeListCommand struct {
+	queryFlags
+	appSecretFlag
+	App string `arg:"" optional:"" help:"Name, ID or ID prefix of the app. Default: all apps."`
+}
+
+func (c *routeListCommand) selectedApp() string { return c.App }
+
+func (c *routeListCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	list, err := client.Routes(ctx, app)
+	for _, r := range list.Routes {
+		warnOfMissingCertificate(w, r)
+	}
+	return c.printResult(w, list, err, func(t io.Writer) {
+		writeRow(t, "HOST", "APP", "ROOM", "DEFAULT ROOM", "LOGIN", "CERTIFICATE")
+		for _, r := range list.Routes {
+			writeRow(t, r.Host, shortID(r.App), orDash(strings.Join(r.Rules, " ")), orDash(r.DefaultRoom), r.Login, r.Certificate)
+		}
+	})
+}
+
+type routeDeleteCommand struct {
+	appFlags
+	routeHostArg
+}
+
+func (c *routeDeleteCommand) Run(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	err := client.DeleteRoute(ctx, app, c.Host)
+	return c.printResult(w, map[string]string{"appId": app, "deleted": c.Host}, err, func(t io.Writer) { writeRow(t, "deleted", c.Host) })
+}

@@ -1,0 +1,156 @@
+package placement
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// RoutesLevel is the feature level that adds routes.
+const RoutesLevel = 3
+
+// MaxRoutes limits the routes of a table. The certificate of each host takes three of the MaxRecords.
+const MaxRoutes = 100
+
+// Package hostroute has narrower limits, which can change without changing the format.
+const (
+	maxRouteRules = 32
+	maxRouteText  = 255
+)
+
+// Route gives a host name to an app. The table does not interpret Rules, DefaultRoom and ServerLogin.
+type Route struct {
+	Host        string // lowercase ASCII
+	App         wire.AppID
+	Rules       []string
+	DefaultRoom string
+	ServerLogin bool
+	Version     uint64 // index of the entry that last set the route
+}
+
+func (r *Route) layout(c *codec) {
+	n := uint8(len(r.Rules))
+	c.text(&r.Host, maxRouteText).app(&r.App).text(&r.DefaultRoom, maxRouteText).bool(&r.ServerLogin)
+	if c.u8(&n, maxRouteRules); !c.writing && n > 0 {
+		r.Rules = make([]string, n)
+	}
+	for i := range r.Rules {
+		c.text(&r.Rules[i], maxRouteText)
+	}
+}
+
+// Routes holds all routes of a table. It must not be modified.
+type Routes struct {
+	All []Route // sorted by host
+}
+
+// Routes returns the current routes, and the same pointer until they change. It is lock-free and does not allocate.
+func (t *Table) Routes() *Routes { return t.state.Load().routes.Load() }
+
+// Rival returns a route of another app than app, whose host is the given one, or a parent domain or subdomain of it. Browsers
+// can share cookies between such hosts.
+func (r *Routes) Rival(app wire.AppID, host string) (Route, bool) {
+	for _, other := range r.All {
+		if other.App != app && (strings.HasSuffix("."+host, "."+other.Host) || strings.HasSuffix(other.Host, "."+host)) {
+			return other, true
+		}
+	}
+	return Route{}, false
+}
+
+// removeRoutes reports whether any route has matched.
+func (c *tableState) removeRoutes(match func(Route) bool) bool {
+	all := c.routes.Load().All
+	if !slices.ContainsFunc(all, match) {
+		return false
+	}
+	c.routes.Store(&Routes{slices.DeleteFunc(slices.Clone(all), match)})
+	return true
+}
+
+func (c *tableState) putRoute(route Route) Outcome {
+	routes := c.routes.Load()
+	_, taken := routes.Rival(route.App, route.Host)
+	i, replaces := slices.BinarySearchFunc(routes.All, route.Host, func(r Route, host string) int { return strings.Compare(r.Host, host) })
+	switch e := c.appIndex.find(route.App); {
+	case c.level < RoutesLevel || route.Host == "":
+		return Refused
+	case e == nil || !e.listed:
+		return NoApp
+	case taken:
+		return Stale
+	case replaces:
+		c.routes.Store(&Routes{slices.Concat(routes.All[:i], []Route{route}, routes.All[i+1:])})
+	case len(routes.All) >= MaxRoutes:
+		return Full
+	default:
+		c.routes.Store(&Routes{slices.Concat(routes.All[:i], []Route{route}, routes.All[i:])})
+	}
+	return Done
+}
+
+// PutRoute creates or replaces a route of a listed app, and ignores Route.Version. The outcome is Stale if the route has a
+// [Routes.Rival], and Full at MaxRoutes.
+type PutRoute struct{ Route }
+
+func (*PutRoute) Kind() Kind { return KindPutRoute }
+
+func (*PutRoute) NeedsLevel() uint16 { return RoutesLevel }
+
+func (p *PutRoute) apply(c *tableState, index uint64) Result {
+	route := p.Route
+	route.Version = index
+	return Result{Outcome: c.putRoute(route)}
+}
+
+// DeleteRoute removes a route. The outcome is Stale unless the app has the host.
+type DeleteRoute struct {
+	App  wire.AppID
+	Host string
+}
+
+func (*DeleteRoute) Kind() Kind { return KindDeleteRoute }
+
+func (*DeleteRoute) NeedsLevel() uint16 { return RoutesLevel }
+
+func (d *DeleteRoute) layout(c *codec) { c.app(&d.App).text(&d.Host, maxRouteText) }
+
+func (d *DeleteRoute) apply(c *tableState, _ uint64) Result {
+	if !c.removeRoutes(func(r Route) bool { return r.App == d.App && r.Host == d.Host }) {
+		return Result{Outcome: Stale}
+	}
+	return Result{Outcome: Done}
+}
+
+// appendRoutes appends the part of sectionRecords between the locks and the bans, from RoutesLevel on:
+//
+//	u32 n | n times: route, u64 version
+func (s *Snapshot) appendRoutes(dst []byte) []byte {
+	if s.level < RoutesLevel {
+		return dst
+	}
+	out := appendTo(dst)
+	out.count(len(s.routes.All))
+	for _, r := range s.routes.All {
+		r.layout(out)
+		out.u64(&r.Version)
+	}
+	return out.b
+}
+
+func (s *restorer) readRoutes(in *codec) error {
+	if s.c.level < RoutesLevel {
+		return nil
+	}
+	previous := ""
+	for range in.count(0) {
+		var r Route
+		r.layout(in)
+		if in.u64(&r.Version); in.failed || r.Host <= previous || r.Version > s.c.index || s.c.putRoute(r) != Done {
+			return snapshotError("malformed route %q", r.Host)
+		}
+		previous = r.Host
+	}
+	return nil
+}

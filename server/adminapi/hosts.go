@@ -1,0 +1,122 @@
+package adminapi
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/cluster"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/server/hosts"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// hostHandler serves the routes that give host names to apps.
+type hostHandler struct {
+	cluster     *cluster.Node
+	own         hosts.OwnNames
+	certificate func(host string) string
+	log         *slog.Logger
+}
+
+func (h *hostHandler) describe(r placement.Route) admin.HostRoute {
+	out := admin.HostRoute{App: r.App.String(), Certificate: h.certificate(r.Host)}
+	out.Host, out.Rules, out.DefaultRoom, out.Login = r.Host, append([]string{}, r.Rules...), r.DefaultRoom, admin.LoginToken
+	if r.ServerLogin {
+		out.Login = admin.LoginServer
+	}
+	return out
+}
+
+func hostsOf(routes *placement.Routes, app wire.AppID) (hosts []string) {
+	for _, r := range routes.All {
+		if r.App == app {
+			hosts = append(hosts, r.Host)
+		}
+	}
+	return hosts
+}
+
+func (h *hostHandler) list(r *http.Request) (any, error) {
+	selected := r.URL.Query().Get("app")
+	app, err := parseHexID("app ID", selected)
+	if selected != "" && err != nil {
+		return nil, err
+	}
+	list := admin.RouteList{Routes: []admin.HostRoute{}}
+	for _, route := range h.cluster.Table().Routes().All {
+		if selected == "" || route.App == app {
+			list.Routes = append(list.Routes, h.describe(route))
+		}
+	}
+	return list, nil
+}
+
+func (h *hostHandler) parse(r *http.Request, app wire.AppID, req admin.RouteRequest) (placement.Route, error) {
+	host, hostErr := hostroute.ParseHost(req.Host)
+	route := placement.Route{Host: host, App: app, Rules: req.Rules, DefaultRoom: req.DefaultRoom, ServerLogin: req.Login == admin.LoginServer}
+	_, rulesErr := hostroute.New(app, route.Rules, route.DefaultRoom, route.ServerLogin)
+	switch err := cmp.Or(hostErr, rulesErr, h.own.Check(host)); {
+	case err != nil:
+		return route, admin.BadRequest.Errorf("%v", err)
+	case host == hostroute.HostOf(r.Host):
+		return route, admin.BadRequest.Errorf("%s is a name of the cluster, because its admin API is there; choose another host", host)
+	case !route.ServerLogin && req.Login != "" && req.Login != admin.LoginToken:
+		return route, admin.BadRequest.Errorf("invalid login %.64q: must be %q or %q", req.Login, admin.LoginToken, admin.LoginServer)
+	}
+	return route, nil
+}
+
+func (h *hostHandler) set(r *http.Request, app wire.AppID, req admin.RouteRequest) (any, error) {
+	route, err := h.parse(r, app, req)
+	if err != nil {
+		return nil, err
+	}
+	if h.cluster.Table().Level() < placement.RoutesLevel {
+		return nil, admin.NotYet.Errorf("routes need feature level %d; upgrade all nodes, and see 'trunkline status'", placement.RoutesLevel)
+	}
+	switch err := h.cluster.PutRoute(r.Context(), route); {
+	case errors.Is(err, placement.ErrNoApp):
+		return nil, admin.NotFound.Errorf("app %.12s does not exist or is unlisted; create it with 'trunkline apps create'", app)
+	case errors.Is(err, placement.ErrFull):
+		return nil, admin.Refused.Errorf("the cluster has reached its limit of %d routes; see 'trunkline apps route list'", placement.MaxRoutes)
+	case errors.Is(err, placement.ErrStale):
+		return nil, h.conflict(route)
+	case err != nil:
+		return nil, appChangeError(err)
+	}
+	h.log.Info("an operator set a route", "app", app.String(), "host", route.Host)
+	return h.describe(route), nil
+}
+
+func (h *hostHandler) conflict(route placement.Route) error {
+	switch rival, found := h.cluster.Table().Routes().Rival(route.App, route.Host); {
+	case !found:
+		return admin.Unavailable.Errorf("another change of the routes has interfered; try again")
+	case rival.Host == route.Host:
+		return admin.Exists.Errorf("app %.12s has the host %s; remove it there with 'trunkline apps route delete'", rival.App, rival.Host)
+	default:
+		return admin.Exists.Errorf("app %.12s has the host %s, and browsers would share its cookies with %s; choose a host that is neither "+
+			"its parent domain nor its subdomain", rival.App, rival.Host, route.Host)
+	}
+}
+
+func (h *hostHandler) remove(r *http.Request, app wire.AppID) (any, error) {
+	host, err := hostroute.ParseHost(r.URL.Query().Get("host"))
+	if err != nil {
+		return nil, admin.BadRequest.Errorf("%v", err)
+	}
+	if err = placement.ErrStale; h.cluster.Table().Level() >= placement.RoutesLevel {
+		err = h.cluster.DeleteRoute(r.Context(), app, host)
+	}
+	if errors.Is(err, placement.ErrStale) {
+		return nil, admin.NotFound.Errorf("app %.12s has no route for %s; see 'trunkline apps route list'", app, host)
+	}
+	if err == nil {
+		h.log.Info("an operator deleted a route", "app", app.String(), "host", host)
+	}
+	return nil, appChangeError(err)
+}

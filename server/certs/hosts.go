@@ -1,0 +1,100 @@
+package certs
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/caddyserver/certmagic"
+)
+
+// forgetTimeout limits the deletion of a host's stored certificate, which waits for a quorum.
+const forgetTimeout = 10 * time.Second
+
+// hostOrders keeps a certificate for each of ACMEConfig.Hosts. Each host has its own goroutine, lock and backoff, so an order
+// that fails delays no other. Only ACME.Run uses the value.
+type hostOrders struct {
+	acme   *ACME
+	state  *certmagicState
+	orders map[string]hostOrder
+}
+
+type hostOrder struct {
+	version uint64
+	cancel  context.CancelFunc
+	done    chan struct{}
+}
+
+func (o hostOrder) stop() {
+	o.cancel()
+	<-o.done
+}
+
+// update loads or orders the certificates of new hosts, restarts the orders of hosts with a new version, and forgets the hosts
+// that are gone.
+func (h *hostOrders) update(ctx context.Context) {
+	hosts := h.acme.hosts()
+	for host, order := range h.orders {
+		version, exists := hosts[host]
+		if exists && version == order.version {
+			continue
+		}
+		if order.stop(); exists || h.forget(ctx, host) {
+			delete(h.orders, host)
+		} else {
+			order.version = 0 // the next update tries again, or restarts the order
+			h.orders[host] = order
+		}
+	}
+	for host, version := range hosts {
+		if _, known := h.orders[host]; !known {
+			h.orders[host] = h.start(ctx, host, version)
+		}
+	}
+}
+
+func (h *hostOrders) start(ctx context.Context, host string, version uint64) hostOrder {
+	ctx, cancel := context.WithCancel(ctx)
+	order := hostOrder{version, cancel, make(chan struct{})}
+	if _, err := h.state.config.CacheManagedCertificate(ctx, host); err == nil {
+		close(order.done)
+		return order
+	}
+	go func() {
+		defer close(order.done)
+		h.acme.obtainCertificate(ctx, h.state.config, host)
+	}()
+	return order
+}
+
+// forget ends the renewal of a host's certificate, and frees its records. It reports whether it has succeeded.
+func (h *hostOrders) forget(ctx context.Context, host string) bool {
+	h.state.cache.RemoveManaged([]certmagic.SubjectIssuer{{Subject: host}})
+	table, root := h.acme.cfg.Table, certmagic.StorageKeys.CertsSitePrefix(h.state.issuer.IssuerKey(), host)
+	if len(table.Records(root)) == 0 {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, forgetTimeout)
+	defer cancel()
+	// A node that lags must not delete the certificate of a route that was set again.
+	return table.CatchUp(ctx) == nil && !h.acme.managesName(host) && table.DeleteRecords(ctx, root) == nil
+}
+
+func (h *hostOrders) stop() {
+	for _, order := range h.orders {
+		order.stop()
+	}
+}
+
+func (a *ACME) hosts() map[string]uint64 {
+	if a.cfg.Hosts == nil {
+		return nil
+	}
+	return a.cfg.Hosts()
+}
+
+// names returns the domains, and then the hosts of apps.
+func (a *ACME) names() []string {
+	return slices.Concat(a.cfg.Domains, slices.Sorted(maps.Keys(a.hosts())))
+}

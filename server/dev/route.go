@@ -1,0 +1,82 @@
+package dev
+
+import (
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// Route is the dev app's route from --room. It applies to every host without a route of its own, because localhost is the only
+// name that resolves everywhere, and so it shares that host with the node.
+type Route struct {
+	route *hostroute.Route
+	rules []string
+}
+
+// NewRoute parses the flags of a route.
+func NewRoute(rules []string, defaultRoom string, serverLogin bool) (*Route, error) {
+	route, err := hostroute.New(wire.AppIDOf(Secret), rules, defaultRoom, serverLogin)
+	if err != nil {
+		return nil, err
+	}
+	return &Route{route, rules}, nil
+}
+
+var (
+	// nodePaths matches the node's files, and its paths that have an app ID.
+	nodePaths = regexp.MustCompile(`^(/connect|/auth/v1|/lobby/v2|/rooms/v1)?/[0-9a-fA-F]{64}(/|$)|` +
+		`^/(trunkline\.js|auto\.js|webtransport\.json|livez|readyz|registerApp|discovery/v[12]/ping|tunnel/v1|\.well-known/jwks\.json)$`)
+	// nodePrefixes are the node's, unless a rule begins with one.
+	nodePrefixes = []string{"/room/", "/agent/", "/users/"}
+)
+
+// find returns the route, or nil for a request to the node. A name under .localhost belongs wholly to the app, as in production.
+func (r *Route) find(host, path, query string) *hostroute.Route {
+	if strings.HasSuffix(hostroute.HostOf(host), ".localhost") || !r.isForNode(path, query) {
+		return r.route
+	}
+	return nil
+}
+
+func (r *Route) isForNode(path, query string) bool {
+	for _, prefix := range nodePrefixes {
+		if strings.HasPrefix(path, prefix) {
+			return !slices.ContainsFunc(r.rules, func(rule string) bool { return strings.HasPrefix(rule, "path:"+prefix) })
+		}
+	}
+	if _, hasRoom := r.route.Room(path, query, func(string) string { return "any" }); hasRoom {
+		return nodePaths.MatchString(path)
+	}
+	// The node also keeps its redirect to the console, and the ping and the join of Hathora's clients.
+	params, _ := url.ParseQuery(query) // malformed parameters are skipped
+	return nodePaths.MatchString(path) || query == "" && (path == "/" || path == "/ws") || params.Has("token") && strings.Count(path, "/") == 1
+}
+
+// NeedsToken reports whether clients must send a Trunkline token.
+func (r *Route) NeedsToken() bool { return !r.route.ServerLogin }
+
+// Example returns the path and query that a client of the room "lobby" requests, with any header that it must send.
+func (r *Route) Example() string {
+	target, header := "/", ""
+	if len(r.rules) > 0 {
+		switch kind, arg, _ := strings.Cut(r.rules[0], ":"); kind {
+		case "path":
+			target = strings.NewReplacer("{room}", "lobby", "*", "main").Replace(arg)
+		case "query":
+			target = "/?" + arg + "=lobby"
+		default:
+			header = " with the header '" + arg + ": lobby'"
+		}
+	}
+	switch {
+	case r.route.ServerLogin:
+		return target + header
+	case strings.Contains(target, "?"):
+		return target + "&token=TOKEN" + header
+	}
+	return target + "?token=TOKEN" + header
+}

@@ -1,0 +1,104 @@
+// Package hosts decides whether a host name belongs to an app or to the cluster.
+//
+// A [Directory] parses the table's routes at the first lookup after they have changed, so it needs no goroutine, and is never
+// older than the table.
+package hosts
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// OwnNames are the names at which a node serves all apps. An app that had one of them would receive the others' tokens.
+type OwnNames struct {
+	Hosts map[string]string // the origin of each name, such as a flag
+	Zone  string            // --dns-zone, or empty
+}
+
+// Check returns an error if host is one of the names.
+func (o OwnNames) Check(host string) error {
+	origin, own := o.Hosts[host]
+	if hostroute.Within(host, o.Zone) {
+		origin, own = "--dns-zone", true
+	}
+	if !own {
+		return nil
+	}
+	return fmt.Errorf("%s is a name of the cluster (%s), which all apps share; choose another host, and point its DNS record at the cluster",
+		host, origin)
+}
+
+// Directory finds the routes of apps. It is safe for concurrent use.
+type Directory struct {
+	Table *placement.Table
+	Own   OwnNames
+	Log   *slog.Logger
+
+	parsing sync.Mutex
+	parsed  atomic.Pointer[index]
+}
+
+type index struct {
+	source   *placement.Routes
+	routes   map[string]*hostroute.Route
+	versions map[string]uint64
+}
+
+// Find returns the route for a Host header, or nil if the host is the shared one.
+func (d *Directory) Find(header string) *hostroute.Route {
+	routes := d.current().routes
+	if len(routes) == 0 {
+		return nil
+	}
+	return routes[hostroute.HostOf(header)]
+}
+
+// Versions returns the [placement.Route.Version] of each host that Find knows. The map must not be modified.
+func (d *Directory) Versions() map[string]uint64 { return d.current().versions }
+
+func (d *Directory) current() *index {
+	if i := d.parsed.Load(); i != nil && i.source == d.Table.Routes() {
+		return i
+	}
+	d.parsing.Lock()
+	defer d.parsing.Unlock()
+	if i, source := d.parsed.Load(), d.Table.Routes(); i == nil || i.source != source {
+		d.parsed.Store(d.parse(source))
+	}
+	return d.parsed.Load()
+}
+
+// parse skips the routes for this node's own names, which another node with other flags may have accepted.
+func (d *Directory) parse(source *placement.Routes) *index {
+	i := &index{source: source, routes: map[string]*hostroute.Route{}, versions: map[string]uint64{}}
+	for _, r := range source.All {
+		route, err := hostroute.New(r.App, r.Rules, r.DefaultRoom, r.ServerLogin)
+		if err == nil {
+			err = d.Own.Check(r.Host)
+		}
+		if err != nil {
+			d.Log.Warn("ignoring a route; remove it with 'trunkline apps route delete'", "host", r.Host, "app", r.App.String(), "err", err)
+			continue
+		}
+		route.Host, route.SharedDomain = r.Host, sharedDomain(r, source.All)
+		i.routes[r.Host], i.versions[r.Host] = route, r.Version
+	}
+	return i
+}
+
+// sharedDomain returns the value of [hostroute.Route.SharedDomain].
+func sharedDomain(r placement.Route, all []placement.Route) string {
+	domain := r.Host
+	isInDomain := func(other placement.Route) bool { return other.App != r.App && hostroute.Within(other.Host, domain) }
+	for domain != "" && !slices.ContainsFunc(all, isInDomain) {
+		_, domain, _ = strings.Cut(domain, ".")
+	}
+	return domain
+}

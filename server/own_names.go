@@ -1,0 +1,46 @@
+package server
+
+import (
+	"net/url"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/server/certs"
+	"github.com/trunkline-edge/trunkline/server/hosts"
+)
+
+// ownNames returns the names that no route may take. Certificate files also cover the hosts of apps, so only their first name
+// counts, and only if no flag names the cluster.
+func (s *Config) ownNames(files certs.Files) hosts.OwnNames {
+	own := hosts.OwnNames{Hosts: map[string]string{}, Zone: s.zone()}
+	add := func(name, origin string) {
+		if host, err := hostroute.ParseHost(name); err == nil { // no route can have any other name
+			own.Hosts[host] = origin
+		}
+	}
+	if len(files) > 0 && s.PublicURL == "" && len(s.ACMEDomain) == 0 && s.DNSZone == "" {
+		add(files.Certificates()[0].Names[0], "the first name in --tls-cert, because --public-url is not set")
+	}
+	add(s.NodeID, "--node-id")
+	add(s.AdvertiseAddr, "--advertise-addr")
+	for _, domain := range s.ACMEDomain {
+		add(domain, "--acme-domain")
+	}
+	if public, err := url.Parse(s.PublicURL); err == nil {
+		add(public.Hostname(), "--public-url")
+	}
+	return own
+}
+
+// certificateState returns the value of [admin.HostRoute.Certificate] for an app's host.
+func (n *node) certificateState(host string) string {
+	switch {
+	case n.tls == nil:
+		return admin.CertificateTLSOff
+	case n.certs.Covers(host):
+		return admin.CertificateReady
+	case n.certs.ACME != nil:
+		return admin.CertificatePending
+	}
+	return admin.CertificateMissing
+}
