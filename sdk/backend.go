@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -35,6 +36,14 @@ type Handlers struct {
 	Leave func(r *Room, session *Session)
 	// Message handles a message from a session. data is only valid during the call.
 	Message func(r *Room, from *Session, data []byte)
+	// Request handles an HTTP request to the room, whose whole body has arrived. The path is what follows the room's name, so an
+	// http.ServeMux can route it. The response is buffered, and leaves after the room's changes are committed to
+	// BackendConfig.Store. Call [Detach] to stream a response or to wait for something. A request is no session: it causes
+	// neither Join nor Leave. If Request is nil, the status is 501.
+	//
+	// With a Store, a request with an Idempotency-Key runs the handler once, and a duplicate gets the first response. A panic
+	// gives status 500, and the backend gives up the room only if it has a Store.
+	Request func(r *Room, w http.ResponseWriter, req *http.Request, caller Caller)
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. If Save returns an error, the
 	// backend logs the error and calls Save again after a second. Load reads the content with Room.Saved.
 	//
@@ -60,6 +69,9 @@ type Handlers struct {
 // BackendConfig configures a backend.
 type BackendConfig struct {
 	// Addrs lists the tunnel addresses of one or more nodes, as "host:port". The backend tries them in turn.
+	//
+	// A URL such as "wss://edge.example.com" opens the tunnel as a WebSocket on the client port instead, through the proxy in
+	// HTTPS_PROXY unless NO_PROXY excludes the host. For "host:port" with TLS, that proxy is tried if the direct dial fails.
 	Addrs []string
 	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
 	InOrder bool
@@ -89,7 +101,7 @@ type BackendConfig struct {
 	TLS *tls.Config
 	// RootCAs replaces the system's root certificates. It is ignored if TLS is set.
 	RootCAs *x509.CertPool
-	// Plain disables TLS.
+	// Plain disables TLS for addresses of the form "host:port". The scheme of a URL decides for itself.
 	Plain bool
 	// Load returns the backend's utilization, from 0 to 1. It is called every 5 seconds. The default is the number of
 	// sessions divided by Capacity.

@@ -1,0 +1,78 @@
+package agent
+
+import (
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// Each session and request keeps its room for one of these times after its end. Clients that return earlier reach the same server.
+const (
+	emptyRoomTTL = 10 * time.Minute
+	// doubtfulRoomTTL follows an anonymous client that the server has neither clearly accepted nor rejected.
+	doubtfulRoomTTL = 30 * time.Second
+	// rejectedRoomTTL only lets the rejection reach the client's node, which drops the frames of a released room.
+	rejectedRoomTTL = time.Second
+)
+
+// loginTime is how long a server may take to reject a client whose upgrade it has accepted.
+const loginTime = time.Minute
+
+// roomUse is a Room.Data. It counts the room's sessions and requests, and releases the room when it is no longer needed.
+type roomUse struct {
+	timer   *time.Timer
+	leaving chans.Signal // when a move begins
+
+	mu        sync.Mutex
+	users     int // sessions and requests
+	keepUntil time.Time
+}
+
+func useOf(room *sdk.Room) *roomUse { return room.Data.(*roomUse) }
+
+func openRoom(room *sdk.Room, creator string, _ []byte) error {
+	room.Data = &roomUse{timer: time.AfterFunc(doubtfulRoomTTL, func() {
+		_ = room.Do(func() { // fails only if the room is already gone
+			if use := useOf(room); use.isIdle() && room.Release() != nil {
+				use.timer.Reset(doubtfulRoomTTL)
+			}
+		})
+	})}
+	if creator != "" {
+		useOf(room).begin()
+		useOf(room).end(emptyRoomTTL)
+	}
+	return nil
+}
+
+func closeRoom(room *sdk.Room) {
+	use := useOf(room)
+	use.begin() // so that no later end restarts the timer
+	use.timer.Stop()
+}
+
+func (u *roomUse) begin() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.users++
+}
+
+// end follows each begin, and keeps the room for at least ttl.
+func (u *roomUse) end(ttl time.Duration) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if until := time.Now().Add(ttl); until.After(u.keepUntil) {
+		u.keepUntil = until
+	}
+	if u.users--; u.users == 0 {
+		u.timer.Reset(time.Until(u.keepUntil))
+	}
+}
+
+func (u *roomUse) isIdle() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.users == 0 && !time.Now().Before(u.keepUntil)
+}
