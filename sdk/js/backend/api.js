@@ -77,6 +77,8 @@ export class Session {
    * be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
    */
   joinedByID = false;
+  /** The upgrade request of a plain WebSocket at /room/ or on the app's own host, with its URL and headers. @type {Request | undefined} */
+  request;
   #state;
 
   /** @param {SessionState} state @param {string} user @param {Info} info */

@@ -1,7 +1,8 @@
 // @trunkline/backend hosts rooms in a Node process. This file checks the options and keeps the backend attached to a node.
 //
 // A frame passes Tunnel (the socket), Router (all rooms) and RoomState (one room's handlers). RoomState and SessionState survive a
-// reconnect. Their parts on the current tunnel are Uplink and Channel. docs/reference/protocols.md describes the frames and epochs.
+// reconnect. Their parts on the current tunnel are Uplink and Channel. An HTTP request is an Exchange in its room's RoomRequests, and
+// ends with its tunnel. docs/reference/protocols.md describes the frames and epochs.
 
 /// <reference types="node" preserve="true" />
 
@@ -21,11 +22,13 @@ import { PROBE_MS, Tunnel } from "./tunnel.js";
 
 export { CloseError, Room, Session };
 export { directoryBucket } from "./buckets.js";
+export { fetchRoom } from "./fetch.js";
 export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
+/** @typedef {import("./requests.js").Caller} Caller */
 
 /**
  * @typedef {object} Options
@@ -55,6 +58,8 @@ export { issueToken } from "./token.js";
  * @property {(room: Room, session: Session) => unknown} [join] admits a session, or throws a CloseError
  * @property {(room: Room, session: Session) => unknown} [leave] runs when an admitted session ends
  * @property {(room: Room, session: Session, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
+ * @property {(room: Room, request: Request, caller: Caller) => Response | Promise<Response>} [request] answers an HTTP request. The
+ *   response leaves after the commit, and a streamed body is read while the room continues
  * @property {(room: Room) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
  *   move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
@@ -64,7 +69,7 @@ const OPTION_NAMES = [
   "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
   "rejoinWait", "store", "log",
 ];
-const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "save", "release"];
+const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "request", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
 const MAX_URGENT_BACKOFF_MS = 500;
@@ -153,7 +158,9 @@ export class Backend {
     const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
-    await waitAtMost(FINISH_MS, flush());
+    this.#router.intake = "held";
+    await waitAtMost(FINISH_MS, flush().then(() => this.#router.settleRequests()).then(flush));
+    this.#router.rooms.forEach((room) => room.requests.end());
     this.#tunnel?.send({ type: GO_AWAY, code: 1001 });
     this.#tunnel?.close();
     this.#newest?.close();
@@ -236,6 +243,7 @@ export class Backend {
       this.#warnOfFailure(next.address, `cannot move the tunnel to ${next.address}: ${error.message}`);
       if (old.ignoresGrants && !(error instanceof CloseError && error.code === NODE_IS_DRAINING)) return void old.abandon();
       old.ignoresGrants = false;
+      if (!this.#router.stopping) this.#router.intake = "open";
     }
   }
 
@@ -249,6 +257,7 @@ export class Backend {
   async #open(targets, timeout, old, probe) {
     const router = this.#router, { capacity } = this.#registration, target = targets[this.#attempts++ % targets.length];
     const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout), dialed = result instanceof Error ? undefined : result;
+    if (old && dialed && !probe) await router.settleRequests(); // the old node closes their channels after the registration
     // A connection can end while the dial waits for a better one. Its socket then has no event left for the tunnel.
     const failure = result instanceof Error ? result : new Error("the node closed the connection");
     const socket = dialed && !dialed.socket.destroyed ? dialed.socket : new Socket().destroy(failure);

@@ -1,6 +1,7 @@
 // Encodes and decodes the bodies of the frames that only backends use. See `go doc ./wire` for the layouts.
 
 import { FRAGMENT, HEARTBEAT, HELLO, HOLD, REGISTER, encode } from "./codec.js";
+import { RequestHead } from "./heads.js";
 
 /** The frame types of a move. They are defined here to keep them out of the client's bundle. */
 export const ROOM_STORE = 29, HANDLED = 30;
@@ -14,8 +15,8 @@ export const NODES = 32, FEATURE_NODES = 128;
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
-/** The protocol features that the backend offers: leases (4), moves on command (8), resuming and the list of nodes. */
-const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES;
+/** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes and requests (512). */
+const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */
@@ -90,17 +91,17 @@ export function decodeRegistered(payload) {
  * @property {string} version the version of the client's program
  */
 
-/** @param {Uint8Array} payload @returns {{ roomName: string, userName: string, info: Info }} */
+/** @typedef {{ roomName: string, userName: string, info: Info, head?: RequestHead }} Join */
+
+/** @param {Uint8Array} payload @returns {Join} */
 export function decodeJoin(payload) {
   const body = Buffer.from(payload);
   let at = 0;
-  const readText = () => {
-    const start = at + 2;
-    at = start + body.readUInt16BE(at);
-    return body.toString("utf8", start, at);
-  };
+  const readField = () => body.subarray(at + 2, at += 2 + body.readUInt16BE(at)), readText = () => String(readField());
   const [roomName, userName, data, address, transport] = Array.from({ length: 5 }, readText);
   const rtt = body.readUInt32BE(at);
   at += 4;
-  return { roomName, userName, info: { data: data ? JSON.parse(data) : undefined, address, transport, rtt, version: readText() } };
+  const info = { data: data ? JSON.parse(data) : undefined, address, transport, rtt, version: readText() };
+  const [, request] = Array.from({ length: 2 }, () => at < body.length ? readField() : undefined); // it follows the region
+  return { roomName, userName, info, head: request?.length ? new RequestHead(request) : undefined };
 }

@@ -1,14 +1,17 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "./codec.js";
 import { Room } from "./api.js";
-import { HANDLED, ROOM_STORE, SEQUENCE, decodeJoin } from "./bodies.js";
+import { HANDLED, ROOM_STORE, SEQUENCE } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
+import { Expiry } from "./expiry.js";
 import { Queue } from "./queue.js";
+import { RoomRequests } from "./requests.js";
 import { Channel, SessionState } from "./session.js";
 import { StoredRoom } from "./stored.js";
 import { Uplink } from "./uplink.js";
 /** @import { Frame } from "./codec.js" */
 /** @import { Session } from "./api.js" */
+/** @import { Join } from "./bodies.js" */
 /** @import { Data } from "./checks.js" */
 /** @import { Router } from "./router.js" */
 /** @import { Tunnel } from "./tunnel.js" */
@@ -79,6 +82,10 @@ export class RoomState {
     this.api = new Room(this);
     /** @type {StoredRoom | undefined} */
     this.stored = router.store && new StoredRoom(this, router, router.store);
+    /** @type {RoomRequests} */
+    this.requests = new RoomRequests(this, router);
+    /** @type {Expiry} */
+    this.expiry = new Expiry(this);
   }
 
   get canSend() {
@@ -100,6 +107,11 @@ export class RoomState {
     if (this.#running) return;
     this.#running = true;
     queueMicrotask(() => this.#runTasks());
+  }
+
+  /** Removes a task unless it has started. @param {Task} task */
+  dequeue(task) {
+    this.#inbox.remove(task);
   }
 
   /** Resolves when the tasks queued so far have finished. @returns {Promise<void>} */
@@ -128,7 +140,7 @@ export class RoomState {
   }
 
   /** Logs a handler's exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
-  #fail(handler, error) {
+  fail(handler, error) {
     this.#router.log.error(`trunkline: exception in ${handler} of room ${this.api.id}:`, error);
     if (this.stored) this.stored.abandoned = true;
     this.release();
@@ -146,7 +158,7 @@ export class RoomState {
       await call();
       return true;
     } catch (error) {
-      this.#fail(handler, error);
+      this.fail(handler, error);
       return false;
     }
   }
@@ -167,7 +179,7 @@ export class RoomState {
           return this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
         }
         this.#refuse(new CloseError(1011));
-        return this.#fail(handler, error);
+        return this.fail(handler, error);
       }
       if (this.phase !== "loading") return;
       this.phase = "active";
@@ -188,18 +200,19 @@ export class RoomState {
     this.name = name;
   }
 
-  /** Starts or resumes a session. @param {Required<Frame>} frame */
-  open(frame) {
-    const { roomName, userName, info } = decodeJoin(frame.payload), user = String(frame.user);
-    const key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
+  /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
+  open(frame, { roomName, userName, info, head }) {
+    const user = String(frame.user), key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
     let session = this.sessions.get(key);
     if (!session || session.closed) {
       this.sessions.set(key, session = new SessionState(this, key, user, info));
       session.api.joinedByID = !roomName;
+      session.api.request = head?.toRequest();
       if (resumed) session.sent.renumber();
+      else session.upgrade = head?.acceptUpgrade();
     }
     Object.assign(session.api, { name: userName, info });
-    if (roomName && !this.name) this.setName(roomName);
+    if (!head?.anonymous) this.expiry.cancel();
 
     const channel = new Channel(this.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
     session.addChannel(channel);
@@ -235,6 +248,8 @@ export class RoomState {
     const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
     if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
     this.stored?.markDirty();
+    if (session.upgrade) session.send(session.upgrade, false);
+    session.upgrade = undefined;
     this.#joining = session;
     this.present.set(session.api, session);
     try {
@@ -243,10 +258,11 @@ export class RoomState {
       this.present.delete(session.api);
       if (error instanceof CloseError) return this.closeSession(session, error);
       this.closeSession(session, new CloseError(1011));
-      return this.#fail("join", error);
+      return this.fail("join", error);
     } finally {
       this.#joining = undefined;
     }
+    if (!session.closed) this.expiry.cancel();
     if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
     session.joined = true;
     for (const each of session.channels) each.accept();
@@ -279,7 +295,7 @@ export class RoomState {
       if (isNew) await this.#router.handlers.message?.(this.api, session.api, message);
     } catch (error) {
       if (error instanceof CloseError) closeError = error;
-      else this.#fail("message", error);
+      else this.fail("message", error);
       if (seq && !closeError) await this.stored?.recordFailure(session, seq);
     }
     if (seq) { // the message counts as handled even after an exception, because a resend would throw again
@@ -343,6 +359,7 @@ export class RoomState {
     if (session.joined) remember(this.#ended, key, { connection, lastHandled });
     session.closed = true;
     session.joined = false;
+    this.expiry.check();
     return this.#leave(session);
   }
 
@@ -384,6 +401,7 @@ export class RoomState {
 
   /** @param {Task} action @returns {Promise<boolean>} */
   do(action) {
+    this.expiry.touch();
     return new Promise((resolve) => this.enqueue(async () => {
       resolve(this.phase === "active" && !this.#router.stopping && await this.#call("room.do", action));
     }));
@@ -397,7 +415,9 @@ export class RoomState {
     this.lifetime.abort();
     this.enqueue(async () => {
       if (this.stored) await this.stored.saveForRelease();
+      if (this.requests.size && !this.stored?.abandoned) await this.requests.settle();
       if (this.uplink.ended) return this.evict();
+      this.requests.end(); // the node repeats each request that is still open at the release
       for (const session of this.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
       this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
     });
@@ -405,6 +425,7 @@ export class RoomState {
 
   /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
   recordHandled(frame) {
+    this.expiry.cancel();
     remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
   }
 
@@ -439,6 +460,7 @@ export class RoomState {
       session.channels = [];
     }
     this.uplink.end();
+    this.requests.closeAll();
   }
 
   /** Ends the sessions that have not resumed on the current tunnel. */
@@ -452,6 +474,8 @@ export class RoomState {
     if (this.phase === "gone") return;
     this.phase = "gone";
     this.uplink.end();
+    this.requests.end();
+    this.expiry.cancel();
     if (this.stored) this.enqueue(() => this.#initialized && this.stored?.saveLast());
     this.enqueue(() => this.#initialized && this.#call("release", () => this.#router.handlers.release?.(this.api)));
     this.#router.remove(this);

@@ -1,5 +1,6 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
-import { HANDLED, ROOM_STORE } from "./bodies.js";
+import { HANDLED, ROOM_STORE, decodeJoin } from "./bodies.js";
+import { Exchange } from "./exchange.js";
 import { Lease } from "./lease.js";
 import { RoomState } from "./room.js";
 import { Uplink } from "./uplink.js";
@@ -19,6 +20,8 @@ export class Router {
   rooms = new Map();
   /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
   stopping = false;
+  /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
+  intake = "open";
   /** Handlers start only while the lease is held. */
   lease = new Lease();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
@@ -41,11 +44,12 @@ export class Router {
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   handle(tunnel, frame) {
     const channel = tunnel.channels.get(frame.channel);
+    if (channel instanceof Exchange) return channel.handle(frame);
     switch (frame.type) {
       case DATA:
         return channel?.session.room.receive(channel, frame);
       case OPEN:
-        return this.#findOrLoad(tunnel, frame).open(frame);
+        return this.#open(tunnel, frame);
       case HANDLED:
         return this.#findOrLoad(tunnel, frame).recordHandled(frame);
       case ROOM_STORE:
@@ -71,7 +75,16 @@ export class Router {
 
   /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
   resume(tunnel) {
+    if (!this.stopping) this.intake = "open";
     for (const room of this.rooms.values()) room.uplink = new Uplink(tunnel, room.id);
+  }
+
+  /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. */
+  async settleRequests() {
+    this.intake = "held";
+    await Promise.all([...this.rooms.values()].filter((room) => room.requests.size).map((room) => room.requests.settle()));
+    this.intake = "refused";
+    for (const room of this.rooms.values()) room.requests.refuseWaiting();
   }
 
   /** @param {RoomState} room */
@@ -98,6 +111,14 @@ export class Router {
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
+  #open(tunnel, frame) {
+    const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame);
+    if (join.roomName && !room.name) room.setName(join.roomName);
+    if (join.head && join.info.transport === "http") room.requests.open(frame, join, join.head);
+    else room.open(frame, join);
+  }
+
+  /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   #findOrLoad(tunnel, frame) {
     const { handlers } = this, existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
     if (!existing) room.initialize("load", () => handlers.load ? handlers.load(room.api) : handlers.create?.(room.api, "", Buffer.alloc(0)));
@@ -115,6 +136,7 @@ export class Router {
   #create(tunnel, frame) {
     const { handlers } = this, room = this.#find(frame) ?? this.#add(tunnel, frame);
     const data = room.uplink.assemble(frame, this.limits.maxMessage), user = String(frame.user);
+    room.expiry.cancel();
     if (!data) return;
     room.uplink.consume(data.length);
     room.initialize("create", () => handlers.create ? handlers.create(room.api, user, data) : handlers.load?.(room.api));

@@ -25,6 +25,8 @@ export class SessionState {
   hasMessages = false;
   joined = false;
   closed = false;
+  /** The response to a WebSocket upgrade, until it is sent as the session's first message. @type {Buffer | undefined} */
+  upgrade;
   /** Ends the session unless the client reconnects first. @type {NodeJS.Timeout | undefined} */
   resumeTimer;
 

@@ -23,11 +23,14 @@ import { checkText } from "./checks.js";
  * @property {Uint8Array} [content] the application's data
  * @property {Message[]} [handled] the last message of each client that `content` includes
  * @property {Message[]} [failed] messages that made a handler throw
+ * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 
 export const MAX_RECORD = 64 << 20;
 const MAGIC = "TRS1", SEAL = 1, STATE = 2;
+/** The magic of a record with sections, and the tag of the only section. */
+const MAGIC_SECTIONS = "TRS2", REQUESTS = 1;
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, CHECKSUM_SIZE = 32;
 const MAX_OPEN_ATTEMPTS = 32;
 /** The file with the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing. */
@@ -107,7 +110,7 @@ export const isStored = async (bucket, room) => recordNumbers(await bucket.list(
 export async function openStore(bucket, room, epoch) {
   const folder = folderName(room);
   const read = async (/** @type {number} */ number) => {
-    const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data);
+    const data = await bucket.read(folder, recordName(number)), record = data && decodeRecord(data, folder);
     if (data && !record) throw new Error(`open ${folder}: record ${number} is damaged; restore the folder from a backup`);
     return record;
   };
@@ -202,8 +205,10 @@ export class Writer {
 }
 
 /** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [] }) {
-  const header = Buffer.alloc(HEADER_SIZE, MAGIC), parts = [header];
+function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [], requests }) {
+  const header = Buffer.alloc(HEADER_SIZE, requests?.length ? MAGIC_SECTIONS : MAGIC);
+  /** @type {Buffer[]} */
+  const parts = [header];
   header[4] = kind;
   header.writeBigUInt64BE(epoch, 5);
   header.writeBigUInt64BE(BigInt(base), 13);
@@ -219,6 +224,11 @@ function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = 
       parts.push(fixed, user);
     }
   }
+  if (requests?.length) {
+    const start = Buffer.of(1, REQUESTS, 0, 0, 0, 0);
+    start.writeUInt32BE(requests.length, 2);
+    parts.push(start, requests);
+  }
   const size = parts.reduce((sum, part) => sum + part.length, content.length + CHECKSUM_SIZE);
   if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
   const record = Buffer.concat([...parts, content], size);
@@ -226,10 +236,12 @@ function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = 
   return record;
 }
 
-/** Returns undefined for a damaged record. @param {Buffer} data */
-function decodeRecord(data) {
-  const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4];
-  if (body.toString("latin1", 0, 4) !== MAGIC || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+/** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
+function decodeRecord(data, folder) {
+  const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4], magic = body.toString("latin1", 0, 4);
+  const tooNew = () => new Error(`open ${folder}: the room needs a newer SDK; upgrade @trunkline/backend`);
+  if (/^TRS[3-9]$/.test(magic)) throw tooNew();
+  if (magic !== MAGIC && magic !== MAGIC_SECTIONS || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
   /** @type {Message[][]} */
   const lists = [[], []];
   let at = HEADER_SIZE;
@@ -242,7 +254,14 @@ function decodeRecord(data) {
       at = end;
     }
   }
+  let requests;
+  for (let count = magic === MAGIC_SECTIONS ? body[at++] : 0; count > 0; count--) {
+    if (at + 5 > body.length) return;
+    if (body[at] > REQUESTS) throw tooNew();
+    if (requests || body[at] !== REQUESTS) return;
+    requests = body.subarray(at + 5, at += 5 + body.readUInt32BE(at + 1));
+  }
   if (at > body.length || kind !== SEAL && kind !== STATE) return;
-  const state = { content: body.subarray(at), handled: lists[0], failed: lists[1] };
+  const state = { content: body.subarray(at), handled: lists[0], failed: lists[1], ...requests && { requests } };
   return { kind, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state };
 }

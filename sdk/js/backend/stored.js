@@ -1,7 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { checkMessage } from "./checks.js";
+import { KeyedRequests } from "./keyed.js";
 import { FencedError, isStored, openStore } from "./store.js";
 /** @import { Data } from "./checks.js" */
+/** @import { Reply } from "./reply.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
 /** @import { SessionState } from "./session.js" */
@@ -22,6 +24,7 @@ const MAX_EPOCH_GAP = 1n << 16n;
 export class StoredRoom {
   /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
   abandoned = false;
+  keyed = new KeyedRequests();
 
   #room;
   #router;
@@ -35,6 +38,8 @@ export class StoredRoom {
   #restored = 0;
   /** Whether a handler has run since the last commit. */
   #dirty = false;
+  /** Whether the next commit is needed even for the same content. A writer's first commit is, because it ends the release backoff. */
+  #mustCommit = true;
   #timerSet = false;
   /** @type {Set<SessionState>} */
   #unacknowledged = new Set();
@@ -55,6 +60,7 @@ export class StoredRoom {
     const { writer, state } = await openStore(this.#bucket, this.#room.api.id, this.#room.epoch);
     this.#writer = writer;
     this.#committed = state;
+    this.keyed = new KeyedRequests(state.requests);
     if (state.name) this.#room.setName(state.name);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
@@ -91,7 +97,14 @@ export class StoredRoom {
     if (!seq) return true;
     this.#handled.delete(key);
     this.#handled.set(key, seq);
+    this.#mustCommit = true;
     return !this.#committed.failed?.some((message) => message.seq === seq && message.client === key);
+  }
+
+  /** Records a keyed request for the next commit. @param {Buffer} identity @param {Reply} reply */
+  addKeyed(identity, reply) {
+    this.keyed.add(identity, reply);
+    this.#mustCommit = true;
   }
 
   /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
@@ -100,20 +113,23 @@ export class StoredRoom {
     await this.#commit({ ...this.#committed, failed }).catch((error) => this.#warn("cannot record a failed message of", error));
   }
 
-  /** Calls the handler `save`, commits the content with the numbers of the handled messages, and acknowledges those messages. */
+  /** Calls the handler `save`, commits the content with the numbers of the handled messages, and confirms messages and requests. */
   async save() {
     if (this.abandoned) throw new Error("the room's content may be inconsistent");
-    if (this.#dirty) {
+    if (this.#dirty && (this.#writer || !this.#room.expiry.unproven)) { // a stranger cannot add a room to the store
       const saved = /** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api));
       const content = Buffer.from(checkMessage(saved, Infinity, "the result of save"));
-      await this.#commit({ content, handled: this.#handledMessages(), failed: this.#committed.failed });
-      this.#dirty = false;
+      const { content: before, name, failed } = this.#committed;
+      this.#mustCommit ||= !before || !content.equals(before) || name !== this.#room.name; // it stays set after a failed commit
+      if (this.#mustCommit) await this.#commit({ content, handled: this.#handledMessages(), failed, requests: this.keyed.encode() });
+      this.#dirty = this.#mustCommit = false;
     }
     for (const session of this.#unacknowledged) {
       session.lastSaved = session.lastHandled;
       if (!this.#room.uplink.ended) session.scheduleAck();
     }
     this.#unacknowledged.clear();
+    this.#room.requests.committed();
   }
 
   /** Blocks the room until its changes are committed, or until the room must end. */
@@ -151,8 +167,9 @@ export class StoredRoom {
         if (found.content) throw new Error("another backend has stored the room while this one loaded it");
         this.#writer = writer;
       }
-      await this.#writer.commit({ ...state, name: this.#room.name });
-      this.#committed = state;
+      const named = { ...state, name: this.#room.name };
+      await this.#writer.commit(named);
+      this.#committed = named;
     } catch (error) {
       this.abandoned ||= error instanceof FencedError;
       throw error;

@@ -24,6 +24,11 @@ const CLAIM_NAMES = ["user", "name", "room", "data", "lifetime", "app", "exactSe
  * @param {UserToken} claims
  */
 export function issueToken(secret, claims) {
+  return signToken(secret, claims);
+}
+
+/** @param {string} secret @param {UserToken} claims @param {true} [server] the claim that makes `caller.server` true */
+export function signToken(secret, claims, server) {
   const { user, name, room, data, lifetime = 3600, exactSecret } = claims, readings = readSecret(secret, exactSecret);
   warnUnknownKeys("issueToken", claims, CLAIM_NAMES);
   checkText("user", user, 1, 255);
@@ -39,7 +44,7 @@ export function issueToken(secret, claims) {
   if (!known && readings.length > 1) warnOnce(SECRET_WAS_CLEANED);
 
   const now = Math.floor(Date.now() / 1000);
-  const parts = [{ alg: "EdDSA", typ: "JWT" }, { sub: user, aud: app, iat: now, exp: now + lifetime, name, room, data }];
+  const parts = [{ alg: "EdDSA", typ: "JWT" }, { sub: user, aud: app, iat: now, exp: now + lifetime, name, room, data, server }];
   const unsigned = parts.map((part) => Buffer.from(JSON.stringify(part)).toString("base64url")).join(".");
   const seed = Buffer.from(hkdfSync("sha256", known ?? readings[0], "", "trunkline app token key 1", 32));
   const key = createPrivateKey({ key: Buffer.concat([PKCS8_PREFIX, seed]), format: "der", type: "pkcs8" });

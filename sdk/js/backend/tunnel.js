@@ -5,6 +5,7 @@ import { now } from "./lease.js";
 /** @import { Socket } from "node:net" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
+/** @import { Exchange } from "./exchange.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Uplink } from "./uplink.js" */
 
@@ -34,7 +35,7 @@ export const PROBE_MS = 1000;
 
 /** One connection to a node. It handles the handshake, framing, batched writes and heartbeats. */
 export class Tunnel {
-  /** @type {Map<number, Channel>} */
+  /** @type {Map<number, Channel | Exchange>} */
   channels = new Map();
   /** Channels with handled messages that the next write acknowledges. @type {Set<Channel>} */
   unacknowledged = new Set();

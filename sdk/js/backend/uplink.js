@@ -24,8 +24,8 @@ const MAX_QUEUED = 64 << 20;
 const withheld = (size) => Math.min(size, WINDOW / 2);
 
 /**
- * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment.
- * @typedef {{ bytes: Uint8Array, cost: number, messageSize: number }} Outgoing
+ * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment. `instead` is sent if the queue is dropped.
+ * @typedef {{ bytes: Uint8Array, cost: number, messageSize: number, instead?: Frame }} Outgoing
  */
 
 /** One room's share of one tunnel. It orders the room's frames, tracks credit in both directions, and handles fragments. */
@@ -41,8 +41,8 @@ export class Uplink {
   #queue = new Queue();
   #queuedBytes = 0;
   #sendingSize = 0;
-  /** @type {(() => void) | undefined} */
-  #onDrained;
+  /** @type {(() => void)[]} */
+  #onDrained = [];
   /** @type {{ size: number, received: number, parts: Buffer[] } | undefined} */
   #partial;
 
@@ -57,9 +57,9 @@ export class Uplink {
     return this.#queuedBytes > PAUSE_BYTES;
   }
 
-  /** Resolves when the queue is empty. Only one caller may wait at a time. @returns {Promise<void>} */
+  /** Resolves when the queue is empty. @returns {Promise<void>} */
   drained() {
-    return new Promise((resolve) => this.#queue.length ? this.#onDrained = resolve : resolve());
+    return new Promise((resolve) => this.#queue.length ? this.#onDrained.push(resolve) : resolve());
   }
 
   /** Throws if the queue has no space for a message. @param {number} size */
@@ -70,8 +70,16 @@ export class Uplink {
 
   /** Sends a frame in order with the room's messages. @param {Frame} frame */
   send(frame, cost = 0, messageSize = 0) {
-    if (this.ended) return;
-    const outgoing = { bytes: encode(frame), cost, messageSize };
+    if (!this.ended) this.#submit({ bytes: encode(frame), cost, messageSize });
+  }
+
+  /** Sends a Close frame. It gets another code if the messages before it are dropped. @param {Frame} frame @param {number} codeIfDropped */
+  sendClose(frame, codeIfDropped) {
+    this.#submit({ bytes: encode(frame), cost: 0, messageSize: 0, instead: { ...frame, code: codeIfDropped } });
+  }
+
+  /** @param {Outgoing} outgoing */
+  #submit(outgoing) {
     if (this.#queue.length === 0 && this.tunnel.unsentBytes < HIGH_WATER && this.#canWrite(outgoing)) return this.#write(outgoing);
     this.#queue.push(outgoing);
     this.#queuedBytes += outgoing.bytes.length;
@@ -105,7 +113,7 @@ export class Uplink {
     this.#write(outgoing);
     this.tunnel.waiting.delete(this);
     if (this.#queue.length) this.tunnel.waiting.add(this);
-    else this.#onDrained?.();
+    else this.#wakeDrained();
   }
 
   /** @param {number} size */
@@ -149,13 +157,18 @@ export class Uplink {
     this.ended = true;
     for (const channel of this.channels) channel.unregister();
     for (let outgoing; (outgoing = this.#queue.shift());) {
-      if (outgoing.bytes[TYPE_OFFSET] === CLOSE) this.tunnel.write(outgoing.bytes);
+      if (outgoing.instead) this.tunnel.send(outgoing.instead);
+      else if (outgoing.bytes[TYPE_OFFSET] === CLOSE) this.tunnel.write(outgoing.bytes);
     }
     this.#queuedBytes = 0;
     this.#setSendingSize(0);
     this.tunnel.waiting.delete(this);
     this.tunnel.scheduleFlush(); // another room may now start a large message
-    this.#onDrained?.();
+    this.#wakeDrained();
+  }
+
+  #wakeDrained() {
+    for (const wake of this.#onDrained.splice(0)) wake();
   }
 
   /** @param {number} size */

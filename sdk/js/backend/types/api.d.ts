@@ -56,6 +56,8 @@ export declare class Session {
      * be the ID. A short name of lowercase letters and digits, such as "lobby", is itself an ID.
      */
     joinedByID: boolean;
+    /** The upgrade request of a plain WebSocket at /room/ or on the app's own host, with its URL and headers. @type {Request | undefined} */
+    request: Request | undefined;
     /** @param {SessionState} state @param {string} user @param {Info} info */
     constructor(state: SessionState, user: string, info: Info);
     /**

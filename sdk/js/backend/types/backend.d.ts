@@ -3,10 +3,12 @@ import { Room, Session } from "./api.js";
 import { CloseError } from "./checks.js";
 export { CloseError, Room, Session };
 export { directoryBucket } from "./buckets.js";
+export { fetchRoom } from "./fetch.js";
 export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
+export type Caller = import("./requests.js").Caller;
 export type Options = {
     /**
      * tunnel addresses as "host:port". The backend tries them in turn
@@ -94,6 +96,11 @@ export type Handlers = {
      * handles a message, which is then acknowledged
      */
     message?: (room: Room, session: Session, message: Buffer) => unknown;
+    /**
+     * answers an HTTP request. The
+     * response leaves after the commit, and a streamed body is read while the room continues
+     */
+    request?: (room: Room, request: Request, caller: Caller) => Response | Promise<Response>;
     /**
      * returns the room's content for `store`. Without `store`, it runs only before a
      * move on command, and must store the content itself. If it throws, the room does not move

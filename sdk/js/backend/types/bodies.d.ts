@@ -1,3 +1,4 @@
+import { RequestHead } from "./heads.js";
 /** The frame types of a move. They are defined here to keep them out of the client's bundle. */
 export declare const ROOM_STORE = 29, HANDLED = 30;
 /** The frame that states the number of a session's next message, and the feature that allows the frame. */
@@ -63,6 +64,12 @@ export type Info = {
      */
     version: string;
 };
+export type Join = {
+    roomName: string;
+    userName: string;
+    info: Info;
+    head?: RequestHead;
+};
 /**
  * Details of a client's most recent connection.
  * @typedef {object} Info
@@ -72,9 +79,6 @@ export type Info = {
  * @property {number} rtt the round-trip time to the client's node in milliseconds, measured at connect time, or 0
  * @property {string} version the version of the client's program
  */
-/** @param {Uint8Array} payload @returns {{ roomName: string, userName: string, info: Info }} */
-export declare function decodeJoin(payload: Uint8Array): {
-    roomName: string;
-    userName: string;
-    info: Info;
-};
+/** @typedef {{ roomName: string, userName: string, info: Info, head?: RequestHead }} Join */
+/** @param {Uint8Array} payload @returns {Join} */
+export declare function decodeJoin(payload: Uint8Array): Join;

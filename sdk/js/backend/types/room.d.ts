@@ -1,10 +1,13 @@
 import { Room } from "./api.js";
 import { CloseError } from "./checks.js";
+import { Expiry } from "./expiry.js";
+import { RoomRequests } from "./requests.js";
 import { Channel, SessionState } from "./session.js";
 import { StoredRoom } from "./stored.js";
 import { Uplink } from "./uplink.js";
 import type { Frame } from "./codec.js";
 import type { Session } from "./api.js";
+import type { Join } from "./bodies.js";
 import type { Data } from "./checks.js";
 import type { Router } from "./router.js";
 import type { Tunnel } from "./tunnel.js";
@@ -19,6 +22,10 @@ export declare class RoomState {
     api: Room;
     /** @type {StoredRoom | undefined} */
     stored: StoredRoom | undefined;
+    /** @type {RoomRequests} */
+    requests: RoomRequests;
+    /** @type {Expiry} */
+    expiry: Expiry;
     /** @type {"loading" | "active" | "releasing" | "gone"} */
     phase: "loading" | "active" | "releasing" | "gone";
     lifetime: AbortController;
@@ -36,18 +43,22 @@ export declare class RoomState {
     get paused(): boolean;
     /** @param {Task} task */
     enqueue(task: Task): void;
+    /** Removes a task unless it has started. @param {Task} task */
+    dequeue(task: Task): void;
     /** Resolves when the tasks queued so far have finished. @returns {Promise<void>} */
     idle(): Promise<void>;
     /** Logs a warning once if a handler outlasts several heartbeats. */
     warnIfStuck(): void;
+    /** Logs a handler's exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
+    fail(handler: string, error: unknown): void;
     /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
     save(): Promise<void>;
     /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call */
     initialize(handler: string, call: Task): void;
     /** @param {string} name */
     setName(name: string): void;
-    /** Starts or resumes a session. @param {Required<Frame>} frame */
-    open(frame: Required<Frame>): void;
+    /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
+    open(frame: Required<Frame>, { roomName, userName, info, head }: Join): void;
     /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
     receive(channel: Channel, frame: Required<Frame>): void;
     /**

@@ -20,6 +20,8 @@ export declare class Router {
     rooms: Map<bigint, RoomState>;
     /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
     stopping: boolean;
+    /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
+    intake: "open" | "held" | "refused";
     /** Handlers start only while the lease is held. */
     lease: Lease;
     /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
@@ -29,6 +31,8 @@ export declare class Router {
     handle(tunnel: Tunnel, frame: Required<Frame>): void;
     /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
     resume(tunnel: Tunnel): void;
+    /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. */
+    settleRequests(): Promise<void>;
     /** @param {RoomState} room */
     remove(room: RoomState): void;
     /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */

@@ -23,6 +23,8 @@ export declare class SessionState {
     hasMessages: boolean;
     joined: boolean;
     closed: boolean;
+    /** The response to a WebSocket upgrade, until it is sent as the session's first message. @type {Buffer | undefined} */
+    upgrade: Buffer | undefined;
     /** Ends the session unless the client reconnects first. @type {NodeJS.Timeout | undefined} */
     resumeTimer: NodeJS.Timeout | undefined;
     /** @param {RoomState} room @param {string} key @param {string} user @param {Info} info */

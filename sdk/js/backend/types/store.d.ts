@@ -38,6 +38,10 @@ export type State = {
      */
     failed?: Message[];
     /**
+     * the encoded list of the requests with an Idempotency-Key that `content` includes
+     */
+    requests?: Buffer;
+    /**
      * the room's name, if it is known. The room keeps the first name that was committed
      */
     name?: string;
@@ -58,6 +62,7 @@ export type State = {
  * @property {Uint8Array} [content] the application's data
  * @property {Message[]} [handled] the last message of each client that `content` includes
  * @property {Message[]} [failed] messages that made a handler throw
+ * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 export declare const MAX_RECORD: number;

@@ -1,3 +1,5 @@
+import { KeyedRequests } from "./keyed.js";
+import type { Reply } from "./reply.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
 import type { SessionState } from "./session.js";
@@ -7,6 +9,7 @@ export declare class StoredRoom {
     #private;
     /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
     abandoned: boolean;
+    keyed: KeyedRequests;
     /** @param {RoomState} room @param {Router} router @param {Bucket} bucket */
     constructor(room: RoomState, router: Router, bucket: Bucket);
     /**
@@ -23,9 +26,11 @@ export declare class StoredRoom {
      * @param {SessionState} session @param {number} [seq] omitted if unreliable
      */
     admit(session: SessionState, seq?: number): boolean;
+    /** Records a keyed request for the next commit. @param {Buffer} identity @param {Reply} reply */
+    addKeyed(identity: Buffer, reply: Reply): void;
     /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
     recordFailure(session: SessionState, seq: number): Promise<void>;
-    /** Calls the handler `save`, commits the content with the numbers of the handled messages, and acknowledges those messages. */
+    /** Calls the handler `save`, commits the content with the numbers of the handled messages, and confirms messages and requests. */
     save(): Promise<void>;
     /** Blocks the room until its changes are committed, or until the room must end. */
     saveWithRetries(): Promise<void>;

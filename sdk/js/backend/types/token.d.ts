@@ -45,3 +45,5 @@ export type UserToken = {
  * @param {UserToken} claims
  */
 export declare function issueToken(secret: string, claims: UserToken): string;
+/** @param {string} secret @param {UserToken} claims @param {true} [server] the claim that makes `caller.server` true */
+export declare function signToken(secret: string, claims: UserToken, server?: true): string;

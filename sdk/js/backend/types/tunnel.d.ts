@@ -1,11 +1,13 @@
 import type { Socket } from "node:net";
 import type { Lease } from "./lease.js";
 import type { Frame } from "./codec.js";
+import type { Exchange } from "./exchange.js";
 import type { Channel } from "./session.js";
 import type { Uplink } from "./uplink.js";
 /** @import { Socket } from "node:net" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
+/** @import { Exchange } from "./exchange.js" */
 /** @import { Channel } from "./session.js" */
 /** @import { Uplink } from "./uplink.js" */
 /** The number of unsent bytes at which rooms start to queue their frames. */
@@ -55,8 +57,8 @@ export declare class Tunnel {
     closed: Promise<Error>;
     /** Resolves with whether the node has accepted the registration. @type {Promise<boolean>} */
     opened: Promise<boolean>;
-    /** @type {Map<number, Channel>} */
-    channels: Map<number, Channel>;
+    /** @type {Map<number, Channel | Exchange>} */
+    channels: Map<number, Channel | Exchange>;
     /** Channels with handled messages that the next write acknowledges. @type {Set<Channel>} */
     unacknowledged: Set<Channel>;
     /** Uplinks with queued frames, in round-robin order. @type {Set<Uplink>} */

@@ -5,10 +5,11 @@ export type Outgoing = {
     bytes: Uint8Array;
     cost: number;
     messageSize: number;
+    instead?: Frame;
 };
 /**
- * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment.
- * @typedef {{ bytes: Uint8Array, cost: number, messageSize: number }} Outgoing
+ * An encoded frame with its cost in credit. `messageSize` is 0 except in a first fragment. `instead` is sent if the queue is dropped.
+ * @typedef {{ bytes: Uint8Array, cost: number, messageSize: number, instead?: Frame }} Outgoing
  */
 /** One room's share of one tunnel. It orders the room's frames, tracks credit in both directions, and handles fragments. */
 export declare class Uplink {
@@ -20,12 +21,14 @@ export declare class Uplink {
     /** @param {Tunnel} tunnel @param {bigint} room */
     constructor(tunnel: Tunnel, room: bigint);
     get congested(): boolean;
-    /** Resolves when the queue is empty. Only one caller may wait at a time. @returns {Promise<void>} */
+    /** Resolves when the queue is empty. @returns {Promise<void>} */
     drained(): Promise<void>;
     /** Throws if the queue has no space for a message. @param {number} size */
     checkSpace(size: number): void;
     /** Sends a frame in order with the room's messages. @param {Frame} frame */
     send(frame: Frame, cost?: number, messageSize?: number): void;
+    /** Sends a Close frame. It gets another code if the messages before it are dropped. @param {Frame} frame @param {number} codeIfDropped */
+    sendClose(frame: Frame, codeIfDropped: number): void;
     /** Sends a message, and returns false if it was unreliable and dropped. @param {Frame & { flags: number, payload: Uint8Array }} frame */
     sendMessage(frame: Frame & {
         flags: number;

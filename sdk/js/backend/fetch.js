@@ -1,0 +1,42 @@
+import { checkKeys, checkText } from "./checks.js";
+import { signToken } from "./token.js";
+
+const TOKEN_SECONDS = 300;
+
+/**
+ * @typedef {object} AppAccess
+ * @property {string | URL} url the client port of any node, such as "https://edge.example.com"
+ * @property {string} secret the app's secret
+ * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+ * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
+ */
+
+/**
+ * Sends an HTTP request to a room, whose handler sees `caller.server`. Call it only on a server, because the secret must stay hidden from
+ * users. A handler that awaits a request to its own room blocks that room until the node's timeout.
+ * @param {AppAccess} access
+ * @param {string} room the room's name or ID
+ * @param {string} [path] the path within the room, with an optional query
+ * @param {RequestInit} [init] as for `fetch`
+ * @returns {Promise<Response>}
+ */
+export async function fetchRoom(access, room, path = "", init = {}) {
+  checkKeys("option", access, ["url", "secret", "app", "exactSecret"]);
+  checkText("room", room, 1, 64);
+  const { secret, app, exactSecret } = access, url = roomURL(String(access.url), room, path), headers = new Headers(init.headers);
+  const token = signToken(secret, { user: "server", room, lifetime: TOKEN_SECONDS, app, exactSecret }, true);
+  // The node passes Authorization on if the token is in the query.
+  if (headers.has("authorization")) url.search += `${url.search && "&"}token=${token}`;
+  else headers.set("authorization", `Bearer ${token}`);
+  return fetch(url, { ...init, headers });
+}
+
+/** @param {string} node @param {string} room @param {string} path */
+function roomURL(node, room, path) {
+  if (!/^https?:\/\//i.test(node) || !URL.canParse(node)) throw new TypeError('invalid url: use the client port, such as "http://localhost:8080"');
+  const { origin, pathname } = new URL(node), prefix = `${pathname.replace(/\/$/, "")}/room/${encodeURIComponent(room)}`;
+  const url = new URL(origin + prefix + (/^([/?]|$)/.test(path) ? path : `/${path}`));
+  if (!`${url.pathname}/`.startsWith(`${prefix}/`)) throw new TypeError('the room or the path leads out of the room: remove "." and ".."');
+  if (url.searchParams.has("token")) throw new TypeError("the query parameter token belongs to Trunkline: use another name");
+  return url;
+}

@@ -1,0 +1,99 @@
+// Converts between the heads of HTTP messages on a tunnel and the standard classes. wire/http.go has the layouts.
+
+/** The flags of a request's head. */
+const ANONYMOUS = 2, SERVER = 4, REPEATED = 8;
+/** The flag of a response whose first message holds the whole body. */
+const WHOLE = 1;
+const MAX_HEAD = 20 << 10, FIXED_SIZE = 5;
+
+/** The errors with which a request's body has failed to parse. They are the client's fault. @type {WeakSet<object>} */
+const parseErrors = new WeakSet();
+
+/** @param {unknown} error */
+export const isParseError = (error) => parseErrors.has(/** @type {object} */ (error));
+
+/** Makes a request remember its parse errors. Clones of the request do the same. @param {Request} request */
+function watchParsing(request) {
+  /** @param {"json" | "formData"} method */
+  const watch = (method) => ({
+    value() {
+      const usable = !request.bodyUsed && !request.body?.locked;
+      return Request.prototype[method].call(request).catch((/** @type {Error} */ error) => {
+        if (usable) parseErrors.add(error);
+        throw error;
+      });
+    },
+    writable: true,
+  });
+  /** @type {() => Request} */
+  const clone = () => watchParsing(Request.prototype.clone.call(request));
+  return Object.defineProperties(request, { json: watch("json"), formData: watch("formData"), clone: { value: clone, writable: true } });
+}
+
+/** An HTTP request, or a WebSocket upgrade, without its body. The node has validated it. */
+export class RequestHead {
+  /** The names in lowercase, with their values as Latin-1. @type {[string, string][]} */
+  headers;
+
+  /** @param {Buffer} bytes */
+  constructor(bytes) {
+    let at = 1;
+    const [method, target, lines] = Array.from({ length: 3 }, () => bytes.subarray(at + 2, at += 2 + bytes.readUInt16BE(at)));
+    if (at !== bytes.length) throw new Error("the head of a request has the wrong length");
+    this.anonymous = Boolean(bytes[0] & ANONYMOUS);
+    this.server = Boolean(bytes[0] & SERVER);
+    /** Whether a backend may have handled the request already. */
+    this.repeated = Boolean(bytes[0] & REPEATED);
+    this.method = method.toString("latin1");
+    this.target = target;
+    this.headers = lines.toString("latin1").split("\r\n").slice(0, -1).map((line) => {
+      const colon = line.indexOf(":");
+      return [line.slice(0, colon).toLowerCase(), line.slice(colon + 2)];
+    });
+  }
+
+  /** Whether the method is GET or HEAD. */
+  get onlyReads() {
+    return /^(GET|HEAD)$/i.test(this.method);
+  }
+
+  /** Whether the class Request accepts the method. */
+  get supported() {
+    return !/^(CONNECT|TRACE|TRACK)$/i.test(this.method);
+  }
+
+  /** Returns all values of a header. @param {string} name in lowercase */
+  values(name) {
+    return this.headers.filter((header) => header[0] === name).map((header) => header[1]);
+  }
+
+  /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
+  toRequest(body, signal) {
+    const scheme = this.values("x-forwarded-proto")[0] === "https" ? "https://" : "http://", named = scheme + (this.values("host")[0] ?? "");
+    const origin = URL.canParse(named) ? new URL(named).origin : `${scheme}localhost`;
+    const content = body?.length && !this.onlyReads ? /** @type {BodyInit} */ (body) : null;
+    return watchParsing(new Request(origin + this.target, { method: this.method, headers: this.headers, body: content, signal }));
+  }
+
+  /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
+  acceptUpgrade() {
+    const protocol = this.values("sec-websocket-protocol").join().split(",").map((offer) => offer.trim()).find(Boolean);
+    return encodeResponseHead(101, encodeHeaders(protocol ? [["sec-websocket-protocol", protocol]] : []), false);
+  }
+}
+
+/** Returns header lines, or throws if a node would reject them. @param {Iterable<[string, string]>} headers */
+export function encodeHeaders(headers) {
+  let lines = "";
+  for (const [name, value] of headers) {
+    if (/[^\t -~\x80-\xff]/.test(value)) throw new TypeError(`the response header ${name} has a control character: encode its value`);
+    lines += `${name}: ${value}\r\n`;
+  }
+  if (FIXED_SIZE + lines.length > MAX_HEAD) throw new RangeError(`response headers of ${lines.length} bytes exceed the limit of 20 KiB`);
+  return Buffer.from(lines, "latin1");
+}
+
+/** @param {number} status @param {Buffer} headers @param {boolean} whole */
+export function encodeResponseHead(status, headers, whole) {
+  return Buffer.concat([Uint8Array.of(whole ? WHOLE : 0, status >> 8, status, headers.length >> 8, headers.length), headers]);
+}

@@ -1,0 +1,194 @@
+import { CloseError } from "./checks.js";
+import { Exchange, UNDELIVERED, UNHANDLED } from "./exchange.js";
+import { isParseError } from "./heads.js";
+import { identify } from "./keyed.js";
+import { waitAtMost } from "./nodes.js";
+import { Reply } from "./reply.js";
+/** @import { Frame } from "./codec.js" */
+/** @import { Info, Join } from "./bodies.js" */
+/** @import { ExchangeEvents } from "./exchange.js" */
+/** @import { RequestHead } from "./heads.js" */
+/** @import { RoomState, Task } from "./room.js" */
+/** @import { Router } from "./router.js" */
+
+/**
+ * The sender of an HTTP request.
+ * @typedef {object} Caller
+ * @property {string} user the user's ID from the token. It is "" on a route with `--login server`, where the node checks no token
+ * @property {string} name the user's display name from the token
+ * @property {boolean} server whether the caller has the app's secret, as with `fetchRoom`. A user named "server" does not
+ * @property {boolean} joinedByID whether the caller asked for the room by its ID instead of a name, as in `Session.joinedByID`
+ * @property {Info} info
+ */
+
+/** The number of a room's requests that can wait for their handler. */
+const MAX_WAITING = 1024;
+/** The time after which a response no longer waits for further handlers to share its commit. */
+const MAX_BATCH_MS = 100;
+/** The time that begun requests get before their room or their tunnel changes. */
+const FINISH_MS = 1000;
+
+/** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
+export class RoomRequests {
+  #room;
+  #router;
+  /** The requests that no handler has seen. @type {Map<Exchange, Task>} */
+  #waiting = new Map();
+  /** The other open requests. @type {Set<Exchange>} */
+  #begun = new Set();
+  /** The requests whose responses wait for the next commit. @type {Exchange[]} */
+  #uncommitted = [];
+  #batchStart = 0;
+  #commitQueued = false;
+  #ended = false;
+  /** Each runs whenever a request has ended or has begun its response. @type {Set<() => void>} */
+  #watchers = new Set();
+  /** @type {ExchangeEvents} */
+  #events;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+    this.#events = {
+      maxBody: router.limits.maxMessage,
+      arrived: (exchange) => room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange))),
+      ended: (exchange) => this.#remove(exchange),
+      failed: (error) => router.log.error(`trunkline: exception in a response's body of room ${room.api.id}:`, error),
+    };
+  }
+
+  /** The number of open requests. */
+  get size() {
+    return this.#waiting.size + this.#begun.size;
+  }
+
+  /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
+  open(frame, { roomName, userName, info }, head) {
+    const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
+    const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
+    if (!head.anonymous) this.#room.expiry.admitRequest();
+    if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
+    if (this.#waiting.size < MAX_WAITING) return void this.#waiting.set(exchange, () => this.#run(exchange, caller));
+    exchange.prepare(Reply.text(503, "too many requests wait for this room; try later", ["retry-after", "1"])).send();
+  }
+
+  /** Sends the responses that have waited for a commit. */
+  committed() {
+    for (const exchange of this.#uncommitted.splice(0)) exchange.send();
+    this.#notify();
+  }
+
+  /** Waits a short time for the requests that have begun, except for event streams. */
+  async settle() {
+    const isSettled = () => !this.#uncommitted.length && [...this.#begun].every((exchange) => exchange.reply?.endless);
+    if (isSettled()) return;
+    let watcher = () => {};
+    await waitAtMost(FINISH_MS, new Promise((resolve) => this.#watchers.add(watcher = () => isSettled() && resolve(null))));
+    this.#watchers.delete(watcher);
+  }
+
+  /** Lets the node repeat the requests that no handler has seen. */
+  refuseWaiting() {
+    for (const exchange of this.#waiting.keys()) exchange.close(UNHANDLED);
+  }
+
+  /** Closes all open requests. */
+  closeAll() {
+    this.refuseWaiting();
+    for (const exchange of this.#begun) exchange.close(UNDELIVERED);
+  }
+
+  /** Closes all open and all later requests. */
+  end() {
+    this.#ended = true;
+    this.closeAll();
+  }
+
+  #notify() {
+    for (const watcher of this.#watchers) watcher();
+  }
+
+  /** @param {Exchange} exchange */
+  #remove(exchange) {
+    const task = this.#waiting.get(exchange);
+    if (task) this.#room.dequeue(task); // bounds the room's memory while a handler hangs
+    this.#waiting.delete(exchange);
+    this.#begun.delete(exchange);
+    this.#notify();
+    if (!this.size) this.#room.expiry.check();
+  }
+
+  /** @param {Exchange} exchange @param {Caller} caller */
+  async #run(exchange, caller) {
+    const room = this.#room, { stored } = room;
+    // A request stays until the room has left, because the node would otherwise repeat it to this backend at once.
+    if (exchange.ended || room.phase !== "active" || this.#router.intake !== "open") return;
+    this.#waiting.delete(exchange);
+    this.#begun.add(exchange);
+    const refusal = this.#refusal(exchange.head);
+    if (refusal) return exchange.prepare(refusal).send();
+    this.#queueCommit();
+    try {
+      exchange.prepare(await this.#respond(exchange, caller));
+    } catch (error) {
+      return this.#fail(exchange, error);
+    }
+    if (this.#uncommitted.push(exchange) === 1) this.#batchStart = performance.now();
+    if (!stored) this.committed();
+    else if (performance.now() - this.#batchStart > MAX_BATCH_MS) await stored.saveWithRetries();
+  }
+
+  /** Returns the response to a request that must not reach the handler. @param {RequestHead} head */
+  #refusal(head) {
+    if (!this.#router.handlers.request) return Reply.text(501, "the room's backend takes no HTTP requests; add the handler request");
+    if (!head.supported) return Reply.text(501, "the room's backend does not support this method");
+    if (!head.repeated || head.onlyReads || this.#room.stored) return undefined;
+    return Reply.text(502, "the room's backend has failed, and may have handled the request; an Idempotency-Key needs a store");
+  }
+
+  /** Queues a commit behind the requests that have arrived, so that they share it. */
+  #queueCommit() {
+    const { stored } = this.#room;
+    if (!stored || this.#commitQueued) return;
+    this.#commitQueued = true;
+    this.#room.enqueue(() => {
+      this.#commitQueued = false;
+      return stored.saveWithRetries();
+    });
+  }
+
+  /** Calls the handler, except for a duplicate. @param {Exchange} exchange @param {Caller} caller */
+  async #respond(exchange, caller) {
+    const { stored, expiry } = this.#room, { head } = exchange, body = exchange.takeBody();
+    const identity = stored && identify(head, caller.user, body), replayed = identity && stored.keyed.replay(identity);
+    if (!replayed) stored?.markDirty();
+    const reply = replayed ?? await this.#call(exchange.request = head.toRequest(body, exchange.signal), caller);
+    if (head.anonymous && reply.status >= 400) return reply;
+    expiry.admitRequest();
+    if (identity && !replayed) stored.addKeyed(identity, reply);
+    return reply;
+  }
+
+  /** @param {Request} request @param {Caller} caller */
+  async #call(request, caller) {
+    try {
+      const response = await this.#router.handlers.request?.(this.#room.api, request, caller);
+      return await Reply.from(/** @type {Response} */ (response), request.method);
+    } catch (error) {
+      if (isParseError(error)) return Reply.text(400, "cannot parse the request's body");
+      if (!(error instanceof CloseError)) throw error;
+      return Reply.text(error.code >= 4100 && error.code < 4400 ? 503 : 403, error.message);
+    }
+  }
+
+  /** @param {Exchange} exchange @param {unknown} error */
+  #fail(exchange, error) {
+    const room = this.#room;
+    if (room.stored) room.fail("request", error); // the handler may have stopped between two changes
+    else if (!exchange.signal.aborted || error !== exchange.signal.reason) {
+      this.#router.log.error(`trunkline: exception in request of room ${room.api.id}:`, error);
+    }
+    exchange.prepare(Reply.text(500, "the room's handler has failed; see the backend's log")).send();
+  }
+}

@@ -1,0 +1,35 @@
+export type AppAccess = {
+    /**
+     * the client port of any node, such as "https://edge.example.com"
+     */
+    url: string | URL;
+    /**
+     * the app's secret
+     */
+    secret: string;
+    /**
+     * the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+     */
+    app?: string;
+    /**
+     * whether white space and a byte order mark belong to the secret
+     */
+    exactSecret?: boolean;
+};
+/**
+ * @typedef {object} AppAccess
+ * @property {string | URL} url the client port of any node, such as "https://edge.example.com"
+ * @property {string} secret the app's secret
+ * @property {string} [app] the app's ID. The default is derived from the secret, and is correct only for the app's first secret
+ * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
+ */
+/**
+ * Sends an HTTP request to a room, whose handler sees `caller.server`. Call it only on a server, because the secret must stay hidden from
+ * users. A handler that awaits a request to its own room blocks that room until the node's timeout.
+ * @param {AppAccess} access
+ * @param {string} room the room's name or ID
+ * @param {string} [path] the path within the room, with an optional query
+ * @param {RequestInit} [init] as for `fetch`
+ * @returns {Promise<Response>}
+ */
+export declare function fetchRoom(access: AppAccess, room: string, path?: string, init?: RequestInit): Promise<Response>;

@@ -1,0 +1,29 @@
+/** @param {unknown} error */
+export declare const isParseError: (error: unknown) => boolean;
+/** An HTTP request, or a WebSocket upgrade, without its body. The node has validated it. */
+export declare class RequestHead {
+    anonymous: boolean;
+    server: boolean;
+    /** Whether a backend may have handled the request already. */
+    repeated: boolean;
+    method: string;
+    target: Buffer;
+    /** The names in lowercase, with their values as Latin-1. @type {[string, string][]} */
+    headers: [string, string][];
+    /** @param {Buffer} bytes */
+    constructor(bytes: Buffer);
+    /** Whether the method is GET or HEAD. */
+    get onlyReads(): boolean;
+    /** Whether the class Request accepts the method. */
+    get supported(): boolean;
+    /** Returns all values of a header. @param {string} name in lowercase */
+    values(name: string): string[];
+    /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
+    toRequest(body?: Buffer, signal?: AbortSignal): Request;
+    /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
+    acceptUpgrade(): Buffer;
+}
+/** Returns header lines, or throws if a node would reject them. @param {Iterable<[string, string]>} headers */
+export declare function encodeHeaders(headers: Iterable<[string, string]>): Buffer;
+/** @param {number} status @param {Buffer} headers @param {boolean} whole */
+export declare function encodeResponseHead(status: number, headers: Buffer, whole: boolean): Buffer;

@@ -1,0 +1,23 @@
+/** A response on its way to a node: the head, the part of the body that was ready at once, and a stream with the rest. */
+export declare class Reply {
+    #private;
+    status: number;
+    headers: Buffer;
+    body: Buffer;
+    /** Whether the body is an event stream, which is not expected to end. */
+    endless: boolean;
+    /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
+    constructor(status: number, headers?: Buffer, body?: Buffer);
+    /** Returns a response of the SDK itself. @param {number} status @param {string} text @param {[string, string][]} headers */
+    static text(status: number, text: string, ...headers: [string, string][]): Reply;
+    /**
+     * Takes a handler's result, or throws if that is no usable response. It waits for the body for one turn of the event loop at most.
+     * @param {Response} response may come from another implementation of the class @param {string} method
+     */
+    static from(response: Response, method: string): Promise<Reply>;
+    get whole(): boolean;
+    /** Returns the next chunk after `body`, or undefined at the end. @returns {Promise<Uint8Array | undefined>} */
+    read(): Promise<Uint8Array | undefined>;
+    /** Tells the source of the body that nobody reads the rest. */
+    cancel(): void;
+}
