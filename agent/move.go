@@ -42,6 +42,7 @@ func (a *Agent) prepareMove(room *sdk.Room) {
 	defer a.moveRequests.Delete(room)
 	chans.Wake(a.moveRequest(room))
 	_ = room.Do(func() { // fails if the room is already released
+		useOf(room).leaving.Broadcast()
 		wait := flushTimeout
 		if a.server.isFailed() {
 			wait = 0

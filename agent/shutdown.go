@@ -35,14 +35,13 @@ func (a *Agent) flushAll() {
 	close(a.stopping)
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
-	undelivered := errUndelivered
-	if a.cfg.Reconnect {
-		undelivered = errUndeliveredRestart
-	}
 	var flushes sync.WaitGroup
 	var closedAny atomic.Bool
 	for key := range a.activeRelays.Range {
-		r := key.(*relay)
+		r, undelivered := key.(*relay), errUndelivered
+		if r.reconnects {
+			undelivered = errUndeliveredRestart
+		}
 		flushes.Go(func() {
 			chans.Wait(ctx, r.awaitHandlers())
 			if r.flush(ctx, undelivered) {
