@@ -85,6 +85,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			return
 		case <-done:
 			done = nil
+			att.refusesRequests.Store(true)
 			att.tun.IgnoreGrants(true)
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()

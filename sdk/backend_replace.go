@@ -69,6 +69,7 @@ func (b *Backend) tryReplacement(
 		if sent = stopProbeTimer(); !sent {
 			return context.DeadlineExceeded
 		}
+		old.refusesRequests.Store(true)
 		old.finishRequests(retry.timeout / 3) // the registration ends the old tunnel
 		old.tun.IgnoreGrants(true)
 		return nil

@@ -16,6 +16,9 @@
 // A backend holds a short lease from its node, which ends before the cluster gives its rooms to another backend. Without the
 // lease, the rooms pause: no handler starts, and [Room.Do] blocks.
 //
+// A room also answers HTTP requests, with Handlers.Request. [Detach] streams a response, and [FetchRoom] sends a request from
+// a server or another room.
+//
 // # Clients
 //
 // A client reconnects automatically. If the node closes the connection with a code that forbids a retry, [Client.Run]

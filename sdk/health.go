@@ -25,7 +25,8 @@ func (b *Backend) SetHealth(h Health) { b.health.Store(uint32(h)) }
 // StopMessages prepares a backend for its exit. Running handlers finish, Handlers.Message is no longer called, and the
 // backend becomes Degraded. The remaining messages stay unacknowledged, so the rooms' next backends receive them. The exception is
 // a client that leaves meanwhile: no one would resend its messages, so Handlers.Message receives them before Handlers.Leave.
-// A backend that queues work in its handlers can thus finish that work before it cancels the context of Run.
+// A backend that queues work in its handlers can thus finish that work before it cancels the context of Run. HTTP requests
+// wait too, and the node repeats them on the next backends.
 func (b *Backend) StopMessages() { b.messagesStopped.Store(true) }
 
 // reportedHealth returns the state for the next heartbeat.

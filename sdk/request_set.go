@@ -90,15 +90,13 @@ func (q *request) closedByNode() {
 	q.att.tun.CloseChannel(q.channel)
 }
 
-// begin reports whether the request's handler may run.
+// begin reports whether the request's handler may run. Otherwise the request has ended, or waits for the end of its room or
+// tunnel, because the node would repeat it on this backend.
 func (rs *requestSet) begin(q *request) bool {
 	r := rs.room
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.phase != phaseActive || r.b.messagesStopped.Load() {
-		q.endLocked(wire.CodeUnhandled)
-	}
-	if q.state != exchangeWaiting {
+	if q.state != exchangeWaiting || r.phase != phaseActive || r.b.messagesStopped.Load() {
 		return false
 	}
 	rs.stopWaiting(q)
@@ -190,16 +188,15 @@ func finishRequests(rooms []*Room, timeout time.Duration) {
 	}
 }
 
-// finishRequests prepares the tunnel for its end. It then waits for one round trip, so that the requests that are on their way
-// are refused too, and the node knows that it can repeat them.
+// finishRequests prepares a tunnel that refuses requests for its end. It then waits for one round trip, so that the
+// requests on their way are refused too, and the node knows that it can repeat them.
 func (att *attachment) finishRequests(timeout time.Duration) {
-	att.refusesRequests.Store(true)
 	if !att.hadRequests.Load() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timeout+timeout/3)
-	defer cancel()
 	finishRequests(att.b.allRooms(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout/3)
+	defer cancel()
 	_ = att.tun.Probe(ctx) // the tunnel closes in any case
 	att.tun.Flush()
 }

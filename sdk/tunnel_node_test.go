@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -119,6 +120,7 @@ type tunnelNode struct {
 	stall             chan struct{}                  // if set, sink.ToSession blocks until this channel is closed
 	lease             atomic.Pointer[lease.Deadline] // if set, the node grants leases
 	resumes           atomic.Bool                    // if set, the node offers wire.FeatureResume
+	responses         sync.Map                       // *testResponse by channel; their frames are not recorded
 	heartbeats        chan struct{}                  // receives a value for each backend heartbeat
 }
 
@@ -217,6 +219,10 @@ func (s *sink) ToSession(ch uint32, seq uint64, p []byte, _ bool) {
 	if s.stall != nil {
 		<-s.stall
 	}
+	if resp, ok := s.responses.Load(ch); ok {
+		resp.(*testResponse).messages <- bytes.Clone(p)
+		return
+	}
 	s.record("session %d %d %s", ch, seq, abbreviate(p))
 }
 
@@ -231,6 +237,10 @@ func (s *sink) ToAll(id wire.RoomID, e wire.Epoch, except uint32, p []byte, _ bo
 func (s *sink) CloseUser(wire.RoomID, []byte) { s.record("close user") }
 
 func (s *sink) CloseSession(ch uint32, code wire.Code, reason []byte) {
+	if resp, ok := s.responses.Load(ch); ok {
+		resp.(*testResponse).closed(code)
+		return
+	}
 	s.record("close %d %d %s", ch, code, reason)
 }
 

@@ -61,9 +61,13 @@ func (s *State) appendSections(b []byte) []byte {
 
 func (s *State) readSections(in *unpack.Reader) error {
 	var previous uint8
-	for count := in.U8(); count > 0; count-- {
+	count := in.U8()
+	if count == 0 {
+		return errDamaged
+	}
+	for range count {
 		tag, section := in.U8(), unpack.Reader{Rest: in.Take(uint64(in.U32()))}
-		if in.Failed || tag <= previous {
+		if !section.More() || tag <= previous {
 			return errDamaged
 		} else if previous = tag; tag != tagRequests {
 			return errNewer

@@ -50,6 +50,8 @@ func TestRecordHasGoldenBytes(t *testing.T) {
 func FuzzRecord(f *testing.F) {
 	seed := record{kindState, 5, 3, sample}.encode()
 	f.Add(seed[:len(seed)-sha256.Size])
+	keyed := documentedRecord(f)
+	f.Add(keyed[:len(keyed)-sha256.Size])
 	f.Fuzz(func(t *testing.T, body []byte) {
 		sum := sha256.Sum256(body)
 		data := string(body) + string(sum[:])

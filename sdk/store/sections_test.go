@@ -1,0 +1,66 @@
+package store
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"maps"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+// documentedRecord returns the golden bytes of a state with keyed requests.
+func documentedRecord(t testing.TB) []byte {
+	text, err := os.ReadFile("../../docs/internals/design/store.md")
+	testenv.Check(t, err)
+	data, err := hex.DecodeString(strings.Join(strings.Fields(string(regexp.MustCompile("54525332[^`]*").Find(text))), ""))
+	testenv.Check(t, err)
+	return data
+}
+
+func TestKeyedRecordHasGoldenBytes(t *testing.T) {
+	golden := documentedRecord(t)
+	r, err := decodeRecord(golden)
+	testenv.Check(t, err)
+	if r.epoch != 7 || r.base != 3 || string(r.state.Content) != "hi" || len(r.state.Requests) != 2 {
+		t.Fatalf("got %+v", r)
+	}
+	first, second := r.state.Requests[0], r.state.Requests[1]
+	if headers, body := first.Parts(); first.Status != 201 || string(headers) != "A: b\r\n" || string(body) != "ok" ||
+		second.Status != 204 || len(second.Response) != 0 {
+		t.Errorf("got %+v", r.state.Requests)
+	}
+	if got := r.encode(); !bytes.Equal(got, golden) {
+		t.Errorf("got %x", got)
+	}
+}
+
+func TestRecordOfANewerSDKIsRefusedAndKept(t *testing.T) {
+	for name, offset := range map[string]int{"magic": 3, "tag": headerSize + 2*4 + 1} {
+		data := documentedRecord(t)
+		data = data[:len(data)-sha256.Size]
+		data[offset]++
+		sum := sha256.Sum256(data)
+		bucket := memory{recordName(4): append(data, sum[:]...)}
+		before := maps.Clone(bucket)
+		if _, _, err := Open(t.Context(), bucket, 1, 8); err == nil || !strings.Contains(err.Error(), "upgrade this backend's SDK") {
+			t.Errorf("unknown %s: got %v", name, err)
+		}
+		if !maps.EqualFunc(bucket, before, bytes.Equal) {
+			t.Errorf("unknown %s: the folder has changed", name)
+		}
+	}
+}
+
+func TestUnreadableRequestIsNotCommitted(t *testing.T) {
+	w, _ := open(t, memory{}, 1)
+	for _, r := range []Request{{}, {Status: 200, Response: []byte{0, 1}}, {Status: 200, Response: []byte("\x00\x01a")}} {
+		if w.Commit(t.Context(), State{Requests: []Request{r}}) == nil {
+			t.Errorf("committed %+v", r)
+		}
+	}
+}
