@@ -10,6 +10,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -17,15 +18,21 @@ import (
 
 // upgradeForAgent serves a plain WebSocket client at /agent/{room}?token=. It upgrades before it checks the URL, because
 // browsers expose a close reason but hide an HTTP error.
-func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom, query string, raw []byte) {
-	if _, ok := hs.switchProtocols(raw, false); !ok {
-		return
+func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h *http1.Request, raw []byte) {
+	params, _ := url.ParseQuery(string(h.Query)) // malformed parameters are skipped
+	pending := hs.offerSubprotocols(ctx, h)
+	if pending == nil {
+		if _, ok := hs.switchProtocols(raw, false); !ok {
+			return
+		}
 	}
 	hs.rd.Discard(len(raw))
-	c := hs.newClient(wire.AgentTransport, sessionBufferSize)
-	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: c}}}
-	c.transport = t
-	params, _ := url.ParseQuery(query) // malformed parameters are skipped
+	t := hs.newAgentClient()
+	c := t.c
+	if pending != nil {
+		defer pending.request.conn.cancel()
+		pending.attach(t)
+	}
 	switch token, version := params.Get("token"), params.Get("backendVersion"); {
 	case !hs.srv.cfg.URLTokens:
 		c.Close(wire.CodeBadToken, "URL tokens are disabled; start the node with --url-tokens")
@@ -39,6 +46,12 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom, query str
 		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
 	}
 	hs.join(ctx)
+}
+
+func (hs *handshake) newAgentClient() *agentWS {
+	t := &agentWS{legacyWS: legacyWS{webSocket: webSocket{c: hs.newClient(wire.AgentTransport, sessionBufferSize)}}}
+	t.c.transport = t
+	return t
 }
 
 // requestAgentRoom records the join request, or closes the client if the token or the room name is invalid.
@@ -74,10 +87,14 @@ type agentOut struct {
 }
 
 func (o agentOut) Kick(code wire.Code, reason string) {
-	if o.closed.Load() == nil && (code.Sendable() || code == wire.CodeNoStatus) {
-		o.t.exactClose.CompareAndSwap(nil, &closeDetails{code: code, reason: strings.ToValidUTF8(reason, "\ufffd")})
-	}
+	o.t.keepExactClose(code, reason)
 	o.client.Kick(code, reason)
+}
+
+func (t *agentWS) keepExactClose(code wire.Code, reason string) {
+	if t.c.closed.Load() == nil && (code.Sendable() || code == wire.CodeNoStatus) {
+		t.exactClose.CompareAndSwap(nil, &closeDetails{code: code, reason: strings.ToValidUTF8(reason, "\ufffd")})
+	}
 }
 
 func (o agentOut) Ending() (code wire.Code, reason string) {
@@ -95,6 +112,10 @@ type agentWS struct {
 	legacyWS
 	exactClose atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame
 	unanswered atomic.Int32                 // pings to the client that await their pong
+
+	// These fields change only before the client has joined, under the lock of its Writer.
+	unswitched bool // the client awaits the response to its upgrade
+	unmarked   bool // the backend uses neither markers nor control messages
 }
 
 // observeControl passes a client's control frame on. The reader replies to the frame afterwards.
@@ -106,6 +127,7 @@ func (t *agentWS) observeControl(in wsMessage) {
 		if status, reason := ws.ParseCloseFrameData(in.payload); wire.Code(status).Sendable() && utf8.ValidString(reason) {
 			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason})
 		}
+	case t.unmarked:
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
 		t.unanswered.Add(-1)
 	default:
@@ -121,6 +143,11 @@ func (t *agentWS) appendPing(b []byte) []byte {
 }
 
 func (t *agentWS) appendClose(b []byte, code wire.Code, reason string) []byte {
+	if t.unswitched {
+		if b = t.c.hs.socket.appendRefusal(b, code, reason); !t.c.hs.socket.atAgent {
+			return b
+		}
+	}
 	if exact := t.exactClose.Load(); exact != nil {
 		code, reason = exact.code, exact.reason
 	}
@@ -136,7 +163,7 @@ func (t *agentWS) read(b []byte) (used, need int, ok bool) {
 
 func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 	t.c.throttle.frames++
-	if text {
+	if text || t.unmarked {
 		return t.c.forward(payload)
 	}
 	marked := append(append(pipe.TakeBuffer(len(payload)+1), payload...), wire.BinaryMarker)
@@ -149,16 +176,17 @@ func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 }
 
 func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bool) []byte {
-	if kind, control := wire.CutAgentControl(payload); unreliable && (kind == wire.AgentPing || kind == wire.AgentPong) {
+	if kind, control := wire.CutAgentControl(payload); unreliable && !t.unmarked && (kind == wire.AgentPing || kind == wire.AgentPong) {
 		if kind == wire.AgentPing {
 			t.unanswered.Add(1)
 		}
 		return appendMessage(b, ws.OpCode(kind), control)
 	}
 	op := ws.OpText
-	payload, isBinary := wire.CutBinaryMarker(payload)
-	if isBinary {
+	if t.unmarked && !utf8.Valid(payload) {
 		op = ws.OpBinary
+	} else if message, isBinary := wire.CutBinaryMarker(payload); isBinary {
+		op, payload = ws.OpBinary, message
 	}
 	return t.c.w.Append(wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
 }

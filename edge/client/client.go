@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -122,9 +123,10 @@ type CreateRequest struct {
 
 // Refusal holds the close code and reason for a rejected request.
 type Refusal struct {
-	Code      wire.Code
-	Reason    string // defaults to Code.Reason()
-	ByBackend bool   // whether the backend caused the refusal
+	Code        wire.Code
+	Reason      string // defaults to Code.Reason()
+	ByBackend   bool   // whether the backend caused the refusal
+	RateLimited bool   // whether the client has exceeded a rate, which gives a request the status 429
 }
 
 // Router creates rooms and connects clients to the backends of their rooms.
@@ -144,6 +146,7 @@ type Claims struct {
 	Room    string    // if set, the token is valid only for this room
 	Data    []byte    // passed to the backend; read-only
 	Expires time.Time // zero if the token never expires
+	Server  bool      // the app's secret has signed the token for one of the app's servers
 }
 
 func (v *Claims) allowsRoom(room wire.RoomID) bool {
@@ -175,9 +178,14 @@ type Deps struct {
 	Router  Router
 	Auth    Authenticator
 	Policy  AppPolicy
-	Handler http.Handler // serves all requests except WebSocket upgrades
+	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
+	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
+	// header and the encoded path and query.
+	Route func(host, path, query string) *hostroute.Route
+	// Draining, if set, reports whether the clients of requests should take their next one to another node.
+	Draining func() bool
 	// Memory limits the total buffer memory of all connections. Nil means unlimited.
 	Memory *pipe.Budget
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
@@ -205,8 +213,7 @@ type Config struct {
 	// ProxyHTTP and ProxyTCP enable the PROXY protocol on the HTTP port and the TCP port, respectively. Connections from
 	// ProxyFrom must then start with a PROXY header.
 	ProxyHTTP, ProxyTCP bool
-	// PathPrefix is the escaped path under which a proxy serves the node, such as "/edge". WebSocket routes work with and
-	// without it.
+	// PathPrefix is the escaped path under which a proxy serves the node, such as "/edge". Routes work with and without it.
 	PathPrefix string
 	// URLTokens allows clients to pass their token in the URL, as Hathora revision E does.
 	URLTokens bool
@@ -221,6 +228,10 @@ type Config struct {
 	ConnsPerApp int
 	// UnlistedConns is the maximum number of sessions of all unlisted apps together. Zero means unlimited.
 	UnlistedConns int
+	// RequestsPerRoom is the maximum number of open HTTP requests per room on this server. Zero means unlimited.
+	RequestsPerRoom int
+	// RequestTimeout is how long a request or an upgrade waits for the head of its response.
+	RequestTimeout time.Duration
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
 	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
@@ -246,6 +257,9 @@ func Default() Config {
 		MaxHalfOpen: 10_000,
 		ConnsPerIP:  1_000,
 
+		RequestsPerRoom: 4_096,
+		RequestTimeout:  time.Minute,
+
 		MessagesPerSecond: 10_000,
 		BytesPerSecond:    16 << 20,
 
@@ -260,9 +274,9 @@ func Default() Config {
 // Validate returns an error if the configuration is invalid.
 func (c *Config) Validate() error {
 	switch {
-	case min(c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait) <= 0 || c.MaxHalfOpen <= 0:
+	case min(c.Ping, c.Stall, c.MaxDelay, c.Linger, c.FirstWait, c.RequestTimeout) <= 0 || c.MaxHalfOpen <= 0:
 		return fmt.Errorf("client: the times and MaxHalfOpen must be positive, got %+v", *c)
-	case min(c.ConnsPerIP, c.ConnsPerApp, c.MessagesPerSecond, c.BytesPerSecond) < 0:
+	case min(c.ConnsPerIP, c.ConnsPerApp, c.RequestsPerRoom, c.MessagesPerSecond, c.BytesPerSecond) < 0:
 		return fmt.Errorf("client: the limits must not be negative, got %+v", *c)
 	}
 	return nil

@@ -193,7 +193,7 @@ func (c *client) teardown() {
 	c.transport.release()
 	if c.session != nil {
 		c.srv.counters.Closed.Add(label, 1)
-		c.srv.releaseSession(c)
+		c.srv.releaseApp(c.app, c.unlisted)
 		c.srv.counters.Sessions.Add(c.transportName, -1)
 	}
 	c.srv.connClosed(c.addr)

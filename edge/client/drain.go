@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -46,7 +47,7 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
-// Clients returns the number of joined clients with and without an SDK.
+// Clients returns the number of joined clients with and without an SDK. An HTTP stream counts as one without.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
 	for _, c := range s.wheel.all() {
 		if c.isNative() {
@@ -55,26 +56,32 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 			withoutSDK++
 		}
 	}
-	return withSDK, withoutSDK
+	return withSDK, withoutSDK + len(s.requests.allStreams())
 }
 
 // Redirect sends up to limit clients to other nodes, in equal batches over the duration spread. A native client gets GoAway.
-// If force is set, Redirect closes the other clients in their batch, and the remaining native clients after a grace period.
+// If force is set, Redirect closes the other clients and HTTP streams in their batch, and the remaining native clients
+// after a grace period.
 func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
 	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.isNative() })
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	all = all[:min(limit, len(all))]
+	var streams []*requestConn
+	if force {
+		streams = s.requests.allStreams()
+		streams = streams[:min(limit-len(all), len(streams))]
+	}
 	for i := range redirectBatches {
-		// Count from the end, so that the first batch is never empty.
-		for _, c := range all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches] {
+		sendAway(batch(streams, i))
+		for _, c := range batch(all, i) {
 			if c.isNative() {
 				c.sendGoAway()
 			} else {
 				c.Close(wire.CodeGoingAway, "")
 			}
 		}
-		if len(all) > 0 && spread > 0 && !sleep.For(ctx, spread/redirectBatches) {
+		if len(all)+len(streams) > 0 && spread > 0 && !sleep.For(ctx, spread/redirectBatches) {
 			return ctx.Err()
 		}
 	}
@@ -90,16 +97,24 @@ func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, 
 	return nil
 }
 
-// Drain redirects all clients by force. It returns when all sessions have ended or ctx is done.
+// batch counts from the end, so that the first batch is never empty.
+func batch[T any](all []T, i int) []T {
+	return all[len(all)*(redirectBatches-1-i)/redirectBatches : len(all)*(redirectBatches-i)/redirectBatches]
+}
+
+// Drain redirects all clients by force, and then refuses new requests. It returns when all sessions and requests have ended or
+// ctx is done.
 func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
-	if err := s.Redirect(ctx, s.wheel.len(), spread, true); err != nil {
+	if err := s.Redirect(ctx, math.MaxInt, spread, true); err != nil {
 		return err
 	}
-	for s.wheel.len() > 0 {
+	s.requests.refusing.Store(true)
+	for s.wheel.len()+s.requests.perRoom.Len() > 0 {
 		if !sleep.For(ctx, drainPoll) {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())
+		sendAway(s.requests.allStreams())
 	}
 	return nil
 }

@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/edge/http1"
 )
 
 // FuzzFrames checks that the WebSocket decoder uses bounded memory, and that its output does not depend on how the input is
@@ -68,7 +70,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// FuzzHead checks that headEnd finds the same offset however the input is split. It also checks that every accepted request
+// FuzzHead checks that http1.HeadEnd finds the same offset however the input is split. It also checks that every accepted request
 // has a valid method and path.
 func FuzzHead(f *testing.F) {
 	f.Add([]byte("GET /connect/x?token=y HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nOrigin: null\r\n\r\n"))
@@ -76,10 +78,10 @@ func FuzzHead(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\nA: b\r\n c\r\n\r\n"))
 	f.Add([]byte("\r\n\r\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		b = b[:min(len(b), maxHead)]
-		n := headEnd(b, 0)
+		b = b[:min(len(b), http1.MaxHead)]
+		n := http1.HeadEnd(b, 0)
 		for i := 1; i <= len(b) && i < 600; i++ {
-			if m := headEnd(b[:i], i-1); m > 0 {
+			if m := http1.HeadEnd(b[:i], i-1); m > 0 {
 				if m != n {
 					t.Fatalf("the end is at %d, or at %d", n, m)
 				}
@@ -89,14 +91,14 @@ func FuzzHead(f *testing.F) {
 		if n == 0 {
 			return
 		}
-		var h requestHead
-		if status := h.parse(b[:n]); status != http.StatusOK {
+		var h http1.Request
+		if status := h.Parse(b[:n]); status != http.StatusOK {
 			return
 		}
-		if len(h.method) == 0 || len(h.path)+len(h.query) == 0 || bytes.ContainsAny(h.path, " \r\n") {
-			t.Fatalf("accepted: %q %q", h.method, h.path)
+		if len(h.Method) == 0 || len(h.Path)+len(h.Query) == 0 || bytes.ContainsAny(h.Path, " \r\n") {
+			t.Fatalf("accepted: %q %q", h.Method, h.Path)
 		}
-		findRoute(h.path)
-		tokenFromQuery(h.query)
+		findRoute(h.Path)
+		tokenFromQuery(h.Query)
 	})
 }

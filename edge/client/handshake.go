@@ -39,6 +39,7 @@ type handshake struct {
 	c         *client
 	onMessage func(text bool, payload []byte) bool // handles legacy WebSocket messages until the client joins
 	request   JoinRequest                          // request.Out is nil until the client has asked to join
+	socket    *pendingSocket                       // nil unless the backend has to accept the upgrade
 	revision  string                               // protocol revision, used as a metric label
 
 	acceptedAt time.Time
@@ -114,8 +115,7 @@ func (hs *handshake) resolveAddr(expectProxyHeader bool) bool {
 
 // admitAddr counts the connection against Config.ConnsPerIP. It returns false if addr has reached that limit.
 func (hs *handshake) admitAddr(addr netip.Addr) bool {
-	exempt := !addr.IsValid() || hs.srv.cfg.ExemptLoopback && addr.IsLoopback()
-	if !exempt && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
+	if !hs.srv.isExempt(addr) && !hs.srv.perHost.Acquire(ratelimit.Host(addr), hs.srv.cfg.ConnsPerIP) {
 		hs.srv.counters.Refused.Add("per_ip", 1)
 		hs.recordRejection(wire.CodeTryLater, "The client's address has reached --limit-conns-per-ip")
 		return false
@@ -186,6 +186,10 @@ func (hs *handshake) serveTCP(ctx context.Context) {
 	hs.join(ctx)
 }
 
+func (s *Server) isExempt(addr netip.Addr) bool {
+	return !addr.IsValid() || s.cfg.ExemptLoopback && addr.IsLoopback()
+}
+
 func (s *Server) isProxy(addr netip.Addr) bool { return ratelimit.Contains(s.cfg.ProxyFrom, addr) }
 
 // newClient creates the client and moves the bytes buffered in hs.rd to the client's own Reader. The caller must set the
@@ -225,19 +229,24 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 // startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
 func (hs *handshake) startSession(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
-	if !s.acquireSession(c) {
+	var allowed bool
+	if c.unlisted, allowed = s.acquireApp(c.app); !allowed {
 		hs.rejectAppFull()
 		return false
 	}
 	defer func() {
 		if c.session == nil { // Join rejected the client or panicked
-			s.releaseSession(c)
+			s.releaseApp(c.app, c.unlisted)
 		}
 	}()
 	c.sessionID, c.joinedAt = rand.Uint64(), time.Now().UnixNano()
 	c.clientTag = binary.BigEndian.Uint32(hs.request.Client[:])
 	c.pc.SetOwner(c.app.Hash())
-	session, refusal := s.deps.Router.Join(ctx, hs.request)
+	join := s.deps.Router.Join
+	if hs.socket != nil {
+		join = hs.socket.join
+	}
+	session, refusal := join(ctx, hs.request)
 	if c.ahead != nil {
 		c.ahead.stop()
 	}
@@ -264,11 +273,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 
 func (hs *handshake) rejectAppFull() {
 	hs.srv.counters.Refused.Add("per_app", 1)
-	if hs.c.unlisted { // set only once the app's own limit has allowed the session
-		hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections of unlisted apps; the limit is %d; see 'trunkline apps create'", hs.srv.cfg.UnlistedConns))
-		return
-	}
-	hs.c.Close(wire.CodeTryLater, fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", hs.srv.cfg.ConnsPerApp))
+	hs.c.Close(wire.CodeTryLater, hs.srv.reasonAppFull(hs.c.unlisted))
 }
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.

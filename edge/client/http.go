@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,12 +12,12 @@ import (
 	"net/http"
 	"net/netip"
 	"os"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -57,35 +56,62 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 	hs.serveHead(ctx)
 }
 
-// serveHead reads the head of a request. It handles a WebSocket upgrade itself. For any other request it passes the
-// connection to the HTTP server, which passes it back for a later upgrade.
+// serveHead reads the head of a request. It handles WebSocket upgrades and requests for rooms itself. For any other request it
+// passes the connection to the HTTP server, which passes it back for a later one of these.
 func (hs *handshake) serveHead(ctx context.Context) {
-	n, status := hs.readHead()
-	if n == 0 {
-		if status != 0 {
-			hs.rejectHTTP(status, "bad_request", "")
+	var h http1.Request
+	n := hs.readRequest(&h)
+	for n > 0 {
+		site, forRoom := hs.srv.sites.Find(h.Host, h.Path, h.Query)
+		switch {
+		case !h.IsUpgrade && forRoom:
+			n = hs.serveRoomRequests(ctx, &h, n, site)
+			continue
+		case !h.IsUpgrade:
+			hs.passToHTTPServer(ctx)
+		case h.HasBody:
+			hs.countFailure("bad_request")
+			hs.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
+		case !hs.admitUpgrade(&h):
+			hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
+		case forRoom:
+			hs.upgradeForRoom(ctx, &h, n, site)
+		default:
+			hs.upgrade(ctx, &h, hs.rd.Buffered()[:n])
 		}
 		return
 	}
-	raw := hs.rd.Buffered()[:n]
-	var h requestHead
-	switch status := h.parse(raw); {
-	case status != http.StatusOK:
-		hs.countFailure("bad_request")
-		hs.rejectHTTP(status, "bad_request", "")
-	case !h.isUpgrade:
-		hs.passToHTTPServer(ctx)
-	case h.hasBody:
-		hs.countFailure("bad_request")
-		hs.rejectHTTP(http.StatusBadRequest, "bad_request", "An upgrade request must not have a body.")
-	case hs.srv.isProxy(hs.sourceAddr) && !hs.admitAddr(forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, h.xForwardedFor, h.forwarded)):
-		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
-	default:
-		if len(h.xForwardedFor)+len(h.forwarded) > 0 && !hs.srv.isProxy(hs.sourceAddr) {
-			hs.srv.warnOfUntrustedProxy(hs.sourceAddr)
-		}
-		hs.upgrade(ctx, &h, raw)
+}
+
+// admitUpgrade counts a proxy's connection against the address of its client.
+func (hs *handshake) admitUpgrade(h *http1.Request) bool {
+	addr := hs.clientAddr(h)
+	return !hs.srv.isProxy(hs.sourceAddr) || hs.admitAddr(addr)
+}
+
+// clientAddr returns the address that a trusted proxy reports, or else that of the connection.
+func (hs *handshake) clientAddr(h *http1.Request) netip.Addr {
+	xForwardedFor, lines := h.Values("X-Forwarded-For"), h.Values("Forwarded")
+	if len(xForwardedFor)+len(lines) > 0 && !hs.srv.isProxy(hs.sourceAddr) {
+		hs.srv.warnOfUntrustedProxy(hs.sourceAddr)
 	}
+	return forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, xForwardedFor, lines)
+}
+
+// readRequest parses the next head into h, and returns its size. It consumes no input. On failure it rejects the request and
+// returns 0.
+func (hs *handshake) readRequest(h *http1.Request) int {
+	n, status := hs.readHead()
+	if n > 0 {
+		if status = h.Parse(hs.rd.Buffered()[:n]); status == http.StatusOK {
+			return n
+		}
+		hs.countFailure("bad_request")
+	}
+	if status != 0 {
+		hs.rejectHTTP(status, "bad_request", "")
+	}
+	return 0
 }
 
 // readHead reads the request head and returns its size. On failure it returns 0 and the HTTP status to send, if any.
@@ -97,7 +123,7 @@ func (hs *handshake) readHead() (n, status int) {
 			return 0, http.StatusBadRequest
 		}
 		if len(b) > seen {
-			if n := headEnd(b[:min(len(b), maxHead)], seen); n > 0 {
+			if n := http1.HeadEnd(b[:min(len(b), http1.MaxHead)], seen); n > 0 {
 				return n, 0
 			}
 			seen = len(b)
@@ -110,7 +136,7 @@ func (hs *handshake) readHead() (n, status int) {
 		case len(b) > 0 && pipe.IsTLS(b[0]): // with TLS disabled, the peer would otherwise wait for the handshake timeout
 			hs.countFailure("tls")
 			return 0, http.StatusBadRequest
-		case seen >= maxHead:
+		case seen >= http1.MaxHead:
 			hs.countFailure("head_too_big")
 			return 0, http.StatusRequestHeaderFieldsTooLarge
 		case errors.Is(err, os.ErrDeadlineExceeded):
@@ -125,9 +151,8 @@ func (hs *handshake) readHead() (n, status int) {
 
 // rejectHTTP sends an error response in the API's format and closes the connection.
 func (hs *handshake) rejectHTTP(status int, code, message string) {
-	body := fmt.Sprintf(`{"code":%q,"message":%q}`, code, cmp.Or(message, http.StatusText(status)+"."))
-	_, _ = fmt.Fprintf(hs.nc, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %d\r\nConnection: close\r\n\r\n%s",
-		status, http.StatusText(status), len(body), body)
+	response := http1.Response{Close: true}
+	_, _ = hs.nc.Write(response.AppendProblem(nil, http1.Problem{Status: status, Code: code, Message: message}))
 	hs.closeGracefully()
 }
 
@@ -256,7 +281,7 @@ func (s *Server) newHTTPServer() *http.Server {
 		Handler:           http.HandlerFunc(s.serveRequest),
 		ReadHeaderTimeout: handshakeTimeout,
 		IdleTimeout:       httpIdleTimeout,
-		MaxHeaderBytes:    maxHead - 4<<10, // net/http adds 4 KiB of its own
+		MaxHeaderBytes:    http1.MaxHead - 4<<10, // net/http adds 4 KiB of its own
 		ErrorLog:          slog.NewLogLogger(s.deps.Log.Handler(), slog.LevelDebug),
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, connKey{}, c)
@@ -273,8 +298,8 @@ func (s *Server) newHTTPServer() *http.Server {
 // also rejects requests with too many headers, sets a deadline for reading the body, and counts panics.
 func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	c := r.Context().Value(connKey{}).(*httpConn)
-	if slices.ContainsFunc(r.Header["Upgrade"], func(value string) bool { return hasToken([]byte(value), "websocket") }) {
-		c.upgradeReused(w, r)
+	if s.isForHandshake(r) {
+		c.takeBack(w, r)
 		return
 	}
 	r.TLS = c.tlsState
@@ -292,7 +317,7 @@ func (s *Server) serveRequest(w http.ResponseWriter, r *http.Request) {
 	for _, values := range r.Header {
 		lines += len(values)
 	}
-	if lines > maxHeaders {
+	if lines > http1.MaxHeaders {
 		w.Header().Set("Connection", "close")
 		http.Error(w, `{"code":"bad_request","message":"Too many header lines."}`, http.StatusRequestHeaderFieldsTooLarge)
 		return

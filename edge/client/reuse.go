@@ -5,15 +5,26 @@ import (
 	"bytes"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 )
 
-// upgradeReused serves a WebSocket upgrade that follows other requests on its connection. It takes the connection back from
-// the HTTP server, and starts a new handshake that reads the request again. The client then has the same code path and the
-// same memory use as one whose first request was the upgrade.
-func (c *httpConn) upgradeReused(w http.ResponseWriter, r *http.Request) {
+// isForHandshake reports whether a request that the HTTP server has read is a WebSocket upgrade or meant for a room.
+func (s *Server) isForHandshake(r *http.Request) bool {
+	host, path, query := http1.SplitTarget([]byte(r.RequestURI))
+	if host == nil {
+		host = []byte(r.Host)
+	}
+	_, forRoom := s.sites.Find(host, path, query)
+	return forRoom || slices.ContainsFunc(r.Header["Upgrade"], func(value string) bool { return http1.HasToken([]byte(value), "websocket") })
+}
+
+// takeBack takes the connection back from the HTTP server, and starts a new handshake that reads the request again. The client
+// then has the same code path and the same memory use as one whose first request this was.
+func (c *httpConn) takeBack(w http.ResponseWriter, r *http.Request) {
 	_, rw, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		panic(http.ErrAbortHandler)

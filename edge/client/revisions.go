@@ -9,6 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 	"github.com/trunkline-edge/trunkline/wire/hathora"
@@ -18,15 +19,15 @@ import (
 var revisionDJoinAck = wsframe.AppendHeader(nil, ws.OpBinary, 0)
 
 // upgrade selects the protocol from the URL, upgrades the connection to a WebSocket, and adds the client to its room.
-func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
-	r, app, room := findRoute(h.path)
-	if path, ok := bytes.CutPrefix(h.path, []byte(hs.srv.cfg.PathPrefix)); ok && r == routeNone {
+func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) {
+	r, app, room := findRoute(h.Path)
+	if path, ok := bytes.CutPrefix(h.Path, []byte(hs.srv.cfg.PathPrefix)); ok && r == routeNone {
 		r, app, room = findRoute(path)
 	}
-	echo := r == routeRoom && room == "ws" && len(h.query) == 0
+	echo := r == routeRoom && room == "ws" && len(h.Query) == 0
 	var claims Claims
 	switch {
-	case r == routeNone && hs.srv.isTunnelPath(h.path):
+	case r == routeNone && hs.srv.isTunnelPath(h.Path):
 		hs.upgradeForTunnel(raw)
 		return
 	case r == routeNone:
@@ -34,11 +35,11 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 		hs.rejectHTTP(http.StatusNotFound, "not_found", "")
 		return
 	case r == routeAgent:
-		hs.upgradeForAgent(ctx, room, string(h.query), raw)
+		hs.upgradeForAgent(ctx, room, h, raw)
 		return
 	case r == routeRoom && !echo:
 		var ok bool
-		if claims, ok = hs.verifyURLToken(h.query); !ok {
+		if claims, ok = hs.verifyURLToken(h.Query); !ok {
 			return
 		}
 		app = claims.App
@@ -67,7 +68,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *requestHead, raw []byte) {
 	case r == routeConnect:
 		// Only browsers, which send an Origin header, are pinged. The WebSocket libraries of old game engines would pass
 		// pings to the application.
-		c.keepAliveOnly, t.joinAck = !h.hasOrigin, revisionDJoinAck
+		c.keepAliveOnly, t.joinAck = h.Get("Origin") == nil, revisionDJoinAck
 		hs.onMessage = hs.handleRevisionD
 	case r == routeApp:
 		hs.onMessage = func(text bool, payload []byte) bool { return hs.handleRevisionABC(ctx, t, text, payload) }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
 	"github.com/trunkline-edge/trunkline/internal/panics"
@@ -34,6 +35,8 @@ type Server struct {
 	perApp     ratelimit.Quota[wire.AppID]
 	unlisted   ratelimit.Quota[struct{}] // sessions of all unlisted apps
 	halfOpen   ratelimit.HalfOpen[*handshake]
+	sites      gateway.Sites
+	requests   openRequests
 	counters   metrics.Clients
 
 	proxyWarning *loglimit.Logger
@@ -58,6 +61,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
 	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{})}
+	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
@@ -167,7 +171,7 @@ func (s *Server) admit(nc net.Conn) *handshake {
 }
 
 // addHandshake registers hs, which takes its connection over from old, or has a new one if old is nil. It returns false during
-// shutdown. Above MaxHalfOpen it evicts a random handshake, so that idle connections cannot lock out new clients.
+// shutdown.
 func (s *Server) addHandshake(hs, old *handshake) bool {
 	s.mu.Lock()
 	if s.stopping {
@@ -182,11 +186,16 @@ func (s *Server) addHandshake(hs, old *handshake) bool {
 	delete(s.handshakes, old)
 	s.handshakes[hs] = struct{}{}
 	s.mu.Unlock()
+	s.addHalfOpen(hs)
+	return true
+}
+
+// addHalfOpen evicts a random handshake above MaxHalfOpen, so that idle connections cannot lock out new clients.
+func (s *Server) addHalfOpen(hs *handshake) {
 	if evicted, ok := s.halfOpen.Add(hs, s.cfg.MaxHalfOpen); ok {
 		_ = evicted.pc.Close()
 		s.counters.Refused.Add("half_open", 1)
 	}
-	return true
 }
 
 func (s *Server) appFull(app wire.AppID) bool {
@@ -226,22 +235,30 @@ func (s *Server) Collect(emit metrics.Emit) {
 	metrics.Collect(emit, &s.counters)
 }
 
-// acquireSession counts a client's session against Config.ConnsPerApp and Config.UnlistedConns. It reports whether both allow it.
-func (s *Server) acquireSession(c *client) bool {
-	if !s.perApp.Acquire(c.app, s.cfg.ConnsPerApp) {
-		return false
+// acquireApp counts a session or a request against Config.ConnsPerApp and Config.UnlistedConns. It reports whether both allow it.
+// unlisted is set only once the app's own limit has allowed it.
+func (s *Server) acquireApp(app wire.AppID) (unlisted, ok bool) {
+	if !s.perApp.Acquire(app, s.cfg.ConnsPerApp) {
+		return false, false
 	}
-	c.unlisted = s.deps.IsListed != nil && !s.deps.IsListed(c.app)
-	if c.unlisted && !s.unlisted.Acquire(struct{}{}, s.cfg.UnlistedConns) {
-		s.perApp.Release(c.app)
-		return false
+	unlisted = s.deps.IsListed != nil && !s.deps.IsListed(app)
+	if unlisted && !s.unlisted.Acquire(struct{}{}, s.cfg.UnlistedConns) {
+		s.perApp.Release(app)
+		return true, false
 	}
-	return true
+	return unlisted, true
 }
 
-func (s *Server) releaseSession(c *client) {
-	if c.unlisted {
+func (s *Server) releaseApp(app wire.AppID, unlisted bool) {
+	if unlisted {
 		s.unlisted.Release(struct{}{})
 	}
-	s.perApp.Release(c.app)
+	s.perApp.Release(app)
+}
+
+func (s *Server) reasonAppFull(unlisted bool) string {
+	if unlisted {
+		return fmt.Sprintf("Too many connections of unlisted apps; the limit is %d; see 'trunkline apps create'", s.cfg.UnlistedConns)
+	}
+	return fmt.Sprintf("Too many connections for this app; the limit is %d (--limit-conns-per-app)", s.cfg.ConnsPerApp)
 }

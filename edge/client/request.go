@@ -1,0 +1,303 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"net/netip"
+	"os"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/forwarded"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file turns an HTTP request into a JoinRequest and a body. forward.go passes them to the room.
+
+// headSpace is more than the node adds to the head of a request or a response.
+const headSpace = 2 << 10
+
+// request is an HTTP request or an upgrade for a room. Its connection's reader owns it, but lends response and the places in
+// the limits to the current exchange.
+type request struct {
+	conn       *requestConn
+	site       gateway.Site
+	join       JoinRequest
+	info       SessionInfo // read-only
+	maxMessage int
+	body       []byte // pooled
+	reserved   int    // bytes of the memory budget for body
+	response   http1.Response
+	socket     *pendingSocket // nil unless the request is an upgrade
+	places     places
+
+	safe     bool      // a repeat does no harm
+	keyed    bool      // the request has an Idempotency-Key
+	lost     int       // attempts that a backend may have handled
+	status   int       // of the backend's response
+	deadline time.Time // for the response's head
+}
+
+// serve answers the request whose head is the first n bytes of input. It reports whether another request may follow.
+func (c *requestConn) serve(h *http1.Request, n int, site gateway.Site) (keep bool) {
+	framing, p := h.Check()
+	r := &request{conn: c, site: site}
+	r.response = http1.Response{ToHead: string(h.Method) == http.MethodHead, Old: h.Old, Close: framing.Close || p != nil}
+	if draining := c.hs.srv.deps.Draining; draining != nil && draining() {
+		r.response.Close = true
+	}
+	if p != nil {
+		c.hs.countFailure("bad_request")
+		return r.fail(p)
+	}
+	if b, ok := site.AppendPreflight(nil, h); ok {
+		r.response.Close = r.response.Close || h.HasBody
+		c.rd.Discard(n)
+		c.write(r.response.EndHead(b, http.StatusNoContent, 0))
+		return !r.response.Close
+	}
+	defer r.release(0)
+	defer r.freeBody()
+	if p = r.read(h, n, framing); p != nil {
+		return r.fail(p)
+	}
+	size := n + len(r.body)
+	if _, why := r.forward(); why != nil {
+		r.fail(r.problemOf(why))
+	}
+	return !r.response.Close && c.pace(size)
+}
+
+// fail answers with an error of the node, and reports whether another request may follow.
+func (r *request) fail(p *http1.Problem) (keep bool) {
+	if r.conn.gone {
+		return false
+	}
+	r.release(p.Status)
+	r.conn.write(r.response.AppendProblem(nil, *p))
+	return !r.response.Close
+}
+
+// pace applies a client's rate limits to its requests. It returns false if the connection has ended.
+func (c *requestConn) pace(size int) bool {
+	s, now := c.hs.srv, time.Now()
+	c.throttle.frames = 1
+	if wait := c.throttle.charge(&s.cfg, now, size); wait > 0 && !s.isExempt(c.hs.sourceAddr) {
+		s.counters.Throttled.Add(1)
+		return c.sleep(now.Add(wait))
+	}
+	return true
+}
+
+// read checks the request, consumes its head and body, and completes r.join.
+func (r *request) read(h *http1.Request, n int, framing http1.Framing) *http1.Problem {
+	c, closes := r.conn, r.response.Close
+	r.response.Close = closes || h.HasBody // until the body has been read
+	head, p := r.admit(h, pipe.TakeBuffer(n+headSpace))
+	defer pipe.ReturnBuffer(head.Method)
+	if c.rd.Discard(n); p != nil {
+		return p
+	}
+	if p = r.readBody(framing); p != nil {
+		return p
+	}
+	if framing.Length != http1.NoBody {
+		head.Headers = gateway.AppendLength(head.Headers, len(r.body))
+	}
+	r.response.Close = closes
+	r.join.Request = head.Append(make([]byte, 0, 8+len(head.Method)+len(head.Target)+len(head.Headers)))
+	return nil
+}
+
+// admit checks the token and the limits. It builds the backend's head in buf, which begins with the method.
+func (r *request) admit(h *http1.Request, buf []byte) (head wire.RequestHead, p *http1.Problem) {
+	hs := r.conn.hs
+	head.Method = append(buf, h.Method...)
+	call, p := hs.srv.sites.Parse(r.site, h)
+	if p != nil {
+		return head, p
+	}
+	claims, p := r.conn.authorize(&call)
+	if p != nil {
+		return head, p
+	}
+	peer := r.conn.peerOf(h)
+	if p = r.identify(&claims, call.Room, peer.Addr); p != nil {
+		return head, p
+	}
+	r.safe = string(h.Method) == http.MethodGet || r.response.ToHead
+	head.Target = call.AppendTarget(head.Method[len(head.Method):])
+	head.Headers = call.AppendHeaders(head.Target[len(head.Target):], peer)
+	r.keyed = !r.safe && len(head.Headers.Get("Idempotency-Key")) > 0
+	if r.site.Route != nil {
+		head.Flags |= wire.RequestOwnHost
+	}
+	if r.site.ServerLogin() {
+		head.Flags |= wire.RequestAnonymous
+	}
+	if claims.Server {
+		head.Flags |= wire.RequestServer
+	}
+	return head, r.acquire()
+}
+
+// authorize returns the claims of the call's token, or only the app if its server checks logins.
+func (c *requestConn) authorize(call *gateway.Call) (claims Claims, p *http1.Problem) {
+	var err error
+	switch {
+	case call.ServerLogin():
+		return Claims{App: call.Route.App}, nil
+	case call.TokenInURL && !c.hs.srv.cfg.URLTokens:
+		err = TokenError("URL tokens are disabled; send the header Authorization: Bearer TOKEN, or start the node with --url-tokens")
+	case len(call.Token) == 0:
+		err = TokenError("The request has no token; log in, and send the header Authorization: Bearer TOKEN or append ?token=TOKEN")
+	default:
+		claims, err = c.token.verify(c.hs.srv, call.Token)
+	}
+	if err == nil && call.Route != nil && claims.App != call.Route.App {
+		err = errOtherApp
+	}
+	if errors.Is(err, ErrKeysOutdated) {
+		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
+	}
+	if err != nil {
+		reason, _ := errors.AsType[TokenError](err)
+		c.hs.countFailure("bad_token")
+		return claims, gateway.Unauthorized(cmp.Or(string(reason), "The token is invalid. Log in again."))
+	}
+	return claims, nil
+}
+
+// rememberedToken is a connection's last token with application data. The Authenticator need not cache such tokens, and a
+// signature costs more than a request.
+type rememberedToken struct {
+	token  []byte
+	claims Claims
+	until  time.Time
+}
+
+func (t *rememberedToken) verify(s *Server, token []byte) (Claims, error) {
+	if subtle.ConstantTimeCompare(token, t.token) == 1 && time.Now().Before(t.until) {
+		return t.claims, nil
+	}
+	claims, err := s.verifyToken(token)
+	if err == nil && len(claims.Data) > 0 {
+		*t = rememberedToken{bytes.Clone(token), claims, time.Now().Add(time.Second)}
+	}
+	return claims, err
+}
+
+// peerOf describes the client of a request, and believes the headers of a trusted proxy.
+func (c *requestConn) peerOf(h *http1.Request) gateway.Peer {
+	peer := gateway.Peer{Addr: c.hs.clientAddr(h), Secure: c.isTLS()}
+	if s := c.hs.srv; len(s.cfg.ProxyFrom) > 0 && s.isProxy(c.hs.peerAddr()) && c.hs.sourceAddr == c.hs.peerAddr() {
+		headers := http.Header{"X-Forwarded-Proto": h.Values("X-Forwarded-Proto"), "Forwarded": h.Values("Forwarded")}
+		if scheme := forwarded.ParseOrigin(headers).Scheme; scheme != "" {
+			peer.Secure = scheme == "https" || scheme == "wss"
+		}
+	}
+	return peer
+}
+
+// identify applies the app's policy and the token's restriction, and fills in r.join and r.info.
+func (r *request) identify(claims *Claims, name string, addr netip.Addr) *http1.Problem {
+	allowed, maxMessage := r.conn.hs.srv.deps.Policy(claims.App)
+	room, err := wire.RoomOf(claims.App, name)
+	switch {
+	case !allowed:
+		return gateway.ProblemOf(wire.CodeUnknownApp, "App is not served here", false)
+	case err != nil:
+		return &http1.Problem{Status: http.StatusBadRequest, Code: wire.CodeBadRoomID.String(), Message: err.Error()}
+	case !claims.allowsRoom(room):
+		return gateway.Forbidden(reasonWrongRoom)
+	}
+	r.maxMessage = maxMessage
+	r.join = JoinRequest{
+		App: claims.App, Room: room, RoomName: name, User: claims.User, Name: claims.Name, Data: claims.Data, Addr: addr, Next: 1,
+		Transport: wire.HTTPTransport,
+	}
+	r.info = SessionInfo{
+		ID: rand.Uint64(), App: claims.App, Room: name, User: claims.User, Name: claims.Name, Transport: wire.HTTPTransport, JoinedAt: time.Now(),
+	}
+	return nil
+}
+
+// readBody reads the whole body. Each byte extends the deadline as minBodyRate allows, up to handshakeTimeout from now.
+func (r *request) readBody(framing http1.Framing) *http1.Problem {
+	c := r.conn
+	body, p := http1.NewBody(framing.Length, r.maxMessage)
+	if p == nil && framing.Continue && !body.Done() && len(c.rd.Buffered()) == 0 {
+		c.write([]byte(http1.Continue))
+	}
+	var deadline time.Time
+	for counted := 0; p == nil && !body.Done(); {
+		content, n, problem := body.Next(c.rd.Buffered())
+		if p = problem; p == nil && n > 0 {
+			p = r.addToBody(content)
+			c.rd.Discard(n)
+		} else if p == nil {
+			latest := time.Now().Add(handshakeTimeout)
+			deadline = cmp.Or(deadline, latest).Add(time.Duration(len(r.body)-counted) * time.Second / minBodyRate)
+			if counted = len(r.body); deadline.After(latest) {
+				deadline = latest
+			}
+			p = c.fillBody(deadline)
+		}
+	}
+	return p
+}
+
+func (c *requestConn) fillBody(deadline time.Time) *http1.Problem {
+	_ = c.hs.pc.SetReadDeadline(deadline)
+	_, err := c.rd.Fill(len(c.rd.Buffered()) + 1)
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		message := fmt.Sprintf("The request body must arrive at %d bytes per second.", minBodyRate)
+		return &http1.Problem{Status: http.StatusRequestTimeout, Code: "timeout", Message: message}
+	} else if err != nil {
+		return http1.BadRequest("The request body is incomplete.")
+	}
+	return nil
+}
+
+// addToBody reserves memory as the bytes arrive, so that announcing a large body costs nothing.
+func (r *request) addToBody(content []byte) *http1.Problem {
+	if size := len(r.body) + len(content); size > cap(r.body) {
+		grown := pipe.TakeBuffer(max(size, min(2*cap(r.body), r.maxMessage)))
+		if s := r.conn.hs.srv; cap(grown) > sessionBufferSize {
+			if !s.deps.Memory.Reserve(r.memoryOwner(), cap(grown)-r.reserved) {
+				pipe.ReturnBuffer(grown)
+				s.counters.Refused.Add("memory", 1)
+				return gateway.Unavailable("busy", "The node has no memory for the request body (--buffer-memory). Try again.")
+			}
+			r.reserved = cap(grown)
+		}
+		grown = append(grown, r.body...)
+		pipe.ReturnBuffer(r.body)
+		r.body = grown
+	}
+	r.body = append(r.body, content...)
+	return nil
+}
+
+// memoryOwner gives all unlisted apps together the share of one app.
+func (r *request) memoryOwner() uint64 {
+	if r.places.unlisted {
+		return wire.AppID{}.Hash()
+	}
+	return r.join.App.Hash()
+}
+
+func (r *request) freeBody() {
+	if r.reserved > 0 {
+		r.conn.hs.srv.deps.Memory.Unreserve(r.memoryOwner(), r.reserved)
+	}
+	pipe.ReturnBuffer(r.body)
+	r.body, r.reserved = nil, 0
+}
