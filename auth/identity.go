@@ -26,6 +26,8 @@ type Verified struct {
 	Room string
 	// Data is optional JSON for the backend, at most 1 KiB. The caller must not modify it.
 	Data []byte
+	// Server reports whether the token has the claim "server", which counts only if the app's own server issued it.
+	Server bool
 	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time
 }

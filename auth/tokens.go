@@ -203,6 +203,8 @@ type claims struct {
 	Name string          `json:"name"`
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
+	// Server has no type, because an app may use the name for a claim of its own.
+	Server json.RawMessage `json:"server"`
 
 	kid string            // empty if an app's key signed the token
 	key ed25519.PublicKey // the key that verified the token
@@ -215,7 +217,7 @@ func (c *claims) validate() (v Verified, ok bool) {
 	}
 	v = Verified{App: c.Audience[0], ID: c.User, Type: c.Type, Name: c.Name, Expires: c.ExpiresAt.Time}
 	if c.kid == "" {
-		v.ID, v.Type, v.Room = c.Subject, "", c.Room
+		v.ID, v.Type, v.Room, v.Server = c.Subject, "", c.Room, string(c.Server) == "true"
 		if string(c.Data) != "null" {
 			v.Data = c.Data
 		}

@@ -152,7 +152,8 @@ func (r *Router) Run(ctx context.Context) error {
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
 func (r *Router) Join(ctx context.Context, q client.JoinRequest) (client.Session, *client.Refusal) {
-	if r.env.Draining.Load() {
+	// A draining node still answers a request. Its client then reconnects, which costs no request.
+	if r.env.Draining.Load() && (q.Transport != wire.HTTPTransport || r.env.Stopping.Load()) {
 		return nil, refusalDraining
 	}
 	if !r.Admits(q.App, q.Room) {

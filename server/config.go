@@ -78,13 +78,15 @@ type Config struct {
 
 	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
-	MaxMessage       Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence." placeholder:"SIZE" default:"1MiB" group:"Limits"`
-	BufferMemory     Size      `help:"Maximum memory for buffered messages, or 0 for the larger of 128MiB and a quarter of the process's memory limit." placeholder:"SIZE" default:"0" group:"Limits"`
-	LimitConnsPerIP  int       `name:"limit-conns-per-ip" help:"Maximum number of client connections that this node accepts from one IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
-	LimitMessages    int       `name:"limit-messages-per-client" help:"Maximum number of messages that each client may send per second, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
-	LimitBytes       Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes that each client may send per second, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`
-	LimitLoginsPerIP int       `name:"limit-logins-per-ip" help:"Maximum number of login requests that each IP address may send to this node per second." placeholder:"N" default:"20" group:"Limits"`
-	LimitConnsPerApp ConnLimit `help:"Maximum number of client connections that this node accepts for one app. Use 0 for no limit, or 'half' for half the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+	MaxMessage           Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence." placeholder:"SIZE" default:"1MiB" group:"Limits"`
+	BufferMemory         Size      `help:"Maximum memory for buffered messages, or 0 for the larger of 128MiB and a quarter of the process's memory limit." placeholder:"SIZE" default:"0" group:"Limits"`
+	LimitConnsPerIP      int       `name:"limit-conns-per-ip" help:"Maximum number of client connections that this node accepts from one IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
+	LimitMessages        int       `name:"limit-messages-per-client" help:"Maximum number of messages that each client may send per second, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`
+	LimitBytes           Size      `name:"limit-bytes-per-client" help:"Maximum number of bytes that each client may send per second, or 0 for no limit." placeholder:"SIZE" default:"16MiB" group:"Limits"`
+	LimitLoginsPerIP     int       `name:"limit-logins-per-ip" help:"Maximum number of login requests that each IP address may send to this node per second." placeholder:"N" default:"20" group:"Limits"`
+	LimitConnsPerApp     ConnLimit `help:"Maximum number of client connections that this node accepts for one app. Use 0 for no limit, or 'half' for half the file descriptor limit." placeholder:"N" default:"half" dev:"0" group:"Limits"`
+	LimitRequestsPerRoom int       `help:"Maximum number of open HTTP requests and streams that this node accepts for one room, or 0 for no limit." placeholder:"N" default:"4096" group:"Limits"`
+	RequestTimeout       Duration  `help:"Maximum time that an HTTP request or a WebSocket upgrade waits for its room's response to begin." placeholder:"TIME" default:"60s" group:"Limits"`
 
 	BackendWait Duration `help:"Maximum time to wait for a backend when a client joins or creates a room." placeholder:"TIME" default:"5s" group:"Failure"`
 	Hold        Duration `help:"Time to keep clients connected while their room has no reachable backend. Must be less than 45s." placeholder:"TIME" default:"30s" group:"Failure"`

@@ -125,6 +125,10 @@ func (s *Config) checkLimits() error {
 		return fmt.Errorf("invalid --hold %s: must be less than %s, the client idle timeout", s.Hold, maxHold)
 	case s.LimitConnsPerIP < 0:
 		return fmt.Errorf("invalid --limit-conns-per-ip %d: must be positive, or 0 for no limit", s.LimitConnsPerIP)
+	case s.LimitRequestsPerRoom < 0:
+		return fmt.Errorf("invalid --limit-requests-per-room %d: must be positive, or 0 for no limit", s.LimitRequestsPerRoom)
+	case s.RequestTimeout.Duration() < 0:
+		return fmt.Errorf("invalid --request-timeout %s: must be positive", s.RequestTimeout)
 	case s.LimitMessages < 0:
 		return fmt.Errorf("invalid --limit-messages-per-client %d: must be positive, or 0 for no limit", s.LimitMessages)
 	case s.LimitLoginsPerIP < 1:

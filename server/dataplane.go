@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"log/slog"
@@ -161,6 +162,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Router: p.router.ForClients(), Auth: tokenVerifier{public.Tokens, n.checkClusterReady}, Policy: p.apps.Limits, Handler: p.endpoints,
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
 	}
+	deps.Draining = func() bool { return p.router.Ready() != nil }
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
 	if s.ClientPortTunnels {
 		deps.Tunnels = p.router
@@ -184,6 +186,7 @@ func (s *Config) clientConfig() client.Config {
 	if cfg.ConnsPerApp > 0 {
 		cfg.UnlistedConns = max(cfg.ConnsPerApp, ConnLimit(halfOfDescriptors).resolve(descriptorLimit()))
 	}
+	cfg.RequestsPerRoom, cfg.RequestTimeout = s.LimitRequestsPerRoom, cmp.Or(s.RequestTimeout.Duration(), cfg.RequestTimeout)
 	cfg.MessagesPerSecond, cfg.BytesPerSecond = s.LimitMessages, int(s.LimitBytes)
 	return cfg
 }

@@ -76,7 +76,7 @@ func (v tokenVerifier) Verify(token []byte) (client.Claims, error) {
 	if err != nil {
 		return client.Claims{}, fmt.Errorf("parse token audience: %w", err)
 	}
-	return client.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires}, nil
+	return client.Claims{App: app, User: got.ID, Name: got.Name, Room: got.Room, Data: got.Data, Expires: got.Expires, Server: got.Server}, nil
 }
 
 // explainRejectedToken adds the next step to an error of [auth.Tokens.Verify]. An unknown key and a wrong signature share

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/wsstream"
@@ -42,7 +43,7 @@ func (hs *handshake) upgradeForTunnel(raw []byte) {
 	switch r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw))); {
 	case tunnels == nil:
 		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled (--no-client-port-tunnels).")
-	case err != nil || !hasToken([]byte(strings.Join(r.Header.Values("Sec-WebSocket-Protocol"), ",")), wire.TunnelSubprotocol):
+	case err != nil || !http1.HasToken([]byte(strings.Join(r.Header.Values("Sec-WebSocket-Protocol"), ",")), wire.TunnelSubprotocol):
 		reject(http.StatusBadRequest, "bad_request", "A tunnel needs the subprotocol "+wire.TunnelSubprotocol+".")
 	case len(r.Header["Origin"]) > 0: // any page could otherwise run a backend on a node that only its visitor can reach
 		reject(http.StatusForbidden, "forbidden", "A browser cannot open a tunnel.")

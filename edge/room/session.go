@@ -90,7 +90,7 @@ func (g *Registry) admit(ctx context.Context, s *Session, q *client.JoinRequest)
 		}
 		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
 			g.env.Stats.JoinsRateLimited.Add(1)
-			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later"}
+			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
 			return
 		}
 		r.joining = append(r.joining, s)
@@ -103,7 +103,12 @@ func (g *Registry) allowUnknownRoom(q *client.JoinRequest) bool {
 	if g.env.Config.ExemptLoopback && q.Addr.Unmap().IsLoopback() {
 		return true
 	}
+	var head wire.RequestHead
+	isServer := head.Decode(q.Request) == nil && head.Flags&wire.RequestServer != 0
 	now := time.Now()
+	if isServer { // it acts for all users of its app
+		return g.perApp.Allow(q.App, now)
+	}
 	return g.perAddr.Allow(ratelimit.Host(q.Addr), now) && (q.User == "" || g.perUser.Allow(appUser{q.App, q.User}, now)) && g.perApp.Allow(q.App, now)
 }
 
