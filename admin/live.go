@@ -76,6 +76,7 @@ type Rates struct {
 	Messages float64 `json:"messages"` // counted for each recipient, at each node that forwards the message
 	Joins    float64 `json:"joins"`
 	Leaves   float64 `json:"leaves"`
+	Requests float64 `json:"requests"` // HTTP requests to rooms
 }
 
 // LiveEvent describes a change in the cluster.

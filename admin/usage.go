@@ -70,6 +70,8 @@ func Metrics() []Metric {
 		{"refusals", "count", sum, []string{"transport", "reason", "fault"}, false, "Refused joins."},
 		{"moves", "count", sum, backend, false, "Sessions that stayed connected while their room changed its backend."},
 		{"failover_gap", "milliseconds", percentiles, backend, false, "Time that a session waited for another backend, after a node had noticed the failure."},
+		{"requests", "count", sum, []string{"status"}, false, "HTTP requests to rooms. Their status is a class, such as 2xx."},
+		{"request_time", "milliseconds", percentiles, nil, false, "Time from an HTTP request to a room until its response begins."},
 		{"tunnel_rtt", "milliseconds", percentiles, backend, false, "Round trip between a backend and its owner node."},
 		{"tunnel_queue", "bytes", peak, backend, false, "Bytes that wait for a backend to read them."},
 		{"users", "count", distinct, nil, true, "Different users."},

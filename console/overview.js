@@ -25,7 +25,7 @@ export function view() {
 function figures(samples) {
   const hasRates = state.viewer.role === "operator" && !state.app; // nodes count traffic only for all apps together
   const rates = samples.flatMap(({ perSecond }) => perSecond ?? []);
-  const figure = (title, rows, name) => h("section.figure", { class: !hasRates && "third" },
+  const figure = (title, rows, name) => h("section.figure", { class: rows === rates ? "quarter" : "third" },
     h("h2", title),
     h("strong", rows.length ? formatNumber(rows.at(-1)[name]) : "–"),
     sparkline(rows.map((row) => row[name])));
@@ -37,6 +37,7 @@ function figures(samples) {
       figure("Frames a second", rates, "messages"),
       figure("Joins a second", rates, "joins"),
       figure("Leaves a second", rates, "leaves"),
+      figure("Requests a second", rates, "requests"),
     ],
   ];
 }

@@ -1,7 +1,8 @@
-// The playground: two players in one room. The players stay connected while the tab shows other pages.
+// The playground: two players in one room, and HTTP requests to it. The players stay connected while the tab shows other pages.
 
 import { h } from "./dom.js";
 import { Player } from "./player.js";
+import { clearRequest, requestCard } from "./requester.js";
 import { SNIPPETS } from "./snippets.js";
 import { redraw, state, withQuery } from "./state.js";
 import { appName, count, field, form, noBackendAdvice } from "./widgets.js";
@@ -22,6 +23,7 @@ export function enter(parameters) {
   if (nextApp === app && nextRoom === room) return;
   [app, room] = [nextApp, nextRoom];
   for (const player of players) player.leave();
+  clearRequest();
   if (dev) players[0].join(app, room); // in production, following a link must not add a player to a room
 }
 
@@ -40,6 +42,7 @@ export function view() {
         "Kill the backend or drop a connection, and keep typing. ",
         h("a", { href: withQuery("#room", { room, app }) }, "See who is in this room."))),
     players.map(playerCard),
+    requestCard(app, room),
     codeCard(),
   ];
 }

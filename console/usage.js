@@ -20,6 +20,8 @@ export function load(parameters) {
     rooms: { title: "Rooms", metric: "rooms", by: by === "transport" ? undefined : by },
     out: { title: "Traffic to clients", metric: "bytes_out", by },
     in: { title: "Traffic from clients", metric: "bytes_in", by },
+    requests: { title: "HTTP requests", metric: "requests", by: by === "region" ? by : "status", empty: "No room got a request." },
+    requestTime: { title: "Request time", note: "until the response begins", metric: "request_time", empty: "No room got a request." },
     users: { title: "Daily users", note: `${by ? "not split; " : ""}days start at midnight UTC`, metric: "users,newcomers,returning", minDays: 14 },
     retention: {
       title: "Retention", note: "share of a day's newcomers who played again", metric: "retention_1,retention_7,retention_30", minDays: 60,
@@ -51,6 +53,7 @@ export function view(parameters, charts) {
     dailyFigures(charts),
     [charts.players, charts.joins, charts.users, charts.retention].map((chart) => chartSection(chart)),
     [charts.rooms, charts.out, charts.in].map((chart) => chartSection(chart, "third")),
+    [charts.requests, charts.requestTime].map((chart) => chartSection(chart)),
     charts.regions && chartSection(charts.regions, ""),
     h("p.footnote", "Trunkline records connections only, so game data such as scores or purchases is not recorded."),
   ];

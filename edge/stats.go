@@ -74,6 +74,9 @@ func (r *Router) Traffic() (messages, joins int64) {
 	return int64(s.FramesDown.Load() + s.FramesUp.Load()), int64(s.Joins.Load())
 }
 
+// Requests returns the number of HTTP requests that this node's clients have sent to a room with a backend.
+func (r *Router) Requests() int64 { return int64(r.env.Stats.Requests.Load()) }
+
 // Tunnels returns the number of tunnels on this node.
 func (r *Router) Tunnels() int { return len(r.owner.Conns()) }
 

@@ -336,7 +336,7 @@ func without(list []*Session, s *Session) []*Session {
 
 func (r *Room) removeSession(s *Session) {
 	if s.Info.IsRequest {
-		r.requests = without(r.requests, s)
+		r.removeRequest(s)
 		return
 	}
 	if r.sessions = without(r.sessions, s); !s.hasUser() {

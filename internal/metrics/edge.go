@@ -9,6 +9,7 @@ import (
 type Edge struct {
 	Sessions       atomic.Int64 `edge_sessions:"Client sessions open on this node."`
 	RemoteSessions atomic.Int64 `edge_remote_sessions:"Sessions on other nodes whose backend is connected to this node."`
+	OpenRequests   atomic.Int64 `edge_open_requests:"HTTP requests on this node that a room has yet to answer in full."`
 	TunnelConns    atomic.Int64 `edge_tunnel_connections:"Open backend connections, including unregistered ones."`
 	OutboundFlows  atomic.Int64 `edge_flows:"Flows between clients of one node and backends of another, by direction." labels:"direction=opened"`
 	InboundFlows   atomic.Int64 `labels:"direction=taken"`
@@ -18,6 +19,7 @@ type Edge struct {
 	JoinsTimedOut    atomic.Uint64 `edge_joins_without_backend_total:"Sessions rejected because their app had no backend within --backend-wait."`
 	JoinsRateLimited atomic.Uint64 `edge_unknown_rooms_limited_total:"Sessions rejected because too many unknown rooms were requested."`
 	JoinTime         Histogram     `edge_join_seconds:"Time until a client has joined its room."`
+	Requests         atomic.Uint64 `edge_requests_total:"HTTP requests that reached a room with a backend. A repeated request counts again."`
 	Creates          atomic.Uint64 `edge_rooms_created_total:"Rooms created."`
 	CreatesRetried   atomic.Uint64 `edge_creates_repeated_total:"Create requests retried on another backend."`
 	CreatesTimedOut  atomic.Uint64 `edge_creates_unanswered_total:"New rooms that a native backend did not accept in time."`

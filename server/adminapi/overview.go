@@ -53,6 +53,7 @@ func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
 	messages, joins := h.router.Traffic()
 	report := liveReport{Node: h.node, Sessions: h.router.Sessions()}
 	report.Counters = live.Counters{Uptime: time.Since(h.started), Messages: messages, Joins: joins, Leaves: joins - int64(report.Sessions)}
+	report.Counters.Requests = h.router.Requests()
 	if req.App == nil {
 		report.Links = Links(h.cluster, h.router)
 	}

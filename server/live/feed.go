@@ -61,6 +61,7 @@ func ratesBetween(before, after map[string]Counters) *admin.Rates {
 			rates.Messages += float64(max(0, current.Messages-previous.Messages)) / seconds
 			rates.Joins += float64(max(0, current.Joins-previous.Joins)) / seconds
 			rates.Leaves += float64(max(0, current.Leaves-previous.Leaves)) / seconds
+			rates.Requests += float64(max(0, current.Requests-previous.Requests)) / seconds
 		}
 	}
 	return &rates

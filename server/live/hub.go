@@ -48,6 +48,7 @@ type Counters struct {
 	Messages int64         `json:"messages"`
 	Joins    int64         `json:"joins"`
 	Leaves   int64         `json:"leaves"`
+	Requests int64         `json:"requests"`
 }
 
 // Hub holds the feeds of one node. It is safe for concurrent use.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
@@ -141,6 +142,16 @@ func (r *Recorder) Record(e events.Event) {
 	}
 }
 
+// RecordRequest counts an HTTP request to a room. Requests are too many for the stream of events, and are never logged.
+func (r *Recorder) RecordRequest(id wire.AppID, statusClass string, untilResponse time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if a := r.app(id); a != nil {
+		a.recent.add("requests", 1, "status", statusClass)
+		a.recent.observe("request_time", untilResponse)
+	}
+}
+
 func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 	if a.unwritten >= maxUnwrittenPerApp || r.isFull(id, r.unwritten, maxUnwritten) {
 		r.droppedEvents++
@@ -170,25 +181,26 @@ func (r *Recorder) log(id wire.AppID, a *app, e *loggedEvent) {
 
 func (a *app) count(e *events.Event, hash uint64) {
 	t := &a.recent
+	if e.User != "" && isOfOpenSession(e.Kind) { // it may have begun yesterday; with the server's own login, it has no user
+		a.addUser(hash)
+	}
 	switch e.Kind {
 	case admin.EventLimited: // the event that it replaces is counted
 		return
 	case events.Measured:
-		a.addUser(hash) // the session may have begun yesterday
 		a.addTraffic(e.Transport, e.Backend, e.Traffic)
 		return
 	case admin.EventJoined:
 		t.add("joins", 1, "transport", e.Transport, "backend", e.Backend)
-		a.addPlayer(e.Transport, hash)
+		a.addPlayer(e.Transport)
 		a.addJoinTime(e.Transport, e.Join)
 	case admin.EventResumed:
 		t.add("resumes", 1, "transport", e.Transport, "backend", e.Backend)
-		a.addPlayer(e.Transport, hash)
+		a.addPlayer(e.Transport)
 		a.addJoinTime(e.Transport, e.Join)
 	case admin.EventLeft, admin.EventDisconnected:
 		t.add("ends", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
 		a.raisePlayers(e.Transport)
-		a.addUser(hash)
 		a.players[e.Transport] = max(a.players[e.Transport], 1) - 1
 	case admin.EventRefused:
 		t.add("refusals", 1, "transport", e.Transport, "reason", e.Reason+faultSeparator+e.Fault, "fault", e.Fault)
@@ -203,10 +215,13 @@ func (a *app) count(e *events.Event, hash uint64) {
 	}
 }
 
-func (a *app) addPlayer(transport string, hash uint64) {
+func isOfOpenSession(kind string) bool {
+	return slices.Contains([]string{events.Measured, admin.EventJoined, admin.EventResumed, admin.EventLeft, admin.EventDisconnected}, kind)
+}
+
+func (a *app) addPlayer(transport string) {
 	a.players[transport]++
 	a.raisePlayers(transport)
-	a.addUser(hash)
 }
 
 func (a *app) allPlayers() (sum uint64) {

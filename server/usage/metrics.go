@@ -12,7 +12,7 @@ import (
 // metricLabels has the second label of each metric that has one. Reasons and backends would make too many series.
 var metricLabels = map[string]string{
 	"players": "transport", "joins": "transport", "resumes": "transport", "bytes_in": "transport", "bytes_out": "transport",
-	"ends": "fault", "refusals": "fault",
+	"ends": "fault", "refusals": "fault", "requests": "status",
 }
 
 // Collect emits this node's totals by app. Labels alternate between keys and values.

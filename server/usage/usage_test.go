@@ -389,3 +389,22 @@ func TestNameMatchesInAnyCase(t *testing.T) {
 		}
 	}
 }
+
+func TestRequestsAreNoPlayersAndAnonymousPlayersNoUsers(t *testing.T) {
+	c, nodes := newCluster(t, "eu", "us")
+	nodes[0].RecordRequest(game, "2xx", time.Millisecond)
+	nodes[1].RecordRequest(game, "2xx", time.Millisecond)
+	nodes[1].RecordRequest(game, "5xx", time.Millisecond)
+	nodes[0].event(game, admin.EventJoined, "")
+	nodes[0].event(game, admin.EventJoined, "ann")
+	c.advance(time.Minute, sampleInterval)
+	got, _ := nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"players", "users", "request_time"}, From: monday})
+	checkValues(t, got["players peak"], 2)
+	checkValues(t, got["users distinct"], 1)
+	if p50 := got["request_time p50"]; len(p50.Values) != 1 || math.Abs(*p50.Values[0]-1) > 0.091 {
+		t.Errorf("the request time is %+v, want 1 ms", p50)
+	}
+	got, _ = nodes[0].usage(game, admin.UsageQuery{Metrics: []string{"requests"}, By: "status", Step: admin.StepDay, From: monday})
+	checkValues(t, got["requests 2xx sum"], 2)
+	checkValues(t, got["requests 5xx sum"], 1)
+}

@@ -4,6 +4,9 @@ package browser
 
 import (
 	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/sdk"
@@ -35,12 +38,19 @@ func (w *fixture) startBackend(h sdk.Handlers) (stop func()) {
 	return harness.DevApp.StartBackend(w.t, h, w.nodes[len(w.nodes)-1].Tunnel).Stop
 }
 
-// startEchoBackend runs a backend that records and broadcasts every message.
+// startEchoBackend runs a backend that records and broadcasts every message. It responds to a request with that request, as HTML.
 func (w *fixture) startEchoBackend() (stop func()) {
-	return w.startBackend(sdk.Handlers{Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
-		w.handled.Add(string(data))
-		_ = r.Broadcast(data)
-	}})
+	return w.startBackend(sdk.Handlers{
+		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) {
+			w.handled.Add(string(data))
+			_ = r.Broadcast(data)
+		},
+		Request: func(_ *sdk.Room, out http.ResponseWriter, req *http.Request, _ sdk.Caller) {
+			out.Header().Set("Content-Type", "text/html")
+			_, _ = fmt.Fprintf(out, "%s %s ", req.Method, req.URL.Path)
+			_, _ = io.Copy(out, req.Body)
+		},
+	})
 }
 
 // countWebTransports is a script that counts the page's attempted and opened WebTransport sessions.

@@ -90,3 +90,16 @@ func testPlayground(t *testing.T, browser *harness.Browser, node *harness.Node) 
 	}
 	checkFitsPhone(tab)
 }
+
+func testPlaygroundRequest(t *testing.T, browser *harness.Browser, node *harness.Node) {
+	tab := browser.OpenWindow(t, consoleURL(node, "play"))
+	tab.Submit("#request [name=path]", "score")
+	tab.WaitText("#request .note", "Status 200")
+	tab.WaitText("#request .received", "GET /score")
+	tab.WaitUntil(`$("#request select").value = "POST"`)
+	tab.Submit("#request [name=body]", markup)
+	tab.WaitText("#request .received", "POST /score "+markup)
+	checkFitsPhone(tab)
+
+	browser.OpenWindow(t, consoleURL(node, "usage")).WaitText(".legend", "2xx")
+}

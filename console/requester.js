@@ -1,0 +1,70 @@
+// The playground's form for an HTTP request to the room. It shows the response as text, while that arrives.
+
+import { h } from "./dom.js";
+import { redraw, request, state } from "./state.js";
+import { field, form } from "./widgets.js";
+
+const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"];
+const MAX_TEXT = 8000; // characters shown of a response
+
+/** @type {{ sent: string, status: string, failed: boolean, body: string, note: string, running?: AbortController } | undefined} */
+let last;
+
+/** Ends the running request, and forgets its response. */
+export function clearRequest() {
+  last?.running?.abort();
+  last = undefined;
+}
+
+/**
+ * @param {string} app
+ * @param {string} room
+ * @param {Record<string, string>} fields
+ */
+async function send(app, room, { method, path, body }) {
+  clearRequest();
+  const target = path.startsWith("/") ? path : `/${path}`;
+  const running = new AbortController();
+  const shown = last = { sent: `${method} ${target}`, status: "", failed: false, body: "", note: "", running };
+  redraw();
+  try {
+    const { token } = await request("POST", `apps/${app}/tokens`, { user: "playground" });
+    const start = performance.now();
+    const response = await fetch(`${state.viewer.clientUrl}/room/${encodeURIComponent(room)}${target}`, {
+      method, headers: { Authorization: `Bearer ${token}` }, body: method === "GET" ? undefined : body, cache: "no-store", signal: running.signal,
+    });
+    shown.status = `Status ${response.status} after ${Math.ceil(performance.now() - start)} ms`;
+    shown.failed = !response.ok;
+    redraw();
+    const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+    for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader.read()) {
+      const text = shown.body + chunk.value;
+      shown.body = text.length > MAX_TEXT ? `… ${text.slice(-MAX_TEXT)}` : text;
+      redraw();
+    }
+  } catch (error) {
+    shown.note = running.signal.aborted ? "Stopped." : `The request failed: ${error.message}. Check that this browser reaches the client port.`;
+  }
+  shown.running = undefined;
+  redraw();
+}
+
+/**
+ * @param {string} app
+ * @param {string} room
+ */
+export function requestCard(app, room) {
+  return h("section", { id: "request" },
+    h("h2", "Send an HTTP request to this room"),
+    form((fields) => send(app, room, fields),
+      h("select", { name: "method", "aria-label": "Method" }, METHODS.map((method) => h("option", method))),
+      field("path", "Path, such as /score"),
+      field("body", "Body, except for GET"),
+      h("button.primary", "Send"),
+      last?.running && h("button", { type: "button", onclick: () => last.running.abort() }, "Stop")),
+    last && h("div.log.response", { role: "log" }, h("div",
+      h("div.sent", last.sent),
+      h("div", { class: last.failed ? "bad" : "note" }, last.status),
+      last.body && h("div.received", last.body),
+      h("div.bad", last.note))));
+}
