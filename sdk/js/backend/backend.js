@@ -14,7 +14,9 @@ import { GO_AWAY } from "./codec.js";
 import { Room, Session } from "./api.js";
 import { NODES, encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
-import { NodeDialer, parseAddress, waitAtMost } from "./nodes.js";
+import { parseAddress } from "./dial.js";
+import { NodeDialer, waitAtMost } from "./nodes.js";
+import { DialError, causeOf } from "./outbound.js";
 import { Router } from "./router.js";
 import { SecretSearch, trim } from "./secret.js";
 import { checkStore } from "./store.js";
@@ -32,11 +34,12 @@ export { issueToken } from "./token.js";
 
 /**
  * @typedef {object} Options
- * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn
+ * @property {string | string[]} nodes tunnel addresses as "host:port". The backend tries them in turn. A URL such as
+ *   "wss://edge.example.com" uses the client port instead, through the proxy in HTTPS_PROXY unless NO_PROXY excludes the host
  * @property {boolean} [fixedNodes] whether to dial only `nodes`. By default, the backend also tries the nodes that its node announces
  * @property {string} secret the app's secret. Surrounding white space and a byte order mark are ignored, as on the command line
  * @property {boolean} [exactSecret] whether white space and a byte order mark belong to the secret
- * @property {boolean} [plain] whether to connect without TLS
+ * @property {boolean} [plain] whether to connect to "host:port" without TLS
  * @property {import("node:tls").ConnectionOptions} [tls] TLS options, such as `ca`
  * @property {string} [name] the backend's unique name within its app. The default is the host name with a random suffix
  * @property {string} [region] the backend's region
@@ -108,7 +111,7 @@ export class Backend {
   #router;
   #registration;
   #secret;
-  #tls;
+  #plain;
   #nodes;
   #fixedNodes;
   #stop = new AbortController();
@@ -128,8 +131,8 @@ export class Backend {
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
     this.#registration = { ...makeRegistration(options), savesRooms: Boolean(handlers.save), storeID: 0 };
-    this.#tls = plain ? undefined : tls;
-    this.#nodes = new NodeDialer(this.#tls);
+    this.#plain = Boolean(plain);
+    this.#nodes = new NodeDialer(tls, this.#plain);
     this.#fixedNodes = Boolean(options.fixedNodes);
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
@@ -182,12 +185,12 @@ export class Backend {
         if (dialed?.learned && !attached) this.#nodes.forget(dialed);
         else throw new CloseError(error.code, `attach to ${address}: ${error.message}; ${REJECTIONS[error.code]}`);
       }
-      reachedNode ||= Boolean(dialed) || "code" in error && error.code === "ECONNRESET";
+      reachedNode ||= Boolean(dialed) || "code" in error && error.code === "ECONNRESET" || error instanceof DialError && Boolean(error.status);
       failures = attached ? 0 : failures + 1;
       if (attached) {
         this.#quietUntil.clear();
         log.warn(`trunkline: detached from ${address}, reconnecting: ${error.message}`);
-      } else this.#warnOfFailure(address, `cannot attach to ${address}, retrying: ${explain(error, Boolean(this.#tls))}`);
+      } else this.#warnOfFailure(address, `cannot attach to ${address}, retrying: ${explain(error, address, this.#plain)}`);
       if (failures % targets.length) continue;
       const urgent = this.#router.rooms.size > 0;
       // After a node was reached, the network is fine, and a dead address must not hold up each round for longer.
@@ -318,11 +321,15 @@ function makeRegistration({ name, region = "", version = "", login, capacity = 0
   };
 }
 
-/** Describes a failed connection attempt and its likely fix. @param {Error & { code?: unknown }} error @param {boolean} usesTLS */
-function explain(error, usesTLS) {
-  const code = String(error.code), cause = error.message.trim() || code;
+/**
+ * Describes a failed connection attempt and its likely fix.
+ * @param {Error & { code?: unknown }} error @param {string} address @param {boolean} plain
+ */
+function explain(error, address, plain) {
+  const code = String(error.code), cause = causeOf(error);
   if (/^E(CONNREFUSED|NOTFOUND|AI_|HOSTUNREACH|NETUNREACH)/.test(code)) return `${cause}; check the address, or start a node with \`trunkline dev\``;
   if (/CERT|SIGNATURE/.test(code)) return `${cause}; set tls.ca to the node's CA, or use plain: true with \`trunkline dev\``;
-  if (error instanceof CloseError && error.code !== 1002) return cause;
-  return `${cause}; check that this is the tunnel port (7147 by default), and that it accepts ${usesTLS ? "TLS" : "plain TCP"}`;
+  if (error instanceof DialError || error instanceof CloseError && error.code !== 1002) return cause;
+  if (address.includes("/")) return `${cause}; check that this is the client port, and that the scheme matches its use of TLS`;
+  return `${cause}; check that this is the tunnel port (7147 by default), and that it accepts ${plain ? "plain TCP" : "TLS"}`;
 }

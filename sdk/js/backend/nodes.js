@@ -1,8 +1,8 @@
 // Connects to a configured address, or else to a node whose address the cluster has announced. sdk/nodes.go has the same rules.
 
 import net from "node:net";
-import tls from "node:tls";
-import { checkInteger } from "./checks.js";
+import { Dialer, parseAddress } from "./dial.js";
+/** @import { Target } from "./dial.js" */
 
 /** How long a configured address is dialed alone. */
 const HEAD_START_MS = 250;
@@ -14,23 +14,14 @@ const SEARCH_MS = 3000;
 /** How long a search keeps its connection. A node closes a silent connection after 5 seconds. */
 const UNCLAIMED_MS = 2000;
 
-/** @typedef {{ address: string, host: string, port: number }} Target */
-
 /**
  * A connection that has carried no secret yet.
  * @typedef {object} Dialed
- * @property {net.Socket} socket
+ * @property {import("node:stream").Duplex} socket
  * @property {Target} origin the configured address whose name TLS has verified
  * @property {string} remote the node's IP address and port
  * @property {boolean} learned
  */
-
-/** @param {string} address @returns {Target} */
-export function parseAddress(address) {
-  const [, ipv6, name, port] = /^(?:\[(.+)\]|([^:/]+)):(\d+)$/.exec(address) ?? [];
-  if (!port) throw new TypeError(`invalid node address ${JSON.stringify(address)}: use HOST:PORT, such as "localhost:7147", or an array`);
-  return { address, host: ipv6 ?? name, port: checkInteger("port", Number(port), 1, 65535) };
-}
 
 /** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
 export async function waitAtMost(ms, work) {
@@ -48,33 +39,18 @@ export async function waitAtMost(ms, work) {
 class Attempt {
   /** Resolves with the connection, or with the cause of the failure. @type {Promise<Dialed | Error>} */
   result;
-  #socket;
+  #end = new AbortController();
 
-  /**
-   * @param {tls.ConnectionOptions | undefined} options
-   * @param {Target} origin
-   * @param {number} timeout
-   * @param {string} [at] a learned address, which replaces the origin except as the name that TLS verifies
-   */
-  constructor(options, origin, timeout, at) {
-    const { host, port } = at ? parseAddress(at) : origin, servername = net.isIP(origin.host) ? undefined : origin.host;
-    const check = options?.checkServerIdentity ?? tls.checkServerIdentity, name = options?.servername || origin.host;
-    const socket = this.#socket = options
-      ? tls.connect({ servername, ...options, host, port, checkServerIdentity: (_, certificate) => check(name, certificate) })
-      : net.connect({ host, port });
-    const timer = setTimeout(() => socket.destroy(new Error(`no response within ${timeout} ms`)), timeout);
-    this.result = new Promise((resolve) => {
-      socket.on("error", resolve).on("close", () => resolve(new Error("the node closed the connection")));
-      socket.once(options ? "secureConnect" : "connect", () => {
-        const ip = String(socket.remoteAddress).replace(/^::ffff:(?=\d+\.)|%.*$/, "");
-        resolve({ socket, origin, remote: `${net.isIPv6(ip) ? `[${ip}]` : ip}:${socket.remotePort}`, learned: Boolean(at) });
-      });
-    });
-    this.result.then(() => clearTimeout(timer));
+  /** @param {Dialer} dialer @param {Target} origin @param {number} timeout @param {string} [at] a learned address */
+  constructor(dialer, origin, timeout, at) {
+    const timer = setTimeout(() => this.#end.abort(new Error(`no response within ${timeout} ms`)), timeout);
+    this.result = dialer.dial(origin, at, this.#end.signal)
+      .then((connection) => ({ ...connection, origin, learned: Boolean(at) }), (/** @type {Error} */ error) => error)
+      .finally(() => clearTimeout(timer));
   }
 
   cancel() {
-    this.#socket.destroy();
+    this.#end.abort(new Error("the dial was canceled"));
   }
 }
 
@@ -143,7 +119,7 @@ class Search {
 
 /** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
 export class NodeDialer {
-  #tls;
+  #dialer;
   /** The configured address that has led to the learned ones. @type {Target | undefined} */
   #origin;
   /** @type {string[]} */
@@ -156,9 +132,9 @@ export class NodeDialer {
   #attempt;
   #stopped = false;
 
-  /** @param {tls.ConnectionOptions} [options] */
-  constructor(options) {
-    this.#tls = options;
+  /** @param {import("node:tls").ConnectionOptions} options */
+  constructor(options, plain = false) {
+    this.#dialer = new Dialer(options, plain);
   }
 
   /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
@@ -202,7 +178,7 @@ export class NodeDialer {
    * @returns {Promise<Dialed | Error>}
    */
   async dial(target, timeout) {
-    const attempt = this.#attempt = new Attempt(this.#tls, target, timeout);
+    const attempt = this.#attempt = new Attempt(this.#dialer, target, timeout);
     let own = await waitAtMost(HEAD_START_MS, attempt.result), found;
     if (!own) {
       const search = this.#startSearch();
@@ -230,7 +206,7 @@ export class NodeDialer {
   #startSearch() {
     if (this.#search && !this.#search.ended) return this.#search;
     const origin = /** @type {Target} */ (this.#origin), preferred = this.#learned.filter((address) => !this.#avoided.includes(address));
-    const connect = (/** @type {string} */ at) => new Attempt(this.#tls, origin, SEARCH_MS, at);
+    const connect = (/** @type {string} */ at) => new Attempt(this.#dialer, origin, SEARCH_MS, at);
     return this.#search = this.#stopped ? new Search(connect, [], []) : new Search(connect, preferred, this.#avoided);
   }
 }

@@ -2,7 +2,7 @@ import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, 
 import { FEATURE_NODES, FEATURE_RESUME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
-/** @import { Socket } from "node:net" */
+/** @import { Duplex } from "node:stream" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
 /** @import { Exchange } from "./exchange.js" */
@@ -86,11 +86,11 @@ export class Tunnel {
   #error = new Error("the node closed the connection");
 
   /**
-   * @param {{ socket: Socket, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
+   * @param {{ socket: Duplex, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
    * @param {TunnelEvents} events
    */
   constructor({ socket, timeout, probe = false }, events) {
-    this.#socket = socket.setNoDelay();
+    this.#socket = socket;
     this.#events = events;
     this.#timeout = timeout;
     this.probing = probe;

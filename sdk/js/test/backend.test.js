@@ -306,7 +306,7 @@ test("connection failures name their fix", async (t) => {
 
 test("invalid options and claims name their field", () => {
   const options = { nodes: "localhost:7147", secret: "s" };
-  assert.throws(() => serve({ ...options, nodes: "http://localhost:8080" }, {}), /use HOST:PORT/);
+  assert.throws(() => serve({ ...options, nodes: "tcp://localhost:8080" }, {}), /use HOST:PORT/);
   assert.throws(() => serve({ ...options, secret: undefined }, {}), /secret must be a string/);
   assert.throws(() => serve({ ...options, name: "x".repeat(257) }, {}), /name must be 1 to 256 bytes/);
   assert.throws(() => serve({ ...options, regoin: "eu" }, {}), /unknown option regoin/);

@@ -4,7 +4,8 @@ import net from "node:net";
 import { test } from "node:test";
 import { NODES } from "../backend/bodies.js";
 import { GO_AWAY, REGISTERED, encode } from "../backend/codec.js";
-import { NodeDialer, parseAddress } from "../backend/nodes.js";
+import { parseAddress } from "../backend/dial.js";
+import { NodeDialer } from "../backend/nodes.js";
 import { App, startNode, until } from "./node.js";
 
 /** Starts a node that accepts every backend, and responds to a request for the nodes with `node.list`. */
