@@ -11,7 +11,8 @@ export type Log = Pick<Console, "info" | "warn" | "error">;
 export type Caller = import("./requests.js").Caller;
 export type Options = {
     /**
-     * tunnel addresses as "host:port". The backend tries them in turn
+     * tunnel addresses as "host:port". The backend tries them in turn. A URL such as
+     * "wss://edge.example.com" uses the client port instead, through the proxy in HTTPS_PROXY unless NO_PROXY excludes the host
      */
     nodes: string | string[];
     /**
@@ -27,7 +28,7 @@ export type Options = {
      */
     exactSecret?: boolean;
     /**
-     * whether to connect without TLS
+     * whether to connect to "host:port" without TLS
      */
     plain?: boolean;
     /**

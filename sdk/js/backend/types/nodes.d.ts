@@ -1,12 +1,6 @@
-import net from "node:net";
-import tls from "node:tls";
-export type Target = {
-    address: string;
-    host: string;
-    port: number;
-};
+import type { Target } from "./dial.js";
 export type Dialed = {
-    socket: net.Socket;
+    socket: import("node:stream").Duplex;
     /**
      * the configured address whose name TLS has verified
      */
@@ -17,24 +11,21 @@ export type Dialed = {
     remote: string;
     learned: boolean;
 };
-/** @typedef {{ address: string, host: string, port: number }} Target */
 /**
  * A connection that has carried no secret yet.
  * @typedef {object} Dialed
- * @property {net.Socket} socket
+ * @property {import("node:stream").Duplex} socket
  * @property {Target} origin the configured address whose name TLS has verified
  * @property {string} remote the node's IP address and port
  * @property {boolean} learned
  */
-/** @param {string} address @returns {Target} */
-export declare function parseAddress(address: string): Target;
 /** Resolves like `work`, or with undefined after a time. @template T @param {number} ms @param {Promise<T>} work */
 export declare function waitAtMost<T>(ms: number, work: Promise<T>): Promise<T | undefined>;
 /** Dials the learned nodes in the background, so that unreachable ones do not hold up the configured addresses. */
 export declare class NodeDialer {
     #private;
-    /** @param {tls.ConnectionOptions} [options] */
-    constructor(options?: tls.ConnectionOptions);
+    /** @param {import("node:tls").ConnectionOptions} options */
+    constructor(options: import("node:tls").ConnectionOptions, plain?: boolean);
     /** Replaces the learned addresses. @param {Target} origin @param {string[]} addresses */
     learn(origin: Target, addresses: string[]): void;
     /** Drops a learned address. @param {Dialed} dialed */

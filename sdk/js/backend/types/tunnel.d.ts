@@ -1,10 +1,10 @@
-import type { Socket } from "node:net";
+import type { Duplex } from "node:stream";
 import type { Lease } from "./lease.js";
 import type { Frame } from "./codec.js";
 import type { Exchange } from "./exchange.js";
 import type { Channel } from "./session.js";
 import type { Uplink } from "./uplink.js";
-/** @import { Socket } from "node:net" */
+/** @import { Duplex } from "node:stream" */
 /** @import { Lease, Moment } from "./lease.js" */
 /** @import { Frame } from "./codec.js" */
 /** @import { Exchange } from "./exchange.js" */
@@ -80,11 +80,11 @@ export declare class Tunnel {
     /** Whether the node has yet to answer a probe. The registration follows the answer. */
     probing: boolean;
     /**
-     * @param {{ socket: Socket, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
+     * @param {{ socket: Duplex, timeout: number, probe?: boolean }} connection its socket is connected, or about to report an error
      * @param {TunnelEvents} events
      */
     constructor({ socket, timeout, probe }: {
-        socket: Socket;
+        socket: Duplex;
         timeout: number;
         probe?: boolean;
     }, events: TunnelEvents);

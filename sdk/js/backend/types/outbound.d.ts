@@ -1,0 +1,50 @@
+import http from "node:http";
+import net from "node:net";
+import tls from "node:tls";
+import type { Duplex } from "node:stream";
+export type Endpoint = {
+    host: string;
+    port: number;
+};
+/** @typedef {{ host: string, port: number }} Endpoint */
+/** A failed dial whose message already names the next step. */
+export declare class DialError extends Error {
+    status: number | undefined;
+    /** @param {string} message @param {number} [status] the HTTP status of the node's refusal */
+    constructor(message: string, status?: number);
+}
+/** @param {Endpoint} endpoint */
+export declare const joinHostPort: ({ host, port }: Endpoint) => string;
+/** @param {URL} url @returns {Endpoint} */
+export declare function endpointOf(url: URL): Endpoint;
+/** Adds TLS to a connection. @param {net.Socket} socket @param {string} host @param {tls.ConnectionOptions} options @param {AbortSignal} signal */
+export declare function secure(socket: net.Socket, host: string, options: tls.ConnectionOptions, signal: AbortSignal): Promise<tls.TLSSocket>;
+/**
+ * Sends a CONNECT or an upgrade request. It resolves with the response, and leaves the bytes after an acceptance in the socket.
+ * @param {Duplex} socket @param {http.RequestOptions} options @returns {Promise<http.IncomingMessage>}
+ */
+export declare function exchange(socket: Duplex, options: http.RequestOptions): Promise<http.IncomingMessage>;
+/** Reports whether an endpoint is on loopback, or listed in the value of NO_PROXY. @param {Endpoint} endpoint @param {string} list */
+export declare function bypassesProxy({ host, port }: Endpoint, list: string): boolean;
+/** A refused connection to several addresses has no message. @param {Error & { code?: unknown }} error */
+export declare const causeOf: (error: Error & {
+    code?: unknown;
+}) => string;
+/** Opens the TCP connections of one backend. A signal ends a dial, and later its connection. */
+export declare class Outbound {
+    #private;
+    /** @param {tls.ConnectionOptions} options options for sockets, such as `lookup`, and the `ca` for a proxy with TLS */
+    constructor(options: tls.ConnectionOptions, env?: {
+        [key: string]: string | undefined;
+    });
+    /** @param {Endpoint} endpoint @param {AbortSignal} signal */
+    direct({ host, port }: Endpoint, signal: AbortSignal): Promise<net.Socket>;
+    /** Connects through the proxy, if one applies. @param {Endpoint} endpoint @param {boolean} forTLS @param {AbortSignal} signal */
+    dial(endpoint: Endpoint, forTLS: boolean, signal: AbortSignal): Promise<net.Socket | tls.TLSSocket>;
+    /**
+     * Connects for TLS, and tries the proxy only if the direct dial fails. After a slow failure it tries both at once. After a direct
+     * success it never tries the proxy again, so that a node's outage costs no further time.
+     * @param {Endpoint} endpoint @param {AbortSignal} signal
+     */
+    dialDirectFirst(endpoint: Endpoint, signal: AbortSignal): Promise<net.Socket | tls.TLSSocket>;
+}
