@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -34,7 +35,10 @@ func (c *backendCommand) Run(ctx context.Context, out io.Writer) error {
 		Secret:     sdk.Secret(c.Secret),
 		Login:      &sdk.Login{Anonymous: &sdk.AnonymousLogin{Separator: "-"}},
 		OnAttached: func(string) { fmt.Fprintln(out, "ready") },
-	}, sdk.Handlers{Message: c.reply})
+	}, sdk.Handlers{
+		Message: c.reply,
+		Request: func(_ *sdk.Room, w http.ResponseWriter, r *http.Request, _ sdk.Caller) { echoRequest(w, r) },
+	})
 	if err != nil {
 		return err
 	}

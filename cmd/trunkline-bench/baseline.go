@@ -31,7 +31,7 @@ func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
 // baselineCommand runs a bare echo server without tokens, rooms or a backend. Measuring this server shows the cost of the
 // transport alone.
 type baselineCommand struct {
-	Protocol  string `arg:"" enum:"websocket,tcp,quic"`
+	Protocol  string `arg:"" enum:"websocket,tcp,quic,http"`
 	TLS       bool
 	Broadcast bool // applies only to WebSocket
 
@@ -80,6 +80,9 @@ func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error 
 		ln = tls.NewListener(ln, cfg)
 	}
 	ready(ln.Addr())
+	if b.Protocol == "http" {
+		return http.Serve(ln, http.HandlerFunc(echoRequest))
+	}
 	for {
 		nc, err := ln.Accept()
 		if err != nil {

@@ -26,6 +26,8 @@ type conn struct {
 	nc         net.Conn
 	legacy     bool // whether nc carries WebSocket frames instead of native frames
 	unreliable bool
+	// requestStart begins each HTTP request. It is nil if nc carries frames.
+	requestStart []byte
 
 	buf       []byte
 	unread    []byte // the part of buf that is not parsed yet
@@ -42,6 +44,10 @@ func newConn(nc net.Conn, legacy bool) *conn {
 }
 
 func (c *conn) queue(message []byte) {
+	if c.requestStart != nil {
+		c.queueRequest(message)
+		return
+	}
 	if c.legacy {
 		c.out = appendClientFrame(c.out, ws.OpBinary, message)
 		return
@@ -95,7 +101,9 @@ func (c *conn) receive(handle func(message []byte) error) error {
 	if err := c.fill(); err != nil {
 		return err
 	}
-	if c.legacy {
+	if c.requestStart != nil {
+		return c.parseResponses(handle)
+	} else if c.legacy {
 		return c.parseWebSocket(handle)
 	}
 	var f wire.Frame

@@ -42,7 +42,7 @@ func (c *echoCommand) Run(ctx context.Context, out io.Writer) error {
 		rows = append(rows, c.appRows(tr, backend, c.measure)...)
 	}
 	if c.Peers {
-		rows = append(rows, proxyRows(c.measure)...)
+		rows = append(rows, proxyRows(legacyTransport, c.measure)...)
 	}
 	return c.run(ctx, out, rows)
 }

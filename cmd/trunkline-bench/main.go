@@ -28,6 +28,7 @@ import (
 type commands struct {
 	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
 	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
+	Requests   requestsCommand  `cmd:"" help:"Measure small HTTP requests to rooms, beside HAProxy and nginx in front of the same handler."`
 	Fanout     fanoutCommand    `cmd:"" set:"conns=1000" help:"Measure broadcasts to all clients of one room."`
 	Create     createCommand    `cmd:"" set:"conns=10000" help:"Measure clients that each log in, create a room and connect to it."`
 	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`

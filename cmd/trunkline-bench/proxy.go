@@ -53,9 +53,15 @@ http {
     fastcgi_temp_path fastcgi;
     uwsgi_temp_path uwsgi;
     scgi_temp_path scgi;
-    upstream echo { server %[2]s; }
+    keepalive_requests 1000000000;
+    upstream echo { server %[2]s; keepalive 1000; keepalive_requests 1000000000; }
     server {
         listen %[1]s;
+        location /room/ {
+            proxy_pass http://echo;
+            proxy_http_version 1.1;
+            proxy_set_header Connection "";
+        }
         location / {
             proxy_pass http://echo;
             proxy_http_version 1.1;
@@ -68,8 +74,8 @@ http {
 }
 `
 
-// proxyRows returns a row for each installed proxy. The proxies serve WebSocket without TLS.
-func proxyRows(measure measureFunc) []*row {
+// proxyRows returns a row for each installed proxy. The proxies serve WebSocket or HTTP, without TLS.
+func proxyRows(tr transport, measure measureFunc) []*row {
 	var rows []*row
 	for _, p := range proxies {
 		path, err := exec.LookPath(p.name)
@@ -81,14 +87,14 @@ func proxyRows(measure measureFunc) []*row {
 			continue
 		}
 		rows = append(rows, targetRow(p.name, measure, func(ctx context.Context, e *environment) (*target, error) {
-			return p.start(ctx, e, path)
+			return p.start(ctx, e, path, tr)
 		}))
 	}
 	return rows
 }
 
-func (p proxy) start(ctx context.Context, e *environment, path string) (*target, error) {
-	upstream, err := e.startBaseline(ctx, legacyTransport, false)
+func (p proxy) start(ctx context.Context, e *environment, path string, tr transport) (*target, error) {
+	upstream, err := e.startBaseline(ctx, tr, false)
 	if err != nil {
 		return nil, err
 	}
@@ -114,5 +120,5 @@ func (p proxy) start(ctx context.Context, e *environment, path string) (*target,
 		}
 		return nc.Close()
 	})
-	return newTarget(&server{clientAddr: addr, pids: []int{proc.PID()}}, legacyTransport, ""), err
+	return newTarget(&server{clientAddr: addr, pids: []int{proc.PID()}}, tr, ""), err
 }

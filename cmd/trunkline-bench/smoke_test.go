@@ -36,6 +36,7 @@ func TestSmoke(t *testing.T) {
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,
 		"transports --transport wss,tls,quic-datagrams,webtransport,udp-datagrams" + brief: 8,
+		"requests" + brief:            4,
 		"fanout --window 2" + brief:   2,
 		"isolation --nodes 1" + brief: 3,
 		"idle --duration 0s":          2,

@@ -81,7 +81,9 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 		return nil, err
 	}
 	c := newConn(nc, t.transport.legacy)
-	if room != "" {
+	if t.transport.requests {
+		c.requestStart = requestStart(room, token)
+	} else if room != "" {
 		nc.SetDeadline(time.Now().Add(setupTimeout))
 		if err := c.join(room, token); err != nil {
 			nc.Close()

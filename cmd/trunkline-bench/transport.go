@@ -27,6 +27,7 @@ type transport struct {
 	tls        bool
 	legacy     bool // whether clients use the Hathora protocol
 	unreliable bool // whether messages are sent as datagrams; if so, dial must return a datagramConn
+	requests   bool // whether each message is an HTTP request
 }
 
 var transports = []transport{
@@ -91,6 +92,10 @@ func (tr transport) checkSize(size int) error {
 }
 
 func (t *target) dialTCP(ctx context.Context) (net.Conn, error) { return t.dialStream(ctx, t.tcpAddr) }
+
+func (t *target) dialClientPort(ctx context.Context) (net.Conn, error) {
+	return t.dialStream(ctx, t.clientAddr)
+}
 
 // dialStream opens a TCP connection, with TLS if the transport uses it.
 func (t *target) dialStream(ctx context.Context, addr string) (net.Conn, error) {
