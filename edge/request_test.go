@@ -185,6 +185,45 @@ func TestRequestWaitsWhileItsBackendLeaves(t *testing.T) {
 	})
 }
 
+func getRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	q := httpRequest(secret, id, user, out)
+	q.Request = (&wire.RequestHead{Method: []byte("GET")}).Append(nil)
+	return q
+}
+
+func TestSafeRequestCrossesALinkOnce(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		if m.clients == m.nodes[0] {
+			return
+		}
+		m.nodes[0].r.owner.Tunnel(m.ids[0]).GoAway(tunnel.AskToLeave) // the owner node holds requests, and sends no Resume
+		get, post := m.join(getRequest, "ann"), m.join(httpRequest, "bob")
+		get.send("")
+		post.send("")
+		if get.busy.Load() || !post.busy.Load() {
+			t.Errorf("the GET waits: %t; the POST waits: %t", get.busy.Load(), post.busy.Load())
+		}
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		m.expect(0, `goaway; open 7 ann; data 7 ann 1 ""; open 7 bob; data 7 bob 1 ""`)
+
+		result, epoch := m.start(0), m.row().Epoch
+		m.fromOldBackend(func(s tunnel.Sink) { s.CloseSession(1, wire.CodeUndelivered, nil) })
+		expectEnd(t, get, "", wire.CodeUndelivered)
+		m.fromOldBackend(func(s tunnel.Sink) { s.RoomReleased(7, epoch) })
+		if err := <-result; err != nil {
+			t.Fatal(err)
+		}
+		awaitTimers()
+
+		m.nodes[1].breakTunnel(m.backends[1])
+		held := m.join(getRequest, "cy")
+		held.send("")
+		awaitTimers()
+		expectEnd(t, held, "", wire.CodeUnhandled)
+	})
+}
+
 func TestAbandonedRequestStopsWaiting(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.fromOldBackend(tunnel.Sink.Leaving)

@@ -130,6 +130,14 @@ func (h *RequestHead) Decode(p []byte) error {
 	return h.Check()
 }
 
+// IsSafeRequest reports whether an encoded RequestHead has the method GET or HEAD, so that a repeat does no harm.
+func IsSafeRequest(head []byte) bool {
+	r := unpack.Reader{Rest: head}
+	r.U8()
+	method := string(r.Field16())
+	return method == "GET" || method == "HEAD"
+}
+
 // ResponseFlags describe the messages that follow a ResponseHead. A node ignores unknown ones.
 type ResponseFlags uint8
 

@@ -95,7 +95,7 @@ func (s *remoteSession) forward(seq uint64, payload []byte, a *room.Attempt, f *
 func (s *remoteSession) trySend(r *room.Room, seq uint64, payload []byte, a *room.Attempt, f *pendingFlush) bool {
 	r.Lock()
 	defer r.Unlock()
-	if !s.joined || s.member.ShouldDrop(seq) {
+	if !s.joined || s.member.ShouldDrop(seq) || len(payload) == 0 && s.member.HoldEmptyBody() {
 		return true
 	}
 	if a.Space = s.member.AwaitTurn(seq); a.Space != nil {

@@ -212,7 +212,7 @@ func (out *Outbound) Acked(number uint32, seq uint64) {
 
 // Resume marks a new or paused channel as ready for the client's messages.
 func (out *Outbound) Resume(number uint32) {
-	if c := out.channels.Get(number); c != nil && !c.ready.Load() {
+	if c := out.channels.Get(number); c != nil && (!c.ready.Load() || c.session.Info.IsSafe) {
 		out.updateChannel(number, (*channel).resume)
 	}
 }

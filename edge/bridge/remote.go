@@ -54,6 +54,7 @@ type remoteSession struct {
 	info     tunnel.Session
 	joined   bool
 	accepted bool
+	paused   bool // Pause has been called at least once
 	numbered bool // the backend has stated its count, so the peer may acknowledge
 	ackIndex int  // index of the session's latest entry in pendingFlush.acks
 }
@@ -318,6 +319,7 @@ func (s *remoteSession) Mute() {
 
 // Pause implements owner.Client.
 func (s *remoteSession) Pause() {
+	s.paused = true
 	s.setAccepted(false)
 	s.parent.uplink.Pause(s.channel)
 	if s.mayBeNumbered() { // the peer must not count the broadcasts that other sessions receive before this one resumes
@@ -335,9 +337,13 @@ func (s *remoteSession) mayBeNumbered() bool {
 
 // Resume implements owner.Client.
 func (s *remoteSession) Resume() {
+	chans.Wake(s.parent.wake)
+	if s.info.IsSafe && !s.paused { // the peer does not wait
+		s.parent.uplink.AckSoon(s.channel, 0) // a Resume that can share the response's write
+		return
+	}
 	s.parent.uplink.Resume(s.channel)
 	s.parent.in.flushSoon()
-	chans.Wake(s.parent.wake)
 }
 
 // ResendToBackend implements owner.Client.

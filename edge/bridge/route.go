@@ -275,8 +275,12 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	rt.channels[c] = struct{}{}
 	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
 	out.protocol.AddSession(out.Process, &s.Info)
-	rt.downlink.Open(&s.Info)
-	rt.room.FlushLater(out.near)
+	// Other requests wait for the peer's Resume. That costs a round trip, but shows whether a backend can have seen them.
+	if rt.downlink.Open(&s.Info); s.Info.IsSafe {
+		c.ready.Store(true)
+	} else {
+		rt.room.FlushLater(out.near)
+	}
 	return c
 }
 

@@ -51,6 +51,7 @@ type Member struct {
 
 	state     memberState
 	announced bool // the member was open on this or an earlier tunnel
+	holdsBody bool // see HoldEmptyBody
 	toBackend delivery.ToBackend
 
 	turn      *turn // nil until a suspect message has waited on the current tunnel
@@ -151,7 +152,10 @@ func (m *Member) Open(sendFrame bool) {
 		}
 		h.sendHandover()
 		h.driver.Sending()
-		if h.downlink.Open(m.info); !m.info.IsRequest { // a request shares a write with its body
+		if h.downlink.Open(m.info); m.holdsBody {
+			m.Send(1, nil, false)
+		}
+		if !m.info.IsRequest || m.holdsBody { // a request shares a write with its body
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	}

@@ -26,6 +26,13 @@ func (m *Member) mayOpenExchange() bool {
 	return !m.info.IsRequest || !h.backend.shuttingDown.Load() && !h.tunnel.holdsRequests.Load()
 }
 
+// HoldEmptyBody reports whether m is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
+// the room's backlog, where it would delay a move.
+func (m *Member) HoldEmptyBody() bool {
+	m.holdsBody = m.info.IsRequest && m.state == memberWaiting
+	return m.holdsBody
+}
+
 // endRequest closes an open request whose tunnel has ended or has lost the room.
 func (m *Member) endRequest() {
 	code := wire.CodeUndelivered

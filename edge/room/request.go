@@ -130,17 +130,20 @@ func (s *Session) checkBackend(row Row) *client.Refusal {
 // isExchanging reports whether the session is a request, or an upgrade that awaits its response head. It is lock-free.
 func (s *Session) isExchanging() bool { return s.Info.HasHead && !s.exchange.answered.Load() }
 
-// mayBeHandled reports whether a backend can have acted on a session that is exchanging.
-func (s *Session) mayBeHandled() bool {
+// isSpent reports whether a session that is exchanging has given its channel all that a backend needs to act on it.
+func (s *Session) isSpent() bool {
 	if s.Info.IsRequest {
 		return s.toBackend.Next() > 1 // the handler starts with the body
 	}
 	return s.exchange.opened
 }
 
+// mayBeHandled reports whether a backend can have acted on a request. Only a safe request is sent before it is known to be open.
+func (s *Session) mayBeHandled() bool { return s.isSpent() && s.exchange.opened }
+
 // Interrupted is called when the session's channel has lost its tunnel or route.
 func (s *Session) Interrupted() {
-	if s.isExchanging() && s.mayBeHandled() {
+	if s.isExchanging() && s.isSpent() {
 		s.closeUndelivered()
 	}
 }
