@@ -314,6 +314,22 @@ func TestUpgradeGetsItsHeadFirstAndResumesOnlyAfterIt(t *testing.T) {
 	})
 }
 
+func TestOnlyAMarkedWebSocketHasControlMessages(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		hello := wire.AppendAgentControl(nil, wire.AgentHello, []byte{byte(wire.AgentKeeps)})
+		for i, flags := range []wire.ResponseFlags{0, wire.ResponseMarked} {
+			p := m.join(upgradeRequest, "ann")
+			m.fromOldBackend(func(s tunnel.Sink) {
+				s.ToSession(uint32(i+1), 1, (&wire.ResponseHead{Flags: flags, Status: 101}).Append(nil), false)
+				s.ToSession(uint32(i+1), 2, hello, false)
+			})
+			if got := p.takeFrames(); strings.HasSuffix(got, string(hello)) != (flags == 0) {
+				t.Errorf("with flags %d, the client received %q", flags, got)
+			}
+		}
+	})
+}
+
 func TestAnonymousCallersShareNoLimitPerUser(t *testing.T) {
 	withNode(t, func(c *Config) { c.UnknownRate = UnknownRate{PerUser: 1, PerApp: 2} }, func(w *testNode) {
 		w.placer.apply(&placement.RaiseLevel{Level: placement.RequestsLevel})

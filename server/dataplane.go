@@ -164,6 +164,9 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	}
 	deps.Draining = func() bool { return p.router.Ready() != nil }
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
+	if p.usage != nil {
+		deps.OnRequest = p.usage.RecordRequest
+	}
 	if s.ClientPortTunnels {
 		deps.Tunnels = p.router
 	}

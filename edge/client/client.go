@@ -198,6 +198,9 @@ type Deps struct {
 	Tunnels Tunnels
 	// Recorder observes the sessions.
 	Recorder Recorder
+	// OnRequest, if set, is called for each HTTP request to a room of a known app, when its response begins. statusClass is such as
+	// "2xx", or "none" if the client has left. It must not block.
+	OnRequest func(app wire.AppID, statusClass string, waited time.Duration)
 	// OnWrongPort, if set, is called when a peer uses the protocol of another port, such as a backend's registration.
 	OnWrongPort func(local net.Addr)
 }

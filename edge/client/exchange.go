@@ -104,6 +104,7 @@ func (x *exchange) begin(message []byte) (body []byte) {
 		return nil
 	}
 	x.status = int(head.Status)
+	r.count(x.status)
 	var length int64
 	x.out, length = r.site.AppendResponseHeaders(http1.AppendStatus(x.out, x.status), &head)
 	whole := head.Flags&wire.ResponseWhole != 0 || r.socket != nil
@@ -122,7 +123,7 @@ func (x *exchange) refuse(why *Refusal) { x.ended, x.refusal = true, why }
 func (x *exchange) end(complete bool) {
 	x.ended, x.complete = true, complete
 	x.wakes = x.wakes || !complete || x.request.response.Close
-	x.request.release(x.status)
+	x.request.release()
 }
 
 func (x *exchange) Flush() {

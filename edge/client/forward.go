@@ -144,7 +144,7 @@ func (r *request) interruption() *Refusal {
 // endResponse makes sure that the client sees an unfinished response as such.
 func (r *request) endResponse(x *exchange) {
 	r.status = x.status
-	if r.release(x.status); x.complete {
+	if r.release(); x.complete {
 		return
 	}
 	if r.response.Close = true; r.response.EndsWithConnection() {

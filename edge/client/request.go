@@ -63,7 +63,7 @@ func (c *requestConn) serve(h *http1.Request, n int, site gateway.Site) (keep bo
 		c.write(r.response.EndHead(b, http.StatusNoContent, 0))
 		return !r.response.Close
 	}
-	defer r.release(0)
+	defer r.release()
 	defer r.freeBody()
 	if p = r.read(h, n, framing); p != nil {
 		return r.fail(p)
@@ -78,9 +78,11 @@ func (c *requestConn) serve(h *http1.Request, n int, site gateway.Site) (keep bo
 // fail answers with an error of the node, and reports whether another request may follow.
 func (r *request) fail(p *http1.Problem) (keep bool) {
 	if r.conn.gone {
+		r.count(0)
 		return false
 	}
-	r.release(p.Status)
+	r.release()
+	r.count(p.Status)
 	r.conn.write(r.response.AppendProblem(nil, *p))
 	return !r.response.Close
 }

@@ -85,8 +85,8 @@ func (r *request) acquire() *http1.Problem {
 	return nil
 }
 
-// release ends the request, with status 0 if the client got none. Later calls do nothing.
-func (r *request) release(_ int) {
+// release frees the request's places. Later calls do nothing.
+func (r *request) release() {
 	s, q, held := r.conn.hs.srv, &r.join, &r.places
 	if held.addr {
 		s.perHost.Release(ratelimit.Host(q.Addr))

@@ -43,7 +43,7 @@ func (hs *handshake) upgradeForRoom(ctx context.Context, h *http1.Request, n int
 	r := p.request
 	r.site = site
 	defer r.conn.cancel()
-	defer r.release(0)
+	defer r.release()
 	_, problem := h.Check()
 	if problem == nil {
 		problem = r.read(h, n, http1.Framing{Length: http1.NoBody})
@@ -95,7 +95,7 @@ func (p *pendingSocket) join(ctx context.Context, plain JoinRequest) (Session, *
 		return c.srv.deps.Router.Join(ctx, plain)
 	}
 	p.problem = r.problemOf(why)
-	r.release(p.problem.Status)
+	r.release()
 	if why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests {
 		return nil, &Refusal{Code: wire.CodeTryLater, Reason: p.problem.Message}
 	}

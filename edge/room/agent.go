@@ -56,7 +56,7 @@ func (s *Session) meetAgent() {
 // consumeHello reports whether a message from the backend is the agent's hello, which the client must not receive.
 func (s *Session) consumeHello(message []byte) bool {
 	kind, payload := wire.CutAgentControl(message)
-	if kind != wire.AgentHello {
+	if kind != wire.AgentHello || s.exchange.unmarked.Load() {
 		return false
 	}
 	s.agent.mode.Store(uint32(payload[0]))

@@ -290,7 +290,7 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unrelia
 	if s.agent != nil && s.consumeHello(payload) {
 		return
 	}
-	if s.isExchanging() && !s.passesToClient(unreliable) {
+	if s.isExchanging() && !s.passesToClient(payload, unreliable) {
 		return
 	}
 	if shared != nil {

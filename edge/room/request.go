@@ -36,6 +36,7 @@ type exchange struct {
 	abandoned <-chan struct{} // closed when the client port has given up a request; nil for an upgrade
 	opened    bool            // the session has been open on a tunnel
 	answered  atomic.Bool     // the response head of an upgrade has arrived
+	unmarked  atomic.Bool     // that head lacks wire.ResponseMarked, so no later message is a control message
 }
 
 // request is the client.Session of an HTTP request.
@@ -160,8 +161,11 @@ func (s *Session) reopenExchange() {
 }
 
 // passesToClient reports whether a message may reach a client that is exchanging. The first reliable one is the head.
-func (s *Session) passesToClient(unreliable bool) bool {
+func (s *Session) passesToClient(message []byte, unreliable bool) bool {
 	if !unreliable && !s.Info.IsRequest {
+		var head wire.ResponseHead
+		_, _ = head.Cut(message) // the client port rejects a malformed head
+		s.exchange.unmarked.Store(head.Flags&wire.ResponseMarked == 0)
 		s.exchange.answered.Store(true)
 	}
 	return !unreliable

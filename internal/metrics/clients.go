@@ -11,6 +11,8 @@ type Clients struct {
 	Closed      Tally         `client_closed_total:"Closed client connections, by reason." labels:"reason"`
 	Refused     Tally         `client_refused_total:"Rejected client connections, by reason." labels:"limit"`
 	Failed      Tally         `client_handshake_failed_total:"Connections closed before the client requested a room, by reason." labels:"reason"`
+	Requests    Tally         `client_requests_total:"HTTP requests to rooms, by status class. It is none if the client left first." labels:"status"`
+	RequestTime Histogram     `client_request_seconds:"Time from an HTTP request to a room until its response begins."`
 	Panics      atomic.Uint64 `client_panics_total:"Panics recovered while serving a client."`
 	Throttled   atomic.Uint64 `client_paced_total:"Pauses in reading from a client because it reached its rate limit."`
 	Pings       atomic.Uint64 `client_pings_total:"Pings sent to idle clients."`
