@@ -10,7 +10,6 @@ import { randomBytes, randomInt } from "node:crypto";
 import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { GO_AWAY } from "./codec.js";
 import { Room, Session } from "./api.js";
 import { NODES, encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
@@ -76,7 +75,7 @@ const MAX_URGENT_BACKOFF_MS = 500;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
 const FAILURE_LOG_INTERVAL_MS = 60_000;
-const DRAIN_MS = 5000, FINISH_MS = 2000;
+const DRAIN_MS = 5000, FINISH_MS = 2000, ROUND_TRIP_MS = 1000;
 /** The close code with which a draining or full node rejects a registration before it has any effect. */
 const NODE_IS_DRAINING = 1012;
 const PROTOCOL_ERROR = 1002;
@@ -160,8 +159,11 @@ export class Backend {
     this.#router.stopping = true;
     this.#router.intake = "held";
     await waitAtMost(FINISH_MS, flush().then(() => this.#router.settleRequests()).then(flush));
-    this.#router.rooms.forEach((room) => room.requests.end());
-    this.#tunnel?.send({ type: GO_AWAY, code: 1001 });
+    this.#router.intake = "refused";
+    this.#router.rooms.forEach((room) => room.requests.closeAll());
+    this.#tunnel?.goAway();
+    // Requests that are on their way must be refused, so that the node can repeat them.
+    if (this.#tunnel && this.#router.handlers.request) await waitAtMost(ROUND_TRIP_MS, this.#tunnel.roundTrip());
     this.#tunnel?.close();
     this.#newest?.close();
     this.#nodes.stop();

@@ -185,8 +185,10 @@ export class RoomRequests {
   /** @param {Exchange} exchange @param {unknown} error */
   #fail(exchange, error) {
     const room = this.#room;
-    if (room.stored) room.fail("request", error); // the handler may have stopped between two changes
-    else if (!exchange.signal.aborted || error !== exchange.signal.reason) {
+    if (room.stored) {
+      room.stored.failedOnRequest = true;
+      room.fail("request", error); // the handler may have stopped between two changes
+    } else if (!exchange.signal.aborted || error !== exchange.signal.reason) {
       this.#router.log.error(`trunkline: exception in request of room ${room.api.id}:`, error);
     }
     exchange.prepare(Reply.text(500, "the room's handler has failed; see the backend's log")).send();

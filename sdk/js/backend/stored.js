@@ -24,6 +24,8 @@ const MAX_EPOCH_GAP = 1n << 16n;
 export class StoredRoom {
   /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
   abandoned = false;
+  /** Whether a request has made a handler throw. Nothing repeats it, so the release needs no backoff. */
+  failedOnRequest = false;
   keyed = new KeyedRequests();
 
   #room;
@@ -149,7 +151,7 @@ export class StoredRoom {
   async saveForRelease() {
     await this.saveWithRetries();
     const opens = this.#writer?.opensSinceCommit ?? 0;
-    const delay = this.abandoned && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
+    const delay = this.abandoned && !this.failedOnRequest && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
     const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
     for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
   }

@@ -73,6 +73,8 @@ export class Tunnel {
   #resolveOpened = () => {};
   /** @type {(asked: boolean) => void} */
   #resolveGoAway = () => {};
+  /** @type {((seq: number) => void) | undefined} */
+  #onHeartbeatAck;
   #helloRead = false;
   #load = { sessions: 0, permille: 0 };
   #silentHeartbeats = 0;
@@ -119,6 +121,21 @@ export class Tunnel {
   /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
   nextGoAway() {
     return new Promise((resolve) => this.#resolveClosed ? this.#resolveGoAway = resolve : resolve(false));
+  }
+
+  /** Ends the lease, and tells the node that the backend stops. */
+  goAway() {
+    this.ignoresGrants = true;
+    this.#events.lease.end();
+    this.send({ type: GO_AWAY, code: 1001 });
+  }
+
+  /** Resolves when the node has read all frames so far, or when the tunnel has ended. */
+  roundTrip() {
+    if (!this.window) return Promise.resolve();
+    const seq = ++this.#sentHeartbeat;
+    this.send({ type: HEARTBEAT, seq, index: this.#load.sessions, size: this.#load.permille });
+    return Promise.race([this.closed, new Promise((resolve) => this.#onHeartbeatAck = (acked) => acked >= seq && resolve(null))]);
   }
 
   /** Ends the tunnel at once, because the node may never close its end. */
@@ -220,6 +237,7 @@ export class Tunnel {
       case HEARTBEAT:
         return this.send({ type: HEARTBEAT_ACK, seq: frame.seq });
       case HEARTBEAT_ACK:
+        this.#onHeartbeatAck?.(frame.seq);
         return this.#extendLease(frame);
       case NODES:
         return this.#events.nodes(String(frame.payload).split(" ").filter(Boolean));

@@ -6,6 +6,7 @@ import net from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { fetchRoom } from "../backend/backend.js";
 import { App, BINARY, startNode, until } from "./node.js";
 
 const dir = mkdtempSync(join(tmpdir(), "trunkline-")), keyFile = join(dir, "key");
@@ -27,10 +28,11 @@ async function awaitBackend(app) {
 
 /** Starts a backend at the first node and a client at the second. `drain` asks the backend to leave, until the test ends. */
 async function start(t, ...otherAddresses) {
-  const app = new App(t, second), state = { loads: 0 };
+  const app = new App(t, second), state = { loads: 0, requests: 0 };
   await app.serve({
     load: (room) => void (state.room = room, state.loads++),
     message: (_, session, message) => session.send(message),
+    request: () => Response.json(++state.requests),
   }, { nodes: [first.tunnel, ...otherAddresses], fixedNodes: true }).ready;
   const backend = await awaitBackend(app);
   const client = app.connect("lobby");
@@ -50,6 +52,17 @@ test("a backend takes its rooms to another node", async (t) => {
   await echo("after");
   assert.equal(state.loads, 1);
   assert.doesNotMatch(app.log, /detached/);
+});
+
+test("a change of tunnel costs no request", async (t) => {
+  const { app, state, drain } = await start(t, second.tunnel), counts = [];
+  const post = async () => counts.push(await (await fetchRoom({ url: `http://${second.client}`, secret: app.secret }, "lobby", "/", { method: "POST" })).text());
+  const posting = Promise.all([1, 2, 3].map(async () => {
+    while (!app.log.includes(`attached to ${second.tunnel}`)) await post();
+  }));
+  await until(() => counts.length);
+  await Promise.all([drain(), posting]);
+  assert.deepEqual(counts.sort((a, b) => a - b), Array.from({ length: state.requests }, (_, i) => String(i + 1)));
 });
 
 test("a backend keeps its tunnel if it knows no other node", async (t) => {
