@@ -90,6 +90,10 @@ export declare class Tunnel {
     }, events: TunnelEvents);
     /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
     nextGoAway(): Promise<boolean>;
+    /** Ends the lease, and tells the node that the backend stops. */
+    goAway(): void;
+    /** Resolves when the node has read all frames so far, or when the tunnel has ended. */
+    roundTrip(): Promise<any>;
     /** Ends the tunnel at once, because the node may never close its end. */
     abandon(): void;
     get unsentBytes(): number;
