@@ -3,8 +3,10 @@ package sdk_test
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"net"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -312,4 +314,39 @@ func listenForClient(reply string) (addr string) {
 		_, _ = nc.Read(buf) // wait for the client to close
 	}()
 	return "tcp://" + ln.Addr().String()
+}
+
+// This room takes announcements from the app's servers, and streams its number of players.
+func ExampleDetach() {
+	handlers := sdk.Handlers{
+		Request: func(room *sdk.Room, w http.ResponseWriter, req *http.Request, caller sdk.Caller) {
+			switch {
+			case req.URL.Path == "/announce" && caller.Server:
+				text, _ := io.ReadAll(req.Body)
+				room.Broadcast(text)
+			case req.URL.Path == "/players":
+				w.Header().Set("Content-Type", "text/event-stream")
+				sdk.Detach(req, http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+					for ; req.Context().Err() == nil; time.Sleep(time.Second) {
+						fmt.Fprintf(w, "data: %d\n\n", len(room.Sessions()))
+						http.NewResponseController(w).Flush()
+					}
+				}))
+			default:
+				http.NotFound(w, req)
+			}
+		},
+	}
+	_ = handlers
+}
+
+func ExampleFetchRoom() {
+	ctx := context.Background()
+	req, _ := http.NewRequestWithContext(ctx, "POST", "/announce", strings.NewReader("The finals begin"))
+	resp, err := sdk.FetchRoom(sdk.FetchConfig{URL: "http://localhost:8080", Secret: "dev-secret"}, "lobby", req)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer resp.Body.Close()
+	fmt.Println(resp.Status)
 }

@@ -64,9 +64,12 @@ func (w *responseWriter) WriteHeader(status int) {
 		return
 	}
 	w.status, w.length = status, -1
-	if length, err := strconv.ParseUint(w.header.Get("Content-Length"), 10, 63); err == nil && w.allowsBody() {
-		w.length = int64(length)
-	} else {
+	if declared := w.header.Get("Content-Length"); declared != "" && w.allowsBody() {
+		if length, err := strconv.ParseUint(declared, 10, 63); err == nil {
+			w.length = int64(length)
+		}
+	}
+	if w.length < 0 {
 		delete(w.header, "Content-Length")
 	}
 	if status == http.StatusNotModified {
@@ -183,7 +186,7 @@ func (w *responseWriter) finish() {
 // send sends what is buffered, and completes the response if last is set.
 func (w *responseWriter) send(last bool) error {
 	if w.streaming {
-		defer w.out.att.flushOutput(true) // lets several streams share one write
+		defer w.out.att.flushOutput(!last || w.out.room.b.busyRooms.Load() > 0) // streams of one event share a write
 	}
 	if !w.headSent && !w.completed {
 		w.completeHead()

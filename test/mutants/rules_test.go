@@ -11,6 +11,10 @@ var storeMutants = []mutant{
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
 	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
 	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[client].seq", "false", "sdk", "SkipsCommitted"},
+	{"a response leaves after the commit", "sdk/request_set.go", "!rs.room.stored.uncommitted() &&", "", "sdk", "ResponseLeavesOnlyAfter"},
+	{"a failed commit gives no response", "sdk/request_set.go", "if rs.room.stored.uncommitted() {", "if false {", "sdk", "ResponseLeavesOnlyAfter"},
+	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "sdk", "DuplicateKey"},
+	{"a key is committed with its effect", "sdk/room_store.go", "st.keysToCommit()", "nil", "sdk", "DuplicateKey"},
 }
 
 var moveMutants = []mutant{
