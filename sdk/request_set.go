@@ -37,6 +37,7 @@ type requestSet struct {
 // openRequest registers a request on the tunnel's reader. Its body follows.
 func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
 	q := newRequest(r, att, o)
+	delete(att.inputs, o.Channel) // a room that ended without Close frames may have used the number
 	att.requests[o.Channel] = q
 	att.hadRequests.Store(true)
 	r.mu.Lock()
