@@ -7,7 +7,9 @@ import { field, form } from "./widgets.js";
 const METHODS = ["GET", "POST", "PUT", "PATCH", "DELETE"];
 const MAX_TEXT = 8000; // characters shown of a response
 
-/** @type {{ sent: string, status: string, failed: boolean, body: string, note: string, running?: AbortController } | undefined} */
+/** @typedef {{ sent: string, status: string, failed: boolean, body: string, note: string, running?: AbortController }} Exchange */
+
+/** @type {Exchange | undefined} */
 let last;
 
 /** Ends the running request, and forgets its response. */
@@ -25,25 +27,29 @@ async function send(app, room, { method, path, body }) {
   clearRequest();
   const target = path.startsWith("/") ? path : `/${path}`;
   const running = new AbortController();
-  const shown = last = { sent: `${method} ${target}`, status: "", failed: false, body: "", note: "", running };
+  /** @type {Exchange} */
+  const shown = { sent: `${method} ${target}`, status: "", failed: false, body: "", note: "", running };
+  const { clientUrl } = state.viewer ?? { clientUrl: "" };
+  last = shown;
   redraw();
   try {
     const { token } = await request("POST", `apps/${app}/tokens`, { user: "playground" });
     const start = performance.now();
-    const response = await fetch(`${state.viewer.clientUrl}/room/${encodeURIComponent(room)}${target}`, {
+    const response = await fetch(`${clientUrl}/room/${encodeURIComponent(room)}${target}`, {
       method, headers: { Authorization: `Bearer ${token}` }, body: method === "GET" ? undefined : body, cache: "no-store", signal: running.signal,
     });
     shown.status = `Status ${response.status} after ${Math.ceil(performance.now() - start)} ms`;
     shown.failed = !response.ok;
     redraw();
     const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-    for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader.read()) {
+    for (let chunk = await reader?.read(); chunk && !chunk.done; chunk = await reader?.read()) {
       const text = shown.body + chunk.value;
       shown.body = text.length > MAX_TEXT ? `… ${text.slice(-MAX_TEXT)}` : text;
       redraw();
     }
   } catch (error) {
-    shown.note = running.signal.aborted ? "Stopped." : `The request failed: ${error.message}. Check that this browser reaches the client port.`;
+    const { message } = /** @type {Error} */ (error);
+    shown.note = running.signal.aborted ? "Stopped." : `The request failed: ${message}. Check that this browser reaches the client port.`;
   }
   shown.running = undefined;
   redraw();
@@ -56,12 +62,12 @@ async function send(app, room, { method, path, body }) {
 export function requestCard(app, room) {
   return h("section", { id: "request" },
     h("h2", "Send an HTTP request to this room"),
-    form((fields) => send(app, room, fields),
+    form((/** @type {Record<string, string>} */ fields) => send(app, room, fields),
       h("select", { name: "method", "aria-label": "Method" }, METHODS.map((method) => h("option", method))),
       field("path", "Path, such as /score"),
       field("body", "Body, except for GET"),
       h("button.primary", "Send"),
-      last?.running && h("button", { type: "button", onclick: () => last.running.abort() }, "Stop")),
+      last?.running && h("button", { type: "button", onclick: () => last?.running?.abort() }, "Stop")),
     last && h("div.log.response", { role: "log" }, h("div",
       h("div.sent", last.sent),
       h("div", { class: last.failed ? "bad" : "note" }, last.status),
