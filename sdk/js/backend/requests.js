@@ -186,7 +186,7 @@ export class RoomRequests {
   #fail(exchange, error) {
     const room = this.#room;
     if (room.stored) {
-      room.stored.failedOnRequest = true;
+      room.stored.skipsBackoff = true;
       room.fail("request", error); // the handler may have stopped between two changes
     } else if (!exchange.signal.aborted || error !== exchange.signal.reason) {
       this.#router.log.error(`trunkline: exception in request of room ${room.api.id}:`, error);

@@ -24,8 +24,8 @@ const MAX_EPOCH_GAP = 1n << 16n;
 export class StoredRoom {
   /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
   abandoned = false;
-  /** Whether a request has made a handler throw. Nothing repeats it, so the release needs no backoff. */
-  failedOnRequest = false;
+  /** Whether the room's next backend will not fail in the same way: nothing repeats a request, and a skipped commit counts as progress. */
+  skipsBackoff = false;
   keyed = new KeyedRequests();
 
   #room;
@@ -40,8 +40,8 @@ export class StoredRoom {
   #restored = 0;
   /** Whether a handler has run since the last commit. */
   #dirty = false;
-  /** Whether the next commit is needed even for the same content. A writer's first commit is, because it ends the release backoff. */
-  #mustCommit = true;
+  /** Whether the next commit is needed even for the same content. */
+  #mustCommit = false;
   #timerSet = false;
   /** @type {Set<SessionState>} */
   #unacknowledged = new Set();
@@ -121,9 +121,10 @@ export class StoredRoom {
     if (this.#dirty && (this.#writer || !this.#room.expiry.unproven)) { // a stranger cannot add a room to the store
       const saved = /** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api));
       const content = Buffer.from(checkMessage(saved, Infinity, "the result of save"));
-      const { content: before, name, failed } = this.#committed;
+      const { content: before, name = "", failed } = this.#committed;
       this.#mustCommit ||= !before || !content.equals(before) || name !== this.#room.name; // it stays set after a failed commit
       if (this.#mustCommit) await this.#commit({ content, handled: this.#handledMessages(), failed, requests: this.keyed.encode() });
+      else this.skipsBackoff = true;
       this.#dirty = this.#mustCommit = false;
     }
     for (const session of this.#unacknowledged) {
@@ -151,7 +152,7 @@ export class StoredRoom {
   async saveForRelease() {
     await this.saveWithRetries();
     const opens = this.#writer?.opensSinceCommit ?? 0;
-    const delay = this.abandoned && !this.failedOnRequest && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
+    const delay = this.abandoned && !this.skipsBackoff && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
     const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
     for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
   }

@@ -41,6 +41,13 @@ test("a response leaves after its commit, which waiting requests share, and a GE
   assert.deepEqual(await Promise.all(responses.map((response) => response.ended().then(({ body }) => body))), ["1", "1", "2"]);
 });
 
+test("a room that is only read gets no new state", async () => {
+  const files = new Map(), bucket = memoryBucket(files);
+  await startRequests(counter, bucket).ask("POST", "/");
+  assert.equal((await startRequests(counter, bucket).ask("GET", "/")).body, "1");
+  assert.deepEqual([...files.values()].map((record) => record[4]), [2, 1]); // the state, and the second backend's seal
+});
+
 test("a key changes a room once, also on its next backend", async () => {
   const bucket = memoryBucket(), first = startRequests(counter, bucket);
   const original = await first.ask("POST", "/", key("a"));
