@@ -22,6 +22,8 @@ var jsMutants = []mutant{
 	{"JS: a number gets only one content", "sdk/js/backend/store.js", "if (this.#pending)", "if (false)", "store", "lost response"},
 	{"JS: a bucket that overwrites is rejected", "sdk/js/backend/store.js", "if (overwrites) throw new Error(`open", "if (false) throw new Error(`open", "store", "overwrites"},
 	{"JS: a backend skips committed messages", "sdk/js/backend/stored.js", "seq <= (this.#handled.get(key) ?? 0)", "false", "store", "every message once"},
+	{"JS: a response waits for its commit", "sdk/js/backend/requests.js", "if (!stored) this.committed()", "if (true) this.committed()", "keyed", "after its commit"},
+	{"JS: a key is committed with its effect", "sdk/js/backend/stored.js", "requests: this.keyed.encode()", "requests: undefined", "keyed", "changes a room once"},
 	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel.js", "frame.code === TRY_LATER", "false", "leave", "no registration"},
 }
 

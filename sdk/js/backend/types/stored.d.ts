@@ -9,8 +9,8 @@ export declare class StoredRoom {
     #private;
     /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
     abandoned: boolean;
-    /** Whether a request has made a handler throw. Nothing repeats it, so the release needs no backoff. */
-    failedOnRequest: boolean;
+    /** Whether the room's next backend will not fail in the same way: nothing repeats a request, and a skipped commit counts as progress. */
+    skipsBackoff: boolean;
     keyed: KeyedRequests;
     /** @param {RoomState} room @param {Router} router @param {Bucket} bucket */
     constructor(room: RoomState, router: Router, bucket: Bucket);
