@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/spread"
@@ -164,6 +165,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	}
 	deps.Draining = func() bool { return p.router.Ready() != nil }
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
+	deps.Route = func(host, _, _ string) *hostroute.Route { return n.hosts.Find(host) }
 	if p.usage != nil {
 		deps.OnRequest = p.usage.RecordRequest
 	}

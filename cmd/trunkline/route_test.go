@@ -1,9 +1,65 @@
 package main
 
 import (
+	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/server"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
+
+func TestRoutesLeadRequestsToRooms(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, "dev", "--room", "path:/docs/{room}", "--default-room", "home", "--login", "server")
+	_, port, _ := strings.Cut(a.ports.Client[0], ":")
+	a.out.await(t, "ws://localhost:"+port+"/docs/lobby\n")
+	attached, app := make(chan struct{}, 8), wire.AppIDOf(server.DevSecret).String()
+	b, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: a.ports.Tunnel[:1], Secret: server.DevSecret, Plain: true, OnAttached: func(string) { attached <- struct{}{} },
+	}, sdk.Handlers{
+		Message: func(_ *sdk.Room, from *sdk.Session, data []byte) { _ = from.Send(append([]byte("echo "), data...)) },
+		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
+			w.Header().Set("Set-Cookie", "s=1; Domain=example.com")
+			_, _ = fmt.Fprintf(w, "room %s at %s", r.Name(), req.URL.RequestURI())
+		},
+	})
+	harness.Check(t, err)
+	testenv.Go(t, b.Run)
+	testenv.Receive(t, attached, "the backend does not attach")
+	a.mustRun(t, "", "apps", "create", "chat")
+	a.mustRun(t, "", "apps", "route", "set", "chat", "chat.example.com", "--room", "query:id")
+	a.mustRun(t, "", "apps", "route", "set", app, "docs.example.com", "--room", "header:X-Room", "--login", "server")
+
+	for _, tc := range []struct{ method, host, target, want string }{
+		{"GET", "localhost:" + port, "/docs/plan/a?b=c", "200 [s=1; Domain=example.com] room plan at /docs/plan/a?b=c"},
+		{"GET", a.ports.Client[0], "/", "200 [s=1; Domain=example.com] room home at /"},
+		{"POST", "localhost", "/" + app + "/login/anonymous", `200 [] {"token"`},
+		{"GET", "localhost", "/room/plan", "401 "},
+		{"GET", "app.localhost", "/readyz", "200 [s=1; Domain=example.com] room home at /readyz"},
+		{"GET", "Docs.Example.com.:443", "/readyz", "200 [s=1] room notes at /readyz"},
+		{"GET", "chat.example.com", "/?id=a", "401 "},
+	} {
+		req, err := http.NewRequestWithContext(t.Context(), tc.method, "http://"+a.ports.Client[0]+tc.target, nil)
+		harness.Check(t, err)
+		req.Host, req.Header, req.Close = tc.host, http.Header{"X-Room": {"notes"}}, true
+		resp, err := http.DefaultClient.Do(req)
+		harness.Check(t, err)
+		body, _ := io.ReadAll(resp.Body)
+		_ = resp.Body.Close()
+		if got := fmt.Sprintf("%d %s %s", resp.StatusCode, resp.Header["Set-Cookie"], body); !strings.HasPrefix(got, tc.want) {
+			t.Errorf("%s%s: got %.100q, want %q", tc.host, tc.target, got, tc.want)
+		}
+	}
+	if out := a.mustRun(t, "hello\n", "connect", "plan", "--app", app); !strings.Contains(out, "echo hello") {
+		t.Errorf("an SDK client got %q", out)
+	}
+}
 
 func TestRouteCommandsWarnOfAMissingCertificate(t *testing.T) {
 	t.Parallel()

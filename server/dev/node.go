@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
@@ -14,6 +15,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/netsim"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -86,9 +88,19 @@ func (n *Node) ConfigureAPI(cfg *api.Config, deps *api.Deps) {
 	cfg.ExemptLoopback, deps.Tokens = true, warningTokens{deps.Tokens, n}
 }
 
-// ConfigureClients exempts this machine from the limits, and helps a user who has chosen the wrong port.
+// ConfigureClients exempts this machine from the limits, helps a user who has chosen the wrong port, and adds the dev app's route.
 func (n *Node) ConfigureClients(cfg *client.Config, deps *client.Deps) {
 	cfg.ExemptLoopback, deps.OnWrongPort, deps.Handler = true, n.warnOfWrongPort, redirectBrowsers(deps.Handler, consoleURL(n.addr("admin")))
+	if n.Route == nil {
+		return
+	}
+	inTable, prefix := deps.Route, cfg.PathPrefix
+	deps.Route = func(host, path, query string) *hostroute.Route {
+		if route := inTable(host, path, query); route != nil || prefix != "" && strings.HasPrefix(path, prefix+"/") {
+			return route
+		}
+		return n.Route.find(host, path, query)
+	}
 }
 
 // Joined creates the dev app and, with bots, their app. It leaves existing apps unchanged.

@@ -29,7 +29,7 @@ func NewRoute(rules []string, defaultRoom string, serverLogin bool) (*Route, err
 var (
 	// nodePaths matches the node's files, and its paths that have an app ID.
 	nodePaths = regexp.MustCompile(`^(/connect|/auth/v1|/lobby/v2|/rooms/v1)?/[0-9a-fA-F]{64}(/|$)|` +
-		`^/(trunkline\.js|auto\.js|webtransport\.json|livez|readyz|registerApp|discovery/v[12]/ping|tunnel/v1|\.well-known/jwks\.json)$`)
+		`^/(trunkline\.js|auto\.js|webtransport\.json|livez|readyz|registerApp|discovery/v[12]/ping|\.well-known/jwks\.json)$|^` + wire.TunnelPath + `$`)
 	// nodePrefixes are the node's, unless a rule begins with one.
 	nodePrefixes = []string{"/room/", "/agent/", "/users/"}
 )

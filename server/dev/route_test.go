@@ -9,7 +9,7 @@ import (
 
 func TestRouteSharesLocalhostWithTheNode(t *testing.T) {
 	app := wire.AppIDOf(Secret).String()
-	always := "/connect/" + app + " /" + app + " /" + app + "/login/anonymous /lobby/v2/" + app + "/create /trunkline.js /readyz /agent/a /users/1"
+	always := "/connect/" + app + " /" + app + " /" + app + "/login/anonymous /lobby/v2/" + app + "/create /trunkline.js /readyz /agent/a /users/1 " + wire.TunnelPath
 	for _, tc := range []struct{ rule, defaultRoom, forApp, forNode string }{
 		{"path:/{room}", "", "/lobby /lobby?token=t /room /ws /connect/a", "/ /room/a/b"},
 		{"path:/connect/{room}", "", "/connect/a /unmatched", "/ /ws /hathora?token=t /room/a"},
