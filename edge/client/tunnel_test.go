@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -65,5 +66,14 @@ func TestTunnelsAreRefusedBeforeTheUpgrade(t *testing.T) {
 				t.Errorf("got %s, want %s", head, c.want)
 			}
 		})
+	}
+}
+
+func TestAnAppsOwnHostHasNoTunnels(t *testing.T) {
+	w := newFixture(t, withTunnels(make(fakeTunnels, 1), "127.0.0.0/8"), func(_ *Config, d *Deps, _ *fakeRouter) {
+		d.Route = func(_, _, _ string) *hostroute.Route { return new(hostroute.Route) }
+	})
+	if _, head := w.requestUpgrade(w.dialRaw(w.http), wire.TunnelPath, offersTunnel); !strings.HasPrefix(head, "HTTP/1.1 404") {
+		t.Errorf("got %s, want 404 from a route without a room", head)
 	}
 }
