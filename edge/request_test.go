@@ -330,6 +330,21 @@ func TestOnlyAMarkedWebSocketHasControlMessages(t *testing.T) {
 	})
 }
 
+func TestLargeHeadOfAWebSocketCountsAgainstTheMemoryBudget(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		head := wire.RequestHead{Method: []byte("GET"), Headers: wire.AppendHeader(nil, "Cookie", strings.Repeat("x", 16<<10))}
+		ann := m.join(func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+			q := upgradeRequest(secret, id, user, out)
+			q.Request = head.Append(nil)
+			return q
+		}, "ann")
+		charged := ann.charged.Load()
+		if ann.leave(); charged < 16<<10 || ann.charged.Load() != 0 {
+			t.Errorf("%d bytes were charged, and %d remain", charged, ann.charged.Load())
+		}
+	})
+}
+
 func TestAnonymousCallersShareNoLimitPerUser(t *testing.T) {
 	withNode(t, func(c *Config) { c.UnknownRate = UnknownRate{PerUser: 1, PerApp: 2} }, func(w *testNode) {
 		w.placer.apply(&placement.RaiseLevel{Level: placement.RequestsLevel})

@@ -120,6 +120,13 @@ func (r *Room) closeBannedRequests() {
 // sessionsAndRequests returns a snapshot of all that have a channel.
 func (r *Room) sessionsAndRequests() []*Session { return slices.Concat(r.sessions, r.requests) }
 
+// chargeHead counts a large head against the memory budget, or with sign -1 releases it. A WebSocket keeps its head for the next backend.
+func (s *Session) chargeHead(sign int) {
+	if size := len(s.Info.Join); s.Info.HasHead && size > unchargedSize {
+		s.out.Charge(sign * size)
+	}
+}
+
 // checkBackend returns a refusal if the backend in row cannot serve the session. Only the owner node knows a native backend's features.
 func (s *Session) checkBackend(row Row) *client.Refusal {
 	if s.Info.HasHead && !row.Native {

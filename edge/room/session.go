@@ -127,9 +127,12 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	s.Info = tunnel.Session{
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
-		Join: bytes.Clone(body.Append(make([]byte, 0, 1024))), // the clone drops the spare capacity
 	}
-	s.Info.Classify(&body)
+	if s.Info.Classify(&body); s.Info.HasHead {
+		s.Info.Join = body.Append(make([]byte, 0, 128+len(q.Data)+len(q.Request)))
+	} else {
+		s.Info.Join = bytes.Clone(body.Append(make([]byte, 0, 128))) // the clone drops the spare capacity
+	}
 	if q.Client == (wire.ClientID{}) {
 		_, _ = rand.Read(s.Info.Client[:]) // never fails
 	}
@@ -322,7 +325,7 @@ func (s *Session) hasUser() bool { return s.Info.User != "" || !s.Info.HasHead }
 
 func (r *Room) addSession(s *Session) {
 	s.index, r.sessions = len(r.sessions), append(r.sessions, s)
-	if !s.hasUser() {
+	if s.chargeHead(1); !s.hasUser() {
 		return
 	}
 	if r.users == nil {
@@ -344,6 +347,7 @@ func (r *Room) removeSession(s *Session) {
 		r.removeRequest(s)
 		return
 	}
+	s.chargeHead(-1)
 	if r.sessions = without(r.sessions, s); !s.hasUser() {
 		return
 	}
