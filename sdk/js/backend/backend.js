@@ -262,7 +262,10 @@ export class Backend {
   async #open(targets, timeout, old, probe) {
     const router = this.#router, { capacity } = this.#registration, target = targets[this.#attempts++ % targets.length];
     const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout), dialed = result instanceof Error ? undefined : result;
-    if (old && dialed && !probe) await router.settleRequests(); // the old node closes their channels after the registration
+    if (old && dialed && !probe && router.handlers.request) { // the old node must have all responses before it learns of the registration
+      await router.settleRequests();
+      await waitAtMost(ROUND_TRIP_MS, old.roundTrip());
+    }
     // A connection can end while the dial waits for a better one. Its socket then has no event left for the tunnel.
     const failure = result instanceof Error ? result : new Error("the node closed the connection");
     const socket = dialed && !dialed.socket.destroyed ? dialed.socket : new Socket().destroy(failure);

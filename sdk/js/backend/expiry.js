@@ -32,6 +32,10 @@ export class Expiry {
   /** Leaves the room's release to the application. */
   cancel() {
     this.#admitted = "sessions";
+    this.stop();
+  }
+
+  stop() {
     clearTimeout(this.#timer);
   }
 

@@ -475,7 +475,7 @@ export class RoomState {
     this.phase = "gone";
     this.uplink.end();
     this.requests.end();
-    this.expiry.cancel();
+    this.expiry.stop();
     if (this.stored) this.enqueue(() => this.#initialized && this.stored?.saveLast());
     this.enqueue(() => this.#initialized && this.#call("release", () => this.#router.handlers.release?.(this.api)));
     this.#router.remove(this);

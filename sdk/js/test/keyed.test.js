@@ -119,10 +119,11 @@ test("a fenced backend confirms no change", async () => {
 test("a room that has only rejected anonymous callers is released, and leaves nothing in the store", async () => {
   for (const transport of ["http", "plain-websocket"]) {
     const files = new Map(), join = () => Promise.reject(new CloseError(4600));
-    const { ask, frames } = startRequests({ ...counter, join }, memoryBucket(files));
+    const { ask, frames, router } = startRequests({ ...counter, join }, memoryBucket(files));
     const { status, code } = await ask("GET", "/deny", { flags: ANONYMOUS, transport });
     assert.deepEqual([status, code], transport === "http" ? [401, 1000] : [101, 4600]);
     await released(frames);
+    await router.evictAll();
     assert.equal(files.size, 0);
   }
 });

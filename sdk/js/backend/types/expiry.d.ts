@@ -13,6 +13,7 @@ export declare class Expiry {
     admitRequest(): void;
     /** Leaves the room's release to the application. */
     cancel(): void;
+    stop(): void;
     /** Restarts the idle minute. */
     touch(): void;
     /** Call it when a request or a session has ended. */
