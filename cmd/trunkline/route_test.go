@@ -56,9 +56,7 @@ func TestRoutesLeadRequestsToRooms(t *testing.T) {
 			t.Errorf("%s%s: got %.100q, want %q", tc.host, tc.target, got, tc.want)
 		}
 	}
-	if out := a.mustRun(t, "hello\n", "connect", "plan", "--app", app); !strings.Contains(out, "echo hello") {
-		t.Errorf("an SDK client got %q", out)
-	}
+	a.expectEcho(t, "hello\n", "plan", "--app", app)
 }
 
 func TestRouteCommandsWarnOfAMissingCertificate(t *testing.T) {

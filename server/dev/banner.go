@@ -89,7 +89,7 @@ var bannerExamples = template.Must(template.New("").Parse(`
 {{- if .Route}}
 
 Start your server, and then an agent with the server's port in place of 3000:
-  trunkline agent{{if ne .Tunnel "localhost:7147" "127.0.0.1:7147"}} --node {{.Tunnel}}{{end}} ws://localhost:3000
+  trunkline agent{{if not (eq .Tunnel "localhost:7147" "127.0.0.1:7147")}} --node {{.Tunnel}}{{end}} ws://localhost:3000
 
 Clients of the room "lobby" then connect to:
   ws{{if eq .TLS "on"}}s{{end}}://{{.Host}}:{{.Port}}{{.Route.Example}}
