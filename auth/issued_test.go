@@ -75,6 +75,23 @@ func TestAppIssuesTokens(t *testing.T) {
 	}
 }
 
+func TestOnlyAnAppsSecretMakesAServer(t *testing.T) {
+	rig := newAppRig(t)
+	login := rig.claims("server", true, "id", "server", "iss", rig.cfg.Issuer)
+	for token, want := range map[string]bool{
+		forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("server", true)):                   true,
+		forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("server", "eu-1")):                 false,
+		forgeToken(t, jwt.SigningMethodEdDSA, rig.first, nil, rig.claims("sub", "server")):                  false,
+		forgeToken(t, jwt.SigningMethodEdDSA, rig.cfg.Private, map[string]any{"kid": rig.cfg.KeyID}, login): false,
+	} {
+		for range 2 { // the second result comes from the cache
+			if v, err := rig.Verify([]byte(token)); err != nil || v.Server != want {
+				t.Errorf("got %+v and %v, want Server to be %v", v, err, want)
+			}
+		}
+	}
+}
+
 func TestAppTokensThatAreRefused(t *testing.T) {
 	rig := newAppRig(t)
 	now := rig.clock.now.Unix()

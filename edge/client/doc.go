@@ -6,13 +6,15 @@
 //	/{appID}, Upgrade            Hathora revision A, B or C, depending on the first message
 //	/connect/{appID}, Upgrade    revision D, or native frames with subprotocol trunkline.v1
 //	/{room}?token=, Upgrade     revision E
+//	/agent/{room}, Upgrade       a plain WebSocket
+//	/room/{room}, an app's host  HTTP requests and plain WebSockets, by the rules of packages http1 and gateway
 //	other HTTP requests          Deps.Handler
 //	TCP port, "TRK1"             native frames
 //	TCP port, otherwise          the legacy TCP protocol
 //	ServeStream                  native frames and datagrams, for QUIC, WebTransport and UDP
 //
 // Any request of a connection can be an upgrade. Both ports detect TLS from the first byte. WebSocket compression is
-// unsupported. Cookies are ignored, so every Origin is accepted.
+// unsupported. The node never takes a cookie for a credential, so every Origin is accepted.
 //
 // The client type implements the logic that all protocols share. Each protocol provides its encoding by implementing the
 // transport interface. The code that runs for every native message is in read.go and write.go.
@@ -26,7 +28,7 @@
 // # Goroutines
 //
 // [Server.Run] owns the HTTP server and the periodic sweep over all sessions. Each connection has one goroutine at a time,
-// first for the handshake and then for reading. While that reader is blocked, a second goroutine answers WebSocket pings. Run
-// returns after all of them have exited. The caller of ServeStream owns the goroutine that delivers datagrams. A panic
-// closes only the affected connection.
+// first for the handshake and then for reading. While that reader is blocked, a second goroutine answers WebSocket pings, or
+// notices that the client of a request leaves. Run returns after all of them have exited. The caller of ServeStream owns the
+// goroutine that delivers datagrams. A panic closes only the affected connection.
 package client

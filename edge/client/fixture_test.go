@@ -47,6 +47,8 @@ func (a fakeAuth) Verify(token []byte) (Claims, error) {
 		return Claims{App: testApp, User: strings.Clone(parts[1]), Expires: a.expires}, nil // the session must not retain the token
 	case len(parts) == 3 && parts[0] == "bound":
 		return Claims{App: testApp, User: parts[1], Name: "Alice", Room: "abc", Data: []byte("data")}, nil
+	case len(parts) == 3 && parts[0] == "server":
+		return Claims{App: testApp, User: "server", Server: true}, nil
 	case len(parts) == 3 && parts[0] == "other":
 		return Claims{App: otherApp, User: parts[1]}, nil
 	}
@@ -95,6 +97,7 @@ type fakeRouter struct {
 	refusal  *Refusal
 	onDown   func(*fakeSession, []byte) error
 	onJoin   func(JoinRequest)
+	admit    func(context.Context, JoinRequest) *Refusal
 	created  chan CreateRequest
 	flushes  atomic.Int32
 }
@@ -103,7 +106,12 @@ func newFakeRouter() *fakeRouter {
 	return &fakeRouter{sessions: make(chan *fakeSession, 1000), created: make(chan CreateRequest, 10)}
 }
 
-func (f *fakeRouter) Join(_ context.Context, r JoinRequest) (Session, *Refusal) {
+func (f *fakeRouter) Join(ctx context.Context, r JoinRequest) (Session, *Refusal) {
+	if f.admit != nil {
+		if refusal := f.admit(ctx, r); refusal != nil {
+			return nil, refusal
+		}
+	}
 	if f.onJoin != nil {
 		f.onJoin(r)
 	}
@@ -225,7 +233,7 @@ func (w *fixture) stopAndCheckLeaks() {
 		w.t.Errorf("left behind: %d open, %d half-open, %d handshakes, %d sessions",
 			w.srv.openConns, w.srv.halfOpen.Len(), len(w.srv.handshakes), w.srv.wheel.len())
 	}
-	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 {
+	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 || w.srv.requests.perRoom.Len()+len(w.srv.requests.allStreams()) != 0 {
 		w.t.Errorf("limits left behind: %v %v", w.srv.perHost.Len(), w.srv.perApp.Len())
 	}
 	for _, secret := range []string{goodToken, "0123456789012345"} {

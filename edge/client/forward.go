@@ -35,6 +35,7 @@ var (
 // the session of a completed upgrade.
 func (r *request) forward() (Session, *Refusal) {
 	c, s := r.conn, r.conn.hs.srv
+	defer c.stopWatching() // after a panic
 	r.deadline = time.Now().Add(s.cfg.RequestTimeout)
 	for pause := time.Duration(0); ; pause = min(max(2*pause, minRepeatPause), maxRepeatPause) {
 		x := &exchange{request: r}
@@ -154,12 +155,17 @@ func (r *request) endResponse(x *exchange) {
 
 // prepareRepeat reports whether the request may be sent again after its session has ended without a response.
 func (r *request) prepareRepeat(why *Refusal) bool {
-	if why.Code == wire.CodeUnhandled {
+	goesAway := why.Code == wire.CodeRestart || why.Code == wire.CodeGoingAway
+	switch {
+	case why == refusalGone, why == refusalSentAway:
+		r.lost++
+		return false
+	case why.Code == wire.CodeUnhandled, goesAway && !why.ByBackend:
 		return true
+	case why.Code != wire.CodeUndelivered && !goesAway:
+		return false
 	}
-	r.lost++
-	interrupted := why.Code == wire.CodeUndelivered || why.Code == wire.CodeRestart || why.Code == wire.CodeGoingAway
-	if !interrupted || why == refusalGone || why == refusalSentAway || r.lost == maxLostAttempts {
+	if r.lost++; r.lost == maxLostAttempts {
 		return false
 	}
 	if r.keyed {

@@ -76,6 +76,9 @@ func (hs *handshake) serveHead(ctx context.Context) {
 			hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
 		case forRoom:
 			hs.upgradeForRoom(ctx, &h, n, site)
+		case h.Absolute: // the other WebSocket routes are plain paths
+			hs.countFailure("not_found")
+			hs.rejectHTTP(http.StatusNotFound, "not_found", "")
 		default:
 			hs.upgrade(ctx, &h, hs.rd.Buffered()[:n])
 		}

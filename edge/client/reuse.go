@@ -47,8 +47,8 @@ func (c *httpConn) takeBack(w http.ResponseWriter, r *http.Request) {
 func encodeRequest(r *http.Request, rest *bufio.Reader) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "%s %s %s\r\nHost: %s\r\n", r.Method, r.RequestURI, r.Proto, r.Host)
-	for _, coding := range r.TransferEncoding {
-		fmt.Fprintf(&b, "Transfer-Encoding: %s\r\n", coding)
+	for _, coding := range r.TransferEncoding { // net/http hides a Content-Length beside it, after which RFC 9112 §6.1 requires a close
+		fmt.Fprintf(&b, "Transfer-Encoding: %s\r\nConnection: close\r\n", coding)
 	}
 	_ = r.Header.Write(&b) // writes to a Buffer never fail
 	b.WriteString("\r\n")

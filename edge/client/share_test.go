@@ -11,7 +11,9 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 	w := newFixture(t, func(c *Config, d *Deps, _ *fakeRouter) {
 		c.UnlistedConns, d.IsListed = 1, func(app wire.AppID) bool { return app == listed.app }
 	})
-	if !w.srv.acquireSession(other) || !w.srv.acquireSession(listed) {
+	acquire := func(c *client) (ok bool) { c.unlisted, ok = w.srv.acquireApp(c.app); return ok }
+	release := func(c *client) { w.srv.releaseApp(c.app, c.unlisted) }
+	if !acquire(other) || !acquire(listed) {
 		t.Fatal("want a session for the first unlisted app and for the listed one")
 	}
 	for transport, connect := range transports {
@@ -19,7 +21,7 @@ func TestUnlistedAppsLeaveSessionsForListedOnes(t *testing.T) {
 			t.Errorf("%s: the client of a second unlisted app received %v", transport, got)
 		}
 	}
-	w.srv.releaseSession(other)
-	w.srv.releaseSession(listed)
+	release(other)
+	release(listed)
 	w.joinD()
 }

@@ -52,6 +52,13 @@ func ProblemOf(code wire.Code, reason string, handled bool) *http1.Problem {
 		} else {
 			return Unavailable(code.String(), p.Message)
 		}
+	default:
+		isOfApp := code >= 3000 && !code.Known()
+		if isOfApp && code.Reconnect() == wire.ReconnectNever {
+			return Forbidden(p.Message)
+		} else if isOfApp && !handled {
+			return Unavailable("try_later", p.Message)
+		}
 	}
 	return p
 }

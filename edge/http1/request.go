@@ -34,6 +34,7 @@ type Request struct {
 	Path      []byte
 	Query     []byte // the part of the target after the first '?', or nil
 	Fields    []Field
+	Absolute  bool // the target is a whole URL
 	Old       bool // the version is HTTP/1.0
 	IsUpgrade bool // the Upgrade header lists "websocket"
 	HasBody   bool
@@ -107,6 +108,7 @@ func (r *Request) parseRequestLine(line []byte) (status int) {
 	}
 	r.Method = method
 	r.Host, r.Path, r.Query = SplitTarget(target)
+	r.Absolute = r.Host != nil
 	if len(r.Path) == 0 || slices.ContainsFunc(target, func(c byte) bool { return c <= ' ' || c == 0x7f }) {
 		return http.StatusBadRequest
 	}

@@ -1,0 +1,220 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func TestRequestIsRepeatedOnlyIfThatIsSafe(t *testing.T) {
+	w := newFixture(t)
+	const key, lost, unhandled = "Idempotency-Key: k\r\n", wire.CodeUndelivered, wire.CodeUnhandled
+	for _, c := range []struct {
+		method, headers string
+		ends            []wire.Code
+		status          int
+		repeated        bool
+	}{
+		{"POST", "", []wire.Code{unhandled, unhandled, unhandled, unhandled}, 200, false},
+		{"POST", "", []wire.Code{lost}, 502, false},
+		{"POST", "", []wire.Code{wire.CodeRestart}, 502, false},
+		{"POST", key, []wire.Code{unhandled}, 200, false},
+		{"POST", key, []wire.Code{lost, unhandled}, 200, true},
+		{"POST", key, []wire.Code{lost, wire.CodeNoBackend}, 502, false},
+		{"GET", key, []wire.Code{lost, lost}, 200, false},
+		{"GET", "", []wire.Code{lost, lost, lost}, 502, false},
+		{"GET", "", []wire.Code{wire.CodeNormal}, 502, false},
+		{"POST", "", []wire.Code{wire.CodeNoBackend}, 503, false},
+		{"GET", "", []wire.Code{wire.CodeNoRequests}, 501, false},
+		{"POST", "", []wire.Code{4600}, 403, false},
+		{"POST", "", []wire.Code{4100}, 503, false},
+		{"GET", "", []wire.Code{wire.CodeBanned}, 403, false},
+	} {
+		conn := w.sendRaw(c.method + " /room/abc HTTP/1.1\r\n" + bearer + c.headers + "Content-Length: 2\r\n\r\nhi")
+		for _, code := range c.ends {
+			s := w.awaitRequest()
+			s.out.Kick(code, "")
+			s.awaitLeave(t)
+			s.answer(418, "", "too late")
+		}
+		if c.status == 200 {
+			s := w.awaitSession()
+			if body := s.nextMessage(t); body != "hi" || s.head().Flags&wire.RequestRepeated != 0 != c.repeated {
+				t.Errorf("%+v: the repeat has %q and %q", c, body, s.head())
+			}
+			s.answer(200, "", "")
+		}
+		conn.expect(c.status, "")
+		if _ = conn.Close(); len(w.router.sessions) > 0 {
+			t.Fatalf("%+v: repeated too often", c)
+		}
+	}
+}
+
+// blocksInJoin makes each Join wait as for a backend, and reports its start and its end.
+func blocksInJoin(events chan<- string) option {
+	return func(_ *Config, _ *Deps, rt *fakeRouter) {
+		rt.admit = func(ctx context.Context, r JoinRequest) *Refusal {
+			r.Out.Waiting()
+			events <- "waits"
+			<-ctx.Done()
+			events <- "ends"
+			return &Refusal{Code: wire.CodeGoingAway}
+		}
+	}
+}
+
+func TestRoomLearnsThatTheClientHasLeft(t *testing.T) {
+	w := newFixture(t)
+	for _, streams := range []bool{false, true} {
+		c, s := w.call("GET", "")
+		if streams {
+			s.begin(200, 0, "", "a")
+			c.response("GET")
+		}
+		_ = c.Close()
+		s.awaitLeave(t)
+	}
+	events := make(chan string, 2)
+	c := newFixture(t, blocksInJoin(events)).sendRaw("GET /room/abc HTTP/1.1\r\n" + bearer + "\r\n")
+	testenv.Receive(t, events, "no join has begun")
+	_ = c.Close()
+	testenv.Receive(t, events, "the join goes on")
+}
+
+func TestTimeLimitsOfARequest(t *testing.T) {
+	const get = "GET /room/abc HTTP/1.1\r\n"
+	for _, c := range []struct {
+		name    string
+		options []option
+		request string
+		status  int
+		after   time.Duration
+	}{
+		{"a hung handler", nil, get + bearer + "\r\n", 504, time.Minute},
+		{"a hung join", []option{blocksInJoin(make(chan string, 2))}, get + bearer + "\r\n", 504, time.Minute},
+		{"a hung upgrade", nil, get + bearer + upgradeHeaders + "\r\n", 504, time.Minute},
+		{"a stalled body", nil, get + bearer + "Content-Length: 9\r\n\r\nx", 408, handshakeTimeout},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, start := newMemoryFixture(t, c.options...), time.Now()
+			conn := w.sendRaw(c.request)
+			_ = conn.SetDeadline(time.Time{})
+			if conn.expect(c.status, ""); time.Since(start) != c.after {
+				t.Errorf("%s: answered after %v", c.name, time.Since(start))
+			}
+			_ = conn.Close()
+		})
+	}
+}
+
+func TestStreamOutlastsTheTimeoutsButAnIdleConnectionDoesNot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newMemoryFixture(t).call("GET", "")
+		_ = c.SetDeadline(time.Time{})
+		s.begin(200, 0, "", "a")
+		got := c.response("GET")
+		time.Sleep(time.Hour)
+		s.send("b")
+		s.out.Kick(wire.CodeNormal, "")
+		if body, err := io.ReadAll(got.Body); string(body) != "ab" || err != nil {
+			t.Fatalf("got %q and %v", body, err)
+		}
+		start := time.Now()
+		if c.expectEnd(); time.Since(start) != httpIdleTimeout {
+			t.Errorf("closed after %v", time.Since(start))
+		}
+	})
+}
+
+func TestResponseIsAcknowledgedAsTheClientReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newMemoryFixture(t).call("GET", "")
+		s.begin(200, 0, "Content-Length: 1000000\r\n", "")
+		got, part := c.response("GET"), strings.Repeat("x", wire.ResponseWindow/4)
+		for n := uint64(2); n < 5; n++ {
+			s.send(part)
+			if synctest.Wait(); s.received.Load() == n {
+				t.Fatalf("message %d is acknowledged before the client has read it", n)
+			}
+			_, _ = io.ReadFull(got.Body, make([]byte, len(part)))
+			if synctest.Wait(); s.received.Load() != n {
+				t.Fatalf("message %d is read, but %d acknowledged", n, s.received.Load())
+			}
+		}
+		s.send(part)
+		time.Sleep(Default().Stall)
+		s.awaitLeave(t)
+	})
+}
+
+func TestOpenRequestsAreLimited(t *testing.T) {
+	w := newFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.RequestsPerRoom, c.ConnsPerApp = 1, 2 })
+	get := func(room string) *rawHTTP { return w.sendRaw("GET /room/" + room + " HTTP/1.1\r\n" + bearer + "\r\n") }
+	first, s := w.call("GET", "")
+	if got := get("abc").expect(503, "--limit-requests-per-room"); got.Header.Get("Retry-After") == "" {
+		t.Errorf("got %v", got.Header)
+	}
+	get("other")
+	w.awaitRequest()
+	get("third").expect(503, "--limit-conns-per-app")
+	s.answer(200, "", "")
+	first.expect(200, "")
+	w.call("GET", "")
+
+	limited := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) {
+		rt.refusal = &Refusal{Code: wire.CodeTryLater, RateLimited: true}
+	})
+	limited.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(429, "")
+}
+
+func TestBodiesCountAgainstTheMemoryBudget(t *testing.T) {
+	memory := pipe.NewBudget(256 << 10)
+	w := newFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = memory })
+	post := "POST /room/abc HTTP/1.1\r\n" + bearer + "Content-Length: 60000\r\n\r\n" + strings.Repeat("x", 60_000)
+	w.sendRaw(post)
+	s := w.awaitRequest()
+	w.sendRaw(post).expect(503, "--buffer-memory")
+	s.answer(200, "", "")
+	testenv.WaitFor(t, "the memory is free", func() bool { used, _ := memory.Used(); return used == 0 })
+}
+
+func TestDrainEndsStreamsAndAwaitsOtherRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var draining atomic.Bool
+		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
+		stream, s := w.call("GET", "")
+		s.begin(200, 0, "", "")
+		events := stream.response("GET")
+		draining.Store(true)
+		post, handler := w.call("POST", "")
+		time.Sleep(2 * longRequest)
+		if _, others := w.srv.Clients(); others != 1 {
+			t.Errorf("%d streams count as clients", others)
+		}
+		drained := make(chan error, 1)
+		go func() { drained <- w.srv.Drain(t.Context(), 0) }()
+		if _, err := io.ReadAll(events.Body); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("the stream ended with %v", err)
+		}
+		time.Sleep(time.Second)
+		w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(503, "going away")
+		if len(drained) > 0 {
+			t.Error("the drain has not waited for the request")
+		}
+		if handler.answer(200, "", ""); !post.expect(200, "").Close {
+			t.Error("the connection stays open")
+		}
+		testenv.Check(t, testenv.Receive(t, drained, "the drain goes on"))
+	})
+}

@@ -1,0 +1,138 @@
+package gateway
+
+import (
+	"bytes"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// sites has the host "own", and "open" with the server's own login.
+var sites = Sites{Prefix: "/edge", Route: func(host, _, _ string) *hostroute.Route {
+	if host != "own" && host != "open" {
+		return nil
+	}
+	route, _ := hostroute.New(wire.AppIDOf("s"), []string{"path:/docs/{room}", "header:X-Room"}, "", host == "open")
+	return route
+}}
+
+// parse takes a head with plain line breaks. It returns status 0 if the request is invalid or not for a room.
+func parse(head string) (c Call, status int) {
+	r := new(http1.Request)
+	if r.Parse([]byte(head+"\n\n")) != http.StatusOK {
+		return c, 0
+	}
+	site, ok := sites.Find(r.Host, r.Path, r.Query)
+	if _, p := r.Check(); !ok || p != nil {
+		return c, 0
+	}
+	c, p := sites.Parse(site, r)
+	if p != nil {
+		return c, p.Status
+	}
+	return c, http.StatusOK
+}
+
+func lines(b []byte) string { return strings.ReplaceAll(strings.TrimSpace(string(b)), "\r\n", "\n") }
+
+func TestRoomTargetAndToken(t *testing.T) {
+	for target, want := range map[string]string{
+		"/room/a":                           "a  header",
+		"/edge/room/a%2Fb/?":                "a/b /? header",
+		"/room/a/x%2Fy/..z?token=t":         "a /x%2Fy/..z t",
+		"/room/a?x=%20&token=t&y&token=u":   "a ?x=%20&y t",
+		"/room/a?access_token=t":            "a ?access_token=t header",
+		"http://own/docs/a/b?token=t":       "a /docs/a/b t",
+		"http://open/docs/a?token=its&x=+1": "a /docs/a?token=its&x=+1 ",
+	} {
+		c, status := parse("GET " + target + " HTTP/1.1\nHost: x\nAuthorization: bearer header")
+		if got := c.Room + " " + string(c.AppendTarget(nil)) + " " + string(c.Token); got != want || status != http.StatusOK {
+			t.Errorf("%s: got %q and status %d", target, got, status)
+		}
+	}
+}
+
+func TestRefusedTargets(t *testing.T) {
+	for start, want := range map[string]int{
+		"GET /room": 0, "GET /rooms/v1/a": 0, "GET /edgeroom/a": 0, "GET /edge/a/login/room/": 0, "GET http://own/room/a": 404, "TRACE /room/a": 405,
+		"GET /room/..": 400, "GET /room/a/./b": 400, "GET /room/a/.%2E/b": 400, "GET /room/a/..%2fb": 400, `GET /room/a/..\b`: 400,
+		"GET /room/a/..;x/b": 400, "GET /room/a/%zz": 400, "GET http://open/docs/a/../b": 400,
+	} {
+		if _, status := parse(start + " HTTP/1.1\nHost: x"); status != want {
+			t.Errorf("%s: got status %d", start, status)
+		}
+	}
+	for host, want := range map[string]int{"x": 403, "own": 200} {
+		if _, status := parse("GET /room/a/sw.js HTTP/1.1\nX-Room: a\nService-Worker: script\nHost: " + host); status != want {
+			t.Errorf("a service worker at %s: got status %d", host, status)
+		}
+	}
+}
+
+func TestClientCannotForgeHeaders(t *testing.T) {
+	const sent = "\nTrunkline-User-Id: a\ntrunkline_server: true\nX.Forwarded_For: b\nX-Forwarded-Host: c\nForwarded: for=d\nX-Real-IP: e\nProxy: f\n" +
+		"Connection: X-Hop\nConnection: Host, X-Forwarded-For\nX-Hop: g\nTE: trailers\nUpgrade: h2c\nContent_Length: 9\n" +
+		"Origin: https://page\nAuthorization: Bearer t\nCookie: a=1; trunkline_console=secret; b=2\nCookie: trunkline_console=secret"
+	const cookies, client = "Cookie: a=1; b=2\n", "X-Forwarded-For: 192.0.2.1\n"
+	for start, want := range map[string]string{
+		"/room/a%20b HTTP/1.1\nHost: x:1":         "Host: x:1\nX-Forwarded-Host: x:1\n" + client + "X-Forwarded-Prefix: /edge/room/a%20b\n",
+		"/docs/a HTTP/1.1\nHost: own":             cookies + "Host: own\nX-Forwarded-Host: own\n" + client,
+		"/docs/a?token=u HTTP/1.1\nHost: own":     "Authorization: Bearer t\n" + cookies + "Host: own\nX-Forwarded-Host: own\n" + client,
+		"http://open/docs/a HTTP/1.1\nHost: else": "Authorization: Bearer t\n" + cookies + "Host: open\nX-Forwarded-Host: open\n" + client,
+	} {
+		c, _ := parse("GET " + start + sent)
+		got := lines(c.AppendHeaders(nil, Peer{netip.MustParseAddr("192.0.2.1"), true}))
+		if got != "Origin: https://page\n"+want+"X-Forwarded-Proto: https" {
+			t.Errorf("%q: the backend gets\n%s", start, got)
+		}
+	}
+}
+
+func TestResponseCannotChangeTheSharedOrigin(t *testing.T) {
+	const ofOrigin = "Set-Cookie: a=1\nService-Worker-Allowed: /\nClear-Site-Data: \"*\"\nAlt-Svc: clear\nStrict-Transport-Security: max-age=0\n"
+	const kept, cors = "Date: now\nAccess-Control-Allow-Origin: https://page", "\nAccess-Control-Expose-Headers: *"
+	sent := ofOrigin + "Set-Cookie: =trunkline_console=x\nConnection: X-Hop\nX-Hop: 1\nTransfer-Encoding: chunked\nX-Accel-Redirect: /x\n" +
+		"Content-Length: 7\n" + kept + "\n"
+	head := wire.ResponseHead{Status: 200, Headers: wire.Headers(strings.ReplaceAll(sent, "\n", "\r\n"))}
+	for host, want := range map[string]string{
+		"x":    kept + cors + "\nContent-Security-Policy: sandbox\nX-Content-Type-Options: nosniff\nVary: Authorization",
+		"own":  ofOrigin + kept + cors,
+		"open": ofOrigin + kept,
+	} {
+		if got, length := (Site{sites.Route(host, "", "")}).AppendResponseHeaders(nil, &head); lines(got) != want || length != 7 {
+			t.Errorf("%s: the client gets length %d and\n%s", host, length, got)
+		}
+	}
+}
+
+func TestNodeAnswersPreflightsUnlessTheServerCan(t *testing.T) {
+	for target, want := range map[string]bool{"/room/a": true, "http://own/docs/a": true, "http://open/docs/a": false, "http://open/x": true} {
+		c, _ := parse("OPTIONS " + target + " HTTP/1.1\nHost: x\nOrigin: null\nAccess-Control-Request-Method: PUT\nAccess-Control-Request-Headers: authorization")
+		got, ok := c.AppendPreflight(nil, c.request)
+		if ok != want || ok && !strings.HasSuffix(lines(got), "Access-Control-Allow-Methods: PUT\nAccess-Control-Allow-Headers: authorization") {
+			t.Errorf("%s: got %q", target, got)
+		}
+	}
+}
+
+// FuzzCall checks that each accepted request gives a valid head, which has no Trunkline header and one X-Forwarded-Proto.
+func FuzzCall(f *testing.F) {
+	f.Add("GET /edge/room/a%20/b?token=t&c HTTP/1.1\nHost: x\nTrunkline-Room: r\nX-Forwarded-Proto: https")
+	f.Add("POST http://open/docs/a HTTP/1.0\nCookie: trunkline_console=1; a\nConnection: a,b")
+	f.Fuzz(func(t *testing.T, text string) {
+		c, status := parse(text[:min(len(text), http1.MaxHead)])
+		if status != http.StatusOK || len(c.Room) > wire.MaxRoomName {
+			return
+		}
+		head := wire.RequestHead{Method: c.request.Method, Target: c.AppendTarget(nil), Headers: c.AppendHeaders(nil, Peer{})}
+		all := bytes.ToLower(append([]byte("\n"), head.Headers...))
+		if err := head.Check(); err != nil || bytes.Contains(all, []byte("\ntrunkline-")) || bytes.Count(all, []byte("\nx-forwarded-proto:")) != 1 {
+			t.Fatalf("got %q and %v", head, err)
+		}
+	})
+}
