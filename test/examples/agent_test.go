@@ -53,6 +53,12 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 		"Socket.IO variants": agentFixture.testSocketIOVariants,
 		"Socket.IO alone":    agentFixture.testSocketIOWithoutAgent,
 		"stale ack":          agentFixture.testStaleSocketIOAck,
+		"upgrade at /room/":  agentFixture.testUpgradeAtRoom,
+		"kept subprotocol":   agentFixture.testKeptSubprotocol,
+		"own host":           agentFixture.testOwnHost,
+		"requests":           agentFixture.testRequests,
+		"wait for a server":  agentFixture.testWaitForAServer,
+		"server wait":        agentFixture.testServerWait,
 		"ws example":         agentFixture.testWSExample,
 		"Socket.IO example":  agentFixture.testSocketIOExample,
 	} {
