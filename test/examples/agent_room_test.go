@@ -4,6 +4,7 @@ package examples
 
 import (
 	"bufio"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -257,5 +258,38 @@ func echoBodyOrUpgrade(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "%s", body)
 	} else if conn, _, _, err := ws.UpgradeHTTP(r, w); err == nil {
 		conn.Close()
+	}
+}
+
+// The server never confirms the socket's message, so the agent takes its whole time to stop.
+func (f agentFixture) testRequestsDuringShutdown() {
+	var calls eventlog.Log[string]
+	proceed, release := context.WithCancel(harness.Context(f.T))
+	defer release()
+	server := f.serveHTTP("", func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			calls.Add(r.URL.Path)
+			<-proceed.Done()
+		} else if conn, _, _, err := ws.UpgradeHTTP(r, w); err == nil {
+			f.Cleanup(func() { conn.Close() })
+			_, _ = ws.ReadFrame(conn) // the test fails below if no message arrives
+			calls.Add("message")
+		}
+	})
+	agent := f.startAgent(server.URL)
+	_, client := f.expectResponse(f.upgrade("/room/lobby"), 101, "")
+	client.send(ws.OpText, "unconfirmed")
+	harness.WaitNext(f.T, "the message", &calls)
+	begun := f.begin("POST", "/room/lobby/begun", "x")
+	harness.WaitNext(f.T, "the first request", &calls)
+	f.startAgent(server.URL)
+	agent.Terminate()
+	client.expectClose(1012, "The agent stopped")
+	late := f.begin("POST", "/room/lobby/late", "x")
+	release()
+	f.expectResponse(begun, 200, "")
+	f.expectResponse(late, 200, "")
+	if got := calls.All(); len(got) != 3 {
+		f.Errorf("the server got %q", got)
 	}
 }
