@@ -36,6 +36,7 @@ type exchange struct {
 	abandoned <-chan struct{} // closed when the client port has given up a request; nil for an upgrade
 	opened    bool            // the session has been open on a tunnel
 	answered  atomic.Bool     // the response head of an upgrade has arrived
+	unmarked  atomic.Bool     // that head lacks wire.ResponseMarked, so no later message is a control message
 }
 
 // request is the client.Session of an HTTP request.
@@ -130,17 +131,20 @@ func (s *Session) checkBackend(row Row) *client.Refusal {
 // isExchanging reports whether the session is a request, or an upgrade that awaits its response head. It is lock-free.
 func (s *Session) isExchanging() bool { return s.Info.HasHead && !s.exchange.answered.Load() }
 
-// mayBeHandled reports whether a backend can have acted on a session that is exchanging.
-func (s *Session) mayBeHandled() bool {
+// isSpent reports whether a session that is exchanging has given its channel all that a backend needs to act on it.
+func (s *Session) isSpent() bool {
 	if s.Info.IsRequest {
 		return s.toBackend.Next() > 1 // the handler starts with the body
 	}
 	return s.exchange.opened
 }
 
+// mayBeHandled reports whether a backend can have acted on a request. Only a safe request is sent before it is known to be open.
+func (s *Session) mayBeHandled() bool { return s.isSpent() && s.exchange.opened }
+
 // Interrupted is called when the session's channel has lost its tunnel or route.
 func (s *Session) Interrupted() {
-	if s.isExchanging() && s.mayBeHandled() {
+	if s.isExchanging() && s.isSpent() {
 		s.closeUndelivered()
 	}
 }
@@ -157,8 +161,11 @@ func (s *Session) reopenExchange() {
 }
 
 // passesToClient reports whether a message may reach a client that is exchanging. The first reliable one is the head.
-func (s *Session) passesToClient(unreliable bool) bool {
+func (s *Session) passesToClient(message []byte, unreliable bool) bool {
 	if !unreliable && !s.Info.IsRequest {
+		var head wire.ResponseHead
+		_, _ = head.Cut(message) // the client port rejects a malformed head
+		s.exchange.unmarked.Store(head.Flags&wire.ResponseMarked == 0)
 		s.exchange.answered.Store(true)
 	}
 	return !unreliable
