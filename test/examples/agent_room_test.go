@@ -16,6 +16,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
@@ -162,8 +163,10 @@ func (f agentFixture) testKeptSubprotocol() {
 
 func (f agentFixture) testOwnHost() {
 	const host = "Host: docs.example.com"
+	f.app = harness.DevApp // only a listed app can have a route
 	accept := f.startProtocolServer(new(atomic.Int32))
-	_, err := f.clientNode.CLI("apps", "route", "set", f.app.ID, "docs.example.com", "--room", "path:/{room}", "--login", "server")
+	route := admin.RouteRequest{Host: "docs.example.com", Rules: []string{"path:/{room}"}, Login: admin.LoginServer}
+	_, err := f.clientNode.AdminAPI().SetRoute(harness.Context(f.T), f.app.ID, route)
 	harness.Check(f.T, err)
 	header, client := f.expectResponse(f.upgrade("/lobby?token=own", host, "Cookie: c=d"), 101, "")
 	server := accept()
