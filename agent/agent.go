@@ -74,7 +74,8 @@ func New(cfg Config) (*Agent, error) {
 	a := &Agent{
 		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), transport: newTransport(),
 		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
-		slowHandshake: serverTimeout, warnings: loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
+		slowHandshake: serverTimeout,
+		warnings:      loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{

@@ -60,7 +60,8 @@ func dialServer(ctx context.Context, u *url.URL, options wsdial.Options) (*serve
 	}
 	c := &serverConn{Conn: conn.Conn, response: conn, pongs: make(chan struct{}, 1)}
 	c.reader = wsutil.Reader{
-		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage, OnIntermediate: c.handleControl,
+		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage,
+		OnIntermediate: c.handleControl,
 	}
 	return c, nil
 }
