@@ -153,6 +153,9 @@ func (c *Client) readFailure(resp *http.Response) error {
 		Code string // set only in responses from the client port, which has a different error format
 	}
 	body.Error = Failure{Status: resp.StatusCode, Code: "unknown", Message: "the node returned " + resp.Status}
+	if resp.StatusCode == http.StatusNotFound || resp.StatusCode == http.StatusMethodNotAllowed {
+		body.Error.Message += "; if its version is older than this command, upgrade it"
+	}
 	_ = c.decodeResponse(resp, &body) // keep the generic message if the body is unreadable
 	if body.Code == "not_found" {
 		body.Error.Message = "this is the node's client port; use its admin port (default 7180)"
