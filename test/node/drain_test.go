@@ -38,8 +38,11 @@ func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 		record(r, s, data)
 		_ = s.Send(data) // checkReplies reports a missing reply
 	}
+	var posts postLoad
+	var backends []*harness.SDKBackend
+	handlers.Request = posts.handle
 	for i, n := range f.nodes {
-		f.app.StartBackend(t, handlers, startingAt(f.nodes.TunnelAddrs(), i)...)
+		backends = append(backends, f.app.StartBackend(t, handlers, startingAt(f.nodes.TunnelAddrs(), i)...))
 		urls = append(urls, "ws://"+n.Client)
 	}
 	f.nodes.WaitAll("all backends", func(n *harness.Node) bool { return len(n.Backends(f.app)) == 3 })
@@ -56,7 +59,7 @@ func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 			}
 		}))
 	}
-	before := f.nodes[0].Rooms(f.app)
+	before, stopPosts := f.nodes[0].Rooms(f.app), posts.start(t, f, rooms)
 	for i, n := range f.nodes {
 		checkPlain := f.startPlainClients(t, f.nodes[(i+1)%3], rooms)
 		f.measure(t, "drain node "+n.Name, n, func() { f.drainNode(t, n) })
@@ -72,11 +75,19 @@ func TestEachNodeAndBackendIsDrainedUnderLoad(t *testing.T) {
 			f.expect(t, "gets new rooms again", "drain", b.BackendName, "--cancel")
 		})
 	}
+	stopPosts()
 	f.stopAndRestart(t)
 	for i, stop := range stops {
 		stop()
 		f.checkHandledOnce(t, userName(i), sent[i])
 	}
+
+	defer posts.start(t, f, rooms)()
+	for _, b := range backends[:2] {
+		posts.await(t)
+		b.Stop()
+	}
+	posts.await(t)
 }
 
 // startPlainClients joins one client without an SDK to each room. check stops them, and checks that they have lost nothing.
