@@ -89,7 +89,7 @@ unit: ## run go test ./...
 js: build $(JS_TOOLS) ## test the JavaScript packages
 	@$(LOGGED) npm test --silent --prefix $(JS)
 
-lint: $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) ## run the linters and tsc, and check the Windows and macOS builds
+lint: $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
@@ -140,7 +140,7 @@ compat-clustered: build npm ## run the compat tests against three nodes
 cluster: build ## test clusters of processes with network and disk faults (needs root)
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 3 ./test/cluster
 
-browser: build ## test the JavaScript client in Chromium
+browser: build npm ## test the JavaScript client in Chromium
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/browser
 
 transports: build ## test every client on every transport
@@ -309,7 +309,7 @@ $(OPENSTACK):
 $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 	go build -C test/terraform/testdata/hcloud -o $@ .
 
-npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real examples/socketio examples/ws) ## install the locked npm packages
+npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real examples/socketio examples/ws examples/yjs) ## install the locked npm packages
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund --ignore-scripts

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 start_node
 [ -d examples/socketio/node_modules ] || npm ci --prefix examples/socketio --no-audit --no-fund --ignore-scripts
-background bin/trunkline agent 'ws://127.0.0.1:3000/socket.io/?EIO=4&transport=websocket'
+background bin/trunkline agent ws://127.0.0.1:3000
 
 echo "Open file://$PWD/examples/socketio/page.html in two windows. Then stop the server with kill -9, and keep typing."
 while true; do
