@@ -25,7 +25,6 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 // debianPython is the interpreter that sees Debian's python3-websockets.
@@ -38,13 +37,7 @@ const awkwardRoom = "caf\u00e9 50%/a?b"
 // again after the server is killed, and after the node is killed.
 func TestClientsRecoverBehindProxies(t *testing.T) {
 	t.Parallel()
-	testenv.NeedTools(t, "node", debianPython)
-	if _, err := os.Stat("node_modules"); err != nil {
-		testenv.SkipOrFail(t, "the npm packages are not installed; run 'make npm'")
-	}
-	if exec.Command(debianPython, "-c", "import websockets").Run() != nil {
-		testenv.SkipOrFail(t, "python3-websockets is not installed")
-	}
+	needPackages(t)
 	page := harness.OpenPageOn(t, nil, "chromium", "--ignore-certificate-errors")
 	for _, name := range proxyNames {
 		t.Run(name, func(t *testing.T) {

@@ -1,55 +1,56 @@
-// Usage: node servers_clients.mjs LIBRARY URL
+// Usage: node servers_clients.mjs LIBRARY ANNS_URL BOBS_URL
 //
-// Two clients of one library, with its default reconnect settings. One keeps typing the latest line of standard input.
-// The other prints each line when it first arrives.
+// Two clients of one library. For each line of standard input, both keep typing that line until each has the other's. The
+// program then runs the library's own check, and prints a report as JSON.
+//
+// HOSTS maps host names to lists of addresses, as JSON. TOKEN is a Trunkline token, if the URLs need one.
+import dns from "node:dns";
 import { createInterface } from "node:readline";
-import WebSocket from "ws";
+import { setTimeout as sleep } from "node:timers/promises";
+import { libraries } from "./servers_libraries.mjs";
 
-const [library, url] = process.argv.slice(2);
-const { origin, pathname } = new URL(url);
-const token = process.env.TOKEN;
+const [library, ...urls] = process.argv.slice(2);
 
-async function openDocument(onEdit) {
-  const { Doc } = await import("yjs");
-  const doc = new Doc();
-  const map = doc.getMap("edits");
-  map.observe(() => onEdit(map.get("latest")));
-  return { doc, edit: (text) => map.set("latest", text) };
+// Node, like a browser, tries the addresses of a name in turn. That is how these clients find another node.
+const hosts = JSON.parse(process.env.HOSTS);
+dns.lookup = (name, _options, done) => process.nextTick(done, null, (hosts[name] ?? [name]).map((address) => ({ address, family: 4 })));
+
+/** Adds up the time in which a client has no connection, and is not trying to get one. */
+class Backoff {
+  milliseconds = 0;
+  #since;
+
+  start() {
+    this.#since ??= performance.now();
+  }
+
+  stop() {
+    if (this.#since) this.milliseconds += performance.now() - this.#since;
+    this.#since = undefined;
+  }
 }
 
-// Each function connects one client, and returns the function with which it edits.
-const libraries = {
-  async "y-websocket"(onEdit) {
-    const { WebsocketProvider } = await import("y-websocket");
-    const { doc, edit } = await openDocument(onEdit);
-    // With a BroadcastChannel, the two clients would not need the server.
-    new WebsocketProvider(url, "doc", doc, { params: { token }, WebSocketPolyfill: WebSocket, disableBc: true });
-    return edit;
-  },
-  async hocuspocus(onEdit) {
-    const { HocuspocusProvider, HocuspocusProviderWebsocket } = await import("@hocuspocus/provider");
-    const { doc, edit } = await openDocument(onEdit);
-    const websocketProvider = new HocuspocusProviderWebsocket({ url: `${url}/doc?token=${token}`, WebSocketPolyfill: WebSocket });
-    new HocuspocusProvider({ websocketProvider, name: "doc", token: "own", document: doc }).attach();
-    return edit;
-  },
-  async "socket.io"(onEdit) {
-    const { io } = await import("socket.io-client");
-    const path = pathname === "/" ? undefined : `${pathname}/doc`;
-    const socket = io(origin, { path, query: { token }, transports: ["websocket"], forceNew: true }).on("edit", onEdit);
-    return (text) => socket.emit("edit", text);
-  },
-};
+let awaited, arrived;
+const missing = new Set();
 
-let printed;
-await libraries[library]((text) => {
-  if (text !== undefined && text !== printed) console.log(printed = text);
-});
-const edit = await libraries[library](() => {});
-let typing;
-for await (const line of createInterface({ input: process.stdin })) {
-  clearInterval(typing);
-  edit(line);
-  typing = setInterval(edit, 25, line);
+async function connect(url, name, other) {
+  const backoff = new Backoff();
+  const onEdit = (text) => text === `${other} ${awaited}` && missing.delete(name) && missing.size === 0 && arrived(Date.now());
+  return { name, backoff, ...await libraries[library]({ url, name, other, token: process.env.TOKEN, onEdit, backoff }) };
+}
+
+const clients = [await connect(urls[0], "ann", "bob"), await connect(urls[1], "bob", "ann")];
+for await (awaited of createInterface({ input: process.stdin })) {
+  let at;
+  arrived = (time) => at = time;
+  for (const { name } of clients) missing.add(name);
+  while (!at) {
+    for (const { name, edit } of clients) edit(`${name} ${awaited}`);
+    await sleep(100);
+  }
+  const backoff = Math.round(Math.max(...clients.map((client) => client.backoff.milliseconds)));
+  for (const client of clients) client.backoff.milliseconds = 0;
+  await clients[0].check?.();
+  console.log(JSON.stringify({ at, backoff }));
 }
 process.exit();

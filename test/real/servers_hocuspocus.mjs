@@ -1,6 +1,11 @@
-// A Hocuspocus server that expects a token as each client's first message.
+// A Hocuspocus server that checks its own token, and that the document is the room.
 import { Server } from "@hocuspocus/server";
 
+const { httpServer } = new Server({
+  async onAuthenticate({ token, documentName, requestHeaders }) {
+    if (token !== "own") throw new Error("wrong token");
+    if (documentName !== decodeURIComponent(requestHeaders["trunkline-room"])) throw new Error("wrong room");
+  },
+});
 // Server.listen ignores the option `address` in version 3.4.4, and would listen on all interfaces.
-const { httpServer } = new Server({ async onAuthenticate() {} });
 httpServer.listen(Number(process.env.PORT), process.env.HOST, () => console.log("listening"));

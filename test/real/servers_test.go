@@ -3,155 +3,253 @@
 package real
 
 import (
-	"context"
 	"fmt"
-	"io"
+	"maps"
 	"os"
-	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"text/tabwriter"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/sdk"
-	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/test/harness"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// realServer is a published server, and the agent's settings for it.
-type realServer struct{ library, script, path, onRestart string }
-
-// realServers has the settings that docs/build/agent.md recommends.
-var realServers = []realServer{
-	{"y-websocket", "node_modules/@y/websocket-server/src/server.js", "/{room}", "keep"},
-	{"hocuspocus", "servers_hocuspocus.mjs", "/{room}", "reconnect"},
-	{"socket.io", "servers_socketio.mjs", "/socket.io/?EIO=4&transport=websocket", "keep"},
+// fleet is three nodes, and every server on two machines. One client of each server prefers the first node, and one the second.
+type fleet struct {
+	t           testing.TB
+	nodes       harness.Cluster // the second one has formed the cluster, and leads it
+	deployments []*deployment
 }
 
-// recoveryTimeout ends before the libraries give up on a silent connection, which would hide a fault of the agent.
-const recoveryTimeout = 25 * time.Second
+// A fault kills the process of each deployment's active machine, or a node.
+type fault struct {
+	name    string
+	machine func(*machine)
+	node    int
+}
 
-func TestServersRecoverBehindTheAgent(t *testing.T) {
+var (
+	serverRestarted = fault{name: "server restarted", machine: func(m *machine) { m.server.Kill(); m.startServer() }}
+	serverKilled    = fault{name: "server killed", machine: func(m *machine) { m.server.Kill() }}
+	agentKilled     = fault{name: "agent killed", machine: func(m *machine) { m.agent.Kill() }}
+	followerKilled  = fault{name: "follower killed", node: 0}
+	leaderKilled    = fault{name: "leader killed", node: 1}
+)
+
+// Each room moves to the other machine and back. Then the node fails that has one of its clients and one of its agents.
+func TestServersRecoverInACluster(t *testing.T) {
 	t.Parallel()
-	for i, server := range realServers {
-		modes := []string{server.onRestart}
-		if server.onRestart == "keep" {
-			modes = append(modes, "reconnect")
+	f := startFleet(t)
+	f.inject(agentKilled)
+	f.repair()
+	f.inject(serverKilled)
+	f.inject(leaderKilled)
+}
+
+// BenchmarkRecovery prints the time from each fault until two clients exchange edits again, and how much of it was their own
+// backoff. The target for the rest is 3 s. Each round starts a new cluster, so use a small count, such as -benchtime 3x.
+func BenchmarkRecovery(b *testing.B) {
+	faults := []fault{serverRestarted, serverKilled, agentKilled, followerKilled, leaderKilled}
+	results := map[[2]string][]recovery{}
+	for b.Loop() {
+		f := startFleet(b)
+		for _, fault := range faults {
+			f.repair()
+			time.Sleep(time.Second) // the agent resets its backoff only after a connection has lasted
+			for _, r := range f.inject(fault) {
+				key := [2]string{fault.name, r.library}
+				results[key] = append(results[key], r)
+			}
 		}
-		for j, mode := range modes {
-			server.onRestart = mode
-			proxyName := proxyNames[(i+j)%len(proxyNames)]
-			e := &editors{server: server}
-			t.Run(server.library+" "+mode+" "+proxyName, func(t *testing.T) {
-				t.Parallel()
-				e.startServer(t)
-				p := startProxy(t, proxyName, e.startNodeAndAgent(t, behindProxy...))
-				e.startClients(t, p.WebSocketURL()+"/agent", "NODE_EXTRA_CA_CERTS="+p.CAFile)
-				e.restartServer(t)
-			})
+		f.stop()
+	}
+	b.ReportMetric(0, "ns/op")
+	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "\nfault\tserver\tmean recovery\tmean backoff\tmean rest\tlongest rest")
+	for _, fault := range faults {
+		for _, library := range slices.Sorted(maps.Keys(serverCommands)) {
+			var total, backoff, longest float64
+			for _, r := range results[[2]string{fault.name, library}] {
+				total += r.total.Seconds() / float64(b.N)
+				backoff += r.backoff.Seconds() / float64(b.N)
+				longest = max(longest, (r.total - r.backoff).Seconds())
+			}
+			fmt.Fprintf(w, "%s\t%s\t%.2f s\t%.2f s\t%.2f s\t%.2f s\n", fault.name, library, total, backoff, total-backoff, longest)
 		}
+	}
+	harness.Check(b, w.Flush())
+}
+
+// startFleet follows the table in docs/build/agent.md, and returns when the clients of each server have met.
+func startFleet(t testing.TB) *fleet {
+	t.Helper()
+	needPackages(t)
+	nodes := harness.NewCluster(t, 3, harness.NewServe).Start()
+	f := &fleet{t: t, nodes: harness.Cluster{nodes[1], nodes[0], nodes[2]}}
+	for _, library := range slices.Sorted(maps.Keys(serverCommands)) {
+		d := &deployment{t: t, library: library, app: harness.NewApp(library)}
+		_, err := nodes[0].AdminAPI().CreateApp(t.Context(), admin.CreateAppRequest{Secret: d.app.Secret})
+		harness.Check(t, err)
+		for _, node := range f.nodes[:2] {
+			d.addMachine(node, documentedCommand(t, library, "agent"))
+		}
+		f.deployments = append(f.deployments, d)
+	}
+	f.repair()
+	for _, d := range f.deployments {
+		f.startClients(d)
+		d.startEdit()
+	}
+	for _, d := range f.deployments {
+		d.waitEdit(harness.Timeout, "the start")
+		f.waitClientsOnTwoNodes(d)
+	}
+	return f
+}
+
+// startClients gives each client a host name of its own, because the order of a name's addresses decides the client's node.
+func (f *fleet) startClients(d *deployment) {
+	route := documentedCommand(f.t, d.library, "apps")
+	var urls, env []string
+	hosts := map[string][]string{}
+	for i, user := range []string{"ann", "bob"} {
+		host := strings.ToLower(user + "." + d.library + ".test")
+		hosts[host] = []string{f.nodes[i].IP, f.nodes[2].IP, f.nodes[1-i].IP}
+		if route == nil {
+			urls = append(urls, "ws://"+host+":8080/room")
+			continue
+		}
+		urls = append(urls, "ws://"+host+":8080")
+		args := slices.Concat(route, []string{"--admin", f.nodes[i].Admin})
+		args[slices.Index(args, "APP")], args[slices.Index(args, "HOST")] = d.app.ID, host
+		_, err := f.nodes[i].CLI(args...)
+		harness.Check(f.t, err)
+	}
+	if !slices.Contains(route, "--login") {
+		env = []string{d.tokenEnv()}
+	}
+	d.startClients(urls, hosts, env...)
+}
+
+func (f *fleet) waitClientsOnTwoNodes(d *deployment) {
+	f.t.Helper()
+	harness.WaitFor(f.t, "a client of "+d.library+" on each of two nodes", func() bool {
+		list, _ := f.nodes[2].AdminAPI().Sessions(f.t.Context(), admin.Filter{App: d.app.ID, Room: "doc"})
+		return f.nodes[:2].All(func(n *harness.Node) bool {
+			return slices.ContainsFunc(list.Sessions, func(s admin.Session) bool { return s.NodeID == n.Name })
+		})
+	})
+}
+
+// recovery is the time from a fault until the clients of a library worked again, and their own share of it.
+type recovery struct {
+	library        string
+	total, backoff time.Duration
+}
+
+// repair starts all processes that were killed, and waits until they are ready.
+func (f *fleet) repair() {
+	f.t.Helper()
+	for _, n := range f.nodes {
+		if !n.Running() {
+			n.Start()
+		}
+	}
+	f.nodes.WaitHealthy()
+	for _, d := range f.deployments {
+		d.repair()
 	}
 }
 
-// BenchmarkRecovery reports the mean time from a killed server's return until a new edit has reached the other client.
-// The rounds alternate between clients of the server itself and clients of a node. The target is an extra time of at most 1 s.
-// The libraries randomize their delays, so use at least -benchtime 20x.
-func BenchmarkRecovery(b *testing.B) {
-	for _, server := range realServers {
-		b.Run(server.library, func(b *testing.B) {
-			direct, relayed := &editors{server: server}, &editors{server: server}
-			direct.startServer(b)
-			direct.startClients(b, "ws://"+direct.serverAddr())
-			relayed.startServer(b)
-			relayed.startClients(b, "ws://"+relayed.startNodeAndAgent(b)+"/agent")
-			var without, with time.Duration
-			for b.Loop() {
-				time.Sleep(time.Second) // the agent resets its backoff only after a connection has lasted
-				without += direct.restartServer(b)
-				with += relayed.restartServer(b)
-			}
-			b.ReportMetric(0, "ns/op")
-			for unit, total := range map[string]time.Duration{"direct-ms": without, "trunkline-ms": with, "extra-ms": with - without} {
-				b.ReportMetric(float64(total.Milliseconds())/float64(b.N), unit)
-			}
+// inject causes a fault, and waits until all clients work again.
+func (f *fleet) inject(fault fault) (recoveries []recovery) {
+	f.t.Helper()
+	var active []*machine
+	for _, d := range f.deployments {
+		active = append(active, d.active(f.nodes[2]))
+	}
+	start := time.Now()
+	if fault.machine == nil {
+		f.nodes[fault.node].Kill()
+	}
+	for i, d := range f.deployments {
+		if fault.machine != nil {
+			fault.machine(active[i])
+		}
+		d.startEdit()
+	}
+	for _, d := range f.deployments {
+		at, backoff := d.waitEdit(recoveryTimeout, fault.name)
+		recoveries = append(recoveries, recovery{d.library, at.Sub(start), backoff})
+	}
+	return recoveries
+}
+
+// stop ends all processes before the benchmark does.
+func (f *fleet) stop() {
+	for _, d := range f.deployments {
+		d.clients.Kill()
+		for _, m := range d.machines {
+			m.agent.Kill()
+			m.server.Kill()
+		}
+	}
+	for _, n := range f.nodes {
+		n.Kill()
+	}
+}
+
+// documentedCommand returns the arguments of the command with the given verb in a server's row of docs/build/agent.md, or nil.
+func documentedCommand(t testing.TB, library, verb string) []string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/build/agent.md")
+	harness.Check(t, err)
+	row := regexp.MustCompile(`(?m)^\| (Python's )?` + regexp.QuoteMeta(library) + ` .*$`).Find(page)
+	if row == nil {
+		t.Fatalf("agent.md has no row for %s", library)
+	}
+	command := regexp.MustCompile("`trunkline (" + verb + " .*?)`").FindSubmatch(row)
+	if command == nil {
+		return nil
+	}
+	return strings.Fields(strings.ReplaceAll(string(command[1]), "'", ""))
+}
+
+// At /agent/, a server's clients also work through a proxy, and some of them stay connected while it restarts.
+func TestServersRecoverAtTheAgentPath(t *testing.T) {
+	t.Parallel()
+	needPackages(t)
+	node := harness.NewServe(t, behindProxy...).Start()
+	var proxies []proxy
+	for _, name := range proxyNames {
+		proxies = append(proxies, startProxy(t, name, node.Client))
+	}
+	const socketIO = "/socket.io/?EIO=4&transport=websocket"
+	for i, c := range []struct{ library, path, onRestart string }{
+		{"y-websocket", "/{room}", "keep"},
+		{"y-websocket", "/{room}", "reconnect"},
+		{"Hocuspocus", "/{room}", "reconnect"},
+		{"Socket.IO", socketIO, "keep"},
+		{"Socket.IO", socketIO, "reconnect"},
+		{"graphql-ws", "/graphql", "reconnect"}, // offers a subprotocol
+	} {
+		i %= len(proxies)
+		t.Run(c.library+" "+c.onRestart+" "+proxyNames[i], func(t *testing.T) {
+			t.Parallel()
+			d := &deployment{t: t, library: c.library, app: harness.NewApp(c.library)}
+			d.addMachine(node, []string{"agent", "--on-restart", c.onRestart, "ws://localhost:3000" + c.path})
+			d.repair()
+			url := proxies[i].WebSocketURL() + "/agent"
+			d.startClients([]string{url, url}, map[string][]string{}, d.tokenEnv(), "NODE_EXTRA_CA_CERTS="+proxies[i].CAFile)
+			d.startEdit()
+			d.waitEdit(harness.Timeout, "the start")
+			d.machines[0].server.Kill()
+			d.repair()
+			d.startEdit()
+			d.waitEdit(recoveryTimeout, "the server's restart")
 		})
 	}
-}
-
-// editors is a server with two of its own clients, one of which keeps typing.
-type editors struct {
-	server  realServer
-	ip      string
-	process *harness.Process
-	input   io.Writer
-	arrived eventlog.Log[string]
-	edits   int
-}
-
-func (e *editors) serverAddr() string { return e.ip + ":13000" }
-
-func (e *editors) startServer(t testing.TB) {
-	t.Helper()
-	testenv.NeedTools(t, "node")
-	if _, err := os.Stat("node_modules"); err != nil {
-		testenv.SkipOrFail(t, "the npm packages are not installed; run 'make npm'")
-	}
-	if e.ip == "" {
-		e.ip = harness.NewIP()
-	}
-	cmd := exec.Command("node", e.server.script)
-	cmd.Env = append(os.Environ(), "HOST="+e.ip, "PORT=13000")
-	var output eventlog.Log[string]
-	e.process = harness.Start(t, "server", cmd, output.Add)
-	harness.WaitNext(t, "the server to listen", &output)
-}
-
-// startNodeAndAgent returns the node's client address. It does without harness.Node, which benchmarks cannot use.
-func (e *editors) startNodeAndAgent(t testing.TB, nodeFlags ...string) string {
-	t.Helper()
-	start := func(args ...string) *harness.Process {
-		cmd := exec.Command(harness.Binary(t), args...)
-		cmd.Env = []string{"HOME=" + t.TempDir()}
-		return harness.Start(t, args[0], cmd, nil)
-	}
-	ip := harness.NewIP()
-	start(append([]string{"dev", "--bind-addr", ip, "--admin-addr", ip + ":7180"}, nodeFlags...)...)
-	agent := start("agent", "--node", ip+":7147", "--on-restart", e.server.onRestart, "ws://"+e.serverAddr()+e.server.path)
-	harness.WaitFor(t, "the agent to attach", func() bool { return strings.Contains(agent.Log(), "attached to") })
-	return ip + ":8080"
-}
-
-func (e *editors) startClients(t testing.TB, url string, env ...string) {
-	t.Helper()
-	token, err := sdk.IssueToken(sdk.Secret(harness.DevApp.Secret), sdk.UserToken{User: "ann"})
-	harness.Check(t, err)
-	cmd := exec.Command("node", "servers_clients.mjs", e.server.library, url)
-	cmd.Env = append(append(os.Environ(), env...), "TOKEN="+token)
-	e.input, err = cmd.StdinPipe()
-	harness.Check(t, err)
-	harness.Start(t, "clients", cmd, e.arrived.Add)
-	e.edit(t, harness.Timeout)
-}
-
-// edit returns the time that a new edit takes to reach the other client.
-func (e *editors) edit(t testing.TB, timeout time.Duration) time.Duration {
-	t.Helper()
-	e.edits++
-	text, start := fmt.Sprint("edit ", e.edits), time.Now()
-	_, err := fmt.Fprintln(e.input, text)
-	harness.Check(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	defer cancel()
-	if _, _, err := e.arrived.Wait(ctx, 0, func(line string) bool { return line == text }); err != nil {
-		t.Fatalf("wait for %s to reach the other client: %v", text, err)
-	}
-	return time.Since(start)
-}
-
-// restartServer kills the server and starts it again. It returns the time from then until the clients have recovered.
-func (e *editors) restartServer(t testing.TB) time.Duration {
-	t.Helper()
-	e.process.Kill()
-	e.startServer(t)
-	return e.edit(t, recoveryTimeout)
 }
