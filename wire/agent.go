@@ -2,8 +2,8 @@ package wire
 
 import "bytes"
 
-// AgentTransport is the JoinBody.Transport of a plain WebSocket client at /agent/{room}. In both directions of such a
-// session, a binary message has BinaryMarker appended, and a text message is unchanged.
+// AgentTransport is the JoinBody.Transport of a plain WebSocket client. In both directions of such a session, unless its
+// ResponseHead lacks ResponseMarked, a binary message has BinaryMarker appended, and a text message is unchanged.
 const AgentTransport = "plain-websocket"
 
 // BinaryMarker ends each binary message of an AgentTransport session. The byte never occurs in UTF-8 text.

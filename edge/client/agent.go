@@ -22,7 +22,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 	params, _ := url.ParseQuery(string(h.Query)) // malformed parameters are skipped
 	pending := hs.offerSubprotocols(ctx, h)
 	if pending == nil {
-		if _, ok := hs.switchProtocols(raw, false); !ok {
+		if _, ok := hs.switchProtocols(raw, ""); !ok {
 			return
 		}
 	}
@@ -74,7 +74,7 @@ func (hs *handshake) requestAgentRoom(token, escapedRoom string) {
 	hs.requestRoom(claims, room, "agent")
 }
 
-// Ender is the Out of a client at /agent/.
+// Ender is the Out of a plain WebSocket client.
 type Ender interface {
 	// Ending returns what the agent's server must learn about the end of the connection. Call it during Session.Leave.
 	Ending() (code wire.Code, reason string)

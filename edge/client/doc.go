@@ -8,6 +8,7 @@
 //	/{room}?token=, Upgrade     revision E
 //	/agent/{room}, Upgrade       a plain WebSocket
 //	/room/{room}, an app's host  HTTP requests and plain WebSockets, by the rules of packages http1 and gateway
+//	/tunnel/v1, Upgrade          a backend's tunnel, for Deps.Tunnels
 //	other HTTP requests          Deps.Handler
 //	TCP port, "TRK1"             native frames
 //	TCP port, otherwise          the legacy TCP protocol

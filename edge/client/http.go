@@ -101,6 +101,11 @@ func (hs *handshake) clientAddr(h *http1.Request) netip.Addr {
 	return forwarded.ClientAddr(hs.sourceAddr, hs.srv.isProxy, xForwardedFor, lines)
 }
 
+// forwardedScheme returns the scheme that the headers of a proxy report, if any. The caller decides whether to trust it.
+func forwardedScheme(h *http1.Request) string {
+	return forwarded.ParseOrigin(http.Header{"X-Forwarded-Proto": h.Values("X-Forwarded-Proto"), "Forwarded": h.Values("Forwarded")}).Scheme
+}
+
 // readRequest parses the next head into h, and returns its size. It consumes no input. On failure it rejects the request and
 // returns 0.
 func (hs *handshake) readRequest(h *http1.Request) int {
@@ -159,12 +164,12 @@ func (hs *handshake) rejectHTTP(status int, code, message string) {
 	hs.closeGracefully()
 }
 
-// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts the native subprotocol only if
-// allowNative is true, and reports whether that subprotocol was negotiated.
-func (hs *handshake) switchProtocols(raw []byte, allowNative bool) (native, ok bool) {
+// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts no subprotocol but the given one,
+// which may be empty, and reports whether that was negotiated.
+func (hs *handshake) switchProtocols(raw []byte, protocol string) (negotiated, ok bool) {
 	up := ws.Upgrader{}
-	if allowNative {
-		up.Protocol = func(p []byte) bool { return string(p) == subprotocol }
+	if protocol != "" {
+		up.Protocol = func(p []byte) bool { return string(p) == protocol }
 	}
 	result, err := up.Upgrade(struct {
 		io.Reader
@@ -175,7 +180,7 @@ func (hs *handshake) switchProtocols(raw []byte, allowNative bool) (native, ok b
 		hs.closeGracefully()
 		return false, false
 	}
-	return result.Protocol == subprotocol, true
+	return result.Protocol != "", true
 }
 
 // passToHTTPServer transfers ownership of the connection, including the bytes already read, to the HTTP server.

@@ -14,7 +14,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -200,8 +199,7 @@ func (t *rememberedToken) verify(s *Server, token []byte) (Claims, error) {
 func (c *requestConn) peerOf(h *http1.Request) gateway.Peer {
 	peer := gateway.Peer{Addr: c.hs.clientAddr(h), Secure: c.isTLS()}
 	if s := c.hs.srv; len(s.cfg.ProxyFrom) > 0 && s.isProxy(c.hs.peerAddr()) && c.hs.sourceAddr == c.hs.peerAddr() {
-		headers := http.Header{"X-Forwarded-Proto": h.Values("X-Forwarded-Proto"), "Forwarded": h.Values("Forwarded")}
-		if scheme := forwarded.ParseOrigin(headers).Scheme; scheme != "" {
+		if scheme := forwardedScheme(h); scheme != "" {
 			peer.Secure = scheme == "https" || scheme == "wss"
 		}
 	}

@@ -28,7 +28,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 	var claims Claims
 	switch {
 	case r == routeNone && hs.srv.isTunnelPath(h.Path):
-		hs.upgradeForTunnel(raw)
+		hs.upgradeForTunnel(h, raw)
 		return
 	case r == routeNone:
 		hs.countFailure("not_found")
@@ -44,7 +44,11 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 		}
 		app = claims.App
 	}
-	isNative, ok := hs.switchProtocols(raw, r == routeConnect)
+	var protocol string
+	if r == routeConnect {
+		protocol = subprotocol
+	}
+	isNative, ok := hs.switchProtocols(raw, protocol)
 	if !ok {
 		return
 	}

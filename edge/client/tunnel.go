@@ -1,18 +1,15 @@
 package client
 
 import (
-	"bufio"
 	"bytes"
 	"io"
 	"net"
 	"net/http"
 	"net/netip"
-	"strings"
 
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/forwarded"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/wsstream"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -31,7 +28,7 @@ func (s *Server) isTunnelPath(path []byte) bool {
 }
 
 // upgradeForTunnel passes a backend's WebSocket to Deps.Tunnels. From then on it counts as a tunnel, and not as a client.
-func (hs *handshake) upgradeForTunnel(raw []byte) {
+func (hs *handshake) upgradeForTunnel(h *http1.Request, raw []byte) {
 	reject := func(status int, code, message string) {
 		hs.countFailure("tunnel")
 		hs.rejectHTTP(status, code, message)
@@ -40,14 +37,14 @@ func (hs *handshake) upgradeForTunnel(raw []byte) {
 	if hs.addr != hs.peerAddr() {
 		remote = net.TCPAddrFromAddrPort(netip.AddrPortFrom(hs.addr, 0))
 	}
-	switch r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw))); {
+	switch {
 	case tunnels == nil:
 		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled (--no-client-port-tunnels).")
-	case err != nil || !http1.HasToken([]byte(strings.Join(r.Header.Values("Sec-WebSocket-Protocol"), ",")), wire.TunnelSubprotocol):
+	case !http1.HasToken([]byte(h.List("Sec-WebSocket-Protocol")), wire.TunnelSubprotocol):
 		reject(http.StatusBadRequest, "bad_request", "A tunnel needs the subprotocol "+wire.TunnelSubprotocol+".")
-	case len(r.Header["Origin"]) > 0: // any page could otherwise run a backend on a node that only its visitor can reach
+	case len(h.Values("Origin")) > 0: // any page could otherwise run a backend on a node that only its visitor can reach
 		reject(http.StatusForbidden, "forbidden", "A browser cannot open a tunnel.")
-	case !hs.protectsSecret(r.Header):
+	case !hs.protectsSecret(h):
 		reject(http.StatusBadRequest, "tls_required", "A tunnel from this network requires TLS (--plain-from). Connect with wss://.")
 	case !tunnels.AcceptsTunnel(remote):
 		reject(http.StatusServiceUnavailable, "not_ready", "The node takes no backends now. Try another node.")
@@ -57,13 +54,7 @@ func (hs *handshake) upgradeForTunnel(raw []byte) {
 }
 
 func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
-	up := ws.Upgrader{Protocol: func(p []byte) bool { return string(p) == wire.TunnelSubprotocol }}
-	if _, err := up.Upgrade(struct {
-		io.Reader
-		io.Writer
-	}{bytes.NewReader(raw), hs.nc}); err != nil {
-		hs.countFailure("bad_upgrade")
-		hs.closeGracefully()
+	if _, ok := hs.switchProtocols(raw, wire.TunnelSubprotocol); !ok {
 		return
 	}
 	input := io.MultiReader(bytes.NewReader(bytes.Clone(hs.rd.Buffered()[len(raw):])), hs.nc)
@@ -75,8 +66,8 @@ func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
 }
 
 // protectsSecret reports whether each hop that the node knows of has TLS, or comes from Config.PlainFrom.
-func (hs *handshake) protectsSecret(header http.Header) bool {
-	plainFrom, scheme := hs.srv.cfg.PlainFrom, forwarded.ParseOrigin(header).Scheme
+func (hs *handshake) protectsSecret(h *http1.Request) bool {
+	plainFrom, scheme := hs.srv.cfg.PlainFrom, forwardedScheme(h)
 	if hs.srv.isProxy(hs.peerAddr()) && (scheme == "http" || scheme == "ws") && !ratelimit.Contains(plainFrom, hs.addr) {
 		return false
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file has the rules for clients at /agent/. docs/reference/protocols.md describes their control messages.
+// This file has the rules for plain WebSocket clients. docs/reference/protocols.md describes their control messages.
 
 // The registry remembers the mode of each agent, for sessions that end before they have received the agent's hello.
 const (
