@@ -13,7 +13,8 @@ const failoverWalk = "docs/internals/life-of-a-failover.md"
 
 func TestWalkthroughsNameExistingFunctions(t *testing.T) {
 	step := regexp.MustCompile("\\]\\(\\.\\./\\.\\./(\\S+\\.go)\\) \\| `([^|]+)` \\|")
-	for _, page := range []string{"docs/internals/life-of-a-message.md", "docs/internals/life-of-a-room.md", failoverWalk} {
+	for _, subject := range []string{"message", "room", "request", "failover"} {
+		page := "docs/internals/life-of-a-" + subject + ".md"
 		steps := step.FindAllStringSubmatch(readFile(t, page), -1)
 		if len(steps) == 0 {
 			t.Errorf("%s has no steps", page)
