@@ -275,7 +275,7 @@ func (f agentFixture) testRequestsDuringShutdown() {
 			<-proceed.Done()
 		} else if conn, _, _, err := ws.UpgradeHTTP(r, w); err == nil {
 			f.Cleanup(func() { conn.Close() })
-			_, _ = ws.ReadFrame(conn) // the test fails below if no message arrives
+			_, _ = ws.ReadHeader(conn) // the test fails below if no message arrives
 			calls.Add("message")
 		}
 	})
