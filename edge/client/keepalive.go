@@ -124,6 +124,7 @@ func (c *requestConn) wait(deadline time.Time) bool {
 		select {
 		case <-c.wakes:
 		case <-time.After(pause):
+			c.gone = c.gone || c.hs.pc.PeerHasLeft()
 		}
 		c.gone = c.gone || c.hs.pc.Err() != nil
 	}

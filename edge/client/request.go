@@ -60,12 +60,12 @@ func (c *requestConn) serve(h *http1.Request, n int, site gateway.Site) (keep bo
 		r.response.Close = r.response.Close || h.HasBody
 		c.rd.Discard(n)
 		c.write(r.response.EndHead(b, http.StatusNoContent, 0))
-		return !r.response.Close
+		return !r.response.Close && c.pace(n)
 	}
 	defer r.release()
 	defer r.freeBody()
 	if p = r.read(h, n, framing); p != nil {
-		return r.fail(p)
+		return r.fail(p) && c.pace(n)
 	}
 	size := n + len(r.body)
 	if _, why := r.forward(); why != nil {

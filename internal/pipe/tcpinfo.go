@@ -16,6 +16,7 @@ type Stats struct {
 type TCPInfo struct {
 	Stats
 	LastAck time.Duration // time since the last acknowledgement
+	Closing bool          // the connection is no longer established
 }
 
 // Stats returns the connection's totals. It supports TCP on Linux, and connections with a Stats method.
@@ -32,3 +33,13 @@ func (c *Conn) Stats() Stats {
 
 // RTT returns the smoothed round-trip time, or 0 if it is unknown.
 func (c *Conn) RTT() time.Duration { return c.Stats().RTT }
+
+// PeerHasLeft reports whether the connection has ended, even behind unread input. It supports only TCP on Linux.
+func (c *Conn) PeerHasLeft() bool {
+	tc, ok := c.Conn.(*net.TCPConn)
+	if !ok {
+		return false
+	}
+	info, ok := TCPInfoOf(tc)
+	return ok && info.Closing
+}

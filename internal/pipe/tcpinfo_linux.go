@@ -13,6 +13,7 @@ import (
 // The size and field offsets of struct tcp_info in include/uapi/linux/tcp.h.
 const (
 	tcpInfoSize          = 160
+	tcpInfoState         = 0   // tcpi_state
 	tcpInfoLastAck       = 56  // tcpi_last_ack_recv, milliseconds
 	tcpInfoRTT           = 68  // tcpi_rtt, microseconds
 	tcpInfoRetransmitted = 100 // tcpi_total_retrans
@@ -20,6 +21,8 @@ const (
 	tcpInfoBytesReceived = 128 // tcpi_bytes_received
 	tcpInfoSegmentsOut   = 156 // tcpi_data_segs_out
 )
+
+const tcpEstablished = 1 // TCP_ESTABLISHED
 
 // TCPInfoOf returns the kernel's statistics for c, and reports whether they are available.
 func TCPInfoOf(c *net.TCPConn) (info TCPInfo, ok bool) {
@@ -35,7 +38,7 @@ func TCPInfoOf(c *net.TCPConn) (info TCPInfo, ok bool) {
 		ok = errno == 0 && size >= tcpInfoRTT+4
 	})
 	u32 := func(at int) uint32 { return binary.NativeEndian.Uint32(buf[at:]) }
-	return TCPInfo{LastAck: time.Duration(u32(tcpInfoLastAck)) * time.Millisecond, Stats: Stats{
+	return TCPInfo{Closing: buf[tcpInfoState] != tcpEstablished, LastAck: time.Duration(u32(tcpInfoLastAck)) * time.Millisecond, Stats: Stats{
 		RTT:     time.Duration(u32(tcpInfoRTT)) * time.Microsecond,
 		BytesIn: binary.NativeEndian.Uint64(buf[tcpInfoBytesReceived:]), BytesOut: binary.NativeEndian.Uint64(buf[tcpInfoBytesAcked:]),
 		PacketsOut: uint64(u32(tcpInfoSegmentsOut)), PacketsLost: uint64(u32(tcpInfoRetransmitted)),

@@ -1,0 +1,45 @@
+package client
+
+import (
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+func TestRequestsThatTheNodeAnswersArePaced(t *testing.T) {
+	for request, status := range map[string]int{
+		"GET /room/abc?token=bad HTTP/1.1\r\nHost: x\r\n\r\n":                                                 401,
+		"OPTIONS /room/abc HTTP/1.1\r\nHost: x\r\nOrigin: null\r\nAccess-Control-Request-Method: PUT\r\n\r\n": 204,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, start := newMemoryFixture(t, func(c *Config, _ *Deps, _ *fakeRouter) { c.MessagesPerSecond = 10 }), time.Now()
+			c := w.sendRaw(strings.Repeat(request, 21))
+			for range 21 {
+				c.expect(status, "")
+			}
+			if took := time.Since(start); took < time.Second {
+				t.Errorf("21 responses with status %d took only %v", status, took)
+			}
+			_ = c.Close()
+		})
+	}
+}
+
+func TestQuietStreamEndsWithAClientThatIsNoLongerRead(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t)
+	c, s := w.call("GET", "")
+	if _, ok := pipe.TCPInfoOf(c.Conn.(*net.TCPConn)); !ok {
+		t.Skip("the kernel does not report the state of a connection")
+	}
+	s.begin(200, 0, "", "")
+	c.response("GET")
+	_, _ = io.WriteString(c, strings.Repeat("x", 17<<10))
+	_ = c.Close()
+	s.awaitLeave(t)
+}
