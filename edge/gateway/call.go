@@ -84,7 +84,14 @@ func (s Sites) Parse(site Site, r *http1.Request) (Call, *http1.Problem) {
 		c.Room, _ = url.PathUnescape(string(c.segment)) // isPlainPath has checked the escapes
 		return c, nil
 	}
-	name, ok := site.Route.Room(string(r.Path), string(c.query), r.List)
+	ambiguous := false
+	name, ok := site.Route.Room(string(r.Path), string(c.query), func(header string) string {
+		ambiguous = ambiguous || isAmbiguous(r, header)
+		return string(r.Get(header))
+	})
+	if ambiguous {
+		return c, http1.BadRequest("The header that names the room must appear once, in its own spelling, and not in Connection.")
+	}
 	if !ok {
 		return c, &http1.Problem{Status: http.StatusNotFound, Code: "not_found", Message: "The request matches no rule of this host's route."}
 	}

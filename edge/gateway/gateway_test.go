@@ -93,6 +93,22 @@ func TestClientCannotForgeHeaders(t *testing.T) {
 	}
 }
 
+func TestRemovingTheConsolesCookieAddsNoBytes(t *testing.T) {
+	others := "a" + strings.Repeat(";a", 8000)
+	c, _ := parse("GET /docs/a HTTP/1.1\nHost: open\nCookie: trunkline_console=1; " + others)
+	if got := c.AppendHeaders(nil, Peer{}).Get("Cookie"); string(got) != others {
+		t.Errorf("got %d bytes, want %d", len(got), len(others))
+	}
+}
+
+func TestHeaderNamesOneRoomToNodeAndServer(t *testing.T) {
+	for more, want := range map[string]int{"X-Rooms: b": 200, "X-Room: b": 400, "x_room: b": 400, "Connection: x-room": 400} {
+		if _, status := parse("GET / HTTP/1.1\nHost: open\nX-Room: a\n" + more); status != want {
+			t.Errorf("%s: got status %d", more, status)
+		}
+	}
+}
+
 func TestResponseCannotChangeTheSharedOrigin(t *testing.T) {
 	const ofOrigin = "Set-Cookie: a=1\nService-Worker-Allowed: /\nClear-Site-Data: \"*\"\nAlt-Svc: clear\nStrict-Transport-Security: max-age=0\n"
 	const kept, cors = "Date: now\nAccess-Control-Allow-Origin: https://page", "\nAccess-Control-Expose-Headers: *"

@@ -97,6 +97,21 @@ func connectionOptions(r *http1.Request) (list []byte) {
 	return list
 }
 
+// isAmbiguous reports whether the backend could find another value in a header than the node does.
+func isAmbiguous(r *http1.Request, name string) bool {
+	var wanted, buffer nameBuffer
+	folded, seen := wanted.fold([]byte(name)), false
+	for _, f := range r.Fields {
+		if len(f.Name) == len(name) && bytes.Equal(buffer.fold(f.Name), folded) {
+			if seen || !f.Is(name) {
+				return true
+			}
+			seen = true
+		}
+	}
+	return http1.HasToken(connectionOptions(r), name)
+}
+
 // appendForwarded takes the host and the prefix from no X-Forwarded header, because most proxies pass a client's on.
 func (c *Call) appendForwarded(dst wire.Headers, from Peer) wire.Headers {
 	if host := c.request.Host; len(host) > 0 {
@@ -127,10 +142,10 @@ func withoutConsoleCookie(cookies []byte) []byte {
 	var others [][]byte
 	for pair := range bytes.SplitSeq(cookies, []byte(";")) {
 		if !isConsoleCookie(pair) {
-			others = append(others, bytes.TrimSpace(pair))
+			others = append(others, pair)
 		}
 	}
-	return bytes.Join(others, []byte("; "))
+	return bytes.TrimSpace(bytes.Join(others, []byte(";"))) // a longer separator could exceed wire.MaxHead
 }
 
 // isConsoleCookie also finds the cookie in the value of one without a name, which a browser sends without the "=".

@@ -47,7 +47,7 @@ func (r *Request) Check() (Framing, *Problem) {
 	}
 	f.Close = f.Close || !keepAlive
 	switch {
-	case hosts > 1, !r.Old && (hosts == 0 || len(r.Host) == 0), len(r.Host) > maxHost, slices.ContainsFunc(r.Host, isNotOfHost):
+	case hosts > 1, !r.Old && (hosts == 0 || len(r.Host) == 0), !isHost(r.Host):
 		return f, BadRequest("The request needs one valid Host header.")
 	case r.Path[0] != '/', bytes.IndexByte(r.Path, '#') >= 0, bytes.IndexByte(r.Query, '#') >= 0:
 		return f, BadRequest("The target must be a path with an optional query.")
@@ -102,6 +102,13 @@ func ParseLength(b []byte) (n int64, ok bool) {
 }
 
 func isControl(c byte) bool { return c < ' ' && c != '\t' || c == 0x7f }
+
+func isHost(b []byte) bool {
+	_, port, _ := bytes.Cut(b[bytes.LastIndexByte(b, ']')+1:], []byte(":"))
+	_, isNumber := ParseLength(port)
+	bracketsFit := bytes.HasPrefix(b, []byte("[")) || bytes.IndexByte(b, ']') < 0
+	return len(b) <= maxHost && !slices.ContainsFunc(b, isNotOfHost) && bracketsFit && (isNumber || len(port) == 0)
+}
 
 func isNotOfHost(c byte) bool {
 	isLetter := 'a' <= c|0x20 && c|0x20 <= 'z'

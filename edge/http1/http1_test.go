@@ -38,6 +38,7 @@ func TestCheck(t *testing.T) {
 		{head: post + "Host: x\r\n", status: 400},
 		{head: "GET / HTTP/1.1\r\n", status: 400},
 		{head: "GET / HTTP/1.1\r\nHost:\r\n", status: 400},
+		{head: "GET / HTTP/1.1\r\nHost: own.example:other.example\r\n", status: 400},
 		{head: "GET http://user@x/ HTTP/1.1\r\nHost: x\r\n", status: 400},
 		{head: "GET /a#b HTTP/1.1\r\nHost: x\r\n", status: 400},
 		{head: "OPTIONS * HTTP/1.1\r\nHost: x\r\n", status: 400},
