@@ -46,7 +46,7 @@ type Config struct {
 	PublicURL         string   `name:"public-url" help:"Public URL to advertise to clients, with any path prefix. Default: derived from each request's Host header, or from a trusted proxy's headers." placeholder:"URL" group:"Addresses"`
 	AnnounceNodes     bool     `help:"Whether SDKs that connect directly learn the addresses of this node and of the other nodes, to try them after a failure." default:"true" negatable:"" group:"Addresses"`
 	PortsFile         string   `help:"Path of a JSON file in which the node records its listen addresses." placeholder:"FILE" group:"Addresses"`
-	ClientPortTunnels bool     `help:"Whether backends may also open their tunnels on --client-addr, as WebSockets. Disable it if a firewall guards --tunnel-addr." default:"true" negatable:"" group:"Addresses"`
+	ClientPortTunnels string   `help:"Tunnels of backends on --client-addr, as WebSockets: 'on', 'off', or 'auto', which is off with --apps open." enum:"auto,on,off" placeholder:"MODE" default:"auto" dev:"on" group:"Addresses"`
 
 	PlainFrom     []string `help:"Networks from which backends and TCP clients may connect without TLS: CIDRs, 'private', 'all' or 'none'." placeholder:"CIDR" default:"private" group:"Addresses"`
 	ProxyFrom     []string `help:"Networks of trusted proxies: CIDRs, 'private' or 'none'. See also --proxy-protocol." placeholder:"CIDR" default:"none" group:"Addresses"`

@@ -169,7 +169,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	if p.usage != nil {
 		deps.OnRequest = p.usage.RecordRequest
 	}
-	if s.ClientPortTunnels {
+	if s.ClientPortTunnels == "on" || s.ClientPortTunnels == "auto" && s.Apps != "open" { // with open apps, a firewall may be the only guard
 		deps.Tunnels = p.router
 	}
 	n.hooks.ConfigureClients(&cfg, &deps)

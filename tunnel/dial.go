@@ -126,7 +126,7 @@ func (d *Dialer) negotiateTLS(ctx context.Context, nc net.Conn, a Address) (net.
 // upgradeHints explains the statuses with which a client port refuses a tunnel. sdk/js/backend/websocket.js has the same.
 var upgradeHints = map[wsdial.StatusError]string{
 	http.StatusBadRequest:         "use wss://, because the node or its proxy may require TLS",
-	http.StatusForbidden:          "the node has --no-client-port-tunnels, or a proxy forbids the request; use the tunnel port",
+	http.StatusForbidden:          "the node needs --client-port-tunnels on, or a proxy forbids the request",
 	http.StatusNotFound:           "check the host and the path, and upgrade a node of 0.2.0 or older, or use its tunnel port",
 	http.StatusTooManyRequests:    "this address has too many connections",
 	http.StatusServiceUnavailable: "the node is not ready, or is draining",

@@ -39,7 +39,7 @@ func (hs *handshake) upgradeForTunnel(h *http1.Request, raw []byte) {
 	}
 	switch {
 	case tunnels == nil:
-		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled (--no-client-port-tunnels).")
+		reject(http.StatusForbidden, "forbidden", "Tunnels on the client port are disabled; start the node with --client-port-tunnels on.")
 	case !http1.HasToken([]byte(h.List("Sec-WebSocket-Protocol")), wire.TunnelSubprotocol):
 		reject(http.StatusBadRequest, "bad_request", "A tunnel needs the subprotocol "+wire.TunnelSubprotocol+".")
 	case len(h.Values("Origin")) > 0: // any page could otherwise run a backend on a node that only its visitor can reach

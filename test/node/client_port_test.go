@@ -17,12 +17,12 @@ func TestATunnelOnTheClientPortFollowsADrain(t *testing.T) {
 	t.Parallel()
 	nodes, app := harness.NewCluster(t, 3, harness.NewServe), harness.NewApp("client-port")
 	first, closed, next := nodes[0], nodes[1], nodes[2]
-	closed.Args = append(closed.Args, "--no-client-port-tunnels")
+	harness.Cluster{first, next}.AddFlags("--client-port-tunnels", "on")
 	nodes.Start().WaitHealthy()
 	upgrade := http.Header{"Connection": {"Upgrade"}, "Upgrade": {"websocket"}}
 	if status, body := closed.Do(http.MethodGet, "http://"+closed.Client+wire.TunnelPath, upgrade, ""); status != http.StatusForbidden ||
-		!strings.Contains(body, "--no-client-port-tunnels") {
-		t.Errorf("the node with the flag answered %d %s", status, body)
+		!strings.Contains(body, "--client-port-tunnels on") {
+		t.Errorf("a node with --apps open answered %d %s", status, body)
 	}
 
 	backend := app.StartBackend(t, sdk.Handlers{Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { _ = s.Send(data) }}, "ws://"+first.Client)

@@ -27,7 +27,7 @@ func TestBackendsPassAForwardProxyAndALoadBalancer(t *testing.T) {
 	if _, err := os.Stat("node_modules"); err != nil {
 		testenv.SkipOrFail(t, "the npm packages are not installed; run 'make npm'")
 	}
-	node, serverIP := harness.NewServe(t, behindProxy...).Start(), harness.NewIP()
+	node, serverIP := harness.NewServe(t, append([]string{"--client-port-tunnels", "on"}, behindProxy...)...).Start(), harness.NewIP()
 	startReplyServer(t, serverIP)
 	balancer := startProxy(t, "nginx", node.Client)
 	proxyIP := startForwardProxy(t, balancer)

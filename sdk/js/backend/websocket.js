@@ -16,7 +16,7 @@ const MAX_FRAME = 0xffff;
 /** The next step after each status with which a client port refuses a tunnel. tunnel/dial.go has the same. @type {Record<number, string>} */
 const HINTS = {
   400: "use wss://, because the node or its proxy may require TLS",
-  403: "the node has --no-client-port-tunnels, or a proxy forbids the request; use the tunnel port",
+  403: "the node needs --client-port-tunnels on, or a proxy forbids the request",
   404: "check the host and the path, and upgrade a node of 0.2.0 or older, or use its tunnel port",
   429: "this address has too many connections",
   503: "the node is not ready, or is draining",

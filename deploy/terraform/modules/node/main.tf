@@ -24,7 +24,7 @@ locals {
   newer_settings = { for name, _ in var.nodes : name => merge(
     contains(keys(var.settings), "admin-addr") ? {} : { admin-addr = "unix:/run/trunkline/admin.sock" },
     # The client port is open to all, and must not be a way around allow.backends.
-    contains(var.allow.backends, "0.0.0.0/0") || contains(keys(var.settings), "client-port-tunnels") ? {} : { client-port-tunnels = false },
+    contains(var.allow.backends, "0.0.0.0/0") || contains(keys(var.settings), "client-port-tunnels") ? {} : { client-port-tunnels = "off" },
     # The anycast service polls /readyz on loopback.
     contains(keys(local.routers), name) ? { metrics-addr = "127.0.0.1:${local.metrics_port}" } : {},
     length(var.allow.metrics) > 0 ? { metrics-addr = "0.0.0.0:${local.metrics_port}" } : {},
