@@ -79,6 +79,8 @@ const MAX_URGENT_BACKOFF_MS = 500;
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
 const FAILURE_LOG_INTERVAL_MS = 60_000;
 const DRAIN_MS = 5000, FINISH_MS = 2000, ROUND_TRIP_MS = 1000;
+/** The time that begun requests get before a change of tunnel. New requests wait meanwhile. */
+const SETTLE_MS = 1000;
 /** The close code with which a draining or full node rejects a registration before it has any effect. */
 const NODE_IS_DRAINING = 1012;
 const PROTOCOL_ERROR = 1002;
@@ -120,6 +122,7 @@ export class Backend {
   #newest;
   /** @type {Map<string, number>} */
   #quietUntil = new Map();
+  #settling = Promise.resolve();
   #attempts = 0;
   #onAttached = () => {};
 
@@ -161,7 +164,8 @@ export class Backend {
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
     this.#router.intake = "held";
-    await waitAtMost(FINISH_MS, flush().then(() => this.#router.settleRequests()).then(flush));
+    const settled = this.#router.settleRequests();
+    await Promise.all([settled, waitAtMost(FINISH_MS, settled.then(flush))]);
     this.#router.intake = "refused";
     this.#router.rooms.forEach((room) => room.requests.closeAll());
     this.#tunnel?.goAway();
@@ -248,8 +252,16 @@ export class Backend {
       this.#warnOfFailure(next.address, `cannot move the tunnel to ${next.address}: ${error.message}`);
       if (old.ignoresGrants && !(error instanceof CloseError && error.code === NODE_IS_DRAINING)) return void old.abandon();
       old.ignoresGrants = false;
+      await this.#settling; // a connection can end while it waits for the requests
       if (!this.#router.stopping) this.#router.intake = "open";
     }
+  }
+
+  /** The old node must have all responses before it learns of the registration. @param {Tunnel} [old] */
+  async #settleRequests(old) {
+    if (!old || !this.#router.handlers.request) return;
+    await this.#router.settleRequests(SETTLE_MS);
+    await waitAtMost(ROUND_TRIP_MS, old.roundTrip());
   }
 
   /**
@@ -262,10 +274,7 @@ export class Backend {
   async #open(targets, timeout, old, probe) {
     const router = this.#router, { capacity } = this.#registration, target = targets[this.#attempts++ % targets.length];
     const result = await this.#nodes.dial(target, probe ? PROBE_MS : timeout), dialed = result instanceof Error ? undefined : result;
-    if (old && dialed && !probe && router.handlers.request) { // the old node must have all responses before it learns of the registration
-      await router.settleRequests();
-      await waitAtMost(ROUND_TRIP_MS, old.roundTrip());
-    }
+    if (dialed && !probe) await this.#settleRequests(old);
     // A connection can end while the dial waits for a better one. Its socket then has no event left for the tunnel.
     const failure = result instanceof Error ? result : new Error("the node closed the connection");
     const socket = dialed && !dialed.socket.destroyed ? dialed.socket : new Socket().destroy(failure);
@@ -275,6 +284,7 @@ export class Backend {
     /** @type {Tunnel} */
     const tunnel = new Tunnel({ socket, timeout, probe }, {
       lease: router.lease,
+      probed: () => this.#settling = this.#settleRequests(old),
       connected: () => {
         // Once the table has the new tunnel, the new node decides when the rooms move. The old node may not know that yet.
         if (old) old.ignoresGrants = true;

@@ -25,8 +25,8 @@ import { Reply } from "./reply.js";
 const MAX_WAITING = 1024;
 /** The time after which a response no longer waits for further handlers to share its commit. */
 const MAX_BATCH_MS = 100;
-/** The time that begun requests get before their room or their tunnel changes. */
-const FINISH_MS = 1000;
+/** The time that begun requests get before their room leaves or their backend stops. */
+const FINISH_MS = 3000;
 
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export class RoomRequests {
@@ -80,11 +80,11 @@ export class RoomRequests {
   }
 
   /** Waits a short time for the requests that have begun, except for event streams. */
-  async settle() {
+  async settle(ms = FINISH_MS) {
     const isSettled = () => !this.#uncommitted.length && [...this.#begun].every((exchange) => exchange.reply?.endless);
     if (isSettled()) return;
     let watcher = () => {};
-    await waitAtMost(FINISH_MS, new Promise((resolve) => this.#watchers.add(watcher = () => isSettled() && resolve(null))));
+    await waitAtMost(ms, new Promise((resolve) => this.#watchers.add(watcher = () => isSettled() && resolve(null))));
     this.#watchers.delete(watcher);
   }
 
@@ -167,6 +167,7 @@ export class RoomRequests {
     if (head.anonymous && reply.status >= 400) return reply;
     expiry.admitRequest();
     if (identity && !replayed) stored.addKeyed(identity, reply);
+    else if (!replayed && !head.onlyReads && reply.status < 400) stored?.requireCommit();
     return reply;
   }
 

@@ -79,10 +79,10 @@ export class Router {
     for (const room of this.rooms.values()) room.uplink = new Uplink(tunnel, room.id);
   }
 
-  /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. */
-  async settleRequests() {
+  /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} [ms] */
+  async settleRequests(ms) {
     this.intake = "held";
-    await Promise.all([...this.rooms.values()].filter((room) => room.requests.size).map((room) => room.requests.settle()));
+    await Promise.all([...this.rooms.values()].filter((room) => room.requests.size).map((room) => room.requests.settle(ms)));
     this.intake = "refused";
     for (const room of this.rooms.values()) room.requests.refuseWaiting();
   }

@@ -109,6 +109,11 @@ export class StoredRoom {
     this.#mustCommit = true;
   }
 
+  /** Makes the next commit happen even for the same content. Only a commit shows that no later backend has changed the room. */
+  requireCommit() {
+    this.#mustCommit = true;
+  }
+
   /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
   async recordFailure(session, seq) {
     const failed = [...this.#committed.failed ?? [], { client: session.key, seq }].slice(-MAX_FAILED_MESSAGES);

@@ -25,6 +25,7 @@ export const PROBE_MS = 1000;
 /**
  * @typedef {object} TunnelEvents
  * @property {Lease} lease the backend's lease, which the tunnel renews and ends
+ * @property {() => Promise<void>} probed delays the registration after a successful probe
  * @property {() => Uint8Array} connected returns the registration
  * @property {() => void} attached
  * @property {() => void} detached runs as soon as an attached tunnel has ended
@@ -254,8 +255,11 @@ export class Tunnel {
     if (frame.type !== HEARTBEAT_ACK) throw new Error(`the node replied to the probe with frame type ${frame.type}`);
     this.probing = this.#helloRead = false;
     clearTimeout(this.#timer);
-    this.#timer = this.#expireAfter(this.#timeout);
-    this.#socket.write(this.#events.connected());
+    this.#events.probed().then(() => {
+      if (this.#socket.destroyed) return;
+      this.#timer = this.#expireAfter(this.#timeout);
+      this.#socket.write(this.#events.connected());
+    });
   }
 
   /** @param {Required<Frame>} frame */

@@ -116,6 +116,13 @@ test("a fenced backend confirms no change", async () => {
   assert.deepEqual(await ask("POST", "/"), { code: 4409 });
 });
 
+test("a fenced backend confirms no write that its copy already has", async () => {
+  const bucket = memoryBucket(), { ask } = startRequests(counter, bucket);
+  await ask("PUT", "/");
+  await openStore(bucket, "2", 2n);
+  assert.deepEqual(await ask("PUT", "/"), { code: 4409 });
+});
+
 test("a room that has only rejected anonymous callers is released, and leaves nothing in the store", async () => {
   for (const transport of ["http", "plain-websocket"]) {
     const files = new Map(), join = () => Promise.reject(new CloseError(4600));

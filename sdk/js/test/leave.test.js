@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fetchRoom } from "../backend/backend.js";
 import { encodeProbe } from "../backend/bodies.js";
 import { CLOSE, GO_AWAY, HELLO, encode } from "../codec.js";
 import { App, startNode, until } from "./node.js";
@@ -35,6 +37,22 @@ test("a backend moves to a node that answers its probe", async (t) => {
   const next = await listen(t, forward), app = await askToLeave(t, next);
   await until(() => app.log.includes(`attached to ${next}`));
   assert.doesNotMatch(app.log, /cannot move/);
+});
+
+test("a backend answers its running request before it registers after a probe", async (t) => {
+  let old, probed = false;
+  const app = new App(t, node), first = await listen(t, (socket) => old ? socket.destroy() : forward(old = socket));
+  const next = await listen(t, (socket) => (probed = true, forward(socket)));
+  async function request() {
+    old.write(encode({ type: GO_AWAY, code: 1013 }));
+    await until(() => probed);
+    await sleep(200); // the handler is slower than a registration
+    return new Response("done");
+  }
+  await app.serve({ request }, { nodes: [first, next] }).ready;
+  const response = await fetchRoom({ url: `http://${node.client}`, secret: app.secret }, "lobby", "/", { method: "POST" });
+  assert.equal(await response.text(), "done");
+  await until(() => app.log.includes(`attached to ${next}`));
 });
 
 test("a backend sends no registration to a silent node", async (t) => {

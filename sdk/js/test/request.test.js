@@ -157,6 +157,21 @@ test("a move finishes the begun requests, ends streams and returns later request
   assert.equal(send("POST", "/later").now.code, UNHANDLED);
 });
 
+test("a begun response gets 3 seconds at a move", async (t) => {
+  const { send, receive } = startRequests({ request: () => new Response(new ReadableStream()), save() {} }), slow = send("GET", "/");
+  await slow.begun();
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  receive({ type: ROOM_STORE });
+  const codeAfter = async (ms) => {
+    for (const step of [0, 0, ms, 0]) {
+      t.mock.timers.tick(step);
+      await nextTurn();
+    }
+    return slow.now.code;
+  };
+  assert.deepEqual([await codeAfter(2999), await codeAfter(1)], [undefined, UNDELIVERED]);
+});
+
 test("before a change of tunnel, the running handler finishes and the other requests go back", async () => {
   const running = gate(), finish = gate();
   const { send, router } = startRequests({ request: () => (running.open(), finish.then(() => new Response())) });

@@ -34,7 +34,7 @@ export declare class RoomRequests {
     /** Sends the responses that have waited for a commit. */
     committed(): void;
     /** Waits a short time for the requests that have begun, except for event streams. */
-    settle(): Promise<void>;
+    settle(ms?: number): Promise<void>;
     /** Lets the node repeat the requests that no handler has seen. */
     refuseWaiting(): void;
     /** Closes all open requests. */

@@ -31,8 +31,8 @@ export declare class Router {
     handle(tunnel: Tunnel, frame: Required<Frame>): void;
     /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
     resume(tunnel: Tunnel): void;
-    /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. */
-    settleRequests(): Promise<void>;
+    /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} [ms] */
+    settleRequests(ms?: number): Promise<void>;
     /** @param {RoomState} room */
     remove(room: RoomState): void;
     /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */

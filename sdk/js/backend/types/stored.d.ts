@@ -30,6 +30,8 @@ export declare class StoredRoom {
     admit(session: SessionState, seq?: number): boolean;
     /** Records a keyed request for the next commit. @param {Buffer} identity @param {Reply} reply */
     addKeyed(identity: Buffer, reply: Reply): void;
+    /** Makes the next commit happen even for the same content. Only a commit shows that no later backend has changed the room. */
+    requireCommit(): void;
     /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
     recordFailure(session: SessionState, seq: number): Promise<void>;
     /** Calls the handler `save`, commits the content with the numbers of the handled messages, and confirms messages and requests. */

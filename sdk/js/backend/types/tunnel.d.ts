@@ -19,6 +19,10 @@ export type TunnelEvents = {
      */
     lease: Lease;
     /**
+     * delays the registration after a successful probe
+     */
+    probed: () => Promise<void>;
+    /**
      * returns the registration
      */
     connected: () => Uint8Array;
@@ -43,6 +47,7 @@ export type TunnelEvents = {
 /**
  * @typedef {object} TunnelEvents
  * @property {Lease} lease the backend's lease, which the tunnel renews and ends
+ * @property {() => Promise<void>} probed delays the registration after a successful probe
  * @property {() => Uint8Array} connected returns the registration
  * @property {() => void} attached
  * @property {() => void} detached runs as soon as an attached tunnel has ended
