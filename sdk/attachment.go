@@ -89,7 +89,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			att.tun.IgnoreGrants(true)
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
-			att.finishRequests(finishTimeout)
+			att.finishRequests(finishTimeout, true)
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.

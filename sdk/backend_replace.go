@@ -70,7 +70,7 @@ func (b *Backend) tryReplacement(
 			return context.DeadlineExceeded
 		}
 		old.refusesRequests.Store(true)
-		old.finishRequests(retry.timeout / 3) // the registration ends the old tunnel
+		old.finishRequests(retry.timeout/3, false) // the registration ends the old tunnel, unless the node refuses it
 		old.tun.IgnoreGrants(true)
 		return nil
 	})

@@ -18,6 +18,7 @@ const (
 	evMove                            // the node asks the backend to save and release the room
 	evSave                            // a scheduled commit is due
 	evRelease                         // Release was called for a stored room
+	evCommit                          // a detached response waits for a commit
 	evRequest                         // an HTTP request has arrived with its body
 	evUnused                          // the room may have no use any more
 	evGone                            // the room was evicted

@@ -35,6 +35,9 @@ var ErrUnhandled = errors.New("the request was not handled")
 // handler runs on its own goroutine, after Handlers.Request has returned and the room's changes are committed. It does not run
 // if that commit fails. It must use [Room.Do] to access the room's state, and can flush its ResponseWriter. It must return when
 // the request's context ends, which happens when the client leaves or the room leaves this backend.
+//
+// Except for GET and HEAD, the response ends after the changes of Room.Do are committed, but flushed parts do not wait for that.
+// An Idempotency-Key covers only Handlers.Request: a duplicate does not run handler, even if the first run was interrupted.
 func Detach(req *http.Request, handler http.Handler) {
 	q, _ := req.Context().Value(requestKey{}).(*request)
 	if q == nil || !q.mayDetach.Swap(false) {
@@ -132,6 +135,8 @@ func (q *request) handleOnce() bool {
 	}
 	if keyed {
 		r.stored.addKey(w.keep(entry))
+	} else if r.stored != nil && !q.readOnly && w.status != 0 && w.status < http.StatusBadRequest {
+		r.stored.differs = true // only a commit shows that no later backend has changed the room
 	}
 	return true
 }
@@ -191,6 +196,24 @@ func (q *request) respondDetached() {
 		}
 		q.detached()
 	}
-	returned = true
+	if returned = true; q.detached != nil && !q.awaitCommit() {
+		q.end(wire.CodeUndelivered)
+		return
+	}
 	w.finish()
+}
+
+// awaitCommit reports whether the store has what a detached handler may have changed.
+func (q *request) awaitCommit() bool {
+	if st := q.room.stored; st == nil || q.readOnly || !st.unsavedDo.Load() {
+		return true
+	}
+	done := make(chan error, 1)
+	q.room.post(event{kind: evCommit, done: done}) // a room that has stopped has canceled its requests
+	select {
+	case err := <-done:
+		return err == nil
+	case <-q.ctx.Done():
+		return false
+	}
 }

@@ -3,6 +3,7 @@ package sdk
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -151,4 +152,13 @@ func TestKeysAndTheirResponsesAreBounded(t *testing.T) {
 		st.findKey(key(oldestKept-1)).Response != nil || st.findKey(key(oldestKept)).Response == nil {
 		t.Error("the wrong keys or responses were dropped")
 	}
+}
+
+func TestFencedBackendConfirmsNoWriteThatItsCopyAlreadyHas(t *testing.T) {
+	dir := store.Dir(t.TempDir())
+	set := func(r *Room, _ http.ResponseWriter, req *http.Request, _ Caller) { r.Data = req.URL.Path }
+	old := startRequests(t, dir, 1, set)
+	old.send(post("/on", "")).expect("200")
+	startRequests(t, dir, 2, set).send(post("/off", "")).expect("200")
+	old.send(post("/on", "")).expect(closedWith(wire.CodeUndelivered))
 }

@@ -108,9 +108,8 @@ func TestReleaseInAHandlerFollowsItsResponse(t *testing.T) {
 
 func TestPlannedEndFinishesWritesAndEndsStreams(t *testing.T) {
 	for name, end := range map[string]func(*requestFixture){
-		"move":       func(f *requestFixture) { f.tun.Downlink(2, 1).SaveRoom(); f.tun.Flush() },
-		"shutdown":   func(f *requestFixture) { go f.stop() },
-		"new tunnel": func(f *requestFixture) { f.tun.GoAway() },
+		"move":     func(f *requestFixture) { f.tun.Downlink(2, 1).SaveRoom(); f.tun.Flush() },
+		"shutdown": func(f *requestFixture) { go f.stop() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			started, streamEnded := make(chan struct{}, 3), make(chan struct{})

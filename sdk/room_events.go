@@ -132,15 +132,28 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 	case evSave:
 		r.stored.saveScheduled()
 	case evRelease:
-		r.stored.saveWithRetries()
-		r.requests.commit()
-		r.sendAcks()
-		finishRequests([]*Room{r}, finishTimeout) // the node repeats every request that is open at the release
-		r.stored.delayRelease()
-		r.withUplink(e.att, tunnel.Uplink.Release)
+		r.handleRelease(e.att)
+	case evCommit:
+		e.done <- r.stored.confirm()
 	case evGone:
 		r.handleGone(e.initialized)
 	}
+}
+
+// handleRelease notifies the node after the last commit and response, because the node repeats every request that is still open.
+func (r *Room) handleRelease(att *attachment) {
+	r.stored.saveWithRetries()
+	r.requests.commit()
+	r.sendAcks()
+	finished := r.requests.interrupt(false, true)
+	if r.stored.delayRelease(); finished {
+		r.withUplink(att, tunnel.Uplink.Release)
+		return
+	}
+	r.b.wg.Go(func() { // a detached handler may need the worker to finish
+		finishRequests([]*Room{r}, finishTimeout, true)
+		r.withUplink(att, tunnel.Uplink.Release)
+	})
 }
 
 // initialize starts the room for an evNew or evLoad event, and reports the result to the node.
@@ -213,6 +226,9 @@ func (r *Room) handleDo(f func()) error {
 	r.sendAcks() // the caller may close the tunnel as soon as Do returns
 	if !r.inPhase(phaseActive) {
 		return ErrGone
+	}
+	if r.stored != nil {
+		r.stored.unsavedDo.Store(true)
 	}
 	if err := r.callHandler("Do", func() error { f(); return nil }); err != nil {
 		r.releaseAfterPanic()

@@ -51,6 +51,8 @@ type storedRoom struct {
 	unwanted *atomic.Bool // the room has admitted no one, so the store gets no new folder
 	required bool         // overrides unwanted
 
+	unsavedDo atomic.Bool // Room.Do has run since the last commit; detached handlers read it
+
 	writer    *store.Writer // nil until the first commit of a room that the store does not have
 	committed store.State
 	handled   map[clientKey]handledMessage
@@ -151,8 +153,18 @@ func (st *storedRoom) save() error {
 	}
 	if st.dirty, st.differs = err != nil, err != nil; err == nil { // a failed commit may have reached the store
 		st.newKeys, st.skipDelay = nil, true
+		st.unsavedDo.Store(false)
 	}
 	return err
+}
+
+// confirm commits the room for a detached response. It fails if the room can never commit again.
+func (st *storedRoom) confirm() error {
+	st.differs = st.differs || st.dirty
+	if st.saveWithRetries(); st.dirty {
+		return errAbandoned
+	}
+	return nil
 }
 
 func (st *storedRoom) commit(state store.State) error {
