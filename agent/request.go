@@ -90,6 +90,8 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			if errors.Is(err, sdk.ErrUnhandled) {
 				panic(sdk.ErrUnhandled)
+			} else if req.Method == http.MethodGet && req.Header.Get("Accept") == "text/event-stream" {
+				panic(http.ErrAbortHandler) // the node then closes the connection, after which an EventSource returns
 			}
 			respondWithFailure(w, err)
 		},

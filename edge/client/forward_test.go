@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -153,9 +154,33 @@ func TestResponseIsAcknowledgedAsTheClientReads(t *testing.T) {
 			}
 		}
 		s.send(part)
-		time.Sleep(Default().Stall)
+		time.Sleep(Default().RequestTimeout - time.Second)
+		if _, err := io.ReadFull(got.Body, make([]byte, len(part))); err != nil {
+			t.Fatalf("a paused download has ended: %v", err)
+		}
+		s.send(part)
+		time.Sleep(Default().RequestTimeout)
 		s.awaitLeave(t)
 	})
+}
+
+func TestEventSourceGetsNoStatusThatWouldStopItForGood(t *testing.T) {
+	const get = "GET /room/abc HTTP/1.1\r\nAccept: text/event-stream\r\n"
+	w := newFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.refusal = &Refusal{Code: wire.CodeNoBackend} })
+	w.sendRaw(get + bearer + "\r\n").expectEnd()
+	w.sendRaw(get+"Host: x\r\n\r\n").expect(401, "")
+	w.sendRaw("GET /room/abc HTTP/1.1\r\n"+bearer+"\r\n").expect(503, "")
+}
+
+func TestDotSegmentsPassWhereThePathNamesNoRoom(t *testing.T) {
+	w := newFixture(t, withEcho, func(_ *Config, d *Deps, _ *fakeRouter) {
+		d.Route = func(rule, _, _ string) *hostroute.Route {
+			route, _ := hostroute.New(testApp, []string{map[string]string{"query": "query:room", "path": "path:/docs/{room}"}[rule]}, "home", true)
+			return route
+		}
+	})
+	w.sendRaw("GET /who/a/..%2Fb HTTP/1.1\r\nHost: query\r\n\r\n").expect(200, "/who/a/..%2Fb")
+	w.sendRaw("GET /who/..%2Fdocs/b HTTP/1.1\r\nHost: path\r\n\r\n").expect(400, "dot segment")
 }
 
 func TestOpenRequestsAreLimited(t *testing.T) {

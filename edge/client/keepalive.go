@@ -51,6 +51,7 @@ func (hs *handshake) serveRoomRequests(ctx context.Context, h *http1.Request, n 
 	hs.reportRTT(hs.pc.RTT())
 	c := newRequestConn(ctx, hs)
 	defer c.cancel()
+	hs.pc.SetLimits(hs.srv.pipeOptions(max(hs.srv.cfg.Stall, hs.srv.cfg.RequestTimeout))) // the window bounds a paused download
 	for {
 		keep := c.serve(h, n, site)
 		if !c.awaitDrained() {
@@ -68,6 +69,7 @@ func (hs *handshake) serveRoomRequests(ctx context.Context, h *http1.Request, n 
 		}
 		var ok bool
 		if site, ok = hs.srv.sites.Find(h.Host, h.Path, h.Query); !ok || h.IsUpgrade {
+			hs.pc.SetLimits(hs.srv.pipeOptions(hs.srv.cfg.Stall))
 			hs.acceptedAt = time.Now()
 			hs.srv.addHalfOpen(hs)
 			_ = hs.pc.SetReadDeadline(hs.acceptedAt.Add(handshakeTimeout))
@@ -152,7 +154,7 @@ func (c *requestConn) sleep(until time.Time) bool {
 }
 
 // awaitDrained waits until the kernel has taken all output. It returns false if the connection has ended, as it does after
-// Config.Stall without progress.
+// Config.RequestTimeout without progress.
 func (c *requestConn) awaitDrained() bool {
 	if pc := c.hs.pc; pc.Pending() > 0 {
 		pc.OnDrained(c.wake)

@@ -37,11 +37,12 @@ type request struct {
 	socket     *pendingSocket // nil unless the request is an upgrade
 	places     places
 
-	safe     bool      // a repeat does no harm
-	keyed    bool      // the request has an Idempotency-Key
-	lost     int       // attempts that a backend may have handled
-	status   int       // of the backend's response
-	deadline time.Time // for the response's head
+	safe          bool      // a repeat does no harm
+	keyed         bool      // the request has an Idempotency-Key
+	isEventSource bool      // the client would give up for good after any status other than 200
+	lost          int       // attempts that a backend may have handled
+	status        int       // of the backend's response
+	deadline      time.Time // for the response's head
 }
 
 // serve answers the request whose head is the first n bytes of input. It reports whether another request may follow.
@@ -81,6 +82,10 @@ func (r *request) fail(p *http1.Problem) (keep bool) {
 		return false
 	}
 	r.release()
+	if r.isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
+		r.response.Close = true
+		return false
+	}
 	r.count(p.Status)
 	r.conn.write(r.response.AppendProblem(nil, *p))
 	return !r.response.Close
@@ -133,6 +138,7 @@ func (r *request) admit(h *http1.Request, buf []byte) (head wire.RequestHead, p 
 	if p = r.identify(&claims, call.Room, peer.Addr); p != nil {
 		return head, p
 	}
+	r.isEventSource = string(h.Method) == http.MethodGet && string(h.Get("Accept")) == "text/event-stream"
 	r.safe = string(h.Method) == http.MethodGet || r.response.ToHead
 	head.Target = call.AppendTarget(head.Method[len(head.Method):])
 	head.Headers = call.AppendHeaders(head.Target[len(head.Target):], peer)

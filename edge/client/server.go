@@ -159,15 +159,17 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 // admit registers a new connection. During shutdown it closes nc and returns nil.
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s, acceptedAt: time.Now()}
-	hs.pc = pipe.NewConn(nc, pipe.Options{
-		MaxPending: math.MaxInt32, Stall: s.cfg.Stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory,
-	})
+	hs.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.Stall))
 	hs.nc = hs.pc
 	if !s.addHandshake(hs, nil) {
 		_ = nc.Close()
 		return nil
 	}
 	return hs
+}
+
+func (s *Server) pipeOptions(stall time.Duration) pipe.Options {
+	return pipe.Options{MaxPending: math.MaxInt32, Stall: stall, MaxDelay: s.cfg.MaxDelay, Budget: s.deps.Memory}
 }
 
 // addHandshake registers hs, which takes its connection over from old, or has a new one if old is nil. It returns false during

@@ -70,7 +70,7 @@ func (s Sites) Parse(site Site, r *http1.Request) (Call, *http1.Problem) {
 		return c, &http1.Problem{
 			Status: http.StatusMethodNotAllowed, Code: "method_not_allowed", Headers: "Allow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS\r\n",
 		}
-	case !isPlainPath(r.Path):
+	case (site.Route == nil || site.Route.HasPathRule()) && !isPlainPath(r.Path):
 		return c, http1.BadRequest("The path has a dot segment or an invalid escape.")
 	case site.Route == nil && r.Get("Service-Worker") != nil:
 		return c, Forbidden("A service worker needs a host of its own; see 'trunkline apps route set'.")

@@ -74,6 +74,11 @@ func (r *Route) Room(path, query string, header func(name string) string) (name 
 	return r.defaultRoom, r.defaultRoom != ""
 }
 
+// HasPathRule reports whether a request's path can name its room.
+func (r *Route) HasPathRule() bool {
+	return slices.ContainsFunc(r.rules, func(each rule) bool { _, ok := each.(*pathRule); return ok })
+}
+
 type rule interface {
 	find(path, query string, header func(name string) string) (name string, ok bool)
 }

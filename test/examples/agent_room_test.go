@@ -245,8 +245,17 @@ func (f agentFixture) testWaitForAServer() {
 func (f agentFixture) testServerWait() {
 	f.flags = []string{"--server-wait", "2s"}
 	f.startAgent("http://" + f.serverIP + ":13000")
-	posted, upgraded := f.begin("POST", "/room/one", "body"), f.upgrade("/room/one")
-	_, client := f.expectResponse(f.upgrade("/agent/one?token="+f.token(), "Sec-WebSocket-Protocol: a"), 101, "")
+	posted, upgraded, token := f.begin("POST", "/room/one", "body"), f.upgrade("/room/one"), f.token()
+	eventSource := make(chan int, 1)
+	go func() {
+		header := http.Header{"Accept": {"text/event-stream"}, "Authorization": {"Bearer " + token}, "Connection": {"close"}}
+		status, _ := f.clientNode.Do("GET", "http://"+f.clientNode.Client+"/room/one", header, "")
+		eventSource <- status
+	}()
+	_, client := f.expectResponse(f.upgrade("/agent/one?token="+token, "Sec-WebSocket-Protocol: a"), 101, "")
+	if status := <-eventSource; status != 0 {
+		f.Errorf("an EventSource got the status %d, and would not return", status)
+	}
 	client.expectClose(4001, "The agent cannot reach its server")
 	f.expectResponse(posted, 503, "The agent cannot reach its server")
 	f.expectResponse(upgraded, 503, "The agent cannot reach its server")
