@@ -10,8 +10,6 @@ import (
 	"net/url"
 	"os"
 	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -20,7 +18,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
-	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -190,38 +187,6 @@ func (r *relay) connectLoop() error {
 			writeDelay = resumeDelay
 		}
 	}
-}
-
-// dial connects to the server, and records what the result shows about its health.
-func (r *relay) dial() (*serverConn, error) {
-	ctx, cancel := context.WithCancel(r.ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		// A paused server answers once it continues. So the handshake stays open while the client waits, unless later ones succeed.
-		for slow := r.agent.slowHandshake; sleep.For(ctx, slow) && !chans.IsClosed(r.left) && !r.agent.server.hasAnswered(slow/2); {
-			r.agent.server.dialed(context.DeadlineExceeded)
-		}
-		cancel()
-	})
-	conn, err := dialServer(ctx, r.url, wsdial.Options{
-		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
-	})
-	cancel()
-	watching.Wait()
-	if err != nil && r.ctx.Err() != nil {
-		return nil, err
-	}
-	if r.upgrade.passesRefusal() && isDropped(err) && r.agent.server.isRunning(r.ctx) {
-		err = errServerDropped
-	}
-	explained := r.upgrade.explainDial(err)
-	if err != nil && !errors.Is(explained, errRefusedUpgrade) {
-		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
-	}
-	if r.agent.server.dialed(err); !meansDown(err) {
-		chans.Wake(r.responded)
-	}
-	return conn, explained
 }
 
 // explainEnd decides what follows an established connection. It returns a *sdk.CloseError unless the agent should reconnect.

@@ -1,0 +1,87 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/wsdial"
+)
+
+// answerTimeout is how long a server has for the request of serverAnswers.
+const answerTimeout = time.Second
+
+// dial connects to the server, and records what the result shows about its health.
+func (r *relay) dial() (*serverConn, error) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		r.watchHandshake(ctx)
+		cancel()
+	})
+	conn, err := dialServer(ctx, r.url, wsdial.Options{
+		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
+	})
+	cancel()
+	watching.Wait()
+	if err != nil && (r.ctx.Err() != nil || r.upgrade.passesRefusal() && errors.Is(err, context.Canceled)) {
+		return nil, err
+	}
+	if r.upgrade.passesRefusal() && isDropped(err) && r.agent.server.isRunning(r.ctx) {
+		err = errServerDropped
+	}
+	explained := r.upgrade.explainDial(err)
+	if isRefused := errors.Is(explained, errRefusedUpgrade); err != nil && !isRefused {
+		r.agent.warn("cannot connect to the WebSocket server; check that the server is running at the agent's URL", err)
+	} else if isRefused && meansDown(err) && r.agent.serverAnswers(r.ctx) {
+		err = explained // 503 concerns only this client, as with a room that is full
+	}
+	if r.agent.server.dialed(err); !meansDown(err) {
+		chans.Wake(r.responded)
+	}
+	return conn, explained
+}
+
+// watchHandshake returns when the handshake should be given up. A paused server answers once it continues, so the handshake stays
+// open while the client waits, unless later ones succeed. If the client has chosen the path, the server may simply ignore that
+// path, and the client's node limits the wait.
+func (r *relay) watchHandshake(ctx context.Context) {
+	a := r.agent
+	for sleep.For(ctx, a.slowHandshake) {
+		answered, left := a.server.hasAnswered(a.slowHandshake/2), chans.IsClosed(r.left)
+		if !r.upgrade.passesRefusal() && (answered || left) {
+			return
+		}
+		if r.upgrade.passesRefusal() && !answered {
+			answered = a.serverAnswers(ctx) || ctx.Err() != nil
+		}
+		if !answered {
+			a.server.dialed(context.DeadlineExceeded)
+		}
+		if left {
+			return
+		}
+	}
+}
+
+// serverAnswers reports whether the server responds at a URL that no client has chosen, and not with a gateway's status.
+func (a *Agent) serverAnswers(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	u, err := roomURL(a.cfg.ServerURL, "")
+	if err != nil {
+		return false
+	}
+	u.Scheme, u.RawQuery = strings.Replace(u.Scheme, "ws", "http", 1), "" // with its query, Socket.IO might open a session
+	response, err := a.transport.RoundTrip((&http.Request{Method: http.MethodGet, URL: u, Header: http.Header{}}).WithContext(ctx))
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	return !meansDown(wsdial.StatusError(response.StatusCode))
+}
