@@ -155,6 +155,7 @@ func TestResponseIsAcknowledgedAsTheClientReads(t *testing.T) {
 		}
 		s.send(part)
 		time.Sleep(Default().RequestTimeout - time.Second)
+		_ = c.SetDeadline(time.Time{})
 		if _, err := io.ReadFull(got.Body, make([]byte, len(part))); err != nil {
 			t.Fatalf("a paused download has ended: %v", err)
 		}

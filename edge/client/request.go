@@ -82,11 +82,11 @@ func (r *request) fail(p *http1.Problem) (keep bool) {
 		return false
 	}
 	r.release()
+	r.count(p.Status)
 	if r.isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
 		r.response.Close = true
 		return false
 	}
-	r.count(p.Status)
 	r.conn.write(r.response.AppendProblem(nil, *p))
 	return !r.response.Close
 }
