@@ -162,7 +162,8 @@ func (r *muxRoom) Open(s *Session) {
 	var body wire.JoinBody
 	if r.m.sendsRegion && s.Region != "" && body.Decode(f.Payload) == nil {
 		body.Region = []byte(s.Region)
-		f.Payload = body.Append(nil)
+		f.Payload = body.Append(pipe.TakeBuffer(len(f.Payload) + 2 + len(s.Region)))
+		defer pipe.ReturnBuffer(f.Payload)
 	}
 	r.sendFrame(&f)
 }

@@ -181,6 +181,7 @@ func TestDotSegmentsPassWhereThePathNamesNoRoom(t *testing.T) {
 		}
 	})
 	w.sendRaw("GET /who/a/..%2Fb HTTP/1.1\r\nHost: query\r\n\r\n").expect(200, "/who/a/..%2Fb")
+	w.sendRaw("GET //other/%zz HTTP/1.1\r\nHost: query\r\n\r\n").expect(400, "invalid escape")
 	w.sendRaw("GET /who/..%2Fdocs/b HTTP/1.1\r\nHost: path\r\n\r\n").expect(400, "dot segment")
 }
 

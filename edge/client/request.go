@@ -1,7 +1,6 @@
 package client
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/subtle"
 	"errors"
@@ -126,6 +125,7 @@ func (r *request) read(h *http1.Request, n int, framing http1.Framing) *http1.Pr
 func (r *request) admit(h *http1.Request, buf []byte) (head wire.RequestHead, p *http1.Problem) {
 	hs := r.conn.hs
 	head.Method = append(buf, h.Method...)
+	r.isEventSource = string(h.Method) == http.MethodGet && string(h.Get("Accept")) == "text/event-stream"
 	call, p := hs.srv.sites.Parse(r.site, h)
 	if p != nil {
 		return head, p
@@ -138,7 +138,6 @@ func (r *request) admit(h *http1.Request, buf []byte) (head wire.RequestHead, p 
 	if p = r.identify(&claims, call.Room, peer.Addr); p != nil {
 		return head, p
 	}
-	r.isEventSource = string(h.Method) == http.MethodGet && string(h.Get("Accept")) == "text/event-stream"
 	r.safe = string(h.Method) == http.MethodGet || r.response.ToHead
 	head.Target = call.AppendTarget(head.Method[len(head.Method):])
 	head.Headers = call.AppendHeaders(head.Target[len(head.Target):], peer)
@@ -182,8 +181,7 @@ func (c *requestConn) authorize(call *gateway.Call) (claims Claims, p *http1.Pro
 	return claims, nil
 }
 
-// rememberedToken is a connection's last token with application data. The Authenticator need not cache such tokens, and a
-// signature costs more than a request.
+// rememberedToken is a connection's last valid token. It is checked again after a second, in case its key was removed.
 type rememberedToken struct {
 	token  []byte
 	claims Claims
@@ -191,12 +189,13 @@ type rememberedToken struct {
 }
 
 func (t *rememberedToken) verify(s *Server, token []byte) (Claims, error) {
-	if subtle.ConstantTimeCompare(token, t.token) == 1 && time.Now().Before(t.until) {
+	now := time.Now()
+	if subtle.ConstantTimeCompare(token, t.token) == 1 && now.Before(t.until) && (t.claims.Expires.IsZero() || now.Before(t.claims.Expires)) {
 		return t.claims, nil
 	}
 	claims, err := s.verifyToken(token)
-	if err == nil && len(claims.Data) > 0 {
-		*t = rememberedToken{bytes.Clone(token), claims, time.Now().Add(time.Second)}
+	if err == nil {
+		*t = rememberedToken{append(t.token[:0], token...), claims, now.Add(time.Second)}
 	}
 	return claims, err
 }

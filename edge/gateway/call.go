@@ -70,7 +70,7 @@ func (s Sites) Parse(site Site, r *http1.Request) (Call, *http1.Problem) {
 		return c, &http1.Problem{
 			Status: http.StatusMethodNotAllowed, Code: "method_not_allowed", Headers: "Allow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS\r\n",
 		}
-	case (site.Route == nil || site.Route.HasPathRule()) && !isPlainPath(r.Path):
+	case !isPlainPath(r.Path, site.Route != nil && !site.Route.HasPathRule()):
 		return c, http1.BadRequest("The path has a dot segment or an invalid escape.")
 	case site.Route == nil && r.Get("Service-Worker") != nil:
 		return c, Forbidden("A service worker needs a host of its own; see 'trunkline apps route set'.")
@@ -101,13 +101,13 @@ func (s Sites) Parse(site Site, r *http1.Request) (Call, *http1.Problem) {
 
 // isPlainPath reports whether every server finds the same segments at the start of a path. Some decode a slash, take a
 // backslash for one, or drop a segment's parameters before they resolve "..".
-func isPlainPath(path []byte) bool {
+func isPlainPath(path []byte, allowDots bool) bool {
 	if bytes.IndexByte(path, '%') < 0 && bytes.IndexByte(path, '.') < 0 {
 		return true
 	}
 	decoded, err := url.PathUnescape(string(path))
 	for segment := range strings.FieldsFuncSeq(decoded, func(c rune) bool { return c == '/' || c == '\\' }) {
-		if segment, _, _ = strings.Cut(segment, ";"); segment == "." || segment == ".." {
+		if segment, _, _ = strings.Cut(segment, ";"); !allowDots && (segment == "." || segment == "..") {
 			return false
 		}
 	}
