@@ -3,6 +3,7 @@ package sdk
 import (
 	"fmt"
 	"net/http"
+	"runtime"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
@@ -20,6 +21,26 @@ func TestDetachedResponseLeavesAfterTheCommitOfItsDo(t *testing.T) {
 	f.send(post("/", "")).expect("200 <nil>.")
 	expectStored(t, string(dir), 2, "a")
 	f.send(post("/", "")).expect(closedWith(wire.CodeUndelivered)) // expectStored has fenced the backend
+}
+
+func TestFencedBackendCompletesNoDetachedResponse(t *testing.T) {
+	dir := store.Dir(t.TempDir())
+	f := startRequests(t, dir, 1, func(r *Room, _ http.ResponseWriter, req *http.Request, _ Caller) {
+		detachFunc(req, func(w http.ResponseWriter, req *http.Request) {
+			if req.URL.Path == "/fence" {
+				_, _, _ = store.Open(t.Context(), dir, 2, 9)
+				_ = r.Do(func() {})
+				r.post(event{kind: evSave}) // finds the content unchanged
+				w.Header().Set("Content-Length", "40000")
+				_, _ = w.Write(make([]byte, 40000))
+				for r.b.busyRooms.Load() > 0 {
+					runtime.Gosched()
+				}
+			}
+		})
+	})
+	f.send(post("/", "")).expect("200")
+	f.send(post("/fence", "")).expect(closedWith(wire.CodeUndelivered))
 }
 
 func TestDetachedHandlerLearnsOfAMoveFromDo(t *testing.T) {

@@ -103,7 +103,8 @@ func (w *responseWriter) Write(p []byte) (int, error) {
 		return 0, w.out.ctx.Err()
 	}
 	w.written += int64(len(p))
-	if w.body = append(w.body, p...); w.streaming && len(w.body) >= w.out.chunkSize() {
+	// The write that completes a declared length stays here, because the client would take it for the end.
+	if w.body = append(w.body, p...); w.streaming && len(w.body) >= w.out.chunkSize() && w.written != w.length {
 		if err := w.send(false); err != nil {
 			return 0, err
 		}

@@ -150,17 +150,21 @@ func (st *storedRoom) save() error {
 		err = st.commit(store.State{
 			Content: bytes.Clone(content), Handled: st.handledMessages(), Failed: st.committed.Failed, Requests: st.keysToCommit(),
 		})
+		if err == nil { // a skipped commit does not show that the backend still has the room
+			st.unsavedDo.Store(false)
+		}
 	}
 	if st.dirty, st.differs = err != nil, err != nil; err == nil { // a failed commit may have reached the store
 		st.newKeys, st.skipDelay = nil, true
-		st.unsavedDo.Store(false)
 	}
 	return err
 }
 
 // confirm commits the room for a detached response. It fails if the room can never commit again.
 func (st *storedRoom) confirm() error {
-	st.differs = st.differs || st.dirty
+	if st.unsavedDo.Load() {
+		st.dirty, st.differs = true, true
+	}
 	if st.saveWithRetries(); st.dirty {
 		return errAbandoned
 	}
