@@ -198,6 +198,7 @@ bench-docs: build-bench ## run the benchmarks of docs/reference/performance.md; 
 	bin/trunkline-bench echo --native --window 8 --nodes 2
 	bin/trunkline-bench echo --native --window 8 --nodes 2 --size 1024
 	bin/trunkline-bench isolation --rounds 6
+	bin/trunkline-bench requests --rounds 5 --duration 1500ms
 
 bench-peers: build-bench ## compare with HAProxy and nginx (installs their Debian packages)
 	@missing=; for peer in haproxy nginx; do command -v $$peer >/dev/null || missing="$$missing $$peer"; done; \
