@@ -12,7 +12,7 @@ import (
 //	2: backend versions, bans, moves, rooms that follow their players, resending to clients, reasons for a backend's end,
 //	   and revocations that wait for the lease
 //	3: apps whose rooms end with their backend, the public keys of secrets from format 1, changes of the profile,
-//	   HTTP requests to rooms, and the host names of apps
+//	   HTTP requests to rooms, the host names of apps, and the reminders of alarms
 const MaxLevel = 3
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.

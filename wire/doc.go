@@ -113,6 +113,8 @@
 //	32 Nodes          │ addresses as text, each IP:PORT, separated by one space │
 //	                  With FeatureNodes. B to O and C to E, it names the address that the dialer has reached. The node responds
 //	                  with at most MaxNodes addresses of the cluster, the best first, and again when they change.
+//	33 Alarm          │ room u64 │ epoch u64 │ index u64 │ size u32 │ reason
+//	                  With FeatureAlarms. size is an AlarmKind, and index the alarm's time in Unix milliseconds, or 0 for none.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //
@@ -143,6 +145,16 @@
 //
 // A session with AgentTransport is a WebSocket, and an ordinary session. After status 101, E completes the upgrade. Any other
 // status rejects it, and has its whole body in the same message. A resumed session gets no second ResponseHead.
+//
+// # Alarms
+//
+// A room's alarm is in its store, and the cluster keeps a reminder to load the room. Before B first commits an alarm in an epoch,
+// it sends AlarmHold. O commits a reminder that is due at once, and echoes the frame, or answers with AlarmRefused or NotOwner.
+// B repeats an unanswered AlarmHold. AlarmReport tells O the committed time, which O only shows to operators. AlarmRest directly
+// precedes a RoomRelease, whose log entry then sets the reminder to that time, or removes it. Without AlarmRest, it stays due.
+//
+// When a reminder is due and its room is not loaded, a node sends the room a GET request with RequestWake. B loads the room and
+// answers with status 204.
 //
 // # Unreliable messages
 //

@@ -311,6 +311,7 @@ var layouts = [typeEnd]layout{
 	Handled:      {"handled", fRoom | fEpoch | fClient | fIndex | fUser, 0},
 	Sequence:     {"sequence", fChannel | fSeq | fIndex, 0},
 	Nodes:        {"nodes", fPayload, 0},
+	Alarm:        {"alarm", fRoom | fEpoch | fIndex | fSize | fReason, 0},
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

@@ -94,6 +94,11 @@ var goldenFrames = []struct {
 	},
 	{"sequence", Frame{Type: Sequence, Channel: 7, Seq: 9, Index: 8}, "00000016 1f 00 00000007 0000000000000009 0000000000000008"},
 	{"nodes", Frame{Type: Nodes, Payload: []byte("[::1]:80")}, "0000000a 20 00 5b3a3a315d3a3830"},
+	{
+		"alarm",
+		Frame{Type: Alarm, Room: 1, Epoch: 2, Index: 3, Size: uint32(AlarmRefused), Payload: []byte("no")},
+		"00000020 21 00 0000000000000001 0000000000000002 0000000000000003 00000004 6e6f",
+	},
 }
 
 func clientIDOf(s string) (id ClientID) {

@@ -92,6 +92,7 @@ const (
 	RequestServer                             // the token has the claim "server", and is signed with the app's secret
 	RequestRepeated                           // a backend may have handled this request with an Idempotency-Key already
 	RequestAgentPath                          // the client came to /agent/, and Headers has only the subprotocols that it offers
+	RequestWake                               // a node asks to load the room for its alarm; no handler sees the request
 )
 
 // RequestHead is the value of JoinBody.Request: an HTTP request, or a WebSocket upgrade, without its body.

@@ -39,6 +39,7 @@ const (
 	Handled
 	Sequence
 	Nodes
+	Alarm
 	typeEnd
 )
 
