@@ -25,6 +25,8 @@ type State struct {
 	Name string
 	// Requests lists the keyed requests that Content includes, oldest first. SDKs of version 0.2.0 cannot open such a state.
 	Requests []Request
+	// Alarm is the room's alarm. SDKs of version 0.2.0 cannot open a state that has one.
+	Alarm Alarm
 }
 
 // Message identifies one message of a client.
@@ -61,6 +63,9 @@ var (
 func (s State) check() error {
 	if slices.ContainsFunc(s.Requests, func(r Request) bool { return !r.valid() }) {
 		return errors.New("a request has an invalid status or response")
+	}
+	if s.Alarm != (Alarm{}) && !s.Alarm.valid() {
+		return errors.New("the alarm has an invalid time")
 	}
 	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
 	for _, m := range slices.Concat(s.Handled, s.Failed) {

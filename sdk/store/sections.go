@@ -26,8 +26,24 @@ func (r *Request) valid() bool {
 	return r.Status >= 200 && r.Status <= 999 && (len(r.Response) == 0 || wire.Headers(in.Field16()).Valid() && !in.Failed)
 }
 
+// Alarm is a room's alarm. The zero value means that the room has none.
+type Alarm struct {
+	// Time is in Unix milliseconds, from 1 to [MaxAlarmTime].
+	Time int64
+	// Retries counts the runs of the alarm's handler that have failed.
+	Retries uint8
+}
+
+// MaxAlarmTime is the last millisecond of the year 9999.
+const MaxAlarmTime = 253402300799999
+
+func (a Alarm) valid() bool { return a.Time > 0 && a.Time <= MaxAlarmTime }
+
 const (
 	tagRequests = 1
+	tagAlarm    = 2
+	// alarmSize covers the time and the retries.
+	alarmSize = 8 + 1
 	// requestSize covers the hashes, the status and the length of the response.
 	requestSize = 16 + 16 + 2 + 4
 	// sectionHeaderSize covers the tag and the length.
@@ -35,11 +51,14 @@ const (
 )
 
 // sectionsSize returns the size of the encoded sections with their count, or 0 if the state has none.
-func (s *State) sectionsSize() int {
-	if len(s.Requests) == 0 {
-		return 0
+func (s *State) sectionsSize() (size int) {
+	if len(s.Requests) > 0 {
+		size += sectionHeaderSize + s.requestsSize()
 	}
-	return 1 + sectionHeaderSize + s.requestsSize()
+	if s.Alarm.Time != 0 {
+		size += sectionHeaderSize + alarmSize
+	}
+	return size + min(size, 1)
 }
 
 func (s *State) requestsSize() (size int) {
@@ -50,7 +69,22 @@ func (s *State) requestsSize() (size int) {
 }
 
 func (s *State) appendSections(b []byte) []byte {
-	b = binary.BigEndian.AppendUint32(append(b, 1, tagRequests), uint32(s.requestsSize()))
+	count := len(b)
+	b = append(b, 0)
+	if len(s.Requests) > 0 {
+		b[count]++
+		b = s.appendRequests(b)
+	}
+	if s.Alarm.Time != 0 {
+		b[count]++
+		b = binary.BigEndian.AppendUint32(append(b, tagAlarm), alarmSize)
+		b = append(binary.BigEndian.AppendUint64(b, uint64(s.Alarm.Time)), s.Alarm.Retries)
+	}
+	return b
+}
+
+func (s *State) appendRequests(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(append(b, tagRequests), uint32(s.requestsSize()))
 	for i := range s.Requests {
 		r := &s.Requests[i]
 		b = binary.BigEndian.AppendUint16(append(append(b, r.Key[:]...), r.Fingerprint[:]...), r.Status)
@@ -69,16 +103,31 @@ func (s *State) readSections(in *unpack.Reader) error {
 		tag, section := in.U8(), unpack.Reader{Rest: in.Take(uint64(in.U32()))}
 		if !section.More() || tag <= previous {
 			return errDamaged
-		} else if previous = tag; tag != tagRequests {
+		}
+		var valid bool
+		switch previous = tag; tag {
+		case tagRequests:
+			valid = s.readRequests(&section)
+		case tagAlarm:
+			s.Alarm = Alarm{Time: int64(section.U64()), Retries: section.U8()}
+			valid = s.Alarm.valid() && !section.Failed && !section.More()
+		default:
 			return errNewer
 		}
-		for section.More() {
-			r := Request{Key: [16]byte(section.Fixed(16)), Fingerprint: [16]byte(section.Fixed(16)), Status: section.U16()}
-			if r.Response = section.Take(uint64(section.U32())); section.Failed || !r.valid() {
-				return errDamaged
-			}
-			s.Requests = append(s.Requests, r)
+		if !valid {
+			return errDamaged
 		}
 	}
 	return nil
+}
+
+func (s *State) readRequests(section *unpack.Reader) (valid bool) {
+	for section.More() {
+		r := Request{Key: [16]byte(section.Fixed(16)), Fingerprint: [16]byte(section.Fixed(16)), Status: section.U16()}
+		if r.Response = section.Take(uint64(section.U32())); section.Failed || !r.valid() {
+			return false
+		}
+		s.Requests = append(s.Requests, r)
+	}
+	return true
 }

@@ -14,12 +14,43 @@ import (
 )
 
 // documentedRecord returns the golden bytes of a state with keyed requests.
-func documentedRecord(t testing.TB) []byte {
+func documentedRecord(t testing.TB) []byte { return documentedRecords(t)[0] }
+
+// documentedRecords returns the golden bytes of a state with keyed requests, and those of a state with an alarm.
+func documentedRecords(t testing.TB) (records [][]byte) {
 	text, err := os.ReadFile("../../docs/internals/design/store.md")
 	testenv.Check(t, err)
-	data, err := hex.DecodeString(strings.Join(strings.Fields(string(regexp.MustCompile("54525332[^`]*").Find(text))), ""))
+	for _, block := range regexp.MustCompile("54525332[^`]*").FindAllString(string(text), -1) {
+		data, err := hex.DecodeString(strings.Join(strings.Fields(block), ""))
+		testenv.Check(t, err)
+		records = append(records, data)
+	}
+	return records
+}
+
+func TestAlarmRecordHasGoldenBytes(t *testing.T) {
+	golden := documentedRecords(t)[1]
+	r, err := decodeRecord(golden)
 	testenv.Check(t, err)
-	return data
+	if string(r.state.Content) != "hi" || r.state.Alarm != (Alarm{Time: 1800000000000, Retries: 2}) || !bytes.Equal(r.encode(), golden) {
+		t.Fatalf("got %+v, which encodes as %x", r, r.encode())
+	}
+	r.state.Requests = []Request{{Status: 200}}
+	if both, err := decodeRecord(r.encode()); err != nil || both.state.Alarm != r.state.Alarm || len(both.state.Requests) != 1 {
+		t.Errorf("with a request: got %+v and %v", both, err)
+	}
+}
+
+func TestInvalidAlarmIsNotCommittedOrRead(t *testing.T) {
+	w, _ := open(t, memory{}, 1)
+	for _, alarm := range []Alarm{{Retries: 1}, {Time: -1}, {Time: MaxAlarmTime + 1}} {
+		if w.Commit(t.Context(), State{Alarm: alarm}) == nil {
+			t.Errorf("committed %+v", alarm)
+		}
+		if _, err := decodeRecord(record{kind: kindState, state: State{Alarm: alarm}}.encode()); err == nil && alarm.Time != 0 {
+			t.Errorf("read %+v", alarm)
+		}
+	}
 }
 
 func TestKeyedRecordHasGoldenBytes(t *testing.T) {
@@ -43,7 +74,7 @@ func TestRecordOfANewerSDKIsRefusedAndKept(t *testing.T) {
 	for name, offset := range map[string]int{"magic": 3, "tag": headerSize + 2*4 + 1} {
 		data := documentedRecord(t)
 		data = data[:len(data)-sha256.Size]
-		data[offset]++
+		data[offset] += 2
 		sum := sha256.Sum256(data)
 		bucket := memory{recordName(4): append(data, sum[:]...)}
 		before := maps.Clone(bucket)
