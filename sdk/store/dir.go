@@ -14,6 +14,9 @@ import (
 // their contexts, because file operations cannot be canceled.
 type Dir string
 
+// tempPrefix starts the name of a temporary file, which a crash can leave behind.
+const tempPrefix = "tmp-"
+
 // Create implements [Bucket]. It links a complete temporary file to the name, which fails if the name exists.
 func (d Dir) Create(_ context.Context, folder, name string, data []byte) error {
 	// The root is never created, so that a missing mount causes an error.
@@ -26,7 +29,7 @@ func (d Dir) Create(_ context.Context, folder, name string, data []byte) error {
 			return err
 		}
 	}
-	temp := filepath.Join(dir, "tmp-"+rand.Text())
+	temp := filepath.Join(dir, tempPrefix+rand.Text())
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o660)
 	if err != nil {
 		return err

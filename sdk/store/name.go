@@ -5,38 +5,53 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// nameFile holds the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing.
-const nameFile = "name"
+// firstNameFile holds the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing.
+// A writer other than the room's first appends its seal's number, so that a paused Delete cannot remove the name of a later room.
+const firstNameFile = "name"
+
+func isNameFile(file string) bool {
+	number, ok := strings.CutPrefix(file, firstNameFile+"-")
+	_, numbered := recordNumber(number)
+	return ok && numbered || file == firstNameFile
+}
 
 func isRoomName(name string) bool {
 	return name != "" && len(name) <= wire.MaxRoomName && utf8.ValidString(name)
 }
 
 func (w *Writer) readName(ctx context.Context) (string, error) {
-	if !w.named {
+	if w.nameFile == "" {
 		return "", nil
 	}
-	data, err := w.bucket.Read(ctx, w.folder, nameFile)
-	if err == nil && !isRoomName(string(data)) {
-		return "", fmt.Errorf("the file %s/%s is damaged; write the room's name to it", w.folder, nameFile)
+	data, err := w.bucket.Read(ctx, w.folder, w.nameFile)
+	if errors.Is(err, fs.ErrNotExist) { // a Delete has removed it
+		w.nameFile = ""
+		return "", nil
+	} else if err == nil && !isRoomName(string(data)) {
+		return "", fmt.Errorf("the file %s/%s is damaged; write the room's name to it", w.folder, w.nameFile)
 	}
 	return string(data), err
 }
 
 func (w *Writer) createName(ctx context.Context, name string) error {
-	if w.named || name == "" {
+	if w.nameFile != "" || name == "" {
 		return nil
 	} else if !isRoomName(name) {
 		return wire.ErrRoomName
 	}
-	if err := w.bucket.Create(ctx, w.folder, nameFile, []byte(name)); err != nil && !errors.Is(err, fs.ErrExist) {
+	file := firstNameFile
+	if w.sealName != recordName(1) {
+		file += "-" + w.sealName
+	}
+	if err := w.bucket.Create(ctx, w.folder, file, []byte(name)); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	w.named = true
+	w.nameFile = file
 	return nil
 }

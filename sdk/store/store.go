@@ -60,12 +60,13 @@ type Writer struct {
 	current  uint64 // number of the newest state, or 0
 	previous uint64 // number of the state before current, or 0
 	pending  []byte // the record that a failed Create may have written as next
-	named    bool   // the folder has a nameFile
+	nameFile string // the file with the room's name, or empty
+	deletion deletion
 }
 
 func folderName(room wire.RoomID) string { return "room-" + room.String() }
 
-// Exists reports whether a room was ever opened. Unlike [Open], it writes nothing.
+// Exists reports whether a room was ever opened, even if it was deleted since. Unlike [Open], it writes nothing.
 func Exists(ctx context.Context, bucket Bucket, room wire.RoomID) (bool, error) {
 	numbers, _, err := listFolder(ctx, bucket, folderName(room))
 	if err != nil {
@@ -151,8 +152,10 @@ func (w *Writer) createSeal(ctx context.Context, number uint64) (older []uint64,
 	if again != nil && !errors.Is(again, fs.ErrExist) {
 		return nil, again
 	}
-	numbers, named, err := listFolder(ctx, w.bucket, w.folder)
-	w.named = named
+	numbers, nameFile, err := listFolder(ctx, w.bucket, w.folder)
+	if w.current > 0 { // otherwise the file may belong to a deleted room, and may disappear
+		w.nameFile = nameFile
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -172,6 +175,9 @@ func (w *Writer) OpensSinceCommit() uint64 { return w.next - 1 - w.current }
 // may be stored too. After [ErrFenced], all further commits fail. After any other error, the caller can commit again.
 func (w *Writer) Commit(ctx context.Context, state State) error {
 	err := state.check()
+	if w.deletion.started {
+		err = errDeleted
+	}
 	if err == nil { // the name comes first, so that a crash never leaves the content without it
 		err = w.createName(ctx, state.Name)
 	}
@@ -217,16 +223,18 @@ func (w *Writer) expectFile(ctx context.Context, name string, want []byte) error
 	return err
 }
 
-// listFolder returns the numbers of a folder's records in ascending order, and reports whether the folder has a nameFile.
-func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, named bool, err error) {
+// listFolder returns the numbers of a folder's records in ascending order, and its newest name file.
+func listFolder(ctx context.Context, bucket Bucket, folder string) (numbers []uint64, nameFile string, err error) {
 	names, err := bucket.List(ctx, folder)
 	for _, name := range names {
-		if number, err := strconv.ParseUint(name, 10, 64); err == nil && len(name) == nameLength {
+		if number, ok := recordNumber(name); ok {
 			numbers = append(numbers, number)
+		} else if isNameFile(name) {
+			nameFile = max(nameFile, name)
 		}
 	}
 	slices.Sort(numbers)
-	return numbers, slices.Contains(names, nameFile), err
+	return numbers, nameFile, err
 }
 
 func (w *Writer) read(ctx context.Context, number uint64) (record, error) {
@@ -243,6 +251,11 @@ func (w *Writer) read(ctx context.Context, number uint64) (record, error) {
 		return record{}, fmt.Errorf("record %d is damaged; restore the folder %s from a backup", number, w.folder)
 	}
 	return r, nil
+}
+
+func recordNumber(name string) (number uint64, ok bool) {
+	number, err := strconv.ParseUint(name, 10, 64)
+	return number, err == nil && len(name) == nameLength
 }
 
 func recordName(number uint64) string { return fmt.Sprintf("%0*d", nameLength, number) }

@@ -1,0 +1,61 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+var errDeleted = errors.New("the room was deleted; open it again")
+
+// deletion is the progress of [Writer.Delete].
+type deletion struct {
+	started   bool
+	committed bool     // the tombstone is in the store
+	files     []string // what is left to remove after that
+}
+
+// Delete removes the room's states and its name. One small record stays, which fences earlier writers, so [Exists] still reports
+// true. If Delete returns nil, the next Open finds no commit. After an error, the room is either whole or deleted, and unless the
+// error is [ErrFenced], the caller can call Delete again. Commit fails after any call of Delete.
+func (w *Writer) Delete(ctx context.Context) (err error) {
+	d := &w.deletion
+	if d.started = true; !d.committed {
+		d.files, err = w.createTombstone(ctx)
+		d.committed = err == nil
+	}
+	for err == nil && len(d.files) > 0 {
+		if err = w.bucket.Delete(ctx, w.folder, d.files[0]); err == nil {
+			d.files = d.files[1:]
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("delete %s: %w", w.folder, err)
+	}
+	return nil
+}
+
+// createTombstone commits a seal that refers to no state, and returns the files that this makes obsolete. It lists them before the
+// commit, whose success then proves that none belongs to a later writer.
+func (w *Writer) createTombstone(ctx context.Context) ([]string, error) {
+	if w.pending != nil {
+		if err := w.createPending(ctx); err != nil {
+			return nil, err
+		}
+	}
+	files, err := w.bucket.List(ctx, w.folder)
+	if err != nil {
+		return nil, err
+	}
+	files = slices.DeleteFunc(files, func(file string) bool {
+		if number, ok := recordNumber(file); ok {
+			return number >= w.next
+		}
+		return !isNameFile(file) && !strings.HasPrefix(file, tempPrefix)
+	})
+	slices.Sort(files)
+	w.pending = record{kind: kindSeal, epoch: w.epoch, state: State{Content: []byte("deleted")}}.encode()
+	return files, w.createPending(ctx)
+}
