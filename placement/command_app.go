@@ -43,8 +43,8 @@ func (s *SetApp) apply(c *tableState, index uint64) Result {
 	return Result{Outcome: Done}
 }
 
-// DeleteApp marks an app's backends as gone, removes its bans and routes, and blocks new registrations. The app stays in the
-// table until its last row is removed.
+// DeleteApp marks an app's backends as gone, removes its bans, routes and reminders, and blocks new registrations. The app stays
+// in the table until its last row is removed.
 type DeleteApp struct {
 	App    wire.AppID
 	Expect uint64 // expected App.Version
@@ -66,6 +66,7 @@ func (d *DeleteApp) apply(c *tableState, _ uint64) Result {
 	c.listed.remove(e)
 	e.indexed.Store(false)
 	e.deleting, e.listed, e.secrets, e.settings = true, false, nil, AppSettings{}
+	e.reminders = nil
 	if c.bans.appCounts[d.App] > 0 {
 		c.bans.removeMatching(func(b Ban) bool { return b.App == d.App })
 	}

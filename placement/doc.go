@@ -13,6 +13,11 @@
 //
 // A row's taint names the room's previous backend, which may hold a stale copy. Choose avoids that backend if it can.
 //
+// # Reminders
+//
+// A reminder says when a room must be loaded for its alarm, and outlives the row. Only the holder of the row's epoch changes it:
+// HoldReminder makes it due at once, and Rest sets or removes it together with the row.
+//
 // # Writing
 //
 // Table.Apply applies a log entry, which is a list of commands. Commands are compare-and-set operations, and report a failed

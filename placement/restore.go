@@ -84,7 +84,9 @@ func readSnapshot(r io.Reader, known uint16) (*tableState, error) {
 		if in.failed || len(in.b) > 0 {
 			return nil, snapshotError("section %d is malformed", tag)
 		}
-		s.lastTag = tag
+		if tag != sectionReminders {
+			s.lastTag = tag
+		}
 	}
 	if n, _ := io.ReadFull(r, magic[:1]); n > 0 {
 		return nil, snapshotError("trailing bytes after the last section")
@@ -123,6 +125,9 @@ func (s *restorer) nextSection() (byte, []byte, error) {
 
 // readSection decodes one section. Sections are ordered by tag, and a long list may span several sections.
 func (s *restorer) readSection(tag byte, in *codec) error {
+	if tag == sectionReminders && s.lastTag == sectionRecords {
+		return s.readReminders(in)
+	}
 	list := tag >= sectionApps && tag <= sectionRequests
 	if tag < s.lastTag || tag == s.lastTag && !list || tag > sectionEnd || s.lastTag == 0 && tag != sectionHead {
 		return snapshotError("unexpected section %d after section %d", tag, s.lastTag)

@@ -42,6 +42,7 @@ const (
 	sectionRequests
 	sectionRecords
 	sectionEnd
+	sectionReminders // any number of these precede sectionEnd
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -74,7 +75,7 @@ type snapshotApp struct {
 }
 
 // Snapshot returns the current state of the table. Shards are copied on write, so the cost of the call is independent of the
-// number of rows.
+// number of rows. Reminders are copied at once.
 func (t *Table) Snapshot() *Snapshot {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -88,6 +89,7 @@ func (t *Table) Snapshot() *Snapshot {
 		var f snapshotApp
 		if e != nil {
 			f = snapshotApp{appData: e.appData, id: e.id, ok: true}
+			f.reminders = maps.Clone(e.reminders)
 		}
 		s.apps = append(s.apps, f)
 	}
@@ -119,6 +121,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 	s.writeRows(o, apps, backends, taints)
 	s.writeRequests(o)
 	o.writeSection(sectionRecords, s.appendBans(s.appendRoutes(s.appendRecords(o.buffer()))))
+	s.writeReminders(o, apps)
 	end := o.sum.Sum(binary.BigEndian.AppendUint64(nil, uint64(s.rows)))
 	o.writeSection(sectionEnd, end)
 	if o.err != nil {

@@ -293,6 +293,8 @@ var commandsByKind = map[Kind]func() Command{
 	KindExpireBans:        func() Command { return new(ExpireBans) },
 	KindPutRoute:          func() Command { return new(PutRoute) },
 	KindDeleteRoute:       func() Command { return new(DeleteRoute) },
+	KindHoldReminder:      func() Command { return new(HoldReminder) },
+	KindRest:              func() Command { return new(Rest) },
 }
 
 // AppendEntry appends an encoded entry to dst. It does not check sizes, so the caller must enforce MaxEntry and the field

@@ -141,14 +141,15 @@ func SecretOf(secret string) Secret {
 
 // App is a tenant. Secrets and Settings.PinnedLogin alias the table's memory and must not be modified.
 type App struct {
-	ID       wire.AppID
-	Listed   bool     // an operator created or configured the app with SetApp
-	Version  uint64   // index of the entry that last changed the app's secrets or settings
-	Secrets  []Secret // an unlisted app has a single secret, which hashes to the app ID
-	Settings AppSettings
-	MaxRooms int // Settings.MaxRooms or the default
-	Rooms    int
-	Live     int // number of live backends
+	ID        wire.AppID
+	Listed    bool     // an operator created or configured the app with SetApp
+	Version   uint64   // index of the entry that last changed the app's secrets or settings
+	Secrets   []Secret // an unlisted app has a single secret, which hashes to the app ID
+	Settings  AppSettings
+	MaxRooms  int // Settings.MaxRooms or the default
+	Rooms     int
+	Reminders int
+	Live      int // number of live backends
 }
 
 // HasSecret reports in constant time whether the app has a secret with the given SHA-256 hash.
@@ -174,13 +175,14 @@ type ChangeKind uint8
 const (
 	RowChanged ChangeKind = iota + 1 // a row was created, moved or confirmed, or its taint was cleared
 	RowRemoved
-	BackendChanged // a backend registered, reattached or changed its drain state
-	BackendLeft    // a backend has ended, so its rooms can move
-	AppChanged     // SetApp created or updated an app
-	AppRemoved     // an app was deleted by an operator, or dropped as unused
-	NodesChanged   // a lease opened or ended, or a node was bound, unbound or revoked
-	KeysChanged    // a token key was added, retired or removed
-	UserBanned     // PutBan banned a user of the app
+	BackendChanged  // a backend registered, reattached or changed its drain state
+	BackendLeft     // a backend has ended, so its rooms can move
+	AppChanged      // SetApp created or updated an app
+	AppRemoved      // an app was deleted by an operator, or dropped as unused
+	NodesChanged    // a lease opened or ended, or a node was bound, unbound or revoked
+	KeysChanged     // a token key was added, retired or removed
+	UserBanned      // PutBan banned a user of the app
+	ReminderChanged // a room's reminder was held, set or removed
 )
 
 // Change describes one effect of the entry at Index.

@@ -1,0 +1,186 @@
+package placement
+
+import (
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// RemindersLevel is the feature level that adds reminders.
+const RemindersLevel = 3
+
+// Reminder says that a room must be loaded from a certain time on, because its store has an alarm. It outlives the room's row.
+type Reminder struct {
+	App  wire.AppID
+	Room wire.RoomID
+	At   int64 // Unix milliseconds, or 0 if the reminder is held
+}
+
+// Held reports whether the reminder is due at once, because only the room's store knows the alarm's time.
+func (r Reminder) Held() bool { return r.At == 0 }
+
+// reminderSet has the reminders of one app. A positive value is a time. A negative value marks a held reminder, and is the negated
+// log index of its last HoldReminder.
+type reminderSet map[wire.RoomID]int64
+
+// Reminder returns a room's reminder.
+func (t *Table) Reminder(app wire.AppID, room wire.RoomID) (Reminder, bool) {
+	c, done := t.readLock()
+	defer done()
+	e := c.appIndex.find(app)
+	if e == nil {
+		return Reminder{}, false
+	}
+	value, ok := e.reminders[room]
+	return Reminder{app, room, max(value, 0)}, ok
+}
+
+// Reminders yields a copy of an app's reminders, in unspecified order. To keep up with them afterwards, follow Table.Changes
+// for ReminderChanged and AppRemoved.
+func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
+	return func(yield func(Reminder) bool) {
+		var set reminderSet
+		c, done := t.readLock()
+		if e := c.appIndex.find(app); e != nil {
+			set = maps.Clone(e.reminders)
+		}
+		done()
+		for room, value := range set {
+			if !yield(Reminder{app, room, max(value, 0)}) {
+				return
+			}
+		}
+	}
+}
+
+// putReminder reports false if the reminder is new, and the app has as many reminders as it may have rooms.
+func (c *tableState) putReminder(e *appEntry, room wire.RoomID, value int64) bool {
+	if _, known := e.reminders[room]; !known && len(e.reminders) >= e.roomLimit() {
+		return false
+	}
+	if e.reminders == nil {
+		e.reminders = reminderSet{}
+	}
+	e.reminders[room] = value
+	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
+	return true
+}
+
+func (c *tableState) removeReminder(e *appEntry, room wire.RoomID) {
+	if _, known := e.reminders[room]; !known {
+		return
+	}
+	if delete(e.reminders, room); len(e.reminders) == 0 {
+		e.reminders = nil // a map never shrinks
+	}
+	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
+}
+
+// HoldReminder makes a room's reminder due at once. The outcome is Stale unless the row has Epoch and a live backend, and Full if
+// the app has as many reminders as it may have rooms.
+type HoldReminder struct {
+	App   wire.AppID
+	Room  wire.RoomID
+	Epoch wire.Epoch
+}
+
+func (*HoldReminder) Kind() Kind { return KindHoldReminder }
+
+func (*HoldReminder) NeedsLevel() uint16 { return RemindersLevel }
+
+func (h *HoldReminder) layout(c *codec) { c.app(&h.App).room(&h.Room).epoch(&h.Epoch) }
+
+func (h *HoldReminder) apply(c *tableState, index uint64) Result {
+	e, row, known := c.findRow(h.App, h.Room)
+	switch {
+	case c.level < RemindersLevel:
+		return Result{Outcome: Refused}
+	case !known || row.epoch != h.Epoch || c.backends.get(row.backend).Gone:
+		return Result{Outcome: Stale}
+	case !c.putReminder(e, h.Room, -int64(index)):
+		return Result{Outcome: Full}
+	}
+	return Result{Outcome: Done}
+}
+
+// Rest is a ReleaseAttached that also sets the room's reminder, if it removes the row. Without a row it changes nothing, because
+// the room may have rested again since. At the app's limit, a room without a reminder gets none.
+type Rest struct {
+	ReleaseAttached
+	At int64 // Unix milliseconds, or 0 to remove the reminder
+	// Seen is the proposer's table index. A reminder that was held after it stays held: the proposal is then late, and the
+	// backend has loaded the room again in the same epoch.
+	Seen uint64
+}
+
+func (*Rest) Kind() Kind { return KindRest }
+
+func (*Rest) NeedsLevel() uint16 { return RemindersLevel }
+
+func (r *Rest) layout(c *codec) {
+	r.ReleaseAttached.layout(c)
+	c.i64(&r.At).u64(&r.Seen)
+}
+
+func (r *Rest) apply(c *tableState, index uint64) Result {
+	if c.level < RemindersLevel || r.At < 0 {
+		return Result{Outcome: Refused}
+	}
+	// The reminder changes first, because it decides whether the app outlives its last row.
+	e, row, known := c.findRow(r.App, r.Room)
+	removesRow := known && row.epoch == r.Epoch && c.backends.get(row.backend).Gen == r.Gen &&
+		row.epoch != wire.MakeEpoch(c.cluster.Generation, index)
+	switch {
+	case !removesRow || e.deleting:
+	case e.reminders[r.Room] < 0 && uint64(-e.reminders[r.Room]) > r.Seen:
+	case r.At == 0:
+		c.removeReminder(e, r.Room)
+	default:
+		c.putReminder(e, r.Room, r.At)
+	}
+	return r.ReleaseAttached.apply(c, index)
+}
+
+// maxSectionReminders keeps a section of reminders at 256 KiB.
+const maxSectionReminders = 1 << 14
+
+// writeReminders writes sections of this form, sorted by app and room. apps maps slots to positions in the snapshot.
+//
+//	u32 app | n times: u64 room, i64 value of reminderSet
+func (s *Snapshot) writeReminders(o *sectionWriter, apps []uint32) {
+	slots, _ := sortSlots(len(s.apps), func(i int) bool { return len(s.apps[i].reminders) > 0 },
+		func(a, b int) int { return int(apps[a]) - int(apps[b]) })
+	for _, slot := range slots {
+		set := s.apps[slot].reminders
+		for part := range slices.Chunk(slices.Sorted(maps.Keys(set)), maxSectionReminders) {
+			out := appendTo(o.buffer()).u32(&apps[slot])
+			for _, room := range part {
+				value := set[room]
+				out.room(&room).i64(&value)
+			}
+			o.writeSection(sectionReminders, out.b)
+		}
+	}
+}
+
+func (s *restorer) readReminders(in *codec) error {
+	var app uint32
+	if in.u32(&app); s.c.level < RemindersLevel || len(in.b) == 0 || int(app) >= len(s.apps) || s.apps[app].deleting {
+		return snapshotError("malformed reminders of app %d", app)
+	}
+	e := s.apps[app]
+	if e.reminders == nil {
+		e.reminders = reminderSet{}
+	}
+	for len(in.b) > 0 {
+		room, value := wire.RoomID(0), int64(0)
+		in.room(&room).i64(&value)
+		if _, twice := e.reminders[room]; twice || in.failed || value == 0 || value < -int64(s.c.index) {
+			return snapshotError("malformed reminder for room %s", room)
+		}
+		e.reminders[room] = value
+	}
+	return nil
+}
