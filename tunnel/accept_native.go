@@ -69,7 +69,7 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 
 func nodeHello() wire.Hello {
 	hello := wire.OurHello()
-	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests
+	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	return hello
 }
 

@@ -51,7 +51,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*Attachment, error) {
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests
+	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}
@@ -162,6 +162,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 		a.handleHeartbeat(f)
 	case wire.RoomStore:
 		h.SaveRoom(f.Room, f.Epoch)
+	case wire.Alarm:
+		handleNodeAlarm(f, h)
 	case wire.Handled:
 		h.RoomHandled(f.Room, f.Epoch, handledOf(f))
 	default:
