@@ -7,6 +7,8 @@ var storeMutants = []mutant{
 	{"a commit needs a free number", "sdk/store/store.go", "err = w.expectFile(ctx, recordName(w.next), w.pending)", "err = nil", "sdk/store", "100000"},
 	{"a commit needs the writer's seal", "sdk/store/store.go", "err = w.expectFile(ctx, w.sealName, w.seal)", "", "sdk/store", "100000"},
 	{"a number gets only one content", "sdk/store/store.go", "err == nil && w.pending != nil", "false", "sdk/store", "LostResponse"},
+	{"a deleter commits a tombstone", "sdk/store/delete.go", "files, w.createPending(ctx)", "files, nil", "sdk/store", "NeitherRevive"},
+	{"a later room has its own name file", "sdk/store/store.go", "if w.current > 0 { // otherwise", "if true { //", "sdk/store", "NeitherRevive"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
 	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
