@@ -1,6 +1,8 @@
 package edge
 
 import (
+	"context"
+
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -19,4 +21,9 @@ func (r *Router) DisconnectSession(app wire.AppID, id wire.RoomID, sessionID uin
 // CloseRoom closes a room's sessions on this node for an operator, and returns their number. The backend keeps the room.
 func (r *Router) CloseRoom(app wire.AppID, id wire.RoomID) int {
 	return r.rooms.CloseRoom(room.Key{App: app, ID: id})
+}
+
+// Wake has a backend load a room for its alarm, and returns the epoch in which it was loaded.
+func (r *Router) Wake(ctx context.Context, app wire.AppID, id wire.RoomID) (wire.Epoch, *client.Refusal) {
+	return r.rooms.Wake(ctx, room.Key{App: app, ID: id})
 }

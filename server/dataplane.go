@@ -25,6 +25,7 @@ import (
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk/js"
 	"github.com/trunkline-edge/trunkline/server/adminapi"
+	"github.com/trunkline-edge/trunkline/server/alarms"
 	"github.com/trunkline-edge/trunkline/server/certs"
 	"github.com/trunkline-edge/trunkline/server/drain"
 	"github.com/trunkline-edge/trunkline/server/events"
@@ -53,6 +54,7 @@ type dataPlane struct {
 	endpoints *api.API
 	client    *client.Server
 	drain     *drain.Drainer
+	waker     *alarms.Waker
 	scaling   *scaling.Signal
 	usage     *usage.Recorder // nil with --usage off
 	quic      *quicport.Port  // nil if disabled
@@ -78,7 +80,8 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 			return nil, err
 		}
 	}
-	p.scaling = scaling.New(s.NodeID, n.cluster, p.router.Demand)
+	p.waker = alarms.New(alarms.Config{Table: n.cluster.Table(), IsLeader: n.cluster.IsLeader, Wake: p.router.Wake, Log: n.log})
+	p.scaling = scaling.New(s.NodeID, n.cluster, func() map[wire.AppID]edge.Demand { return p.waker.AddDemand(p.router.Demand()) })
 	p.drain = &drain.Drainer{
 		Node: s.NodeID, Mark: &n.mark, Cluster: n.cluster, Router: p.router, Clients: p.client, Log: n.log, AnyNodeIsReady: p.regions.AnyNodeIsReady,
 	}

@@ -152,8 +152,8 @@ type Session struct {
 	// Join is an encoded wire.JoinBody. It may be empty.
 	Join []byte
 	// HasHead means that Join has a wire.RequestHead, and IsRequest that the session is also one HTTP request. IsSafe means that
-	// this request is a GET or HEAD.
-	HasHead, IsRequest, IsSafe bool
+	// this request is a GET or HEAD, and IsWake that it has wire.RequestWake.
+	HasHead, IsRequest, IsSafe, IsWake bool
 	// Region is the region of the client's node. Downlink.Open adds it to Join if the backend supports wire.FeatureRegion.
 	Region string
 	// Ending, if set, replaces the code of Downlink.Close on a native tunnel or a flow.

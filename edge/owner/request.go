@@ -19,6 +19,10 @@ const goAwayHold = 2 * time.Second
 // has been closed.
 func (m *Member) mayOpenExchange() bool {
 	h := m.host
+	if m.info.IsWake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
+		m.Kick(wire.CodeNoRequests, room.NoAlarmsReason)
+		return false
+	}
 	if !tunnel.SupportsRequests(h.tunnel.Conn) {
 		m.Kick(wire.CodeNoRequests, room.NoRequestsReason)
 		return false

@@ -72,15 +72,19 @@ func (q request) Leave(bool) {
 
 func (r *Room) admitRequest(s *Session) {
 	r.Linger()
-	r.env.Stats.Requests.Add(1)
-	r.env.Stats.OpenRequests.Add(1)
+	if !s.Info.IsWake {
+		r.env.Stats.Requests.Add(1)
+		r.env.Stats.OpenRequests.Add(1)
+	}
 	s.index, r.requests = len(r.requests), append(r.requests, s)
 	s.out.Registered()
 	s.open(nil)
 }
 
 func (r *Room) removeRequest(s *Session) {
-	r.env.Stats.OpenRequests.Add(-1)
+	if !s.Info.IsWake {
+		r.env.Stats.OpenRequests.Add(-1)
+	}
 	r.requests = without(r.requests, s)
 }
 

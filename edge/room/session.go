@@ -88,7 +88,7 @@ func (g *Registry) admit(ctx context.Context, s *Session, q *client.JoinRequest)
 		if s.closeReason = g.CheckBan(q.App, q.User); s.closeReason != nil {
 			return
 		}
-		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !g.allowUnknownRoom(q) {
+		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !s.Info.IsWake && !g.allowUnknownRoom(q) {
 			g.env.Stats.JoinsRateLimited.Add(1)
 			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
 			return

@@ -80,3 +80,16 @@ type UsagePackets struct {
 type Scrape struct {
 	Refused map[string]int `metrics_refused:"Samples omitted from the last scrape, by reason." labels:"reason"`
 }
+
+// Wakes counts the leader's attempts to load rooms for their alarms.
+type Wakes struct {
+	Loaded   atomic.Uint64 `alarm_wakes_total:"Attempts of this node, as leader, to load a room for its alarm, by result." labels:"result=loaded"`
+	Failed   atomic.Uint64 `labels:"result=failed"`
+	Lateness Histogram     `alarm_wake_lateness_seconds:"Time from a released room's alarm until the room is loaded, or 0 if it was loaded before."`
+}
+
+// WaitingWakes describes the rooms that the leader cannot load for their alarms.
+type WaitingWakes struct {
+	NoBackend int `alarm_rooms_waiting:"Rooms that the leader cannot load for their alarm, by reason. Other nodes report 0." labels:"reason=no_backend"`
+	Failed    int `labels:"reason=failed"`
+}

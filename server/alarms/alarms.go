@@ -1,0 +1,176 @@
+// Package alarms loads the rooms whose reminder is due. A room's backend then fires the alarm itself.
+//
+// Only the leader works, and only from the table, so a new leader takes over nothing. It wakes a room once for each epoch and tunnel
+// in which the reminder is due, and never changes a reminder. A needless wake costs one request.
+//
+// [Waker.Run] owns one goroutine for each wake under way. Each app has its own queue and limits.
+package alarms
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge"
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/metrics"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	leaderCheckInterval = 250 * time.Millisecond
+	// warningInterval is how often the log repeats one reason why an app's rooms fail to wake.
+	warningInterval = time.Hour
+)
+
+// Config holds the dependencies of a Waker.
+type Config struct {
+	Table    *placement.Table
+	IsLeader func() bool
+	// Wake loads a room, and returns the epoch in which it was loaded.
+	Wake func(context.Context, wire.AppID, wire.RoomID) (wire.Epoch, *client.Refusal)
+	Log  *slog.Logger
+}
+
+// Waker wakes rooms while its node leads. It is safe for concurrent use.
+type Waker struct {
+	cfg      Config
+	warnings *loglimit.Logger
+	stats    metrics.Wakes
+	wakes    sync.WaitGroup
+
+	mu   sync.Mutex // also guards the queues
+	apps map[wire.AppID]*queue
+}
+
+// New returns a Waker that does nothing before Run.
+func New(cfg Config) *Waker {
+	return &Waker{cfg: cfg, warnings: loglimit.New(cfg.Log, warningInterval), apps: map[wire.AppID]*queue{}}
+}
+
+// Run blocks until ctx ends.
+func (w *Waker) Run(ctx context.Context) error {
+	for tick := time.Tick(leaderCheckInterval); chans.Wait(ctx, tick); {
+		if w.cfg.IsLeader() {
+			w.lead(ctx, tick)
+		}
+	}
+	return nil
+}
+
+// lead follows the table until ctx or the node's leadership ends.
+func (w *Waker) lead(ctx context.Context, tick <-chan time.Time) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer w.wakes.Wait()
+	defer w.forgetAll()
+	defer cancel()
+	table := w.cfg.Table
+	index := table.Index()
+	w.rescan(ctx)
+	for ctx.Err() == nil && w.cfg.IsLeader() {
+		next, latest := table.Changed(), table.Index()
+		changes, complete := table.Changes(index, nil)
+		if index = latest; !complete {
+			w.rescan(ctx)
+		} else if len(changes) > 0 {
+			index = max(index, changes[len(changes)-1].Index)
+			w.apply(ctx, changes)
+		}
+		select {
+		case <-next:
+		case <-tick:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// rescan compares all queues with the table.
+func (w *Waker) rescan(ctx context.Context) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, q := range w.apps {
+		q.refreshAll()
+	}
+	for _, app := range w.cfg.Table.Apps() {
+		for r := range w.cfg.Table.Reminders(app.ID) {
+			w.queueOf(ctx, r.App).refresh(r.Room)
+		}
+	}
+	for _, q := range w.apps {
+		q.advance()
+	}
+}
+
+func (w *Waker) apply(ctx context.Context, changes []placement.Change) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	touched := map[*queue]bool{} // true if the app's backends have changed
+	for _, c := range changes {
+		q := w.apps[c.App]
+		if c.Kind == placement.ReminderChanged {
+			q = w.queueOf(ctx, c.App)
+		} else if q == nil {
+			continue
+		}
+		ofBackend := c.Kind == placement.BackendChanged || c.Kind == placement.BackendLeft
+		touched[q] = touched[q] || ofBackend
+		switch c.Kind {
+		case placement.ReminderChanged, placement.RowChanged, placement.RowRemoved:
+			q.refresh(c.Room)
+		case placement.AppRemoved:
+			q.refreshAll()
+		}
+	}
+	for q, ofBackend := range touched {
+		if ofBackend {
+			q.backendsChanged()
+		}
+		q.advance()
+	}
+}
+
+func (w *Waker) queueOf(ctx context.Context, app wire.AppID) *queue {
+	if w.apps[app] == nil {
+		w.apps[app] = newQueue(ctx, w, app)
+	}
+	return w.apps[app]
+}
+
+func (w *Waker) forgetAll() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, q := range w.apps {
+		q.timer.Stop()
+	}
+	clear(w.apps)
+}
+
+// AddDemand adds the rooms that are due, and whose app has no backend, to the router's demand.
+func (w *Waker) AddDemand(all map[wire.AppID]edge.Demand) map[wire.AppID]edge.Demand {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for app, q := range w.apps {
+		if d := all[app]; q.parked > 0 {
+			d.Rooms += q.parked
+			all[app] = d
+		}
+	}
+	return all
+}
+
+// Collect emits the metrics of wakes.
+func (w *Waker) Collect(emit metrics.Emit) {
+	var waiting metrics.WaitingWakes
+	w.mu.Lock()
+	for _, q := range w.apps {
+		waiting.NoBackend += q.parked
+		waiting.Failed += q.failed
+	}
+	w.mu.Unlock()
+	metrics.Collect(emit, &w.stats)
+	metrics.Collect(emit, &waiting)
+}
