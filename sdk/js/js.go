@@ -11,6 +11,8 @@ var (
 	codec string
 	//go:embed client/api.js
 	api string
+	//go:embed client/remember.js
+	remember string
 	//go:embed client/events.js
 	events string
 	//go:embed client/transport.js
@@ -33,6 +35,6 @@ var (
 // Client returns the JavaScript client as one module, by concatenating its files in dependency order. Top-level names must
 // therefore be unique across the files, and each import must be on one line.
 func Client() []byte {
-	inner := exports.ReplaceAllString(codec+api+events+transport+connection, "")
+	inner := exports.ReplaceAllString(codec+api+remember+events+transport+connection, "")
 	return []byte("// @trunkline/client. https://github.com/trunkline-edge/trunkline\n\n" + imports.ReplaceAllString(inner+client, ""))
 }

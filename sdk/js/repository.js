@@ -3,7 +3,7 @@
 
 // Without these names, an import would fail with a SyntaxError before the explanation below.
 export { auto } from "./client/auto.js";
-export { Message, RoomError, connect, createRoom, login } from "./client/client.js";
+export { Message, RoomError, connect, createRoom, login, logout } from "./client/client.js";
 export * from "./backend/backend.js";
 
 throw new Error('This package is the whole repository of Trunkline. Import "@trunkline/client" or "@trunkline/backend". '

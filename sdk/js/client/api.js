@@ -1,4 +1,4 @@
-// The HTTP API of a node: logins and new rooms.
+// The HTTP API of a node: requests to it, and new rooms.
 
 /**
  * The address of an app.
@@ -31,7 +31,7 @@ export function warnUnknown(name, options, known) {
  * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
  * @returns {Promise<any>}
  */
-async function post({ nodes, app }, path, time, body, headers) {
+export async function post({ nodes, app }, path, time, body, headers) {
   let failure;
   for (const node of addresses(nodes)) {
     try {
@@ -39,23 +39,18 @@ async function post({ nodes, app }, path, time, body, headers) {
       const answer = await fetch(`${node}/${String(app).toLowerCase()}/${path}`, request), json = await answer.json().catch(() => {});
       if (answer.ok && json) return json;
       const message = json?.message ?? `${node} is not a Trunkline node: status ${answer.status}, without JSON`;
-      failure = Object.assign(new Error(message), { code: json?.code, status: answer.status });
+      const error = Object.assign(new Error(message), { code: json?.code, status: answer.status });
+      if (error.code === "not_found") { // a newer node may have the route
+        failure ??= error;
+        continue;
+      }
+      failure = error;
       if (json?.code && answer.status < 500) break; // only a node's own rejection holds for all nodes
     } catch {
       failure = new Error(node + " cannot be reached");
     }
   }
   throw failure;
-}
-
-/**
- * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user.
- * @param {App & { nickname?: string }} options
- * @returns {Promise<string>}
- */
-export async function login({ nickname, ...app }) {
-  warnUnknown("login", app, "nodes, app, nickname");
-  return (await post(app, "login/" + (nickname ? "nickname" : "anonymous"), 5000, JSON.stringify({ nickname }))).token;
 }
 
 /**

@@ -1,7 +1,8 @@
 import { ACK, CLOSE, CONNECT, CONNECTED, CONT, DATA, FRAGMENT, GAP, GO_AWAY, HEARTBEAT, LOST, MORE, REPEAT, RESUMED, TOKEN, UNRELIABLE } from "./codec.js";
-import { addresses, createRoom, login, warnUnknown } from "./api.js";
+import { addresses, createRoom, warnUnknown } from "./api.js";
 import { codeOfStatus, Message, reconnect, RoomError, WAIT_REASONS } from "./events.js";
 import { Connection } from "./connection.js";
+import { login, logout, remembered, userOf } from "./remember.js";
 import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./api.js").App} App */
 /** @typedef {import("./codec.js").Frame} Frame */
@@ -12,7 +13,7 @@ import { openWebSocket, openWebTransport } from "./transport.js";
 /** @typedef {import("./events.js").Why} Why */
 /** @typedef {import("./transport.js").Pipe} Pipe */
 
-export { createRoom, login, Message, RoomError };
+export { createRoom, login, logout, Message, RoomError };
 
 /**
  * @typedef {object} RoomOptions
@@ -21,6 +22,7 @@ export { createRoom, login, Message, RoomError };
  *   called before each connect; `renew` is true if the node has rejected the last token, or the token is about to expire. All
  *   tokens must belong to the same user. If omitted, the client logs in anonymously or with `nickname`
  * @property {string} [nickname]
+ * @property {boolean | "tab"} [remember] without `token`: stay the same user after a reload, in all tabs if true, or only in this one
  * @property {boolean} [unreliable] use WebTransport if possible, so that `send` can send unreliable messages
  * @property {number} [keep] the maximum bytes of unacknowledged messages; 4 MiB by default
  * @property {string} [version] the version of your program, for the backend
@@ -59,6 +61,8 @@ export class Room {
   transport = "";
   /** The id of the room. */
   id = "";
+  /** The player's user ID, once the client has a token. */
+  user = "";
   /** The bytes sent that the backend has not acknowledged. */
   buffered = 0;
   /** Resolves when the client has joined the room. Rejects with a RoomError if it cannot. @type {Promise<void>} */
@@ -107,7 +111,7 @@ export class Room {
   /** @param {App & RoomOptions} options */
   constructor(options) {
     const WebSocket = options.WebSocket ?? globalThis.WebSocket, size = encoder.encode(options.room).length, nodes = addresses(options.nodes);
-    warnUnknown("connect", options, "nodes, app, room, token, nickname, unreliable, keep, version, backendVersion, certificateHash, WebSocket");
+    warnUnknown("connect", options, "nodes, app, room, token, nickname, remember, unreliable, keep, version, backendVersion, certificateHash, WebSocket");
     if (!WebSocket) throw new Error('WebSocket is missing: use Node 22, or set the WebSocket option from the "ws" package');
     if (!/^[0-9a-f]{64}$/i.test(options.app)) throw new TypeError("app ID must be 64 hex digits");
     if (size < 1 || size > 64) throw new TypeError("room name must be 1 to 64 bytes");
@@ -233,10 +237,10 @@ export class Room {
       const nodes = addresses(given); // `auto` adds to its list later
       await this.#pause(nodes.length);
       if (this.#end) return;
-      const node = nodes[turn % nodes.length];
+      const first = turn % nodes.length;
       this.#tries++;
-      const then = await this.#connect(node).catch((error) => // a token function may throw any value
-        this.#handleEnd({ code: codeOfStatus(error?.status), reason: error?.message ?? "Cannot get a token: " + error }));
+      const then = await this.#connect([...nodes.slice(first), ...nodes.slice(0, first)]).catch((error) => // a token function may throw any value
+        this.#handleEnd({ code: error?.code === "banned" ? 4403 : codeOfStatus(error?.status), reason: error?.message ?? "Cannot get a token: " + error }));
       if (Date.now() - this.#since > STABLE) this.#tries = 0;
       this.#since = Infinity;
       if (then === "now") turn--;
@@ -257,13 +261,14 @@ export class Room {
   }
 
   /**
-   * Connects to a node. Resolves with the reconnect policy when the connection ends or the node sends GoAway.
-   * @param {string} node
+   * Connects to the first of the nodes. Resolves with the reconnect policy when the connection ends or the node sends GoAway.
+   * @param {string[]} nodes
    * @returns {Promise<Reconnect>}
    */
-  async #connect(node) {
+  async #connect(nodes) {
     const { app, room, version, backendVersion, unreliable, certificateHash, WebSocket } = this.#options, { signal } = this.#leaving;
-    const token = encoder.encode(await this.#getToken(node));
+    const [node] = nodes, text = await this.#getToken(nodes), token = encoder.encode(text);
+    this.user = userOf(text);
     signal.throwIfAborted();
     if (token.length > MAX_TOKEN) return this.#handleEnd({ code: 4002, reason: `The token has ${token.length} bytes, and the limit is ${MAX_TOKEN}` });
     const pipe = unreliable && await openWebTransport(node, app, signal, certificateHash) || await openWebSocket(node, app, WebSocket, signal);
@@ -293,15 +298,17 @@ export class Room {
     });
   }
 
-  /** @param {string} node */
-  async #getToken(node) {
-    const { token, app, nickname } = this.#options;
+  /** @param {string[]} nodes the one to connect to comes first */
+  async #getToken(nodes) {
+    const { token, app, nickname, remember } = this.#options;
     if (typeof token === "string") return token;
     if (token) return token(this.#renew);
-    if (!this.#token || this.#renew) {
-      this.#token = await login({ nodes: node, app, nickname });
-      // The login creates a new user, so the backend could not recognize a message that it has already handled.
-      if (this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
+    if (remember || !this.#token || this.#renew) {
+      this.#token = await (remember ? remembered({ nodes, app, nickname, remember }, this.#renew ? this.#token : "", true)
+        : login({ nodes: nodes[0], app, nickname }));
+      // From a new user, the backend could not recognize a message that it has already handled.
+      const same = remember && userOf(this.#token) === this.user;
+      if (!same && this.#kept[0]?.seq <= this.#written) this.#lose(this.#kept[0].seq, this.#written);
     }
     return this.#token;
   }
@@ -400,10 +407,16 @@ export class Room {
 
   /** Sends a new token before the current one expires. @param {Connection} connection */
   async #renewToken(connection) {
-    const { token } = this.#options;
-    if (typeof token !== "function") return;
+    const { token, remember, nodes } = this.#options;
     try {
-      connection.send({ type: TOKEN, payload: encoder.encode(await token(true)) });
+      let next;
+      if (typeof token === "function") next = await token(true);
+      else if (!token && remember) {
+        next = await remembered({ ...this.#options, nodes: [...new Set([this.node, ...nodes])] }, this.#token);
+        if (userOf(next) !== this.user) return; // after a logout, the session lasts as long as its token
+        this.#token = next;
+      } else return;
+      connection.send({ type: TOKEN, payload: encoder.encode(next) });
     } catch {} // the node closes the connection at expiry, and the reconnect retries
   }
 

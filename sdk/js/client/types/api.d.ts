@@ -24,13 +24,12 @@ export declare const addresses: (nodes: string | string[]) => string[];
  */
 export declare function warnUnknown(name: string, options: object, known: string): boolean;
 /**
- * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user.
- * @param {App & { nickname?: string }} options
- * @returns {Promise<string>}
+ * Posts to the first reachable node.
+ * @param {App} app @param {string} path @param {number} time timeout per node, in milliseconds
+ * @param {string | Uint8Array} body @param {Record<string, string>} [headers]
+ * @returns {Promise<any>}
  */
-export declare function login({ nickname, ...app }: App & {
-    nickname?: string;
-}): Promise<string>;
+export declare function post({ nodes, app }: App, path: string, time: number, body: string | Uint8Array, headers?: Record<string, string>): Promise<any>;
 /**
  * Creates a room and returns its ID. The backend receives `data`, and has `backendVersion` if that option is set.
  * @param {App & { token: string, data?: string | Uint8Array, backendVersion?: string }} options

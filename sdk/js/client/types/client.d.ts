@@ -1,5 +1,6 @@
-import { createRoom, login } from "./api.js";
+import { createRoom } from "./api.js";
 import { Message, RoomError } from "./events.js";
+import { login, logout } from "./remember.js";
 export type App = import("./api.js").App;
 export type Frame = import("./codec.js").Frame;
 export type Events = import("./events.js").Events;
@@ -16,7 +17,7 @@ export type Pipe = import("./transport.js").Pipe;
 /** @typedef {import("./events.js").WaitReason} WaitReason */
 /** @typedef {import("./events.js").Why} Why */
 /** @typedef {import("./transport.js").Pipe} Pipe */
-export { createRoom, login, Message, RoomError };
+export { createRoom, login, logout, Message, RoomError };
 export type RoomOptions = {
     /**
      * the name or the id of the room, 1 to 64 bytes
@@ -29,6 +30,10 @@ export type RoomOptions = {
      */
     token?: string | ((renew: boolean) => string | Promise<string>);
     nickname?: string;
+    /**
+     * without `token`: stay the same user after a reload, in all tabs if true, or only in this one
+     */
+    remember?: boolean | "tab";
     /**
      * use WebTransport if possible, so that `send` can send unreliable messages
      */
@@ -72,6 +77,8 @@ export declare class Room {
     transport: string;
     /** The id of the room. */
     id: string;
+    /** The player's user ID, once the client has a token. */
+    user: string;
     /** The bytes sent that the backend has not acknowledged. */
     buffered: number;
     /** Resolves when the client has joined the room. Rejects with a RoomError if it cannot. @type {Promise<void>} */

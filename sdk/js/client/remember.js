@@ -1,0 +1,135 @@
+// Guests' logins, and keeping one across reloads and tabs.
+
+import { post, warnUnknown } from "./api.js";
+/** @import { App } from "./api.js" */
+
+/**
+ * @typedef {object} Guest
+ * @property {string} [nickname] the player's name. A remembered player keeps the user ID when it changes
+ * @property {boolean | "tab"} [remember] stay the same user after a reload: in all tabs if true, or only in this one
+ */
+
+/** A token, and when it arrived by this machine's clock, which may differ from the node's. @typedef {{ token: string, at: number }} Saved */
+
+/** The logins that the storage has refused, by storage and key. @type {Record<string, Saved | undefined>} */
+const unsaved = {};
+/** Whether a node has confirmed the login since the page was loaded. @type {Record<string, boolean>} */
+const confirmed = {};
+/** The last of this page's changes to a login. @type {Promise<unknown>} */
+let lastChange = Promise.resolve();
+
+/**
+ * Returns the claims of a token without verifying it, or none if it is malformed.
+ * @param {string} token
+ * @returns {Record<string, any>}
+ */
+function claimsOf(token) {
+  try {
+    const text = atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"));
+    return { ...JSON.parse(new TextDecoder().decode(Uint8Array.from(text, (c) => c.charCodeAt(0)))) };
+  } catch {
+    return {};
+  }
+}
+
+/**
+ * Returns the user ID in a token of an app's server or of a node, or "".
+ * @param {string} token
+ * @returns {string}
+ */
+export const userOf = (token) => claimsOf(token).sub ?? claimsOf(token).id ?? "";
+
+/** Returns the place where an app's login is kept. @param {string} app @param {Guest["remember"]} remember */
+function slotOf(app, remember) {
+  const storage = remember === "tab" ? "sessionStorage" : "localStorage", key = "trunkline login " + String(app).toLowerCase();
+  const name = storage + key;
+  return {
+    name,
+    /** @returns {Saved | undefined} */
+    read() {
+      try {
+        const saved = unsaved[name] ?? JSON.parse(globalThis[storage][key]);
+        if (/^[\w.-]+$/.test(saved.token) && userOf(saved.token)) return saved;
+      } catch { /* the storage is blocked, empty or corrupt */ }
+    },
+    /** @param {Saved} [saved] */
+    write(saved) {
+      unsaved[name] = saved;
+      try {
+        if (saved) globalThis[storage].setItem(key, JSON.stringify(saved));
+        else globalThis[storage].removeItem(key);
+        delete unsaved[name];
+      } catch { /* the storage is blocked or full, so the login lasts as long as the page */ }
+    },
+  };
+}
+
+/**
+ * Runs a task after the earlier ones of this page, and while no other tab runs one. Pages without HTTPS have no locks, and
+ * a browser that blocks storage refuses them.
+ * @template T @param {() => Promise<T>} task
+ * @returns {Promise<T>}
+ */
+function inTurn(task) {
+  /** @type {Promise<T> | undefined} */
+  let result;
+  const once = () => result ??= task();
+  return lastChange = lastChange.catch(() => {}).then(() => globalThis.navigator?.locks?.request("trunkline login", once)).then(once, once);
+}
+
+/** @param {App & Guest} options @returns {Promise<string>} */
+const newUser = async ({ nickname, ...app }) =>
+  (await post(app, "login/" + (nickname ? "nickname" : "anonymous"), 5000, JSON.stringify({ nickname }))).token;
+
+/**
+ * Returns the remembered user's token. It renews the token once per page, because the cluster may have stopped accepting it, and
+ * after half its lifetime. Only a node's refusal of the login leads to a new user.
+ * @param {App & Guest} options
+ * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
+ * @returns {Promise<string>}
+ */
+export const remembered = (options, old, rejected) => inTurn(async () => {
+  const { nickname } = options, slot = slotOf(options.app, options.remember), saved = slot.read();
+  let token;
+  if (saved) {
+    const { iat, exp, name } = claimsOf(saved.token), used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
+    if (confirmed[slot.name] && used < 0.5 && !isOld && (!nickname || nickname === name)) return saved.token;
+    try {
+      ({ token } = await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization: saved.token }));
+    } catch (error) {
+      const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
+      const noRoute = code === "not_found", passing = !code || status >= 429;
+      if ((noRoute || passing) && used < 1 && !(isOld && rejected)) return saved.token;
+      if (!noRoute && code !== "not_renewable" && code !== "login_disabled") throw error;
+    }
+  }
+  if (!token) {
+    token = await newUser(options);
+    const other = slot.read(); // without a lock, another tab may have been faster
+    if (other && other.token !== saved?.token) return other.token;
+  }
+  slot.write({ token, at: Date.now() });
+  confirmed[slot.name] = true;
+  return token;
+});
+
+/**
+ * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user, unless `remember` is set: then it
+ * returns the remembered user's current token, usually without a request.
+ * @param {App & Guest} options
+ * @returns {Promise<string>}
+ */
+export async function login(options) {
+  warnUnknown("login", options, "nodes, app, nickname, remember");
+  return options.remember ? remembered(options) : newUser(options);
+}
+
+/**
+ * Forgets the app's remembered login, so that the next one creates a new user. Open rooms stay connected.
+ * @param {{ app: string }} options
+ * @returns {Promise<void>}
+ */
+export const logout = ({ app }) => inTurn(async () => {
+  slotOf(app, true).write();
+  slotOf(app, "tab").write();
+});

@@ -1,0 +1,44 @@
+import type { App } from "./api.js";
+export type Guest = {
+    /**
+     * the player's name. A remembered player keeps the user ID when it changes
+     */
+    nickname?: string;
+    /**
+     * stay the same user after a reload: in all tabs if true, or only in this one
+     */
+    remember?: boolean | "tab";
+};
+export type Saved = {
+    token: string;
+    at: number;
+};
+/**
+ * Returns the user ID in a token of an app's server or of a node, or "".
+ * @param {string} token
+ * @returns {string}
+ */
+export declare const userOf: (token: string) => string;
+/**
+ * Returns the remembered user's token. It renews the token once per page, because the cluster may have stopped accepting it, and
+ * after half its lifetime. Only a node's refusal of the login leads to a new user.
+ * @param {App & Guest} options
+ * @param {string} [old] a token that must be replaced @param {boolean} [rejected] whether a node has rejected it
+ * @returns {Promise<string>}
+ */
+export declare const remembered: (options: App & Guest, old?: string, rejected?: boolean) => Promise<string>;
+/**
+ * Logs in, anonymously or with a nickname, and returns a token. Each call creates a new user, unless `remember` is set: then it
+ * returns the remembered user's current token, usually without a request.
+ * @param {App & Guest} options
+ * @returns {Promise<string>}
+ */
+export declare function login(options: App & Guest): Promise<string>;
+/**
+ * Forgets the app's remembered login, so that the next one creates a new user. Open rooms stay connected.
+ * @param {{ app: string }} options
+ * @returns {Promise<void>}
+ */
+export declare const logout: ({ app }: {
+    app: string;
+}) => Promise<void>;
