@@ -152,7 +152,7 @@ func (l *Leader) placeRoom(b *batch, p *proposal, resp *response) {
 	case known && l.cfg.Now().Before(l.holdFreeRowsUntil):
 		resp.Status = statusNoBackend
 		return
-	case !known && l.table.AtRoomLimit(p.App):
+	case !known && l.table.AtRoomLimit(p.App, p.Room):
 		resp.Status = statusTooManyRooms
 		return
 	}

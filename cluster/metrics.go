@@ -15,6 +15,7 @@ func (n *Node) Collect(emit metrics.Emit) {
 	for _, set := range []any{
 		&metrics.Table{
 			Rooms: st.Rows, Apps: st.Apps, LiveBackends: st.Backends, GoneBackends: st.Gone, Leases: st.Leases, Keys: st.Keys,
+			Reminders: st.Reminders - st.Resting, Resting: st.Resting,
 			Index: n.table.Index(), Waiting: n.leader.commits.queueLen() + n.forwards.queueLen(),
 		},
 		n.port.Stats(), &members, &n.Proposer.stats, &n.leader.stats, &n.keeper.stats, &n.roster.client.Stats, &n.relay.stats,

@@ -53,6 +53,20 @@ func (p *Proposer) ReleaseAttached(ctx context.Context, app wire.AppID, room wir
 	return wrapf(outcomeError(p.commit(ctx, cmd)), "release room %s", room)
 }
 
+// HoldReminder makes a room's reminder due at once. It commits even if the reminder is held, which disarms any earlier Rest that is
+// still on its way. It returns placement.ErrStale if the row has another epoch, or if its backend is gone.
+func (p *Proposer) HoldReminder(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch) error {
+	err := outcomeError(p.commit(ctx, &placement.HoldReminder{App: app, Room: room, Epoch: epoch}))
+	return wrapf(err, "hold the reminder of room %s", room)
+}
+
+// Rest is like ReleaseAttached, and also sets the room's reminder to a time in Unix milliseconds. The time 0 removes the reminder.
+func (p *Proposer) Rest(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error {
+	release := placement.ReleaseAttached{Release: placement.Release{App: app, Room: room, Epoch: epoch}, Gen: gen}
+	err := outcomeError(p.commit(ctx, &placement.Rest{ReleaseAttached: release, At: at, Seen: p.table.Index()}))
+	return wrapf(err, "release room %s", room)
+}
+
 // Transfer assigns a room to another backend, after its live backend has released the room on the tunnel of generation gen. It
 // returns placement.ErrStale if the row has another epoch or generation, or if the target cannot take the room.
 func (p *Proposer) Transfer(ctx context.Context, app wire.AppID, room wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error {

@@ -119,12 +119,12 @@ func pickTwo(cs []Candidate, random uint64) (a, b *Candidate) {
 	return &cs[i], &cs[j]
 }
 
-// AtRoomLimit reports whether an app has reached its maximum number of rooms.
-func (t *Table) AtRoomLimit(app wire.AppID) bool {
+// AtRoomLimit reports whether an app has no space for a room that has no row.
+func (t *Table) AtRoomLimit(app wire.AppID, room wire.RoomID) bool {
 	c, done := t.readLock()
 	defer done()
 	e := c.appIndex.find(app)
-	return e != nil && !e.deleting && e.rooms >= e.roomLimit()
+	return e != nil && !e.deleting && e.atRoomLimit(room)
 }
 
 // Candidates appends the live backends of an app to dst, oldest first.

@@ -35,7 +35,7 @@ func (n *Create) apply(c *tableState, index uint64) Result {
 	switch {
 	case !ok || c.backends.get(slot).App != n.App:
 		return Result{Outcome: NoBackend}
-	case e.rooms >= e.roomLimit():
+	case e.atRoomLimit(n.Room):
 		return Result{Outcome: Full}
 	}
 	var flags rowFlags
@@ -237,7 +237,7 @@ func (k *Claim) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Done, Epoch: c.moveRow(k.App, row, slot, index)}
 	case k.Held.Generation() == 0 || k.Held.Generation() >= c.cluster.Generation:
 		return Result{Outcome: Stale}
-	case e.rooms >= e.roomLimit():
+	case e.atRoomLimit(k.Room):
 		return Result{Outcome: Full}
 	}
 	epoch := wire.MakeEpoch(c.cluster.Generation, index)
@@ -262,6 +262,9 @@ func (c *tableState) addRow(e *appEntry, r storedRow) {
 	c.putRow(r)
 	c.rows++
 	e.rooms++
+	if e.reminders[r.room] != 0 {
+		e.resting--
+	}
 	c.rowCounts[r.backend]++
 	c.reportRow(Assigned, r)
 	c.recordChange(Change{Kind: RowChanged, App: e.id, Room: r.room, Backend: c.backends.get(r.backend).ID})
@@ -274,6 +277,9 @@ func (c *tableState) dropRow(r storedRow) {
 	c.releaseTaint(r.taint)
 	e := c.apps.get(r.app)
 	e.rooms--
+	if e.reminders[r.room] != 0 {
+		e.resting++
+	}
 	c.rowCounts[r.backend]--
 	c.dropIfUnused(r.backend)
 }

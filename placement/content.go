@@ -216,9 +216,10 @@ type appEntry struct {
 	indexed atomic.Bool // a copy of listed for lock-free readers
 
 	appData
-	rooms int
-	live  []uint32 // slots of the app's live backends, oldest first
-	gone  int      // number of backends that are gone but still have rows
+	rooms   int
+	resting int      // number of reminders whose room has no row
+	live    []uint32 // slots of the app's live backends, oldest first
+	gone    int      // number of backends that are gone but still have rows
 }
 
 // appData is the part of an appEntry that snapshots store.

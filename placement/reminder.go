@@ -55,17 +55,19 @@ func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
 	}
 }
 
-// putReminder reports false if the reminder is new, and the app has as many reminders as it may have rooms.
-func (c *tableState) putReminder(e *appEntry, room wire.RoomID, value int64) bool {
-	if _, known := e.reminders[room]; !known && len(e.reminders) >= e.roomLimit() {
-		return false
-	}
+// atRoomLimit reports whether the app has no space for a room that has no row. A resting room has kept its place, so that it can
+// always be loaded for its alarm.
+func (e *appEntry) atRoomLimit(room wire.RoomID) bool {
+	return e.reminders[room] == 0 && e.rooms+e.resting >= e.roomLimit()
+}
+
+// putReminder requires that the room has a row, like removeReminder.
+func (c *tableState) putReminder(e *appEntry, room wire.RoomID, value int64) {
 	if e.reminders == nil {
 		e.reminders = reminderSet{}
 	}
 	e.reminders[room] = value
 	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
-	return true
 }
 
 func (c *tableState) removeReminder(e *appEntry, room wire.RoomID) {
@@ -78,8 +80,7 @@ func (c *tableState) removeReminder(e *appEntry, room wire.RoomID) {
 	c.recordChange(Change{Kind: ReminderChanged, App: e.id, Room: room})
 }
 
-// HoldReminder makes a room's reminder due at once. The outcome is Stale unless the row has Epoch and a live backend, and Full if
-// the app has as many reminders as it may have rooms.
+// HoldReminder makes a room's reminder due at once. The outcome is Stale unless the row has Epoch and a live backend.
 type HoldReminder struct {
 	App   wire.AppID
 	Room  wire.RoomID
@@ -99,14 +100,13 @@ func (h *HoldReminder) apply(c *tableState, index uint64) Result {
 		return Result{Outcome: Refused}
 	case !known || row.epoch != h.Epoch || c.backends.get(row.backend).Gone:
 		return Result{Outcome: Stale}
-	case !c.putReminder(e, h.Room, -int64(index)):
-		return Result{Outcome: Full}
 	}
+	c.putReminder(e, h.Room, -int64(index))
 	return Result{Outcome: Done}
 }
 
 // Rest is a ReleaseAttached that also sets the room's reminder, if it removes the row. Without a row it changes nothing, because
-// the room may have rested again since. At the app's limit, a room without a reminder gets none.
+// the room may have rested again since.
 type Rest struct {
 	ReleaseAttached
 	At int64 // Unix milliseconds, or 0 to remove the reminder
@@ -181,6 +181,9 @@ func (s *restorer) readReminders(in *codec) error {
 			return snapshotError("malformed reminder for room %s", room)
 		}
 		e.reminders[room] = value
+		if _, _, hasRow := s.c.findRow(e.id, room); !hasRow {
+			e.resting++
+		}
 	}
 	return nil
 }

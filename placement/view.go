@@ -242,6 +242,7 @@ func (t *Table) shardRows(i int, dst []Room) []Room {
 // Stats counts the objects in the table.
 type Stats struct {
 	Rows, Apps, Backends, Gone, Leases, Keys int
+	Reminders, Resting                       int // Resting counts the reminders of rooms without a row
 }
 
 // Stats returns the table's current counts. Stats.Backends counts live backends. Stats.Gone counts backends that are gone
@@ -249,8 +250,14 @@ type Stats struct {
 func (t *Table) Stats() Stats {
 	c, done := t.readLock()
 	defer done()
-	return Stats{
+	s := Stats{
 		Rows: c.rows, Apps: c.appIndex.live, Backends: len(c.byName), Gone: len(c.byID) - len(c.byName),
 		Leases: len(c.leases), Keys: len(c.keys),
 	}
+	for _, e := range c.apps.values() {
+		if e != nil {
+			s.Reminders, s.Resting = s.Reminders+len(e.reminders), s.Resting+e.resting
+		}
+	}
+	return s
 }

@@ -28,7 +28,7 @@ func causeOf(e *placement.Event) admin.Cause {
 		return admin.CauseMoved
 	case *placement.Remove:
 		return admin.CauseNotAccepted
-	case *placement.Release, *placement.ReleaseAttached:
+	case *placement.Release, *placement.ReleaseAttached, *placement.Rest:
 		if e.Pending {
 			return admin.CauseNotAccepted
 		}
