@@ -47,7 +47,8 @@ type fakePlacer struct {
 	loseReplies   atomic.Bool  // Register and Confirm commit but return an error
 	registerDelay atomic.Int64 // a time.Duration that Register sleeps before it commits
 
-	electionEnd atomic.Pointer[time.Time] // Barrier and EndBackend block until this time
+	electionEnd atomic.Pointer[time.Time]      // Barrier and EndBackend block until this time
+	lateRest    atomic.Pointer[placement.Rest] // the last Rest that has failed without a leader
 }
 
 func newFakePlacer(t *testing.T) *fakePlacer {
@@ -225,6 +226,23 @@ func (p *fakePlacer) ReleaseAttached(ctx context.Context, app wire.AppID, id wir
 		return p.Release(ctx, app, id, epoch)
 	}
 	return p.resultError(p.apply(&placement.ReleaseAttached{Release: placement.Release{App: app, Room: id, Epoch: epoch}, Gen: gen}))
+}
+
+func (p *fakePlacer) HoldReminder(ctx context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch) error {
+	if err := p.Barrier(ctx); err != nil {
+		return err
+	}
+	return p.resultError(p.apply(&placement.HoldReminder{App: app, Room: id, Epoch: epoch}))
+}
+
+func (p *fakePlacer) Rest(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error {
+	release := placement.ReleaseAttached{Release: placement.Release{App: app, Room: id, Epoch: epoch}, Gen: gen}
+	rest := &placement.Rest{ReleaseAttached: release, At: at, Seen: p.table.Index()}
+	if p.leaderless.Load() {
+		p.lateRest.Store(rest)
+		return placement.ErrUnknown
+	}
+	return p.resultError(p.apply(rest))
 }
 
 func (p *fakePlacer) Transfer(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error {

@@ -139,6 +139,9 @@ func (o *Owner) Sweep() {
 	o.handovers.sweep()
 	for _, b := range o.allBackends() {
 		b.departed.Sweep()
+		if t := b.tunnel.Load(); t != nil {
+			t.alarms.sweep(t.isAssigned)
+		}
 	}
 }
 

@@ -121,8 +121,9 @@ func (o *Owner) expireTentativeRows() {
 }
 
 // RoomReleased removes the row of a room that the backend has unloaded. If the room still has sessions, it is placed again.
-// During a move, Owner.Move reassigns the row instead.
+// During a move, Owner.Move reassigns the row instead, and the room's reminder stays as it is.
 func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
+	rest := t.takeRest(id, epoch)
 	switch row := t.row(id); {
 	case row.Backend != t.Backend || epoch < row.Epoch:
 		t.untaint(id, row)
@@ -135,7 +136,11 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 			if h := hostOf(r); h != nil && h.epoch == epoch {
 				h.returnRequests(t)
 			}
-			if !r.Frozen() {
+			switch {
+			case r.Frozen():
+			case rest != nil:
+				t.owner.freezeWhile(r, nil, t.prepareRest(id, epoch, *rest))
+			default:
 				t.owner.freezeWhile(r, nil, func(ctx context.Context) { t.release(ctx, id, epoch) })
 			}
 		})
@@ -144,11 +149,16 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 
 // release commits the release of a room and sends the result to the backend.
 func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
-	if err := t.env.Placer.ReleaseAttached(ctx, t.backend.App, id, epoch, t.Gen); err != nil {
+	t.answerRelease(id, epoch, t.env.Placer.ReleaseAttached(ctx, t.backend.App, id, epoch, t.Gen))
+}
+
+func (t *Tunnel) answerRelease(id wire.RoomID, epoch wire.Epoch, err error) {
+	if err != nil {
 		t.env.LogFailedProposal("release", t.backend.App, id, err)
 		t.Disown(id, epoch)
 		return
 	}
+	t.alarms.forget(id, epoch)
 	t.env.Stats.RoomsReleased.Add(1)
 	t.Conn.Downlink(id, epoch).Released()
 	t.Conn.Flush()

@@ -12,8 +12,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Tunnel is one registered connection of a backend. It implements tunnel.Sink. Only the connection's reader may call the
-// Sink methods.
+// Tunnel is one registered connection of a backend. It implements tunnel.Sink and tunnel.AlarmSink. Only the connection's
+// reader may call their methods.
 type Tunnel struct {
 	Attachment
 	Conn       tunnel.Tunnel
@@ -29,6 +29,7 @@ type Tunnel struct {
 	store       wire.StoreID
 	channels    room.Channels[Member]
 	creates     PendingCreates
+	alarms      alarmSet
 	debug       *debugWait // nil without Config.WaitForDebugger
 	superseded  atomic.Bool
 	isolation   chan struct{} // semaphore that serializes retries after a backend crash; see room.Isolation

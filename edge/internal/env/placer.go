@@ -30,6 +30,10 @@ type Placer interface {
 	RequireVersion(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
 	// ReleaseAttached is like Release, but fails if the room's backend has reattached since generation gen.
 	ReleaseAttached(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen) error
+	// HoldReminder makes the room's reminder due at once, if the row has the given epoch. It always commits.
+	HoldReminder(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch) error
+	// Rest is like ReleaseAttached, and also sets the room's reminder to a time in Unix milliseconds. The time 0 removes it.
+	Rest(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, at int64) error
 	// Transfer assigns a room to another backend, after its live backend has released the room in generation gen.
 	Transfer(ctx context.Context, app wire.AppID, roomID wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error
 	// Untaint records that a backend has dropped its stale copy of a room.
