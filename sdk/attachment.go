@@ -90,6 +90,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
 			att.finishRequests(finishTimeout, true)
+			att.b.restRooms()
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.

@@ -44,6 +44,12 @@ type Handlers struct {
 	// With a Store, a request with an Idempotency-Key runs the handler once, and a duplicate gets the first response. A panic
 	// gives status 500, and the backend gives up the room only if it has a Store.
 	Request func(r *Room, w http.ResponseWriter, req *http.Request, caller Caller)
+	// Alarm is called at the time of [Room.SetAlarm], and never earlier. An alarm that is overdue runs directly after Load. The
+	// handler's changes are committed at once, together with the end of the alarm, so they are stored exactly once.
+	//
+	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm runs again after 2
+	// seconds, a pause that doubles each time. It is dropped after the seventh failure.
+	Alarm func(r *Room, info AlarmInfo) error
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. If Save returns an error, the
 	// backend logs the error and calls Save again after a second. Load reads the content with Room.Saved.
 	//
@@ -122,6 +128,9 @@ type BackendConfig struct {
 	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
 	// the store before it attaches the backend.
 	Store store.Bucket
+	// ReleaseAfter releases a room that has had no session and no request for this long, unless its alarm is near. It requires
+	// Store. By default, only a room that no session has joined is released, after a minute without a request or a commit.
+	ReleaseAfter time.Duration
 	// ManualUpgrade is for proxies such as the agent. The first message to each new session that has a [Session.Request] must then
 	// be a wire.ResponseHead. By default, the backend accepts the upgrade before Join, with the first offered subprotocol.
 	ManualUpgrade bool

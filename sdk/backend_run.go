@@ -97,6 +97,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Store != nil && h.Save == nil {
 		return nil, errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
 	}
+	if cfg.ReleaseAfter < 0 || cfg.ReleaseAfter > 0 && cfg.Store == nil {
+		return nil, fmt.Errorf("sdk: BackendConfig.ReleaseAfter needs a Store and must not be negative, got %v", cfg.ReleaseAfter)
+	}
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	if cfg.RejoinWait <= 0 {

@@ -21,6 +21,7 @@ const (
 	evCommit                          // a detached response waits for a commit
 	evRequest                         // an HTTP request has arrived with its body
 	evUnused                          // the room may have no use any more
+	evAlarm                           // the alarm has changed or is due
 	evGone                            // the room was evicted
 )
 

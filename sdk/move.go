@@ -61,7 +61,7 @@ func (r *Room) handleMove(att *attachment) {
 			report(s.client, s.lastHandled)
 		}
 	})
-	_ = r.Release() // fails only if the tunnel or the room has just ended, which also ends the move
+	r.moving = r.Release() == nil // fails only if the tunnel or the room has just ended, which also ends the move
 }
 
 // saveForMove commits a stored room. Without a store it only calls Handlers.Save, which then stores the content itself.

@@ -205,7 +205,7 @@ func (q *request) respondDetached() {
 
 // awaitCommit reports whether the store has what a detached handler may have changed.
 func (q *request) awaitCommit() bool {
-	if st := q.room.stored; st == nil || q.readOnly || !st.unsavedDo.Load() {
+	if r := q.room; r.stored == nil || q.readOnly || !r.stored.unsavedDo.Load() && !r.deleting.Load() && !r.alarm.unsaved() {
 		return true
 	}
 	done := make(chan error, 1)

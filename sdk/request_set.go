@@ -53,7 +53,20 @@ func (att *attachment) openRequest(r *Room, o *tunnel.Session) {
 		q.drop()
 	} else if att.refusesRequests.Load() {
 		q.endLocked(wire.CodeUnhandled)
+	} else if q.has(wire.RequestWake) {
+		if r.alarm.reminder.woken = true; r.phase == phaseActive {
+			q.answerAtOnce(http.StatusNoContent, "", "")
+		}
 	}
+}
+
+// answerAtOnce sends a short response without the room's worker. A whole message needs no Admit, which would block the tunnel's
+// reader. The caller holds room.mu.
+func (q *request) answerAtOnce(status uint16, headers, body string) {
+	head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: status, Headers: wire.Headers(headers)}
+	q.sent++
+	q.up.ToSession(q.channel, q.sent, append(head.Append(nil), body...), false)
+	q.endLocked(wire.CodeNormal)
 }
 
 // receiveBody queues the request for its handler. The body keeps its credit while it waits, which limits the bytes in a room
@@ -66,11 +79,8 @@ func (q *request) receiveBody(body []byte) {
 	if queued {
 		q.state, q.body = exchangeWaiting, bytes.Clone(body)
 		r.requests.waiting++
-	} else if q.up.Consumed(len(body)); expected { // a whole message needs no Admit, which would block the reader
-		head := wire.ResponseHead{Flags: wire.ResponseWhole, Status: http.StatusServiceUnavailable, Headers: wire.Headers(busyHeaders)}
-		q.sent++
-		q.up.ToSession(q.channel, q.sent, append(head.Append(nil), "too many requests are waiting for the room\n"...), false)
-		q.endLocked(wire.CodeNormal)
+	} else if q.up.Consumed(len(body)); expected {
+		q.answerAtOnce(http.StatusServiceUnavailable, busyHeaders, "too many requests are waiting for the room\n")
 	}
 	r.mu.Unlock()
 	if queued && !q.att.enqueue(r, event{kind: evRequest, request: q}, nil) {
@@ -112,12 +122,13 @@ func (rs *requestSet) stopWaiting(q *request) {
 
 // remove forgets a request that ends. The caller holds room.mu.
 func (rs *requestSet) remove(x *exchange) {
-	if q := rs.open[x]; x.state == exchangeWaiting {
+	q := rs.open[x]
+	if x.state == exchangeWaiting {
 		rs.stopWaiting(q)
 		q.body = nil
 	}
 	delete(rs.open, x)
-	if len(rs.open) == 0 {
+	if len(rs.open) == 0 && !q.has(wire.RequestWake) {
 		rs.room.use.lastRequestEnded()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -54,11 +55,14 @@ type Room struct {
 
 	requests requestSet
 	use      roomUse
+	alarm    roomAlarm
+	deleting atomic.Bool // Delete was called
 
 	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 
 	// Owned by the worker that runs the room's handlers.
 	pendingAcks []*Session
+	moving      bool        // the room is released for a move, so it does not rest
 	stored      *storedRoom // nil without a store; the pointer never changes
 }
 
@@ -70,11 +74,14 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 	if b.cfg.Store != nil {
 		r.stored = &storedRoom{
 			room: r, unwanted: &r.use.unwanted, bucket: b.cfg.Store, id: id, epoch: epoch, log: b.cfg.Log,
-			handled: make(map[clientKey]handledMessage),
+			alarm: &r.alarm, deleting: &r.deleting, handled: make(map[clientKey]handledMessage),
 		}
 	}
-	r.requests.room, r.use.room = r, r
+	r.requests.room, r.use.room, r.alarm.room, r.alarm.reminder.room = r, r, r, r
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	if b.cfg.ReleaseAfter > 0 {
+		r.use.start()
+	}
 	return r
 }
 
@@ -229,7 +236,7 @@ func (r *Room) Flush() {
 // is called once the node confirms the release. When a client connects again, any of the app's backends may load the room.
 //
 // With BackendConfig.Store, the backend saves the room before it notifies the node. Responses that have begun get up to
-// 3 seconds to finish.
+// 3 seconds to finish. The room's alarm stays set, and loads the room again.
 //
 // Release returns [ErrDetached] while the tunnel is down. It returns [ErrGone] if the room is still loading or has already
 // left.
@@ -242,18 +249,24 @@ func (r *Room) Release() error {
 	case r.att == nil:
 		return ErrDetached
 	}
-	r.cancel()
 	if r.stored != nil || len(r.requests.open) > 0 {
-		r.phase = phaseSaving
-		r.postLocked(event{kind: evRelease, att: r.att})
+		r.releaseInOrder()
 		return nil
 	}
+	r.cancel()
 	r.phase = phaseReleasing
 	r.up.Release()
 	if !r.inbox.running {
 		r.att.flushOutput(false)
 	}
 	return nil
+}
+
+// releaseInOrder leaves the release to the room's worker. The caller holds r.mu.
+func (r *Room) releaseInOrder() {
+	r.cancel()
+	r.phase = phaseSaving
+	r.postLocked(event{kind: evRelease, att: r.att})
 }
 
 // send waits until the tunnel has space for n bytes and then calls write. It holds r.mu during the call, so that the uplink
@@ -302,6 +315,7 @@ func (r *Room) resume(att *attachment) {
 	defer r.mu.Unlock()
 	r.att, r.up, r.uplinkAtt = att, att.tun.Uplink(r.id, r.epoch), att
 	r.channels = nil
+	r.alarm.reminder.resume()
 }
 
 // suspend detaches the room from a closed tunnel. If the room is not active, suspend evicts it and returns false.
@@ -330,6 +344,7 @@ func (r *Room) evict() {
 	r.phase, r.att, r.sessions = phaseGone, nil, nil
 	r.requests.dropAll()
 	r.use.stop()
+	r.alarm.stop()
 }
 
 func (r *Room) inPhase(p phase) bool {

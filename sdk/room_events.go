@@ -125,6 +125,8 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		e.request.run()
 	case evUnused:
 		r.use.releaseIfUnused()
+	case evAlarm:
+		r.alarm.update()
 	case evDo:
 		e.done <- r.handleDo(e.do)
 	case evMove:
@@ -142,17 +144,23 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 
 // handleRelease notifies the node after the last commit and response, because the node repeats every request that is still open.
 func (r *Room) handleRelease(att *attachment) {
+	r.alarm.freeze()
 	r.stored.saveWithRetries()
 	r.requests.commit()
 	r.sendAcks()
+	if r.stored == nil && r.deleting.Load() {
+		r.closeDeleted()
+	}
+	rests := r.stored.knowsAlarm() && !r.moving
+	release := func(up tunnel.Uplink) { r.alarm.reminder.release(up, rests) }
 	finished := r.requests.interrupt(false, true)
 	if r.stored.delayRelease(); finished {
-		r.withUplink(att, tunnel.Uplink.Release)
+		r.withUplink(att, release)
 		return
 	}
 	r.b.wg.Go(func() { // a detached handler may need the worker to finish
 		finishRequests([]*Room{r}, finishTimeout, true)
-		r.withUplink(att, tunnel.Uplink.Release)
+		r.withUplink(att, release)
 	})
 }
 
@@ -168,11 +176,23 @@ func (r *Room) initialize(e *event, data []byte) {
 			if accepted = r.phase == phaseLoading; accepted {
 				r.phase = phaseActive
 				up.Accept()
+				r.requests.answerWakes()
+				if r.deleting.Load() { // another goroutine has called Delete since start has checked
+					r.releaseInOrder()
+				}
 			}
 		})
-		if !accepted { // the tunnel has closed, or the room was evicted meanwhile
+		if accepted {
+			r.alarm.start()
+		} else { // the tunnel has closed, or the room was evicted meanwhile
 			r.callGone()
 		}
+	case errors.Is(err, errNotStored): // the node would repeat an unanswered wake
+		r.withUplink(e.att, func(up tunnel.Uplink) {
+			up.Accept()
+			r.requests.answerWakes()
+			r.alarm.reminder.release(up, true)
+		})
 	case errors.Is(err, errEpochBehind): // the node places the room again, with a higher epoch
 		r.withUplink(e.att, tunnel.Uplink.Release)
 	default:
@@ -192,18 +212,14 @@ func closeStatus(err error, code wire.Code, reason string) (wire.Code, string) {
 
 // start runs Load or NewRoom, after the room's earlier backends are fenced and before its first commit.
 func (r *Room) start(loading bool, user string, data []byte) error {
-	storedName, err := r.stored.open(r.ctx, loading)
-	if err != nil {
+	if err := r.restore(loading); err != nil {
 		return err
 	}
-	r.mu.Lock()
-	r.name = cmp.Or(storedName, r.name)
-	r.mu.Unlock()
 	h, handlerName := &r.b.handlers, "NewRoom"
 	if loading {
 		handlerName = "Load"
 	}
-	err = r.callHandler(handlerName, func() error {
+	err := r.callHandler(handlerName, func() error {
 		switch {
 		case loading && h.Load != nil:
 			return h.Load(r)
@@ -212,13 +228,39 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		}
 		return nil
 	})
-	if err != nil || loading && r.stored.content() != nil {
+	if err != nil || loading && r.stored.content() != nil && !r.deleting.Load() {
 		return err
 	}
 	if err := r.stored.save(); err != nil {
 		r.callGone()
 		return r.stored.failStart(err)
 	}
+	if r.deleting.Load() && (r.stored == nil || r.stored.deleted) {
+		r.callGone()
+		return &CloseError{Code: wire.CodeRoomNotFound, Reason: deletedReason}
+	}
+	return nil
+}
+
+// restore opens the room in the store. It returns errNotStored if a wake asks for a room that has no state.
+func (r *Room) restore(loading bool) error {
+	st := r.stored
+	if st == nil && r.use.byWake { // the reminder must stay for a backend that has the store
+		r.b.cfg.Log.Error("cannot load a room for its alarm; set BackendConfig.Store", "room", r.id)
+		return &CloseError{Code: wire.CodeInternal, Reason: "the backend has no store"}
+	} else if err := st.open(r.ctx, loading); err != nil || st == nil {
+		return err
+	}
+	if r.use.byWake && st.content() == nil {
+		if err := st.delete(); err != nil { // a paused backend may be about to commit the room's first alarm
+			return st.failStart(err)
+		}
+		return errNotStored
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.name = cmp.Or(st.committed.Name, r.name)
+	r.alarm.current, r.alarm.saved = st.committed.Alarm, st.committed.Alarm
 	return nil
 }
 
@@ -295,7 +337,7 @@ func (r *Room) releaseAfterPanic() {
 
 // handleGone stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
 func (r *Room) handleGone(initialized bool) {
-	if initialized {
+	if r.alarm.freeze(); initialized {
 		r.stored.saveLast()
 		r.callGone()
 	}

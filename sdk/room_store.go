@@ -32,6 +32,7 @@ const (
 // liveRoom is what a storedRoom needs from its Room.
 type liveRoom interface {
 	callSave() ([]byte, error)
+	closeDeleted()
 	givenName() string
 	copySessions() map[clientKey]*Session
 	inPhase(phase) bool
@@ -43,6 +44,7 @@ type liveRoom interface {
 // and then admits every message and has nothing to commit.
 type storedRoom struct {
 	room   liveRoom
+	alarm  *roomAlarm
 	bucket store.Bucket
 	id     wire.RoomID
 	epoch  wire.Epoch
@@ -50,6 +52,9 @@ type storedRoom struct {
 
 	unwanted *atomic.Bool // the room has admitted no one, so the store gets no new folder
 	required bool         // overrides unwanted
+
+	deleting *atomic.Bool // Room.Delete was called
+	deleted  bool
 
 	unsavedDo atomic.Bool // Room.Do has run since the last commit; detached handlers read it
 
@@ -81,6 +86,10 @@ var (
 func (st *storedRoom) uncommitted() bool { return st != nil && st.dirty }
 func (st *storedRoom) isAbandoned() bool { return st != nil && st.abandoned }
 
+// knowsAlarm reports whether the store certainly has the alarm of the last commit. Without a writer, an earlier backend is not
+// fenced, and may still commit one.
+func (st *storedRoom) knowsAlarm() bool { return st != nil && st.writer != nil && !st.dirty }
+
 func (st *storedRoom) content() []byte {
 	if st == nil {
 		return nil
@@ -103,9 +112,9 @@ func (st *storedRoom) require() {
 
 // open fences the earlier backends of a room that the store has, and returns the stored name. Any client can make up a room,
 // so the store gets a folder only at the first commit.
-func (st *storedRoom) open(ctx context.Context, loading bool) (name string, err error) {
+func (st *storedRoom) open(ctx context.Context, loading bool) error {
 	if st == nil {
-		return "", nil
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -114,15 +123,15 @@ func (st *storedRoom) open(ctx context.Context, loading bool) (name string, err 
 		st.writer, st.committed, err = store.Open(ctx, store.Checked{Bucket: st.bucket}, st.id, st.epoch)
 	}
 	if ahead, ok := errors.AsType[*store.EpochError](err); ok && loading && ahead.Stored-st.epoch <= maxEpochGap {
-		return "", errEpochBehind
+		return errEpochBehind
 	} else if err != nil {
-		return "", st.failStart(err)
+		return st.failStart(err)
 	}
 	for _, m := range st.committed.Handled {
 		st.markHandled(clientKey{m.User, m.Client}, m.Seq)
 	}
 	st.restored, st.differs = len(st.handled), st.committed.Content == nil
-	return st.committed.Name, nil
+	return nil
 }
 
 // failStart logs err, and returns the error for the room's clients.
@@ -138,6 +147,8 @@ func (st *storedRoom) save() error {
 		return nil
 	} else if st.abandoned {
 		return errAbandoned
+	} else if st.deleting.Load() {
+		return st.delete()
 	} else if st.writer == nil && st.unwanted.Load() && !st.required {
 		st.dirty = false
 		return nil
@@ -146,9 +157,11 @@ func (st *storedRoom) save() error {
 	if err != nil {
 		return fmt.Errorf("call Save: %w", err)
 	}
-	if st.differs || !bytes.Equal(content, st.committed.Content) || st.committed.Name != st.room.givenName() {
+	alarm := st.alarm.get()
+	if st.differs || !bytes.Equal(content, st.committed.Content) || st.committed.Name != st.room.givenName() || alarm != st.committed.Alarm {
 		err = st.commit(store.State{
 			Content: bytes.Clone(content), Handled: st.handledMessages(), Failed: st.committed.Failed, Requests: st.keysToCommit(),
+			Alarm: alarm,
 		})
 		if err == nil { // a skipped commit does not show that the backend still has the room
 			st.unsavedDo.Store(false)
@@ -162,7 +175,7 @@ func (st *storedRoom) save() error {
 
 // confirm commits the room for a detached response. It fails if the room can never commit again.
 func (st *storedRoom) confirm() error {
-	if st.unsavedDo.Load() {
+	if st.unsavedDo.Load() || st.deleting.Load() {
 		st.dirty, st.differs = true, true
 	}
 	if st.saveWithRetries(); st.dirty {
@@ -172,6 +185,22 @@ func (st *storedRoom) confirm() error {
 }
 
 func (st *storedRoom) commit(state store.State) error {
+	if state.Alarm.Time != 0 && state.Alarm != st.committed.Alarm { // nothing would load the room for an alarm without a reminder
+		if err := st.alarm.reminder.await(); err != nil {
+			return fmt.Errorf("wait for the alarm's reminder: %w", err)
+		}
+	}
+	state.Name = st.room.givenName()
+	err := st.write(func(ctx context.Context) error { return st.writer.Commit(ctx, state) })
+	if err == nil {
+		st.committed, st.writtenAt = state, time.Now()
+		st.alarm.committed(state.Alarm)
+	}
+	return err
+}
+
+// write calls f once the room has a writer, and abandons a room that is fenced.
+func (st *storedRoom) write(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
 	defer cancel()
 	if st.writer == nil {
@@ -184,11 +213,8 @@ func (st *storedRoom) commit(state store.State) error {
 		}
 		st.writer = writer
 	}
-	state.Name = st.room.givenName()
-	err := st.writer.Commit(ctx, state)
-	if err == nil {
-		st.committed, st.writtenAt = state, time.Now()
-	} else if errors.Is(err, store.ErrFenced) {
+	err := f(ctx)
+	if errors.Is(err, store.ErrFenced) {
 		st.abandoned = true
 	}
 	return err
@@ -198,7 +224,7 @@ func (st *storedRoom) commit(state store.State) error {
 func (st *storedRoom) saveWithRetries() {
 	for st.uncommitted() && !st.abandoned && !st.room.inPhase(phaseGone) {
 		err := st.save()
-		if err == nil {
+		if err == nil || st.room.inPhase(phaseGone) { // saveLast tries again
 			return
 		}
 		if st.abandoned {

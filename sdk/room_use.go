@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
@@ -8,14 +9,20 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// idleRelease is how long a stored room that only requests have loaded stays without a request or a commit.
-const idleRelease = time.Minute
+const (
+	// idleRelease is how long a stored room that only requests have loaded stays without a request or a commit, unless
+	// BackendConfig.ReleaseAfter is set.
+	idleRelease = time.Minute
+	// minUseCheck is the shortest pause before a room that cannot be released is checked again.
+	minUseCheck = 100 * time.Millisecond
+)
 
 // roomUse releases the rooms that no Leave handler would release: those that only requests use, and those that strangers have
-// made up. It does nothing for a room that was created, or loaded by a client with a token.
+// made up. Without BackendConfig.ReleaseAfter, it does nothing for a room that was created, or loaded by a client with a token.
 type roomUse struct {
 	room     *Room
 	unwanted atomic.Bool // the room has admitted no one
+	byWake   bool        // a wake loads the room; constant once the worker runs
 
 	// Guarded by room.mu.
 	timer    *time.Timer // nil if the room's release is up to the application
@@ -26,16 +33,28 @@ type roomUse struct {
 func (u *roomUse) watch(o *tunnel.Session) {
 	var join wire.JoinBody
 	var head wire.RequestHead
-	anonymous := join.Decode(o.Join) == nil && head.Decode(join.Request) == nil && head.Flags&wire.RequestAnonymous != 0
+	if join.Decode(o.Join) != nil || head.Decode(join.Request) != nil {
+		head.Flags = 0
+	}
+	anonymous := head.Flags&wire.RequestAnonymous != 0
 	if !anonymous && !o.IsRequest {
 		return
 	}
+	u.byWake = o.IsRequest && head.Flags&wire.RequestWake != 0
+	u.unwanted.Store(!u.byWake && (anonymous || u.room.b.handlers.Request == nil))
+	u.start()
+}
+
+// start begins to measure the room's idle time.
+func (u *roomUse) start() {
 	u.room.mu.Lock()
 	defer u.room.mu.Unlock()
-	u.unwanted.Store(anonymous || o.IsRequest && u.room.b.handlers.Request == nil)
+	u.stop()
 	u.lastUsed = time.Now()
-	u.timer = time.AfterFunc(idleRelease, func() { u.room.post(event{kind: evUnused}) })
+	u.timer = time.AfterFunc(u.limit(), func() { u.room.post(event{kind: evUnused}) })
 }
+
+func (u *roomUse) limit() time.Duration { return cmp.Or(u.room.b.cfg.ReleaseAfter, idleRelease) }
 
 func (u *roomUse) admit() { u.unwanted.Store(false) }
 
@@ -73,16 +92,21 @@ func (u *roomUse) isUnused() bool {
 		u.stop()
 		return false
 	}
+	u.timer.Reset(max(u.limit(), minUseCheck))
 	if len(r.sessions)+len(r.requests.open) > 0 {
-		u.timer.Reset(idleRelease)
 		return false
 	}
-	if !unwanted {
-		if left := idleRelease - min(time.Since(u.lastUsed), time.Since(r.stored.writtenAt)); left > 0 {
-			u.timer.Reset(left)
-			return false
-		}
+	idle := time.Since(u.lastUsed)
+	if !unwanted && r.b.cfg.ReleaseAfter == 0 {
+		idle = min(idle, time.Since(r.stored.writtenAt))
 	}
-	u.timer.Reset(idleRelease)
+	if left := u.limit() - idle; left > 0 && !unwanted {
+		u.timer.Reset(left)
+		return false
+	}
+	if r.alarm.keepsRoom() {
+		u.timer.Reset(min(max(u.limit(), minUseCheck), alarmNear))
+		return false
+	}
 	return true
 }

@@ -3,6 +3,7 @@ package sdk
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -57,7 +58,9 @@ func (s *Session) handleOpen(e *event) {
 		}
 		s.joined = true
 		r.use.admit()
-		r.use.stop()
+		if r.b.cfg.ReleaseAfter == 0 {
+			r.use.stop()
+		}
 		for _, channel := range s.openChannels() { // bindSession confirms later channels
 			up.Join(channel)
 		}
@@ -156,6 +159,7 @@ func (s *Session) remove(resumed func() bool) {
 	if r.sessions[s.client] == s { // a newer session of the same client may have replaced s
 		delete(r.sessions, s.client)
 		r.b.sessions.Add(-1)
+		r.use.lastUsed = time.Now()
 	}
 	if s.lastHandled > 0 || s.joined {
 		r.ended.add(endedSession{client: s.client, conn: s.conn, lastHandled: s.lastHandled})

@@ -1,0 +1,261 @@
+package sdk
+
+import (
+	"errors"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+const (
+	// firstAlarmRetry is the pause after an alarm handler's first failure. It doubles with each further one.
+	firstAlarmRetry = 2 * time.Second
+	maxAlarmRetries = 6
+	// alarmClockCheck limits an alarm's timer, which misses steps of the wall clock and suspensions.
+	alarmClockCheck = 10 * time.Second
+	// alarmNear is the time before its alarm in which a room is not released for being idle. A node wakes rooms a second early.
+	alarmNear = 3 * time.Second
+)
+
+// AlarmInfo describes a run of Handlers.Alarm.
+type AlarmInfo struct {
+	// Retries is the number of earlier runs for this alarm that have failed, from 0 to 6.
+	Retries int
+}
+
+// SetAlarm makes Handlers.Alarm run at the given time, or at once if that has passed. It replaces the room's previous alarm, and
+// the zero time cancels it. The time is rounded up to a millisecond.
+//
+// The alarm is committed with the room's content, and loads the room if no backend has it by then. The first commit of an alarm
+// after a room is loaded waits for the cluster.
+//
+// SetAlarm fails without BackendConfig.Store or Handlers.Alarm, and if the node is too old for alarms. It returns [ErrGone] once
+// the room is deleted, or its last commit on this backend has begun.
+func (r *Room) SetAlarm(at time.Time) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var next store.Alarm
+	switch {
+	case r.alarm.frozen || r.deleting.Load():
+		return ErrGone
+	case at.IsZero():
+	case r.stored == nil:
+		return errors.New("sdk: an alarm needs a store; set BackendConfig.Store")
+	case r.b.handlers.Alarm == nil:
+		return errors.New("sdk: an alarm needs a handler; set Handlers.Alarm")
+	case !r.uplinkAtt.tun.SupportsAlarms():
+		return errOldNode
+	case at.After(time.UnixMilli(store.MaxAlarmTime)):
+		return errors.New("sdk: the alarm's time is after the year 9999; check its unit")
+	case at.Before(time.UnixMilli(1)):
+		next.Time = 1
+	default:
+		next.Time = at.Add(time.Millisecond - 1).UnixMilli()
+	}
+	if next != r.alarm.current {
+		r.alarm.current = next
+		r.alarm.post()
+	}
+	return nil
+}
+
+// Alarm returns the time of the room's alarm, or the zero time if it has none. An alarm is unset when its handler starts.
+func (r *Room) Alarm() time.Time {
+	if at := r.alarm.get().Time; at != 0 && !r.deleting.Load() {
+		return time.UnixMilli(at)
+	}
+	return time.Time{}
+}
+
+// roomAlarm holds a room's alarm, and runs its handler.
+type roomAlarm struct {
+	room     *Room
+	reminder reminder
+
+	// Guarded by room.mu.
+	current store.Alarm
+	saved   store.Alarm // the alarm of the last commit
+	frozen  bool        // the room's last commit has begun
+	posted  bool        // an evAlarm is in the inbox
+	timer   *time.Timer
+}
+
+func (a *roomAlarm) get() store.Alarm {
+	a.room.mu.Lock()
+	defer a.room.mu.Unlock()
+	return a.current
+}
+
+func (a *roomAlarm) unsaved() bool {
+	a.room.mu.Lock()
+	defer a.room.mu.Unlock()
+	return a.current != a.saved
+}
+
+// post makes the worker call update. The caller holds room.mu.
+func (a *roomAlarm) post() {
+	if !a.posted {
+		a.posted = a.room.postLocked(event{kind: evAlarm})
+	}
+}
+
+// start takes over a stored alarm after the room is loaded. The cluster may be new, and lack its reminder.
+func (a *roomAlarm) start() {
+	r := a.room
+	r.mu.Lock()
+	stored := a.saved.Time
+	if stored != 0 {
+		a.reminder.want()
+		a.reminder.report(stored)
+	}
+	r.mu.Unlock()
+	if stored == 0 {
+		return
+	}
+	if r.b.handlers.Alarm == nil {
+		r.b.cfg.Log.Error("a room's alarm cannot run on this backend; set Handlers.Alarm", "room", r.id)
+	}
+	a.update() // an overdue alarm precedes the messages and requests that have loaded the room
+}
+
+// committed is called after each commit.
+func (a *roomAlarm) committed(alarm store.Alarm) {
+	a.room.mu.Lock()
+	defer a.room.mu.Unlock()
+	if alarm != a.saved {
+		a.saved = alarm
+		a.reminder.report(alarm.Time)
+		a.schedule()
+	}
+}
+
+// freeze rejects further changes, so that the room's last commit has the final alarm. It runs on the room's worker.
+func (a *roomAlarm) freeze() {
+	a.room.mu.Lock()
+	defer a.room.mu.Unlock()
+	a.frozen = true
+	if st := a.room.stored; st != nil && (a.current != a.saved || a.room.deleting.Load()) {
+		st.dirty = true
+	}
+}
+
+// stop ends the timers of an evicted room. The caller holds room.mu.
+func (a *roomAlarm) stop() {
+	stopTimer(a.timer)
+	a.reminder.stop()
+}
+
+func stopTimer(t *time.Timer) {
+	if t != nil {
+		t.Stop()
+	}
+}
+
+// left returns the time until the alarm by the wall clock. The caller holds room.mu.
+func (a *roomAlarm) left() time.Duration { return time.Until(time.UnixMilli(a.current.Time)) }
+
+// canRun ignores the alarm's time. The caller holds room.mu.
+func (a *roomAlarm) canRun() bool {
+	r := a.room
+	return a.current.Time != 0 && r.phase == phaseActive && r.b.handlers.Alarm != nil && !r.b.messagesStopped.Load()
+}
+
+// keepsRoom reports whether an idle room must stay, because its alarm is near or nothing would wake it. The caller holds room.mu.
+func (a *roomAlarm) keepsRoom() bool {
+	return a.saved.Time != 0 && a.current.Time != 0 && (a.reminder.state != reminderHeld || a.left() < alarmNear)
+}
+
+// schedule sets the timer. The caller holds room.mu.
+func (a *roomAlarm) schedule() {
+	if stopTimer(a.timer); !a.canRun() {
+		return
+	}
+	if wait := min(a.left(), alarmClockCheck); wait <= 0 {
+		a.post()
+	} else if a.timer != nil {
+		a.timer.Reset(wait)
+	} else {
+		a.timer = time.AfterFunc(wait, func() {
+			a.room.mu.Lock()
+			defer a.room.mu.Unlock()
+			a.schedule()
+		})
+	}
+}
+
+// update runs on the room's worker after the alarm has changed or become due.
+func (a *roomAlarm) update() {
+	r := a.room
+	r.mu.Lock()
+	a.posted = false
+	changed, due := a.current != a.saved, a.canRun() && a.left() <= 0
+	// A backend that stops cannot get a reminder any more, so the first alarm does not wait for a scheduled commit.
+	first := changed && a.canRun() && a.reminder.state == reminderNone
+	if !due {
+		a.schedule()
+	}
+	r.mu.Unlock()
+	if changed {
+		r.stored.dirty = true
+	}
+	if due || first { // a handler that fails must not take earlier changes with it
+		r.stored.saveWithRetries()
+		r.requests.commit()
+		r.sendAcks()
+	}
+	if due && !r.stored.isAbandoned() && r.b.lease.Wait(r.ctx.Done()) {
+		a.run()
+	}
+}
+
+// take unsets a committed alarm that is due. Any other alarm is scheduled again, at the latest by its commit.
+func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
+	a.room.mu.Lock()
+	defer a.room.mu.Unlock()
+	if !a.canRun() || a.current != a.saved {
+		return alarm, false
+	} else if a.left() > 0 {
+		a.schedule()
+		return alarm, false
+	}
+	alarm, a.current = a.current, alarm
+	return alarm, true
+}
+
+// run calls the handler, and commits its changes together with the end of the alarm.
+func (a *roomAlarm) run() {
+	r, st := a.room, a.room.stored
+	alarm, ok := a.take()
+	if !ok {
+		return
+	}
+	err := r.callHandler("Alarm", func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
+	if err == nil {
+		st.differs = true // the handler may have set the same time again
+		if st.saveWithRetries(); !st.abandoned {
+			return
+		}
+		err = errAbandoned // Save has panicked, and would do so after every run
+	}
+	st.abandoned = true
+	a.putOff(alarm, err)
+	r.releaseAfterPanic()
+}
+
+// putOff commits the content from before a failed run, with the alarm's next try.
+func (a *roomAlarm) putOff(failed store.Alarm, cause error) {
+	st := a.room.stored
+	state, pause := st.committed, firstAlarmRetry<<min(failed.Retries, maxAlarmRetries)
+	if state.Alarm = (store.Alarm{}); failed.Retries < maxAlarmRetries {
+		state.Alarm = store.Alarm{Time: time.Now().Add(pause).UnixMilli(), Retries: failed.Retries + 1}
+	}
+	switch err := st.commit(state); {
+	case errors.Is(err, store.ErrFenced): // the room's next backend has the alarm
+	case err != nil:
+		st.log.Warn("cannot record a failed alarm", "room", st.id, "cause", cause, "err", err)
+	case state.Alarm.Time == 0:
+		st.log.Error("dropping an alarm whose handler keeps failing", "room", st.id, "runs", int(failed.Retries)+1, "err", cause)
+	default:
+		st.log.Warn("an alarm's handler has failed, retrying", "room", st.id, "in", pause, "err", cause)
+	}
+}

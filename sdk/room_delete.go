@@ -1,0 +1,64 @@
+package sdk
+
+import (
+	"context"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// deletedReason accompanies wire.CodeRoomNotFound for the clients of a deleted room.
+const deletedReason = "Room deleted"
+
+// Delete removes the room's content, name and alarm from BackendConfig.Store, closes its sessions with code 4000, and releases the
+// room. A later client of the same name gets an empty room. In Load or NewRoom, Delete also rejects the room.
+//
+// Delete does not wait. The deletion takes the place of the room's next commit, so acknowledgements and responses leave after it,
+// and a handler that fails cancels it. Without a store, Delete only closes the sessions and releases the room.
+//
+// Delete returns [ErrDetached] while the tunnel is down, and [ErrGone] once the room's last commit on this backend has begun.
+func (r *Room) Delete() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case r.alarm.frozen || r.phase > phaseSaving:
+		return ErrGone
+	case r.att == nil:
+		return ErrDetached
+	}
+	if r.deleting.Store(true); r.phase == phaseActive {
+		r.releaseInOrder()
+	}
+	return nil
+}
+
+// closeDeleted runs on the room's worker after the deletion.
+func (r *Room) closeDeleted() {
+	r.sendAcks()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.att == nil || r.phase == phaseLoading { // the node closes the sessions of a rejected room
+		return
+	}
+	for _, s := range r.sessions {
+		if !s.kicked {
+			s.closeChannels(wire.CodeRoomNotFound, deletedReason)
+		}
+	}
+	r.att.scheduleFlush()
+}
+
+// delete removes the room from the store, and fences its earlier backends. It does nothing after its first success.
+func (st *storedRoom) delete() error {
+	if st.deleted {
+		st.dirty = false
+		return nil
+	}
+	if err := st.write(func(ctx context.Context) error { return st.writer.Delete(ctx) }); err != nil {
+		return err
+	}
+	st.deleted, st.dirty, st.committed = true, false, store.State{}
+	st.alarm.committed(store.Alarm{})
+	st.room.closeDeleted()
+	return nil
+}
