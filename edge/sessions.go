@@ -13,6 +13,11 @@ func (r *Router) ListSessions(app wire.AppID, id wire.RoomID) []client.SessionIn
 	return r.rooms.ListSessions(room.Key{App: app, ID: id})
 }
 
+// ReportedAlarm returns the alarm that a room has reported to this node, or nil. It is in Unix milliseconds, or 0 for no alarm.
+func (r *Router) ReportedAlarm(app wire.AppID, id wire.RoomID) *int64 {
+	return r.owner.ReportedAlarm(room.Key{App: app, ID: id})
+}
+
 // DisconnectSession closes one session for an operator, and reports whether this node had the session.
 func (r *Router) DisconnectSession(app wire.AppID, id wire.RoomID, sessionID uint64) bool {
 	return r.rooms.DisconnectSession(room.Key{App: app, ID: id}, sessionID)

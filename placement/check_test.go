@@ -73,6 +73,15 @@ func (c *tableState) checkInvariants() error {
 		if e.rooms != rooms[e.slot] || len(e.live) != live[e.id] || e.gone != gone[e.id] || c.appIndex.find(e.id) != e {
 			return fmt.Errorf("app %s: %d rooms, %d live, %d gone do not match", e.id, e.rooms, len(e.live), e.gone)
 		}
+		resting := 0
+		for room := range e.reminders {
+			if _, _, hasRow := c.findRow(e.id, room); !hasRow {
+				resting++
+			}
+		}
+		if resting != e.resting || e.deleting && len(e.reminders) > 0 {
+			return fmt.Errorf("app %s: %d of %d reminders have no row, counted %d", e.id, resting, len(e.reminders), e.resting)
+		}
 		if e.isUnused() && (e.deleting || e.idleSince == 0) {
 			return fmt.Errorf("app %s: nothing is left of it and it is not forgotten", e.id)
 		}

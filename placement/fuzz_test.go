@@ -122,6 +122,10 @@ func FuzzRestore(f *testing.F) {
 	good := snapshotOf(f, w.table)
 	f.Add(good)
 	f.Add(fuzzInputFromSnapshot(good))
+	alarms := newReminderFixture(f)
+	alarms.mustApply(alarms.load(1, 5000))
+	alarms.load(2, 0)
+	f.Add(fuzzInputFromSnapshot(snapshotOf(f, alarms.table)))
 	f.Add(snapshotOf(f, New()))
 	f.Add([]byte(snapshotMagic))
 	f.Fuzz(func(t *testing.T, b []byte) {

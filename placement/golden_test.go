@@ -74,6 +74,8 @@ func sampleCommands() []Command {
 		&FinishProfile{},
 		&PutRoute{Route{Host: "docs.example.com", App: app, Rules: []string{"path:/{room}", "query:id"}, DefaultRoom: "home", ServerLogin: true}},
 		&DeleteRoute{App: app, Host: "docs.example.com"},
+		&HoldReminder{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)},
+		&Rest{ReleaseAttached{Release{App: app, Room: 8, Epoch: wire.MakeEpoch(9, 10)}, 7}, 1_700_000_000_000, 24},
 	}
 }
 

@@ -35,6 +35,7 @@ func newTableModel(rt *rapid.T) *tableModel {
 	}
 	m.apply(rt, &Form{Generation: testGeneration, MACKey: [32]byte{1, 2, 3}})
 	m.apply(rt, &OpenLease{NodeID: "n1"})
+	m.apply(rt, &RaiseLevel{Level: rapid.Uint16Range(1, MaxLevel).Draw(rt, "level")})
 	return m
 }
 
@@ -172,7 +173,11 @@ func (m *tableModel) drawCommand(rt *rapid.T) Command {
 	inst := pick(rt, "backend", m.backends, 1)
 	known, _ := m.one.Backend(inst)
 	node := pick(rt, "node", m.nodes, 1)
-	switch rapid.IntRange(0, 20).Draw(rt, "kind") {
+	switch rapid.IntRange(0, 23).Draw(rt, "kind") {
+	case 21:
+		return &HoldReminder{App: app, Room: room, Epoch: epoch}
+	case 22, 23:
+		return &Rest{ReleaseAttached{Release{app, room, epoch}, row.Gen}, rapid.Int64Range(0, 2).Draw(rt, "at"), m.index}
 	case 0:
 		return &OpenLease{NodeID: store}
 	case 1:

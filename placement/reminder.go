@@ -55,6 +55,17 @@ func (t *Table) Reminders(app wire.AppID) iter.Seq[Reminder] {
 	}
 }
 
+// RestingRooms is like Rooms, for the rooms that have only a reminder. Their rows are zero.
+func (t *Table) RestingRooms(app wire.AppID, from wire.RoomID, limit int) []Room {
+	return firstRooms(limit, func(yield func(Room) bool) {
+		for r := range t.Reminders(app) {
+			if _, hasRow := t.Lookup(app, r.Room); !hasRow && r.Room >= from && !yield(Room{App: app, Room: r.Room}) {
+				return
+			}
+		}
+	})
+}
+
 // atRoomLimit reports whether the app has no space for a room that has no row. A resting room has kept its place, so that it can
 // always be loaded for its alarm.
 func (e *appEntry) atRoomLimit(room wire.RoomID) bool {

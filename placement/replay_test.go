@@ -80,9 +80,11 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 	case r.IntN(6) != 0:
 		return pick(&register, &versioned, &RegisterAttempt{versioned, wire.Gen(r.IntN(5))}, &Create{app, room, b.ID, Mode(r.IntN(3))},
 			move, move, move, transfer, transfer, transfer, &MarkGone{row.Backend, row.Gen}, &EndBackend{MarkGone{b.ID, b.Gen}, 1},
-			&Confirm{app, room, row.Epoch}, &Claim{app, room, row.Epoch, b.ID}, &Request{lease, uint64(r.IntN(200))})
+			&Confirm{app, room, row.Epoch}, &Claim{app, room, row.Epoch, b.ID}, &Request{lease, uint64(r.IntN(200))},
+			&HoldReminder{app, room, row.Epoch})
 	case r.IntN(12) != 0:
 		return pick(&Remove{app, room, row.Epoch}, &Release{app, room, row.Epoch}, &ReleaseAttached{Release{app, room, row.Epoch}, row.Gen},
+			&Rest{ReleaseAttached{Release{app, room, row.Epoch}, row.Gen}, int64(r.IntN(2)), uint64(r.IntN(int(2 * index)))},
 			&Untaint{app, room, name}, &Claim{app, room, wire.MakeEpoch(1, 1), b.ID}, &RequireVersion{app, room, row.Epoch},
 			&Drain{b.ID, r.IntN(2) == 0}, &set, &SetFollowingApp{set}, open, open, &EndLease{lease, 5}, &PutKey{ID: name, Lease: lease},
 			&RemoveKey{name}, &RaiseLevel{uint16(2 + r.IntN(2))}, &PutRecord{Name: name + "/" + node, Data: []byte(node)}, &DeleteRecords{name},

@@ -199,9 +199,20 @@ func (h *roomHeap) Pop() any {
 // Rooms returns up to limit rooms of an app in ID order, starting at the given ID. Each call scans the whole table, which is
 // too slow for the data plane.
 func (t *Table) Rooms(app wire.AppID, from wire.RoomID, limit int) []Room {
+	return firstRooms(limit, func(yield func(Room) bool) {
+		for s := range t.All() {
+			if s.App == app && s.Room >= from && !yield(s) {
+				return
+			}
+		}
+	})
+}
+
+// firstRooms returns up to limit rooms with the lowest IDs, in order.
+func firstRooms(limit int, rooms iter.Seq[Room]) []Room {
 	var kept roomHeap
-	for s := range t.All() {
-		if s.App != app || s.Room < from || limit <= 0 || len(kept) == limit && s.Room > kept[0].Room {
+	for s := range rooms {
+		if limit <= 0 || len(kept) == limit && s.Room > kept[0].Room {
 			continue
 		}
 		heap.Push(&kept, s)

@@ -177,15 +177,11 @@ func (t *Tunnel) prepareRest(id wire.RoomID, epoch wire.Epoch, at int64) func(co
 	}
 }
 
-// ReportedAlarm returns the time in Unix milliseconds that a room of this node's backends has last reported, which is 0 for no alarm.
-func (o *Owner) ReportedAlarm(key room.Key) (at int64, ok bool) {
+// ReportedAlarm returns the time of a room's last AlarmReport to this node, or nil.
+func (o *Owner) ReportedAlarm(key room.Key) (at *int64) {
 	row := o.rooms.Row(key)
 	if t := o.Tunnel(row.Backend); t != nil {
-		t.alarms.ifKnown(key.ID, row.Epoch, func(a *alarmState) {
-			if ok = a.reported != nil; ok {
-				at = *a.reported
-			}
-		})
+		t.alarms.ifKnown(key.ID, row.Epoch, func(a *alarmState) { at = a.reported })
 	}
-	return at, ok
+	return at
 }

@@ -1,0 +1,161 @@
+package edge
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+var _ tunnel.AlarmSink = (*owner.Tunnel)(nil)
+
+func (f *fakeTunnel) AnswerHold(id wire.RoomID, _ wire.Epoch, refusal string) {
+	if reason, _, _ := strings.Cut(refusal, ";"); reason != "" {
+		f.record("refused %s: %s", id, reason)
+	} else {
+		f.record("held %s", id)
+	}
+}
+
+// reminderFixture speaks for the first backend of a moveFixture, in the first epoch of room 7.
+type reminderFixture struct {
+	*moveFixture
+	placer *fakePlacer
+	epoch  wire.Epoch
+}
+
+func withReminders(t *testing.T, f func(t *testing.T, m reminderFixture)) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		m.nodes[0].placer.apply(&placement.RaiseLevel{Level: placement.RemindersLevel})
+		f(t, reminderFixture{m, m.nodes[0].placer, m.row().Epoch})
+	})
+}
+
+func (m reminderFixture) send(frames func(*owner.Tunnel)) {
+	m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { frames(s.(*owner.Tunnel)) })
+}
+
+func (m reminderFixture) hold() { m.send(func(s *owner.Tunnel) { s.AlarmHold(7, m.epoch) }) }
+
+func (m reminderFixture) rest(at int64) {
+	m.send(func(s *owner.Tunnel) {
+		s.AlarmRest(7, m.epoch, at)
+		s.RoomReleased(7, m.epoch)
+	})
+}
+
+// expectReminder takes "none", "held" or a time.
+func (m reminderFixture) expectReminder(want string) {
+	m.t.Helper()
+	r, ok := m.placer.table.Reminder(room7.App, 7)
+	got := fmt.Sprint(r.At)
+	if !ok {
+		got = "none"
+	} else if r.Held() {
+		got = "held"
+	}
+	if got != want {
+		m.t.Errorf("got the reminder %s, want %s", got, want)
+	}
+}
+
+func TestRemindersCostTwoEntriesForEachLoad(t *testing.T) {
+	withReminders(t, func(t *testing.T, m reminderFixture) {
+		before := m.placer.table.Index()
+		m.send(func(s *owner.Tunnel) {
+			for at := range int64(10_000) {
+				s.AlarmHold(7, m.epoch)
+				s.AlarmReport(7, m.epoch, at)
+			}
+		})
+		m.backends[0].takeFrames()
+		m.hold()
+		m.expect(0, "held 7")
+		m.expectReminder("held")
+		if at := m.nodes[0].r.ReportedAlarm(room7.App, 7); at == nil || *at != 9999 {
+			t.Errorf("got the report %v, want 9999", at)
+		}
+		m.rest(9999)
+		m.expect(0, "released 7")
+		m.expectReminder("9999")
+		if n := m.placer.table.Index() - before; n != 2 {
+			t.Errorf("got %d log entries, want 2", n)
+		}
+		m.hold()
+		m.expect(0, "not-owner 7")
+		m.expectReminder("9999")
+	})
+}
+
+func TestReminderIsEchoedAfterItsCommitAndBeforeTheRelease(t *testing.T) {
+	withReminders(t, func(_ *testing.T, m reminderFixture) {
+		m.placer.leaderless.Store(true)
+		m.hold()
+		m.placer.leaderless.Store(false)
+		m.placer.electionEnd.Store(new(time.Now().Add(time.Second)))
+		m.hold()
+		m.rest(5000)
+		m.hold()
+		m.expect(0, "")
+		time.Sleep(time.Second)
+		synctest.Wait()
+		m.expect(0, "held 7; released 7")
+		m.expectReminder("5000")
+	})
+}
+
+func TestLateReleaseCannotPostponeTheReminderOfALoadedRoom(t *testing.T) {
+	withReminders(t, func(_ *testing.T, m reminderFixture) {
+		m.hold()
+		m.placer.leaderless.Store(true)
+		m.rest(5000)
+		m.placer.leaderless.Store(false)
+		m.hold() // the backend has loaded the room again
+		m.expect(0, "held 7; not-owner 7; held 7")
+		m.placer.apply(m.placer.lateRest.Load())
+		m.expectReminder("held")
+	})
+}
+
+func TestReminderStaysHeldUnlessAlarmRestPrecedesTheRelease(t *testing.T) {
+	withReminders(t, func(_ *testing.T, m reminderFixture) {
+		m.send(func(s *owner.Tunnel) { s.AlarmRest(7, m.epoch, 5000) })
+		m.hold()
+		m.send(func(s *owner.Tunnel) { s.AlarmRest(7, m.epoch-1, 5000) })
+		m.release(0, 0)
+		m.expect(0, "held 7; released 7")
+		m.expectReminder("held")
+	})
+}
+
+func TestReminderStaysHeldDuringAMove(t *testing.T) {
+	withReminders(t, func(t *testing.T, m reminderFixture) {
+		m.hold()
+		m.send(func(s *owner.Tunnel) { s.AlarmReport(7, m.epoch, 5000) })
+		result := m.start(0)
+		m.rest(5000)
+		m.expectResult(result, "<nil>")
+		m.hold()
+		m.expect(0, "held 7; store 7; released 7; not-owner 7")
+		m.expectReminder("held")
+		if at := m.nodes[1].r.ReportedAlarm(room7.App, 7); at != nil {
+			t.Errorf("the report %d has outlived its epoch", *at)
+		}
+	})
+}
+
+func TestReminderIsRefusedBelowItsFeatureLevel(t *testing.T) {
+	withMove(t, func(_ *testing.T, move *moveFixture) {
+		m := reminderFixture{move, move.nodes[0].placer, move.row().Epoch}
+		m.hold()
+		m.rest(5000)
+		m.expect(0, "refused 7: alarms need feature level 3; released 7")
+		m.expectReminder("none")
+	})
+}

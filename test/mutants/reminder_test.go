@@ -1,0 +1,10 @@
+package mutants
+
+var reminderMutants = []mutant{
+	{"a hold needs the row's epoch", "placement/reminder.go", "row.epoch != h.Epoch || ", "", "placement", "Reminder"},
+	{"a reminder's time needs the row's epoch", "placement/reminder.go", "row.epoch == r.Epoch && ", "", "placement", "Reminder"},
+	{"a reminder's time needs the current tunnel", "placement/reminder.go", "c.backends.get(row.backend).Gen == r.Gen", "true", "placement", "Reminder"},
+	{"a late release leaves a later hold", "placement/reminder.go", "> r.Seen:", "> r.Seen && false:", "placement", "Reminder"},
+	{"a hold commits after a release of unknown outcome", "edge/owner/alarm.go", " && !a.restMayCommit", "", "edge", "Reminder"},
+	{"a release waits for the room's hold", "edge/owner/alarm.go", "if holding != nil {", "if holding != nil && false {", "edge", "Reminder"},
+}
