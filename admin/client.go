@@ -230,6 +230,15 @@ func (c *Client) Rooms(ctx context.Context, app, after string, limit int) (l Roo
 	return l, c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l)
 }
 
+// RestingRooms is like Rooms, for the rooms that only wait for their alarm.
+func (c *Client) RestingRooms(ctx context.Context, app, after string, limit int) (l RoomList, err error) {
+	q := withLimit(queryOf(map[string]string{"app": app, "after": after, "status": "resting"}), limit)
+	if err = c.do(ctx, http.MethodGet, "/v1/rooms", q, nil, &l); len(l.Rooms) > 0 && l.Rooms[0].Status != "resting" {
+		return RoomList{}, errors.New("list resting rooms: the node is too old to have any; upgrade it")
+	}
+	return l, err
+}
+
 // FindRoom looks up a room in an app, or in all apps if app is empty.
 func (c *Client) FindRoom(ctx context.Context, app, room string) ([]RoomLocation, error) {
 	var l RoomLocationList

@@ -9,7 +9,7 @@ import (
 
 // RoomExplanation is the response to GET /v1/rooms/{room}/why.
 type RoomExplanation struct {
-	Room Room `json:"room"` // its status is "removed" if the table no longer has the room
+	Room Room `json:"room"` // its status is "removed" if the table has neither the room nor its reminder
 	RoomHistory
 	Sessions      []SessionPath `json:"sessions"`                    // oldest first
 	TotalSessions int           `json:"totalSessions"`               // includes the sessions beyond the limit

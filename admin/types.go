@@ -170,7 +170,7 @@ type Room struct {
 	App         string `json:"appId"`
 	Room        string `json:"room"`
 	Name        string `json:"name,omitempty"` // set only if the responding node has sessions in the room
-	Status      string `json:"status"`         // "firm", "pending", "tentative" or "free"
+	Status      string `json:"status"`         // "firm", "pending", "tentative", "free", or "resting" while it only waits for its alarm
 	Backend     uint64 `json:"backend"`
 	BackendName string `json:"backendName,omitempty"`
 	NodeID      string `json:"nodeId,omitempty"` // owner node of the backend
@@ -178,6 +178,16 @@ type Room struct {
 	Epoch       uint64 `json:"epoch"`
 	Tainted     string `json:"taintedBackendName,omitempty"` // name of the previous backend, which may have a stale copy of the room
 	Sessions    int    `json:"sessions"`                     // summed over all nodes
+
+	Alarm *RoomAlarm `json:"alarm,omitempty"` // nil if the cluster knows of no alarm
+}
+
+// RoomAlarm describes a room's next alarm.
+type RoomAlarm struct {
+	// Time is zero if only the room's store has it. Of a loaded room, only a RoomExplanation has the time.
+	Time time.Time `json:"time,omitzero"`
+	// Reminder reports whether the cluster will load the room for its alarm. That needs feature level 3.
+	Reminder bool `json:"reminder"`
 }
 
 // RoomLocationList is the response to GET /v1/rooms/{room}, with one entry for each app that has the room.

@@ -37,7 +37,7 @@ export async function load(parameters) {
 
 export function view(parameters, { why, list }) {
   const events = (list.events ?? []).filter(({ appId }) => appId === (why.room.appId ?? list.events[0].appId));
-  const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId } = why.room;
+  const { appId: app = events[0]?.appId ?? parameters.app, room = parameters.room, status, backendName, nodeId, alarm } = why.room;
   const name = [...why.sessions, ...events].find(({ roomName }) => roomName)?.roomName ?? parameters.room;
   const range = rangeFor(parameters);
   const disconnectsHref = withQuery("#disconnects", { room: name, app });
@@ -47,15 +47,16 @@ export function view(parameters, { why, list }) {
     location.assign(disconnectsHref);
   }
   const { readOnly } = state.viewer;
-  const exists = status !== "removed";
+  const exists = status !== "removed" && status !== "resting";
   return [
     h("section",
       h("div.row",
         h("h1.grow", `Room ${name}`),
         exists && !readOnly && confirmedButton("Close this room", `Close ${isolatedText(name)} and disconnect its players?`, closeRoom)),
       h("p.muted",
-        exists ? count(why.totalSessions, "player") : "This room does not exist now",
+        exists ? count(why.totalSessions, "player") : status === "resting" ? "This room is resting" : "This room does not exist now",
         nodeId && [", on backend ", backendLink(app, backendName), ` at ${nodeId}`],
+        alarm && [" · ", alarm.time ? ["Next alarm: ", timestamp(alarm.time)] : "It may have an alarm in its store"],
         !readOnly && [" · ", h("a", { href: withQuery("#play", { room: name, app }) }, "Join in the playground")],
         " · ", h("a", { href: disconnectsHref }, "Recent disconnects")),
       exists && table(why.sessions, { ...COLUMNS, Action: !readOnly && disconnectButton }, "Nobody is in this room."),

@@ -48,6 +48,8 @@ type roomListCommand struct {
 	appFilter
 	Limit int    `help:"Maximum number of rooms to list, from 1 to 10000." placeholder:"N" default:"1000"`
 	After string `help:"Pagination cursor, as printed at the end of the previous page." placeholder:"APP/ROOM"`
+
+	Resting bool `help:"List of the released rooms that wait for an alarm, instead of the rooms with a backend."`
 }
 
 func checkLimit(limit int) error {
@@ -61,16 +63,34 @@ func (c *roomListCommand) Run(ctx context.Context, w *cli, client *admin.Client,
 	if err := checkLimit(c.Limit); err != nil {
 		return err
 	}
+	if c.Resting {
+		return c.listResting(ctx, w, client, app)
+	}
 	list, err := client.Rooms(ctx, app, c.After, c.Limit)
 	return c.printResult(w, list, err, func(t io.Writer) {
 		writeRow(t, "ROOM", "NAME", "APP", "STATUS", "BACKEND NAME", "BACKEND", "NODE", "REGION", "SESSIONS", "EPOCH")
 		for _, s := range list.Rooms {
 			writeRow(t, s.Room, orDash(s.Name), shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
 		}
-		if list.Next != "" {
-			writeRow(t, "more: --after "+list.Next)
-		}
+		writeNextPage(t, list)
 	})
+}
+
+func (c *roomListCommand) listResting(ctx context.Context, w *cli, client *admin.Client, app appID) error {
+	list, err := client.RestingRooms(ctx, app, c.After, c.Limit)
+	return c.printResult(w, list, err, func(t io.Writer) {
+		writeRow(t, "ROOM", "APP", "ALARM")
+		for _, s := range list.Rooms {
+			writeRow(t, s.Room, shortID(s.App), formatAlarm(s.Alarm))
+		}
+		writeNextPage(t, list)
+	})
+}
+
+func writeNextPage(t io.Writer, list admin.RoomList) {
+	if list.Next != "" {
+		writeRow(t, "more: --after "+list.Next)
+	}
 }
 
 type whereCommand struct {
@@ -103,6 +123,8 @@ func (c *whereCommand) Run(ctx context.Context, w *cli, client *admin.Client, ap
 			tunnel := "gone"
 			if s.Owner != nil {
 				tunnel = tunnelState(*s.Owner)
+			} else if s.Status == "resting" {
+				tunnel = "-"
 			}
 			writeRow(t, s.Room.Room, shortID(s.App), s.Status, orDash(s.BackendName), s.Backend, tunnel, orDash(s.NodeID), orDash(s.Region), s.Sessions, s.Epoch)
 		}

@@ -31,6 +31,9 @@ func (c *roomWhyCommand) Run(ctx context.Context, w *cli, client *admin.Client, 
 
 func writeExplanation(t io.Writer, name string, e admin.RoomExplanation, now time.Time) {
 	writeRow(t, describeLocation(name, e, now))
+	if e.Room.Alarm != nil {
+		writeRow(t, describeAlarm(*e.Room.Alarm, now))
+	}
 	switch i := e.Incomplete; {
 	case i != nil && i.Reason == admin.IncompleteLimit:
 		writeRow(t, "The history before "+formatTime(i.Before)+" may be incomplete, because it has reached its size limit.")
@@ -64,6 +67,8 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 		last = e.Assignments[len(e.Assignments)-1]
 	}
 	switch {
+	case e.Room.Status == "resting":
+		return fmt.Sprintf("Room %s has been resting %s. A client, a request or its alarm loads it.", name, formatSince(last.End, now))
 	case last.Cause != "" && e.Room.Status == "removed":
 		return fmt.Sprintf("Room %s has had no backend %s, and has left the table.", name, formatSince(last.End, now))
 	case last.Cause != "":
@@ -75,6 +80,29 @@ func describeLocation(name string, e admin.RoomExplanation, now time.Time) strin
 		text += " The backend has not accepted the room yet."
 	}
 	return text
+}
+
+func describeAlarm(alarm admin.RoomAlarm, now time.Time) string {
+	at, wait := formatAlarm(&alarm), alarm.Time.Sub(now).Round(time.Second)
+	text := fmt.Sprintf("Its next alarm is at %s (in %v).", at, wait)
+	switch {
+	case alarm.Time.IsZero():
+		text = "It may have an alarm, whose time only its store knows."
+	case wait < 0:
+		text = fmt.Sprintf("Its alarm was due at %s (%v ago). See 'trunkline backends' and the backends' logs.", at, -wait)
+	}
+	if !alarm.Reminder {
+		text += " The cluster has no reminder to load the room, which needs feature level 3. See 'trunkline status'."
+	}
+	return text
+}
+
+// formatAlarm includes the year, because an alarm may be far away.
+func formatAlarm(alarm *admin.RoomAlarm) string {
+	if alarm == nil || alarm.Time.IsZero() {
+		return "-"
+	}
+	return alarm.Time.Local().Format(time.DateTime)
 }
 
 func formatTime(at time.Time) string {

@@ -2,11 +2,26 @@ package main
 
 import (
 	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 )
+
+func TestRoomsWhyDescribesAnAlarm(t *testing.T) {
+	now := time.Date(2026, 12, 25, 14, 0, 0, 0, time.Local)
+	for want, alarm := range map[string]admin.RoomAlarm{
+		"Its next alarm is at 2026-12-25 14:00:30 (in 30s).":   {Time: now.Add(30 * time.Second), Reminder: true},
+		"Its alarm was due at 2026-12-25 13:59:00 (1m0s ago).": {Time: now.Add(-time.Minute), Reminder: true},
+		"only its store knows":                                 {Reminder: true},
+		"The cluster has no reminder":                          {Time: now},
+	} {
+		if got := describeAlarm(alarm, now); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
 
 func TestRoomsWhyPrintsSentencesAndTables(t *testing.T) {
 	at := func(minute int) time.Time { return time.Date(2026, 12, 25, 14, minute, 0, 0, time.Local) }

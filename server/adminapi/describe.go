@@ -42,7 +42,10 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 		App: app.String(), Room: id.String(), Status: "firm", Backend: uint64(row.Backend), Epoch: uint64(row.Epoch),
 		Tainted: row.Taint, Name: h.router.RoomName(app, id),
 	}
+	out.Alarm = h.describeAlarm(app, id)
 	switch {
+	case row.Backend == 0:
+		out.Status = "resting"
 	case row.Free:
 		out.Status = "free"
 	case row.Pending:
@@ -58,6 +61,26 @@ func (h *describer) describeRoom(app wire.AppID, id wire.RoomID, row placement.R
 		}
 	}
 	return out
+}
+
+func (h *describer) describeAlarm(app wire.AppID, id wire.RoomID) *admin.RoomAlarm {
+	switch reminder, ok := h.cluster.Table().Reminder(app, id); {
+	case !ok:
+		return nil
+	case reminder.Held():
+		return &admin.RoomAlarm{Reminder: true}
+	default:
+		return &admin.RoomAlarm{Time: time.UnixMilli(reminder.At).UTC(), Reminder: true}
+	}
+}
+
+// lookupRoom is like Table.Lookup, but also finds a resting room, whose row is zero.
+func (h *describer) lookupRoom(app wire.AppID, id wire.RoomID) (placement.Row, bool) {
+	row, ok := h.cluster.Table().Lookup(app, id)
+	if !ok {
+		_, ok = h.cluster.Table().Reminder(app, id)
+	}
+	return row, ok
 }
 
 // Links describes the router's links to other nodes.

@@ -179,7 +179,11 @@ func (h *roomHandler) findRoomWithHistory(r *http.Request) (sessionFilter, error
 		return f, err
 	}
 	if len(apps) > 1 { // with one app, the history of another node is enough
-		apps = slices.DeleteFunc(apps, func(app wire.AppID) bool { return len(h.history.Room(app, roomID(app, f.Room)).Assignments) == 0 })
+		apps = slices.DeleteFunc(apps, func(app wire.AppID) bool {
+			id := roomID(app, f.Room)
+			_, inTable := h.lookupRoom(app, id)
+			return !inTable && len(h.history.Room(app, id).Assignments) == 0
+		})
 	}
 	switch {
 	case len(apps) == 0:

@@ -86,6 +86,14 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 	if err := cmp.Or(appErr, pageErr); err != nil {
 		return nil, err
 	}
+	list := h.cluster.Table().Rooms
+	switch status := r.URL.Query().Get("status"); status {
+	case "":
+	case "resting":
+		list = h.cluster.Table().RestingRooms
+	default:
+		return nil, admin.BadRequest.Errorf("invalid 'status' parameter %q; use 'resting', or omit it", status)
+	}
 	out := admin.RoomList{Rooms: []admin.Room{}}
 	for _, app := range ids {
 		var from wire.RoomID
@@ -95,7 +103,7 @@ func (h *roomHandler) listRooms(r *http.Request) (any, error) {
 		case order == 0 && page.resume:
 			from = page.room + 1
 		}
-		for _, entry := range h.cluster.Table().Rooms(app, from, page.limit-len(out.Rooms)) {
+		for _, entry := range list(app, from, page.limit-len(out.Rooms)) {
 			out.Rooms = append(out.Rooms, h.describeRoom(app, entry.Room, entry.Row))
 		}
 		if len(out.Rooms) == page.limit {
@@ -126,7 +134,7 @@ func (h *roomHandler) findRoom(r *http.Request) (any, error) {
 	var backends []*admin.Backend
 	for _, app := range ids {
 		id, _ := wire.RoomOf(app, name) // validated above
-		row, ok := table.Lookup(app, id)
+		row, ok := h.lookupRoom(app, id)
 		if !ok {
 			continue
 		}

@@ -23,6 +23,7 @@ type roomReport struct {
 
 	OwnerRTT, RelayRTT time.Duration // on the direct paths from this node
 	TunnelRTT          time.Duration // set only by the owner node
+	Alarm              *int64        // what the room has reported to this node, in Unix milliseconds, or 0 for no alarm
 }
 
 // explain serves the former backends of a room, and the path of each session.
@@ -42,7 +43,7 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 
 	id := roomID(f.App, f.Room)
 	out := admin.RoomExplanation{Room: admin.Room{App: f.App.String(), Room: id.String(), Status: "removed"}, Sessions: []admin.SessionPath{}}
-	if row, ok := h.cluster.Table().Lookup(f.App, id); ok {
+	if row, ok := h.lookupRoom(f.App, id); ok {
 		out.Room = h.describeRoom(f.App, id, row)
 	}
 	histories := []admin.RoomHistory{h.history.Room(f.App, id)} // the room may have moved while a silent node delayed the calls
@@ -50,8 +51,18 @@ func (h *roomHandler) explain(r *http.Request) (any, error) {
 	for _, report := range reports {
 		histories, byNode[report.Node] = append(histories, report.History), report
 	}
-	if out.RoomHistory = history.Merge(histories); len(out.Assignments) == 0 {
+	if out.RoomHistory = history.Merge(histories); len(out.Assignments) == 0 && out.Room.Alarm == nil {
 		return nil, roomWithoutHistory(f.Room)
+	}
+	if out.Assignments == nil { // a room can rest for longer than its history lasts
+		out.Assignments = []admin.Assignment{}
+	}
+	switch at := byNode[out.Room.NodeID].Alarm; {
+	case at == nil:
+	case *at == 0:
+		out.Room.Alarm = nil
+	default:
+		out.Room.Alarm = &admin.RoomAlarm{Time: time.UnixMilli(*at).UTC(), Reminder: out.Room.Alarm != nil}
 	}
 	sessions, total := mergeLists(lists, f.Limit, oldestSessionFirst)
 	for _, s := range sessions {
@@ -70,6 +81,7 @@ func (h *roomHandler) reportRoom(_ context.Context, f sessionFilter) roomReport 
 		return report
 	}
 	report.TunnelRTT = h.router.Attachment(row.Backend).RTT
+	report.Alarm = h.router.ReportedAlarm(f.App, id)
 	report.Relay, _ = h.cluster.Links.Relay(row.Node)
 	for _, m := range h.cluster.Members() {
 		if m.Lease == row.Node {

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"regexp"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -19,18 +21,7 @@ func TestRoomsWhyOutlivesTheOwnerNode(t *testing.T) {
 	attach := func(name string, n *harness.Node) *harness.Process {
 		return harness.Backend{App: app, Name: name}.Attach(t, n)
 	}
-	// expect waits until the output of a command matches the pattern.
-	expect := func(pattern string, args ...string) {
-		t.Helper()
-		var out []byte
-		harness.Retry(t, 2*harness.Timeout, func() (err error) {
-			if out, err = asked.CLI(append(args, "--admin", asked.Admin)...); err == nil && !regexp.MustCompile(pattern).Match(out) {
-				err = fmt.Errorf("%v printed no match for %s:\n%s", args, pattern, out)
-			}
-			return err
-		})
-		t.Logf("%s", out)
-	}
+	expect := func(pattern string, args ...string) { t.Helper(); expectOutput(t, asked, pattern, args...) }
 	expectWhy := func(pattern string) { t.Helper(); expect(pattern, "rooms", "why", "lobby") }
 
 	crashing := attach("crashing", owner)
@@ -72,4 +63,48 @@ func TestRoomsWhyExplainsAReleasedRoom(t *testing.T) {
 	if _, err := n.AdminAPI().ExplainRoom(t.Context(), admin.Filter{Room: "never", App: app.ID}); err == nil {
 		t.Error("the node explained a room that never existed")
 	}
+}
+
+func TestRoomsWhyShowsTheNextAlarm(t *testing.T) {
+	t.Parallel()
+	nodes, app := harness.NewCluster(t, 2, harness.NewDev).Start(), harness.NewApp("why-alarm")
+	asked, owner := nodes[0], nodes[1]
+	at, created := time.Date(2100, 1, 2, 3, 4, 5, 0, time.Local), make(chan *sdk.Room, 1)
+	cfg := sdk.BackendConfig{Addrs: []string{owner.Tunnel}, InOrder: true, Plain: true, Secret: sdk.Secret(app.Secret), Store: store.Dir(t.TempDir())}
+	backend, err := sdk.NewBackend(cfg, sdk.Handlers{
+		NewRoom: func(r *sdk.Room, _ string, _ []byte) error { created <- r; return r.SetAlarm(at) },
+		Load:    func(*sdk.Room) error { return nil },
+		Save:    func(*sdk.Room) ([]byte, error) { return []byte("content"), nil },
+		Alarm:   func(*sdk.Room, sdk.AlarmInfo) error { return nil },
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ended := make(chan error, 1)
+	go func() { ended <- backend.Run(t.Context()) }()
+	t.Cleanup(func() { <-ended })
+	nodes.WaitAll("the backend", func(n *harness.Node) bool { return len(n.Backends(app)) == 1 })
+	expect := func(pattern string, args ...string) { t.Helper(); expectOutput(t, asked, pattern, args...) }
+	id := createRooms(t, owner, app, 1)[0]
+	expect(`has been on backend .*\nIts next alarm is at 2100-01-02 03:04:05 \(in \w+\)\.\n`, "rooms", "why", id)
+	expect(`^ROOM +APP +ALARM\n$`, "rooms", "--resting")
+	if err := (<-created).Release(); err != nil {
+		t.Fatal(err)
+	}
+	expect(`(?s)has been resting since .*\nIts next alarm is at 2100-01-02 03:04:05 .*the backend released the room`, "rooms", "why", id)
+	expect(id+` +\w+ +2100-01-02 03:04:05\n$`, "rooms", "--resting")
+	expect(id+` +\w+ +resting`, "where", id)
+}
+
+// expectOutput waits until the output of a command matches the pattern.
+func expectOutput(t *testing.T, n *harness.Node, pattern string, args ...string) {
+	t.Helper()
+	var out []byte
+	harness.Retry(t, 2*harness.Timeout, func() (err error) {
+		if out, err = n.CLI(append(args, "--admin", n.Admin)...); err == nil && !regexp.MustCompile(pattern).Match(out) {
+			err = fmt.Errorf("%v printed no match for %s:\n%s", args, pattern, out)
+		}
+		return err
+	})
+	t.Logf("%s", out)
 }
