@@ -50,6 +50,8 @@ type Config struct {
 	// Public looks up a node's public key by kid. Verify also calls Public for cached tokens, so removing a key revokes its
 	// tokens immediately. Required.
 	Public func(kid string) (ed25519.PublicKey, bool)
+	// Retired, if set, looks up a node's key that is too old for Public. Such a key counts only for [Tokens.VerifyGuest].
+	Retired func(kid string) (ed25519.PublicKey, bool)
 	// AppKeys returns one public key for each secret of an app. These keys verify tokens from the app's own servers. Verify
 	// also calls AppKeys for cached tokens, so removing a secret revokes its tokens immediately. Required.
 	AppKeys func(app string) []ed25519.PublicKey

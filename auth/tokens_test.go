@@ -552,5 +552,9 @@ func FuzzVerify(f *testing.F) {
 		if _, ok := err.(Refusal); err != nil && !ok {
 			t.Fatalf("the error is a %T", err)
 		}
+		// A line break, which base64 skips, changes no claim.
+		if id, err := rig.VerifyGuest(testApp, string(token)); err == nil && strings.NewReplacer("\r", "", "\n", "").Replace(string(token)) != good {
+			t.Fatalf("would renew %q as %+v", token, id)
+		}
 	})
 }

@@ -28,13 +28,21 @@ var (
 	errNoTunnel = errors.New("backend has no tunnel")
 )
 
+// CheckBan returns an [api.BanError] if the user is banned from the app.
+func (r *Router) CheckBan(app wire.AppID, user string) error {
+	if refusal := r.rooms.CheckBan(app, user); refusal != nil {
+		return api.BanError(refusal.Reason)
+	}
+	return nil
+}
+
 // Create creates a room and returns its ID once a backend has accepted the room. If the app has no backend, Create waits up
 // to Config.BackendWait for one to attach.
 //
 // Callers can test for the errors that [api.Rooms] lists.
 func (r *Router) Create(ctx context.Context, q api.CreateRequest) (wire.RoomID, error) {
-	if refusal := r.rooms.CheckBan(q.App, q.User); refusal != nil {
-		return 0, api.BanError(refusal.Reason)
+	if err := r.CheckBan(q.App, q.User); err != nil {
+		return 0, err
 	}
 	if q.BackendVersion != "" && r.env.Table.Level() < placement.VersionsLevel {
 		return 0, api.ErrVersionsDisabled

@@ -77,8 +77,8 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 	if s.Profile == "multi-region" {
 		cfg.Profile = placement.MultiRegion
 	}
-	// Keep each old public key until all tokens that it verifies have expired.
-	cfg.KeyRetention = max(cfg.KeyRetention, s.TokenTTL.Duration()+time.Hour)
+	// Keep each old public key until all tokens that it verifies have expired, and can no longer be renewed.
+	cfg.KeyRetention = s.keyLifetime() + auth.RenewalWindow
 	if s.KeyFile != "" {
 		if cfg.Keys, err = trust.LoadKeys(s.KeyFile); err != nil {
 			return fmt.Errorf("load --key-file: %w", err)

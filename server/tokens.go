@@ -30,7 +30,8 @@ func (n *node) initTokens(p *dataPlane) error {
 	issuer := sha256.Sum256(append([]byte("trunkline issuer "), mac[:]...))
 	p.tokens, err = auth.NewTokens(auth.Config{
 		Issuer: "trunkline-" + hex.EncodeToString(issuer[:8]), KeyID: p.keyID, Private: private,
-		TTL: n.cfg.TokenTTL.Duration(), Clock: time.Now, Public: n.cluster.Key, AppKeys: p.apps.TokenKeys,
+		TTL: n.cfg.TokenTTL.Duration(), Clock: time.Now, AppKeys: p.apps.TokenKeys,
+Public: n.tokenKeys().find, Retired: n.tokenKeys().findRetired,
 	})
 	if err != nil {
 		return err
@@ -49,14 +50,47 @@ func (n *node) initTokens(p *dataPlane) error {
 	return err
 }
 
-// publicKeys returns the public keys that verify user tokens, indexed by key ID. The JWKS endpoint publishes them.
-func publicKeys(c *cluster.Node) map[string]ed25519.PublicKey {
+// keyLifetime returns how long a key verifies tokens after its node's lease has ended. By then, all of them have expired.
+func (s *Config) keyLifetime() time.Duration {
+	return max(cluster.Default().KeyRetention, s.TokenTTL.Duration()+time.Hour)
+}
+
+// tokenKeys selects the table's keys that verify tokens. The table keeps older ones too, which only renew guests' logins.
+type tokenKeys struct {
+	cluster *cluster.Node
+	lifetime time.Duration
+}
+
+func (t tokenKeys) verifies(k *placement.Key) bool {
+	return k.Retired == 0 || time.Since(time.Unix(k.Retired, 0)) < t.lifetime
+}
+
+// find returns the key with the given ID, if it verifies tokens.
+func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
+	if k, ok := t.cluster.Table().Key(kid); ok {
+		return k.Public[:], t.verifies(&k)
+	}
+	return t.cluster.Key(kid) // waits for the key of a node that has just started
+}
+
+// findRetired returns the key with the given ID, however old it is.
+func (t tokenKeys) findRetired(kid string) (ed25519.PublicKey, bool) {
+	k, ok := t.cluster.Table().Key(kid)
+	return k.Public[:], ok
+}
+
+// all returns the keys that verify tokens, indexed by key ID. The JWKS endpoint publishes them.
+func (t tokenKeys) all() map[string]ed25519.PublicKey {
 	out := make(map[string]ed25519.PublicKey)
-	for _, k := range c.Keys() {
-		out[k.ID] = ed25519.PublicKey(k.Public[:])
+	for _, k := range t.cluster.Keys() {
+		if t.verifies(&k) {
+			out[k.ID] = k.Public[:]
+		}
 	}
 	return out
 }
+
+func (n *node) tokenKeys() tokenKeys { return tokenKeys{n.cluster, n.cfg.keyLifetime()} }
 
 // tokenVerifier adapts [auth.Tokens] for use as the Auth field of [client.Deps].
 type tokenVerifier struct {

@@ -33,6 +33,16 @@ func (s *Store) Delete(app, id string) error {
 	return nil
 }
 
+// IsDeleted reports whether the user has been deleted, and has not logged in since.
+func (s *Store) IsDeleted(app, id string) bool {
+	k, ok := keyOf(app, id)
+	if !ok {
+		return false
+	}
+	r, ok := s.newest(k)
+	return ok && r.deleted()
+}
+
 // LastLogin is like [Store.Get], and also returns the time of the last login. That time may be up to a day too early.
 func (s *Store) LastLogin(app, id string) (auth.Identity, time.Time, bool) {
 	k, ok := keyOf(app, id)

@@ -30,8 +30,8 @@ type Config struct {
 	// PublicURL is the URL advertised to clients, such as "https://edge.example.com:8443/prefix". The default is the
 	// URL that the client has requested, according to Host or to a trusted proxy.
 	PublicURL string
-	// LoginsPerSecond limits the rate of logins and app registrations from one IPv4 address or IPv6 /64. The burst is twice
-	// the rate. The default is DefaultLogins.
+	// LoginsPerSecond limits the rate of logins, renewals and app registrations from one IPv4 address or IPv6 /64. The burst
+	// is twice the rate. The default is DefaultLogins.
 	LoginsPerSecond float64
 	// ExemptLoopback exempts loopback addresses from LoginsPerSecond.
 	ExemptLoopback bool
@@ -89,6 +89,7 @@ func (a *API) registerRoutes() {
 	}{
 		{"POST /registerApp", "register_app", a.handleRegisterApp},
 		{"POST /{app}/login/{method}", "login", a.forApp(a.handleLogin)},
+		{"POST /{app}/renew", "renew", a.forApp(a.handleRenew)},
 		{"POST /{app}/create", "create", a.forApp(a.handleCreate)},
 		{"GET /users/{id}", "user", a.handleUser},
 		{"GET /{app}/users/{id}", "app_user", a.forApp(a.handleAppUser)},

@@ -23,7 +23,7 @@ var (
 	ErrVersionsDisabled = errors.New("the cluster's feature level is too low for backend versions")
 )
 
-// BanError is returned by [Rooms.Create] for a banned user. The API sends its text to the client.
+// BanError is returned by [Rooms] for a banned user. The API sends its text to the client.
 type BanError string
 
 func (e BanError) Error() string { return string(e) }
@@ -32,6 +32,7 @@ func (e BanError) Error() string { return string(e) }
 type Tokens interface {
 	Mint(app string, id auth.Identity) (string, error)
 	Verify(token []byte) (auth.Verified, error)
+	VerifyGuest(app, token string) (auth.Identity, error)
 }
 
 // Providers authenticates logins. *auth.Providers implements it.
@@ -45,6 +46,7 @@ type Logins interface {
 	Put(app string, id auth.Identity) bool // returns false if the write queue is full
 	Get(app, id string) (auth.Identity, bool)
 	Find(id string) (auth.Identity, bool) // searches all apps; returns false unless exactly one has the ID
+	IsDeleted(app, id string) bool
 }
 
 // Apps provides the settings of apps. Its methods are cheap and do not block.
@@ -86,6 +88,8 @@ type Rooms interface {
 	// Create creates a room and returns once it exists. The API responds with status 500 to errors other than ErrNoBackend,
 	// ErrTooManyRooms, ErrTooBig, ErrBusy, ErrVersionsDisabled, BanError and context errors.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, error)
+	// CheckBan returns a BanError if the user is banned from the app.
+	CheckBan(app wire.AppID, user string) error
 	// Lobbies returns up to limit public lobbies of the app, newest first. An empty region matches all regions.
 	Lobbies(app wire.AppID, region string, limit int) []Lobby
 	// IsJoinable reports whether clients may join a room. It returns false only while the room is being created. An unknown room

@@ -40,6 +40,7 @@ type testRooms struct {
 	region   string
 	limit    int
 	pending  map[wire.RoomID]bool
+	banned string
 }
 
 func (r *testRooms) Create(ctx context.Context, q CreateRequest) (wire.RoomID, error) {
@@ -52,6 +53,13 @@ func (r *testRooms) Create(ctx context.Context, q CreateRequest) (wire.RoomID, e
 		return create(ctx, n)
 	}
 	return wire.RoomID(n), nil
+}
+
+func (r *testRooms) CheckBan(_ wire.AppID, user string) error {
+	if user == r.banned {
+		return BanError("You are banned.")
+	}
+	return nil
 }
 
 func (r *testRooms) Lobbies(_ wire.AppID, region string, limit int) []Lobby {
@@ -91,6 +99,8 @@ func (l testLogins) Get(app, id string) (auth.Identity, bool) {
 	identity, ok := l[[2]string{app, id}]
 	return identity, ok
 }
+
+func (l testLogins) IsDeleted(app, id string) bool { return l[[2]string{app, id}].Type == "deleted" }
 
 func (l testLogins) Find(id string) (identity auth.Identity, ok bool) {
 	n := 0

@@ -57,6 +57,11 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if err != nil {
 		return err
 	}
+	return a.writeToken(w, app, id)
+}
+
+// writeToken responds with a new token for the user, and records the login.
+func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity) error {
 	token, err := a.deps.Tokens.Mint(app.String(), id)
 	if err != nil {
 		return err
@@ -106,14 +111,14 @@ type publicIdentity struct {
 	Name string `json:"name"`
 }
 
-// writeUser responds with the identity of an anonymous user, or else with the one that find returns.
+// writeUser responds with the identity that find returns, or else with that of an anonymous user.
 func (a *API) writeUser(w http.ResponseWriter, id, separator string, find func(id string) (auth.Identity, bool)) error {
 	if id == "" || len(id) > maxUserID {
 		return problemUserID
 	}
-	identity, ok := a.deps.Providers.LookupAnonymous(id, separator)
+	identity, ok := find(id) // first, because an anonymous user may have taken a nickname
 	if !ok {
-		identity, ok = find(id)
+		identity, ok = a.deps.Providers.LookupAnonymous(id, separator)
 	}
 	if !ok {
 		return problemUser

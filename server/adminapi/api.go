@@ -133,7 +133,7 @@ func (a *API) Join(s Services, calls ...rpc.Handler) {
 		dev: a.node.Dev, devApp: a.node.DevApp, log: log, checkCluster: a.node.CheckCluster, clientURL: a.clientURL, signShare: a.Port.SignShare,
 	}
 	a.users = userHandler{
-		node: id, cluster: c, policy: policy, providers: s.Providers, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
+		node: id, cluster: c, policy: policy, logins: s.Logins, router: s.Router, disconnects: s.Disconnects, usage: s.Usage,
 		deletions: ratelimit.NewBuckets[wire.AppID](deletionsPerSecond, deletionBurst), log: log,
 	}
 	a.rooms = roomHandler{describer: describe, mover: s.Mover, history: a.node.History, disconnects: s.Disconnects, usage: s.Usage, log: log}

@@ -38,7 +38,6 @@ type userHandler struct {
 	node        string
 	cluster     *cluster.Node
 	policy      apps.Policy
-	providers   *auth.Providers
 	logins      *logins.Store
 	router      *edge.Router
 	disconnects *events.Disconnects
@@ -139,10 +138,9 @@ func (h *userHandler) remove(r *http.Request, app wire.AppID) (any, error) {
 		return nil, admin.TooMany.Errorf("delete user: the app exceeds %d deletions per second; retry in a second", deletionsPerSecond)
 	}
 	// The login store and the usage data replicate their deletions, also to nodes that are down.
-	if _, anonymous := h.providers.LookupAnonymous(u.User, auth.Separator); !anonymous {
-		if err := h.logins.Delete(u.App.String(), u.User); err != nil {
-			return nil, err
-		}
+	// An anonymous user has no record, but needs the tombstone, which prevents the renewal of the login.
+	if err := h.logins.Delete(u.App.String(), u.User); err != nil {
+		return nil, err
 	}
 	if h.usage != nil {
 		if err := h.usage.DeleteUser(u.App, u.User); err != nil {

@@ -19,7 +19,7 @@ import (
 const tabPage = `<body><script type="module">
 	import { connect } from "http://%[1]s/trunkline.js";
 	const name = location.pathname.slice(1);
-	globalThis.room = connect({ nodes: "http://%[1]s", app: %q, room: name, unreliable: name === "webtransport" });
+	globalThis.room = connect({ nodes: "http://%[1]s", app: %q, room: name, remember: true, unreliable: name === "webtransport" });
 	await room.ready;
 	addEventListener("pagehide", () => room.send("goodbye"));
 </script>`
@@ -36,9 +36,11 @@ func TestClosedTabLeavesCleanly(t *testing.T) {
 		fmt.Fprintf(w, tabPage, node.Client, harness.DevApp.ID)
 	}))
 	defer pages.Close()
+	users := map[string]bool{}
 	for _, transport := range []string{"websocket", "webtransport"} {
 		from, tab := len(handled.All()), browser.OpenTab(t, pages.URL+"/"+transport)
 		tab.WaitUntil(`room.transport === "` + transport + `"`)
+		users[tab.WaitUntil("room.user")] = true
 		tab.Call("Page.close", harness.Params{}, nil)
 
 		var list admin.DisconnectList
@@ -54,5 +56,8 @@ func TestClosedTabLeavesCleanly(t *testing.T) {
 		if got := handled.All()[from:]; !slices.Equal(got, []string{"goodbye", "left"}) {
 			t.Errorf("%s: the backend handled %q", transport, got)
 		}
+	}
+	if len(users) != 1 {
+		t.Errorf("the tabs remembered the users %v, want one", users)
 	}
 }

@@ -30,6 +30,7 @@ func TestChatRunsAsInstalledFromAFreshClone(t *testing.T) {
 			p.run(installPage(t, command))
 			p.checkTypes()
 			p.checkChat(built)
+			p.checkHook(name == "path")
 		})
 	}
 	t.Run("release", func(t *testing.T) {
@@ -113,6 +114,20 @@ func (p project) checkTypes() {
 	p.run(`tools=$ROOT/sdk/js/node_modules; cp "$ROOT/test/packages/testdata/types.mts" .
 		` + tsc + ` --module nodenext --lib es2022
 		` + tsc + ` --module preserve --moduleResolution bundler --lib es2022,dom`)
+}
+
+// checkHook renders a component with the project's own React, which the client must not have installed.
+func (p project) checkHook(linked bool) {
+	if linked {
+		p.run(`rm -r node_modules package-lock.json; npm install --install-links`)
+	}
+	p.write("hook.mjs", `import { createElement } from "react";
+		import { renderToString } from "react-dom/server";
+		import { useRoom } from "@trunkline/client/react";
+		console.log(renderToString(createElement(() => useRoom({ nodes: "", app: "", room: "lobby" }).status)));`)
+	p.run(`test ! -e node_modules/react
+		for name in react react-dom scheduler; do cp -R "$ROOT/sdk/js/node_modules/$name" node_modules; done
+		test "$(node hook.mjs)" = connecting`)
 }
 
 // checkChat runs the README's chat on the given binary, and kills its backend between two messages.

@@ -17,7 +17,7 @@ import { connect } from "./client.js";
 /**
  * @typedef {object} RoomState
  * @property {Status} status "closed" also while there is no room
- * @property {string} user the player's user ID, or "" until the first join
+ * @property {string} user the player's user ID, or "" until it is known
  * @property {Why} [why] why the last connection ended or failed
  * @property {WaitReason} [waiting] why the room handles no messages
  */
@@ -61,9 +61,10 @@ class Session {
 
   /** @type {Room["send"]} */
   send(data, how) {
-    if (this.#room) return this.#room.send(data, how);
-    if (!this.options.room || this.#early.length >= MAX_EARLY) throw new Error("the room is closed");
-    return this.#early.push(data); // a new room numbers its messages from 1
+    if (this.#room && this.#room.status !== "closed") return this.#room.send(data, how);
+    if (!this.#room && this.options.room && this.#early.length < MAX_EARLY) return this.#early.push(data); // a new room counts from 1
+    console.warn("Trunkline: useRoom drops a message, because the room is closed"); // an exception in an effect would unmount the app
+    return 0;
   }
 
   #open() {

@@ -3,6 +3,7 @@
 import { type Handlers, type Options, type Room, type Session, CloseError, directoryBucket, issueToken, serve } from "@trunkline/backend";
 import { type App, type Events, type RoomOptions, type Status, type Why, RoomError, connect, createRoom, login } from "@trunkline/client";
 import { auto } from "@trunkline/client/auto";
+import { useRoom } from "@trunkline/client/react";
 
 const options: Options = { nodes: "localhost:7147", secret: "secret", store: directoryBucket("rooms") };
 const handlers: Handlers = {
@@ -26,3 +27,8 @@ for await (const message of room) room.send(message, { unreliable: true });
 room.on("open", () => {});
 // @ts-expect-error
 auto(1);
+
+const { user, send } = useRoom({ ...app, room: null, remember: "tab", onMessage: (message) => message.byteLength });
+send(user);
+// @ts-expect-error
+send(1);
