@@ -14,6 +14,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -31,7 +32,7 @@ func (n *node) initTokens(p *dataPlane) error {
 	p.tokens, err = auth.NewTokens(auth.Config{
 		Issuer: "trunkline-" + hex.EncodeToString(issuer[:8]), KeyID: p.keyID, Private: private,
 		TTL: n.cfg.TokenTTL.Duration(), Clock: time.Now, AppKeys: p.apps.TokenKeys,
-Public: n.tokenKeys().find, Retired: n.tokenKeys().findRetired,
+		Public: n.tokenKeys().find, Retired: n.tokenKeys().findRetired,
 	})
 	if err != nil {
 		return err
@@ -57,7 +58,7 @@ func (s *Config) keyLifetime() time.Duration {
 
 // tokenKeys selects the table's keys that verify tokens. The table keeps older ones too, which only renew guests' logins.
 type tokenKeys struct {
-	cluster *cluster.Node
+	cluster  *cluster.Node
 	lifetime time.Duration
 }
 

@@ -40,7 +40,7 @@ type testRooms struct {
 	region   string
 	limit    int
 	pending  map[wire.RoomID]bool
-	banned string
+	banned   string
 }
 
 func (r *testRooms) Create(ctx context.Context, q CreateRequest) (wire.RoomID, error) {

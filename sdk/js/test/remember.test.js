@@ -39,6 +39,7 @@ function emptyStorage() {
 /** Empties the storage, and stands in for nodes whose tokens last a day and whose clock is decades behind. */
 function fakeCluster(t) {
   emptyStorage();
+  t.mock.reset(); // of an earlier cluster in the same test
   const cluster = { users: 0, renewals: 0, now: Date.now(), renew() {} };
   t.mock.method(Date, "now", () => cluster.now);
   t.mock.method(globalThis, "fetch", async (url, { headers, body }) => {
