@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/placement"
@@ -30,7 +31,9 @@ type backend struct {
 type hostedRoom struct {
 	id       wire.RoomID
 	epoch    wire.Epoch
-	writer   *store.Writer // nil until the room is loaded
+	loaded   bool
+	folder   bucket
+	writer   *store.Writer // nil until the room has opened the store
 	released bool
 	leaving  bool // the room is released after its next commit
 	content  []byte
@@ -38,6 +41,7 @@ type hostedRoom struct {
 	dirty    bool
 	unacked  [clientCount]*channel
 	outboxes [clientCount]*outbox
+	roomAlarm
 }
 
 func (w *world) startBackend(i int) {
@@ -106,7 +110,7 @@ func (b *backend) detached() {
 	b.deadline.End()
 	b.queued = nil
 	for i, r := range b.rooms {
-		if r != nil && (r.writer == nil || r.released) {
+		if r != nil && (!r.loaded || r.released || r.failed) {
 			b.rooms[i] = nil
 		} else if r != nil {
 			r.leaving = false
@@ -121,7 +125,7 @@ func (b *backend) detached() {
 // must be safe against any writer at any time.
 func (b *backend) saveWithoutLease(r *hostedRoom) {
 	b.every(b.w.between(20*ms, 300*ms), func() bool {
-		hosted := b.rooms[r.id] == r && !r.released
+		hosted := b.hosts(r)
 		if hosted && !b.deadline.Held() {
 			b.reach("a backend commits without a lease")
 			r.dirty = true
@@ -152,7 +156,7 @@ func (b *backend) renewed(t *tunnel, sent time.Time, granted time.Duration) {
 // enqueue runs a handler of a room as soon as the backend has a lease.
 func (b *backend) enqueue(r *hostedRoom, handler func()) {
 	b.queued = append(b.queued, func() {
-		if b.rooms[r.id] == r && !r.released {
+		if b.hosts(r) {
 			handler()
 		}
 	})
@@ -182,7 +186,8 @@ func (b *backend) evict(room wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-func (b *backend) open(c *channel) {
+// host returns the room of a channel, and starts to load it if necessary.
+func (b *backend) host(c *channel) *hostedRoom {
 	b.checkEpoch(c)
 	r := b.find(c.room, c.epoch)
 	if r == nil {
@@ -190,6 +195,11 @@ func (b *backend) open(c *channel) {
 		b.rooms[c.room] = r
 		b.enqueue(r, func() { b.load(r) })
 	}
+	return r
+}
+
+func (b *backend) open(c *channel) {
+	r := b.host(c)
 	c.hosted = r
 	b.enqueue(r, func() {
 		o := &r.outboxes[c.session.client.number]
@@ -211,28 +221,46 @@ func (b *backend) load(r *hostedRoom) {
 	t, history := b.tunnel, &b.w.rooms[r.id]
 	history.ran = max(history.ran, r.epoch)
 	b.w.checkHandlers()
-	folder := bucket{process: b.process, room: r.id}
+	r.folder = bucket{process: b.process, room: r.id}
 	for _, other := range b.w.backends {
-		if old := other.rooms[r.id]; other != b && old != nil && old.writer != nil && b.w.bucketOneIn > 0 {
-			folder.contested = true
+		if old := other.rooms[r.id]; other != b && old != nil && old.loaded && b.w.bucketOneIn > 0 {
+			r.folder.contested = true
 			other.saveWithoutLease(old)
 		}
 	}
-	committed := len(history.content)
-	writer, state, err := store.Open(context.Background(), folder, r.id, r.epoch)
-	if err != nil {
+	if err := b.readStore(r); err != nil {
 		b.reach("a room fails to load", uint64(r.id))
 		b.rooms[r.id] = nil
 		t.atBackend.send(func() { t.closeChannels(r.id) })
 		return
 	}
 	b.reach("a backend loads a room", uint64(r.id), r.epoch.Index())
+	r.loaded, r.usedAt = true, b.w.now
+	t.atBackend.send(func() { t.node.roomLoaded(r.id, r.epoch) })
+	if b.w.hasAlarms {
+		b.awaitsHold(r)
+		b.after(0, func() { b.watchAlarm(r) })
+	}
+}
+
+// readStore opens the room. The SDK leaves that to the first commit if the store lacks the room, which matters only for quietRoom.
+func (b *backend) readStore(r *hostedRoom) error {
+	if r.id == quietRoom {
+		if exists, err := store.Exists(context.Background(), r.folder, r.id); !exists {
+			return err
+		}
+	}
+	committed := len(b.w.rooms[r.id].content)
+	writer, state, err := store.Open(context.Background(), r.folder, r.id, r.epoch)
+	if err != nil {
+		return err
+	}
 	b.w.checkOpened(r, state.Content, committed)
-	r.writer, r.content = writer, state.Content[:len(state.Content):len(state.Content)]
+	r.writer, r.content, r.alarm, r.committed = writer, slices.Clip(state.Content), state.Alarm, state.Alarm
 	for _, m := range state.Handled {
 		r.handled[m.Client[0]] = m.Seq
 	}
-	t.atBackend.send(func() { t.node.roomLoaded(r.id, r.epoch) })
+	return nil
 }
 
 func (b *backend) receive(c *channel, seq uint64) {
@@ -242,6 +270,7 @@ func (b *backend) receive(c *channel, seq uint64) {
 			b.reach("a backend skips a duplicate", seq)
 		} else {
 			r.content, r.handled[from], r.dirty = append(r.content, byte(from), byte(seq)), seq, true
+			b.maybeChangeAlarm(r)
 			for i, o := range r.outboxes {
 				if o != nil {
 					o.send(b.w.clients[i])
@@ -255,15 +284,21 @@ func (b *backend) receive(c *channel, seq uint64) {
 // save commits the room's changes, and then acknowledges its messages.
 func (b *backend) save(r *hostedRoom) {
 	if r.dirty {
+		if b.awaitsHold(r) {
+			return
+		}
 		switch err := b.commit(r); {
 		case errors.Is(err, store.ErrFenced):
 			b.reach("the store fences a backend", uint64(r.id), r.epoch.Index())
 			b.release(r)
 			return
+		case err != nil && b.w.hasAlarms && b.w.oneIn(3): // as in a shutdown, or after a panic
+			b.release(r)
+			return
 		case err != nil:
 			b.reach("a commit fails and is retried")
 			b.after(time.Second, func() {
-				if b.rooms[r.id] == r && !r.released {
+				if b.hosts(r) {
 					b.save(r)
 				}
 			})
@@ -275,22 +310,30 @@ func (b *backend) save(r *hostedRoom) {
 			c.acknowledge(r.handled[i])
 		}
 	}
-	if r.leaving {
+	if r.leaving || r.deleting {
 		b.release(r)
 	}
 }
 
 func (b *backend) commit(r *hostedRoom) error {
-	state := store.State{Content: r.content, Handled: make([]store.Message, 0, clientCount)}
+	err := b.openLate(r)
+	if err != nil {
+		return err
+	}
+	state := store.State{Content: r.content, Alarm: r.alarm, Handled: make([]store.Message, 0, clientCount)}
 	for i, seq := range r.handled {
 		if seq > 0 {
 			state.Handled = append(state.Handled, store.Message{Client: wire.ClientID{byte(i)}, Seq: seq})
 		}
 	}
 	opened := b.w.rooms[r.id].opened
-	err := r.writer.Commit(context.Background(), state)
+	if r.deleting {
+		err = r.writer.Delete(context.Background())
+	} else {
+		err = r.writer.Commit(context.Background(), state)
+	}
 	if err == nil {
-		r.dirty = false
+		r.dirty, r.committed = false, r.alarm
 		b.w.checkCommitted(r, opened)
 	}
 	return err
@@ -302,7 +345,8 @@ func (b *backend) release(r *hostedRoom) {
 		b.rooms[r.id] = nil
 		return
 	}
-	t.atBackend.send(func() { t.node.roomReleased(t, r.id, r.epoch) })
+	rest := b.restTime(r)
+	t.atBackend.send(func() { t.node.roomReleased(t, r.id, r.epoch, rest) })
 }
 
 func (b *backend) storeAndRelease(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
@@ -310,7 +354,7 @@ func (b *backend) storeAndRelease(t *tunnel, room wire.RoomID, epoch wire.Epoch)
 		b.saveAndRelease(r)
 	} else {
 		b.reach("a room moves without being loaded")
-		t.atBackend.send(func() { t.node.roomReleased(t, room, epoch) })
+		t.atBackend.send(func() { t.node.roomReleased(t, room, epoch, nil) })
 	}
 }
 

@@ -25,7 +25,10 @@ import (
 //	leases*     The table ends a node's lease, or marks a backend as gone, only after the holder's lease has expired.
 //	stability*  One change of leader, or two lost renewals, interrupt no lease.
 //	replies     See replies_test.go.
-//	progress    After the last fault, every message is acknowledged and every node has a lease within progressLimit.
+//	alarms      While the store has an alarm, the table has a reminder that is not later. A stored alarm stays until it fires or
+//	            a handler replaces it. It changes its room once, and never before its time by the backend's clock.
+//	progress    Within progressLimit after the last fault, every message is acknowledged, every alarm has fired, and every node
+//	            has a lease.
 
 const progressLimit = 40 * time.Second
 
@@ -40,6 +43,9 @@ type roomHistory struct {
 	content []byte     // the longest content that was committed or loaded
 	newest  file       // the record with the highest number
 	stored  [clientCount]uint64
+
+	state         store.State // what the next opener would load
+	mayBeReleased wire.Epoch  // the last epoch whose release has had an unknown outcome
 }
 
 func (p *process) checkEpoch(c *channel) {
@@ -53,11 +59,15 @@ func (p *process) checkEpoch(c *channel) {
 func (w *world) checkHandlers() {
 	for _, b := range w.backends {
 		for _, r := range b.rooms {
-			if r == nil || r.writer == nil || r.released || r.epoch >= w.rooms[r.id].ran || b.dead || !b.deadline.Held() {
+			if r == nil || !r.loaded || r.released || r.epoch >= w.rooms[r.id].ran || b.dead || !b.deadline.Held() {
 				continue
 			}
 			if w.serves {
 				b.reach("two copies of a serving app's room run")
+				continue
+			}
+			if r.epoch <= w.rooms[r.id].mayBeReleased {
+				b.reach("a late release lets two epochs overlap")
 				continue
 			}
 			if w.clocksAreGood() {
@@ -70,6 +80,7 @@ func (w *world) checkHandlers() {
 
 // checkCommit runs after each committed entry.
 func (w *world) checkCommit() {
+	w.checkReminders()
 	for _, n := range w.nodes {
 		w.checkNodeLease(n)
 	}
@@ -124,9 +135,13 @@ func (w *world) checkRecord(room wire.RoomID, f file) {
 		w.failf("I2: room %d has a record of epoch %d after one of epoch %d", room, epochOf(f).Index(), epochOf(*newest).Index())
 	}
 	*newest = f
+	w.checkAlarmRecord(room, f.data)
 }
 
 func (w *world) extendHistory(room wire.RoomID, content []byte) {
+	if room == quietRoom { // its deletion ends a history, so only checkAlarmRecord applies
+		return
+	}
 	h := &w.rooms[room]
 	shared := min(len(content), len(h.content))
 	if !bytes.Equal(content[:shared], h.content[:shared]) {
@@ -134,6 +149,9 @@ func (w *world) extendHistory(room wire.RoomID, content []byte) {
 	}
 	for i := shared; i < len(content); i += 2 {
 		from, seq := content[i], uint64(content[i+1])
+		if from == firedMark {
+			continue
+		}
 		if h.stored[from]++; seq != h.stored[from] {
 			w.failf("I3: room %d stores message %d of client%d, want %d", room, seq, from, h.stored[from])
 		}
@@ -159,9 +177,11 @@ func (n *node) applyAndCheck(index uint64) {
 func (w *world) awaitProgress() {
 	waiting := w.unrecovered()
 	switch {
-	case waiting == nil && w.now >= w.calmAt:
+	case waiting == nil && w.now >= w.calmAt && w.alarmsAreOver():
 		w.checkFinalState()
 		w.done = true
+	case w.now > w.calmAt+progressLimit && waiting == nil:
+		w.failf("progress: an alarm has not fired, or its reminder has stayed")
 	case w.now > w.calmAt+progressLimit:
 		w.failf("progress: %v has not recovered", waiting)
 	}

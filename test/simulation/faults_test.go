@@ -16,6 +16,7 @@ const firstFaultAt = time.Second
 type plan struct {
 	mild        bool          // the only fault is one that must interrupt no lease
 	serves      bool          // the app serves without a quorum
+	hasAlarms   bool          // handlers set alarms, and quietRoom gets requests
 	maxDrift    time.Duration // in thousandths
 	riskyOneIn  int           // 0 disables faults at risky moments
 	bucketOneIn int           // 0 disables faults in calls to the bucket
@@ -53,7 +54,7 @@ var defaultConfig = edge.Default()
 
 func (w *world) planFaults() {
 	w.lastFaultAt = firstFaultAt + w.between(time.Second, 5*time.Second)
-	w.calmAt, w.maxDrift = w.lastFaultAt, 10
+	w.calmAt, w.maxDrift, w.hasAlarms = w.lastFaultAt, 10, w.oneIn(4)
 	if w.mild = w.oneIn(12); w.mild {
 		w.after(w.between(firstFaultAt, w.lastFaultAt), w.mildFault)
 		return

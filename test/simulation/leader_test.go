@@ -23,6 +23,9 @@ func (n *node) startTerm() {
 	n.leads, n.term, n.leader = true, term, n
 	n.reach("a node is elected", term)
 	n.granter.StartTerm(term, n.table.Leases(), n.awakeClock())
+	if n.w.hasAlarms {
+		n.startWaker()
+	}
 	n.every(time.Second, func() bool {
 		if n.term == term {
 			n.expireLeases()

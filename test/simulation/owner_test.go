@@ -23,13 +23,14 @@ type tunnel struct {
 
 	ignoresGrants bool // the backend has sent a registration to another node
 
-	node     *node
-	atNode   *socket
-	silent   bool           // the node has closed the tunnel, because the backend sent nothing
-	id       wire.BackendID // 0 while the node registers the backend
-	gen      wire.Gen
-	channels []*channel
-	movingTo [roomCount]wire.BackendID
+	node      *node
+	atNode    *socket
+	silent    bool           // the node has closed the tunnel, because the backend sent nothing
+	id        wire.BackendID // 0 while the node registers the backend
+	gen       wire.Gen
+	channels  []*channel
+	movingTo  [roomCount]wire.BackendID
+	reminders [roomCount]reminderState
 }
 
 func (n *node) register(t *tunnel, request placement.RegisterAttempt, holds []wire.Held) {
@@ -212,14 +213,22 @@ func (n *node) heartbeat(t *tunnel, sent time.Time) {
 	}
 }
 
+// tunnelFor returns the tunnel that takes a room's new sessions and requests, or nil.
+func (n *node) tunnelFor(room wire.RoomID, epoch wire.Epoch) *tunnel {
+	i := slices.IndexFunc(n.tunnels, func(t *tunnel) bool { return t.id != 0 && n.serves(t, room, epoch) })
+	if i < 0 || n.frozen[room] || n.tunnels[i].movingTo[room] != 0 {
+		return nil
+	}
+	return n.tunnels[i]
+}
+
 // openChannel connects a session of any node to the room's backend.
 func (n *node) openChannel(c *channel) {
-	i := slices.IndexFunc(n.tunnels, func(t *tunnel) bool { return t.id != 0 && n.serves(t, c.room, c.epoch) })
-	if i < 0 || n.frozen[c.room] || n.tunnels[i].movingTo[c.room] != 0 {
+	t := n.tunnelFor(c.room, c.epoch)
+	if t == nil {
 		c.atOwner.close()
 		return
 	}
-	t := n.tunnels[i]
 	c.tunnel, t.channels = t, append(t.channels, c)
 	t.atNode.send(func() { t.backend.open(c) })
 }
@@ -258,8 +267,8 @@ func (n *node) startMove(room wire.RoomID) {
 	}
 }
 
-// roomReleased transfers the row of a moving room, and deletes any other row.
-func (n *node) roomReleased(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
+// roomReleased transfers the row of a moving room, and deletes any other row. rest is the time of an AlarmRest, or nil.
+func (n *node) roomReleased(t *tunnel, room wire.RoomID, epoch wire.Epoch, rest *int64) {
 	to := t.movingTo[room]
 	t.movingTo[room] = 0
 	if n.frozen[room] || !n.serves(t, room, epoch) {
@@ -274,9 +283,12 @@ func (n *node) roomReleased(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
 		t.evict(room, epoch)
 	}
 	release := &placement.ReleaseAttached{Release: placement.Release{App: app, Room: room, Epoch: epoch}, Gen: t.gen}
-	if to == 0 {
+	switch {
+	case to == 0 && rest != nil:
+		n.rest(t, release, *rest, finish)
+	case to == 0:
 		n.propose(release, finish)
-	} else {
+	default:
 		n.propose(&placement.Transfer{App: app, Room: room, Expect: epoch, To: to, Gen: t.gen}, func(r placement.Result) {
 			if r.Outcome == placement.Done {
 				n.reach("a move completes")

@@ -19,6 +19,7 @@ type process struct {
 
 	started   time.Time     // the clock's reading at virtual time 0
 	drift     time.Duration // the clock's error, in thousandths
+	skew      time.Duration // the wall clock's error at virtual time 0
 	suspended time.Duration
 
 	deadline lease.Deadline
@@ -32,7 +33,7 @@ type process struct {
 
 func (w *world) newProcess(machine int) *process {
 	p := &process{w: w, machine: machine, started: time.Unix(int64(w.intn(1<<30)), 0)}
-	p.drift = pick(w, -w.maxDrift, 0, w.maxDrift)
+	p.drift, p.skew = pick(w, -w.maxDrift, 0, w.maxDrift), pick(w, 0, 0, 0, 2*time.Second)
 	p.deadline.Clock = p.clock
 	return p
 }

@@ -42,6 +42,9 @@ func run(seed uint64, reached map[string]int, trace io.Writer) (hash uint64, err
 	}
 	w.startCluster()
 	w.startClients()
+	if w.hasAlarms {
+		w.startVisits()
+	}
 	w.after(w.lastFaultAt, w.awaitProgress)
 	w.runUntil(time.Hour)
 	return w.hash, nil
@@ -72,7 +75,7 @@ func (w *world) startCluster() {
 func (w *world) startClients() {
 	firstMessage := pick(w, 0, 0, 0, w.lastFaultAt-700*ms) // a room without a commit is a special case for the store
 	for i := range w.clients {
-		c := &client{process: w.newProcess(nodeCount + maxBackends + i), number: i, room: wire.RoomID(i % roomCount)}
+		c := &client{process: w.newProcess(nodeCount + maxBackends + i), number: i, room: wire.RoomID(i % quietRoom)}
 		w.clients[i] = c
 		var send func()
 		send = func() {

@@ -15,7 +15,7 @@ const (
 	nodeCount   = 3
 	maxBackends = 3
 	clientCount = 3
-	roomCount   = 2
+	roomCount   = 3
 	// Machines are numbered: first the nodes, then the backends, then the clients.
 	machineCount = nodeCount + maxBackends + clientCount
 
@@ -45,6 +45,9 @@ type world struct {
 	clients  [clientCount]*client
 	rooms    [roomCount]roomHistory
 	bucket   [roomCount][]file
+
+	alarms     [alarmIDs]alarmHistory
+	alarmCount int
 }
 
 // An event calls run at a point in time. The process is nil for an event of the world itself.
