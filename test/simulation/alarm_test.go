@@ -178,9 +178,10 @@ func (b *backend) openLate(r *hostedRoom) error {
 	if r.writer != nil {
 		return nil
 	}
-	writer, state, err := store.Open(context.Background(), r.folder, r.id, r.epoch)
+	folder := r.folder
+	folder.contested = b.w.bucketOneIn > 0 // nothing in the store fences this backend yet
+	writer, state, err := store.Open(context.Background(), folder, r.id, r.epoch)
 	if err == nil && state.Content != nil {
-		b.reach("another backend has stored a new room first")
 		return store.ErrFenced
 	}
 	r.writer = writer

@@ -19,7 +19,7 @@ type file struct {
 type bucket struct {
 	*process
 	room      wire.RoomID
-	contested bool // an earlier backend still had the room when this one opened it
+	contested bool // an earlier backend still had the room when this one opened it, or the store does not have the room
 }
 
 var errBucket = errors.New("the bucket did not respond")

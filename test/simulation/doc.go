@@ -6,13 +6,13 @@
 //
 // # Real code
 //
-//   - placement: a table per node, its commands, Choose, snapshots and the detection of repeated requests
+//   - placement: a table per node, its commands and reminders, Choose, snapshots and the detection of repeated requests
 //   - cluster: LeaseGranter, both timing profiles and Times.Validate
 //   - lease.Deadline, for nodes and backends, and lease.Permit, for an app that serves without a quorum
 //   - edge and tunnel: Config.Validate, the length and renewal interval of a backend's lease, and the timeouts for silence
 //   - edge/owner: the decision which rooms a returning backend keeps
 //   - internal/delivery: ToBackend and ToClient, which decide what a node sends, skips, has resent or reports as a gap
-//   - sdk/store: Open and Commit, over a bucket in memory
+//   - sdk/store: Open, Commit and Delete, over a bucket in memory
 //
 // Schedules also draw random timings, and use those that the Validate methods accept. A missing inequality therefore admits a
 // timing that breaks an invariant.
@@ -29,6 +29,8 @@
 //   - Connections carry function calls instead of bytes, without flow control.
 //   - Clocks are computed, so the measurement of a suspension does not run.
 //   - replies_test.go models the SDKs' side of the delivery to clients: the backend's buffer and the client's count.
+//   - alarm_test.go models the SDK's alarms, resting and deleting, and reminder_test.go the owner node's part and the waker.
+//     One schedule in four has alarms. No hold is refused, and no handler fails often enough for its alarm to be dropped.
 //
 // All clients and backends use an SDK, and all rooms use a store. check_test.go has the invariants.
 package simulation
