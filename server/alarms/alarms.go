@@ -1,7 +1,7 @@
 // Package alarms loads the rooms whose reminder is due. A room's backend then fires the alarm itself.
 //
-// Only the leader works, and only from the table, so a new leader takes over nothing. It wakes a room once for each epoch and tunnel
-// in which the reminder is due, and never changes a reminder. A needless wake costs one request.
+// Only the leader works, and only from the table, so a new leader takes over nothing. It wakes a room whose reminder is due in each
+// new epoch, on each new tunnel, and otherwise once a minute. It never changes a reminder. A needless wake costs one request.
 //
 // [Waker.Run] owns one goroutine for each wake under way. Each app has its own queue and limits.
 package alarms

@@ -90,9 +90,8 @@ func (q *queue) refresh(id wire.RoomID) {
 		r.at, r.attempts, r.notBefore = reminder.At, 0, 0
 		q.setFailure(r, 0)
 	}
-	if r.plan(row, now) {
-		heap.Push(&q.schedule, r)
-	}
+	r.plan(row, now)
+	heap.Push(&q.schedule, r)
 }
 
 func (q *queue) refreshAll() {
@@ -134,14 +133,15 @@ func (q *queue) advance() {
 			return
 		}
 		r := heap.Pop(&q.schedule).(*room)
-		if row, _ := q.waker.cfg.Table.Lookup(q.app, r.id); !q.hasBackend && !isPlaced(row) {
+		row, _ := q.waker.cfg.Table.Lookup(q.app, r.id)
+		if !q.hasBackend && !isPlaced(row) {
 			r.isParked = true
 			q.parked++
 			continue
 		}
 		r.isWaking = true
 		q.running++
-		q.waker.wakes.Go(func() { q.wake(r) })
+		q.waker.wakes.Go(func() { q.wake(r, row) })
 	}
 	if len(q.rooms) == 0 {
 		delete(q.waker.apps, q.app)
@@ -149,7 +149,7 @@ func (q *queue) advance() {
 }
 
 // wake runs without Waker.mu.
-func (q *queue) wake(r *room) {
+func (q *queue) wake(r *room, before placement.Row) {
 	ctx, cancel := context.WithTimeout(q.ctx, wakeTimeout)
 	defer cancel()
 	free := sync.OnceFunc(func() { q.running-- })
@@ -160,7 +160,7 @@ func (q *queue) wake(r *room) {
 		free()
 		r.endWake(time.Now())
 		if why == nil {
-			q.succeed(r, epoch)
+			q.succeed(r, epoch, before)
 		} else {
 			q.fail(r, why)
 		}
@@ -168,16 +168,19 @@ func (q *queue) wake(r *room) {
 	})
 }
 
-func (q *queue) succeed(r *room, epoch wire.Epoch) {
-	row, _ := q.waker.cfg.Table.Lookup(q.app, r.id)
-	r.epoch, r.gen = epoch, row.Gen
-	q.setFailure(r, 0)
-	if q.waker.stats.Loaded.Add(1); !r.held {
+func (q *queue) succeed(r *room, epoch wire.Epoch, row placement.Row) {
+	if q.waker.stats.Loaded.Add(1); !r.held && r.epoch == 0 {
 		q.waker.stats.Lateness.Observe(max(r.wokenAt.Sub(time.UnixMilli(r.at)), 0))
 	}
+	if row.Epoch != epoch { // the wake has placed the room
+		row, _ = q.waker.cfg.Table.Lookup(q.app, r.id)
+	}
+	r.epoch, r.gen = epoch, row.Gen
+	q.setFailure(r, 0)
 }
 
 func (q *queue) fail(r *room, why *client.Refusal) {
+	r.epoch = 0
 	q.setFailure(r, why.Code)
 	if q.waker.stats.Failed.Add(1); r.attempts <= quietAttempts {
 		return

@@ -11,13 +11,14 @@ const (
 	// The pause between a room's wakes doubles. Successful ones count too, because an alarm may crash each backend that loads its room.
 	minPause = 100 * time.Millisecond
 	maxPause = 5 * time.Minute
-	// stableAfter is how long a room must stay loaded for its pause to start anew.
-	stableAfter = time.Minute
+	// A loaded room is woken again after recheckAfter, because a release that fails unloads it without a trace in the table.
+	recheckAfter  = time.Minute
+	recheckSpread = 10 * time.Second
 
 	unscheduled = -1
 )
 
-// room is a room with a reminder. It is scheduled, waking, parked, or else loaded. Its numeric times are Unix milliseconds.
+// room is a room with a reminder. It is scheduled, waking or parked. Its numeric times are Unix milliseconds.
 type room struct {
 	id   wire.RoomID
 	held bool  // the reminder is due at once
@@ -33,34 +34,35 @@ type room struct {
 	notBefore int64     // the end of the pause after it
 	failure   wire.Code // why that wake has failed, or 0
 
-	// The room is loaded while its row has this epoch and generation.
+	// The room counts as loaded while its row has this epoch and generation. Otherwise epoch is 0.
 	epoch wire.Epoch
 	gen   wire.Gen
 }
 
 func isPlaced(row placement.Row) bool { return row.Backend != 0 && !row.Free }
 
-// plan reports whether the room needs a wake, and sets wakeAt.
-func (r *room) plan(row placement.Row, now time.Time) bool {
-	if r.epoch != 0 {
-		if isPlaced(row) && row.Epoch == r.epoch && row.Gen == r.gen {
-			return false
-		}
-		if r.epoch = 0; now.Sub(r.wokenAt) >= stableAfter {
-			r.attempts, r.notBefore = 0, 0
-		}
+// plan sets wakeAt.
+func (r *room) plan(row placement.Row, now time.Time) {
+	if !isPlaced(row) || row.Epoch != r.epoch || row.Gen != r.gen {
+		r.epoch = 0
 	}
 	due := r.at - headStart.Milliseconds()
-	if r.held && isPlaced(row) { // the room is probably loaded, so it queues behind those that are overdue
+	switch {
+	case r.held && isPlaced(row): // the room is probably loaded, so it queues behind those that are overdue
 		due = now.UnixMilli()
-	} else if r.held {
+	case r.held:
 		due = 0
 	}
-	r.wakeAt = max(due, r.notBefore)
-	return true
+	if r.wakeAt = max(due, r.notBefore); r.epoch != 0 {
+		spread := int64(uint64(r.id) % uint64(recheckSpread.Milliseconds()))
+		r.wakeAt = max(due, r.wokenAt.Add(recheckAfter).UnixMilli()+spread)
+	}
 }
 
 func (r *room) endWake(now time.Time) {
+	if r.epoch != 0 { // the room has stayed loaded until its recheck
+		r.attempts = 0
+	}
 	r.isWaking, r.wokenAt = false, now
 	r.notBefore = now.Add(min(minPause<<min(r.attempts, 20), maxPause)).UnixMilli()
 	r.attempts++
