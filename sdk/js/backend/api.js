@@ -8,10 +8,14 @@ import { CloseError, warnUnknownKeys } from "./checks.js";
 
 const BROADCAST_OPTIONS = ["except", "unreliable"], SEND_OPTIONS = ["unreliable"];
 
-/** A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend. */
+/**
+ * A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend.
+ * @template [RoomData=any]
+ * @template [SessionData=any]
+ */
 export class Room {
-  /** The application's state for the room. @type {any} */
-  data;
+  /** The application's state for the room. `load` or `create` must set it. @type {RoomData} */
+  data = /** @type {RoomData} */ (undefined);
   /** The stored content during `load`, if the option `store` is set and the room has a commit. @type {Buffer | undefined} */
   saved;
   #state;
@@ -34,9 +38,23 @@ export class Room {
     return this.#state.paused;
   }
 
-  /** The room's sessions. During `join`, the list includes the joining session. @returns {Session[]} */
+  /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
   get sessions() {
     return [...this.#state.present.keys()];
+  }
+
+  /** The time of the room's alarm in Unix milliseconds, or null. It is null inside the handler `alarm`, until that sets the next. */
+  get alarm() {
+    return this.#state.alarm.current?.time ?? null;
+  }
+
+  /**
+   * Replaces the room's alarm. It is committed with the room's content, and runs the handler `alarm` even if the room has left by then.
+   * It needs the option `store`.
+   * @param {number | Date | null} time in Unix milliseconds, or null to cancel. A time in the past is due at once
+   */
+  setAlarm(time) {
+    this.#state.alarm.set(time);
   }
 
   /**
@@ -64,12 +82,23 @@ export class Room {
   release() {
     this.#state.release();
   }
+
+  /**
+   * Removes the room's content and its alarm from the store once the current handler has finished, closes its sessions with code 4000,
+   * and releases it. The response to a request follows the deletion. The name can be used again, and starts empty.
+   */
+  delete() {
+    this.#state.delete();
+  }
 }
 
-/** One client's membership of a room. */
+/**
+ * One client's membership of a room.
+ * @template [SessionData=any]
+ */
 export class Session {
-  /** The application's state for the session. @type {any} */
-  data;
+  /** The application's state for the session. `join` must set it. @type {SessionData} */
+  data = /** @type {SessionData} */ (undefined);
   /** The user's display name from the token. */
   name = "";
   /**

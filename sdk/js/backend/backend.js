@@ -30,6 +30,7 @@ export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
 /** @typedef {import("./requests.js").Caller} Caller */
+/** @typedef {{ retries: number }} AlarmInfo `retries` counts the failed runs of the handler for this alarm */
 
 /**
  * @typedef {object} Options
@@ -49,29 +50,34 @@ export { issueToken } from "./token.js";
  * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
+ * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default
  */
 
 /**
  * A backend's callbacks. All are optional and may be async. The handlers of one room run one at a time and in order.
+ * @template [R=any] the type of `room.data`
+ * @template [S=any] the type of `session.data`
  * @typedef {object} Handlers
- * @property {(room: Room, user: string, data: Buffer) => unknown} [create] initializes a room that a user has created. The default is `load`
- * @property {(room: Room) => unknown} [load] initializes any other room, for example after a crash. The default is `create`
- * @property {(room: Room, session: Session) => unknown} [join] admits a session, or throws a CloseError
- * @property {(room: Room, session: Session) => unknown} [leave] runs when an admitted session ends
- * @property {(room: Room, session: Session, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
- * @property {(room: Room, request: Request, caller: Caller) => Response | Promise<Response>} [request] answers an HTTP request. The
+ * @property {(room: Room<R, S>, user: string, data: Buffer) => unknown} [create] initializes a room that a user has created. The default is `load`
+ * @property {(room: Room<R, S>) => unknown} [load] initializes any other room, for example after a crash. The default is `create`
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [join] admits a session, or throws a CloseError
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an admitted session ends
+ * @property {(room: Room<R, S>, session: Session<S>, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
+ * @property {(room: Room<R, S>, request: Request, caller: Caller) => Response | Promise<Response>} [request] answers an HTTP request. The
  *   response leaves after the commit, and a streamed body is read while the room continues
- * @property {(room: Room) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
+ * @property {(room: Room<R, S>, info: AlarmInfo) => unknown} [alarm] runs when the time of `room.setAlarm` has come. Its changes are
+ *   committed once. If it throws, they are dropped, and it runs again up to six times
+ * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
  *   move on command, and must store the content itself. If it throws, the room does not move
- * @property {(room: Room) => unknown} [release] frees the room's resources. Another backend may already have the room
+ * @property {(room: Room<R, S>) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
-  "rejoinWait", "store", "log",
+  "rejoinWait", "store", "releaseAfter", "log",
 ];
-const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "request", "save", "release"];
+const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "request", "alarm", "save", "release"];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
 const MAX_URGENT_BACKOFF_MS = 500;
@@ -93,21 +99,47 @@ const REJECTIONS = {
   4502: "check the secret, or create an app with `trunkline apps create`",
 };
 
+// The first signature keeps TypeScript from inferring the types of the data from one annotated handler. The last one is what
+// `Parameters` and `ReturnType` see, which would make a type parameter `unknown`.
+
 /**
  * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
+ * @overload
  * @param {Options} options
  * @param {Handlers} handlers
+ * @returns {Backend}
  */
+/**
+ * Starts a backend whose `room.data` and `session.data` have the given types.
+ * @template RoomData
+ * @template [SessionData=any]
+ * @overload
+ * @param {Options} options
+ * @param {Handlers<RoomData, SessionData>} handlers
+ * @returns {Backend<RoomData, SessionData>}
+ */
+/**
+ * @overload
+ * @param {Options} options
+ * @param {Handlers} handlers
+ * @returns {Backend}
+ */
+/** @param {Options} options @param {Handlers} handlers */
 export function serve(options, handlers) {
   if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
   checkKeys("option", options, OPTION_NAMES);
   checkKeys("handler", handlers, HANDLER_NAMES);
   if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path) or s3Bucket(options)");
   if (options.store && !handlers.save) throw new TypeError("the option store is set without the handler save: add the handler");
+  if (options.releaseAfter !== undefined && !options.store) throw new TypeError("the option releaseAfter is set without the option store: add a store");
   return new Backend(options, handlers);
 }
 
-/** A running backend, as returned by `serve`. */
+/**
+ * A running backend, as returned by `serve`.
+ * @template [RoomData=any]
+ * @template [SessionData=any]
+ */
 export class Backend {
   #router;
   #registration;
@@ -128,7 +160,7 @@ export class Backend {
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
-    const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
+    const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, releaseAfter, log = console } = options;
     const targets = [nodes ?? []].flat().map((node) => trim(String(node))).filter(Boolean).map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
@@ -140,6 +172,7 @@ export class Backend {
       maxMessage: this.#registration.maxMessage,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
+      releaseAfter: releaseAfter === undefined ? undefined : checkInteger("releaseAfter", releaseAfter, 1, 2 ** 31 - 1),
     }, options.store);
     const running = this.#run(targets, options.store).finally(() => this.#nodes.stop());
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
@@ -152,7 +185,7 @@ export class Backend {
     this.closed = running.finally(() => waitAtMost(FINISH_MS, this.#router.evictAll()));
   }
 
-  /** The rooms on this backend. */
+  /** The rooms on this backend. @returns {Room<RoomData, SessionData>[]} */
   get rooms() {
     return [...this.#router.rooms.values()].filter((room) => room.phase === "active").map((room) => room.api);
   }
@@ -164,8 +197,8 @@ export class Backend {
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
     this.#router.intake = "held";
-    const settled = this.#router.settleRequests();
-    await Promise.all([settled, waitAtMost(FINISH_MS, settled.then(flush))]);
+    const rested = waitAtMost(FINISH_MS, this.#router.restEmptyRooms()), settled = this.#router.settleRequests();
+    await Promise.all([settled, rested, waitAtMost(FINISH_MS, settled.then(flush))]);
     this.#router.intake = "refused";
     this.#router.rooms.forEach((room) => room.requests.closeAll());
     this.#tunnel?.goAway();

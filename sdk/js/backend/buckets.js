@@ -3,7 +3,8 @@
 import { randomUUID } from "node:crypto";
 import { link, mkdir, open, readFile, readdir, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { ID_NAME, MAX_RECORD, recordName } from "./store.js";
+import { MAX_RECORD } from "./record.js";
+import { ID_NAME, TEMP_PREFIX, recordName } from "./store.js";
 /** @import { Bucket } from "./store.js" */
 
 /** Returns a callback for `catch` that ignores one error code. @param {string} code */
@@ -32,7 +33,7 @@ export function directoryBucket(root) {
   return {
     location: root,
     async create(folder, name, data) {
-      const dir = join(root, folder), temp = join(dir, `tmp-${randomUUID()}`);
+      const dir = join(root, folder), temp = join(dir, TEMP_PREFIX + randomUUID());
       await mkdir(dir, 0o770).catch(ignore("EEXIST")); // the root is never created, so that a missing mount causes an error
       if (name === recordName(1) || name === ID_NAME) await sync(root);
       try {

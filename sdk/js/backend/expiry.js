@@ -1,23 +1,27 @@
 /** @import { RoomState } from "./room.js" */
 
 const IDLE_MS = 60_000;
+/** The time between the checks of an idle room that its alarm keeps loaded. */
+const ALARM_CHECK_MS = 1000;
 
 /**
- * Releases a room that the application has had no reason to keep: at once if it has only rejected anonymous callers, and after an idle
- * minute if it is stored and has had only requests.
+ * Releases an empty room: at once if it has only rejected anonymous callers, and otherwise only if it is stored. That happens after the
+ * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
  */
 export class Expiry {
   /** The most that the room has admitted. @type {"nobody" | "requests" | "sessions"} */
   #admitted = "nobody";
   #room;
+  #releaseAfter;
   #checkQueued = false;
   #lastUsed = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
 
-  /** @param {RoomState} room */
-  constructor(room) {
+  /** @param {RoomState} room @param {number} [releaseAfter] */
+  constructor(room, releaseAfter) {
     this.#room = room;
+    this.#releaseAfter = releaseAfter;
   }
 
   /** Whether only anonymous callers have come, and the room has admitted none of them. */
@@ -29,31 +33,39 @@ export class Expiry {
     if (this.unproven) this.#admitted = "requests";
   }
 
-  /** Leaves the room's release to the application. */
+  /** Leaves the room's release to the application and to its option `releaseAfter`. */
   cancel() {
     this.#admitted = "sessions";
-    this.stop();
+  }
+
+  /** Call it when the room has loaded, because nobody may ever join. */
+  start() {
+    if (this.#releaseAfter) this.check();
   }
 
   stop() {
     clearTimeout(this.#timer);
   }
 
-  /** Restarts the idle minute. */
-  touch() {
-    this.#lastUsed = Date.now();
+  /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
+  postpone() {
+    if (!this.#releaseAfter) this.#lastUsed = Date.now();
+  }
+
+  get #idleMs() {
+    return this.#releaseAfter ?? (this.#admitted === "sessions" ? Infinity : IDLE_MS);
   }
 
   /** Call it when a request or a session has ended. */
   check() {
-    this.touch();
+    this.#lastUsed = Date.now();
     if (this.unproven) this.#queueCheck();
-    else if (this.#admitted === "requests") this.#checkAfter(IDLE_MS);
+    else this.#checkAfter(this.#idleMs);
   }
 
   /** @param {number} ms */
   #checkAfter(ms) {
-    if (!this.#room.stored) return;
+    if (!this.#room.stored || ms === Infinity || this.#room.phase === "gone") return;
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
       this.#queueCheck();
@@ -65,11 +77,12 @@ export class Expiry {
     if (this.#checkQueued) return;
     this.#checkQueued = true;
     this.#room.enqueue(() => {
-      const room = this.#room, left = Math.min(this.#lastUsed + IDLE_MS - Date.now(), IDLE_MS);
+      const room = this.#room, left = Math.min(this.#lastUsed + this.#idleMs - Date.now(), this.#idleMs);
       this.#checkQueued = false;
-      if (this.#admitted === "sessions" || room.phase !== "active" || room.requests.size || room.sessions.size) return;
-      if (this.unproven || room.stored && left <= 0) room.release();
-      else this.#checkAfter(left);
+      if (room.phase !== "active" || !room.empty) return;
+      if (!this.unproven && (!room.stored || left > 0)) this.#checkAfter(left);
+      else if (room.reminder.missing || room.alarm.near && room.reminder.exists) this.#checkAfter(ALARM_CHECK_MS);
+      else room.release();
     });
   }
 }

@@ -1,7 +1,7 @@
 // Converts between the heads of HTTP messages on a tunnel and the standard classes. wire/http.go has the layouts.
 
 /** The flags of a request's head. */
-const ANONYMOUS = 2, SERVER = 4, REPEATED = 8;
+const ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
 /** The flag of a response whose first message holds the whole body. */
 const WHOLE = 1;
 const MAX_HEAD = 20 << 10, FIXED_SIZE = 5;
@@ -44,6 +44,8 @@ export class RequestHead {
     this.server = Boolean(bytes[0] & SERVER);
     /** Whether a backend may have handled the request already. */
     this.repeated = Boolean(bytes[0] & REPEATED);
+    /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
+    this.wake = Boolean(bytes[0] & WAKE);
     this.method = method.toString("latin1");
     this.target = target;
     this.headers = lines.toString("latin1").split("\r\n").slice(0, -1).map((line) => {

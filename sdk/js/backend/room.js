@@ -1,10 +1,12 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { BROADCAST, EXCEPT, FRAGMENT, RESUMED, ROOM_ACCEPT, ROOM_REFUSE, ROOM_RELEASE, UNRELIABLE } from "./codec.js";
+import { RoomAlarm } from "./alarm.js";
 import { Room } from "./api.js";
 import { HANDLED, ROOM_STORE, SEQUENCE } from "./bodies.js";
 import { CloseError, checkMessage, encodeReason } from "./checks.js";
 import { Expiry } from "./expiry.js";
 import { Queue } from "./queue.js";
+import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
 import { Channel, SessionState } from "./session.js";
 import { StoredRoom } from "./stored.js";
@@ -25,6 +27,7 @@ const MAX_ENDED_SESSIONS = 4096;
 /** The time after which a busy room yields to other rooms and to the tunnel. */
 const TIME_SLICE_MS = 2;
 const STUCK_HEARTBEATS = 3;
+const ROOM_NOT_FOUND = 4000;
 
 /** Adds an entry for an ended session, and drops the oldest entry of a full map. @template T @param {Map<string, T>} map @param {string} key @param {T} value */
 function remember(map, key, value) {
@@ -52,6 +55,8 @@ export class RoomState {
   sessions = new Map();
   /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
   present = new Map();
+  /** The sessions that a deletion closes, once the application has asked for one. @type {SessionState[] | undefined} */
+  deletion;
 
   #router;
   /** @type {Queue<Task>} */
@@ -59,6 +64,7 @@ export class RoomState {
   #running = false;
   #heartbeatsInTask = 0;
   #initialized = false;
+  #moving = false;
   #unreliableBytes = 0;
   #lastBroadcast = 0;
   /** @type {SessionState | undefined} */
@@ -85,7 +91,15 @@ export class RoomState {
     /** @type {RoomRequests} */
     this.requests = new RoomRequests(this, router);
     /** @type {Expiry} */
-    this.expiry = new Expiry(this);
+    this.expiry = new Expiry(this, router.limits.releaseAfter);
+    /** @type {RoomAlarm} */
+    this.alarm = new RoomAlarm(this, router);
+    /** @type {Reminder} */
+    this.reminder = new Reminder(this, router.log);
+  }
+
+  get empty() {
+    return !this.sessions.size && !this.requests.size;
   }
 
   get canSend() {
@@ -163,12 +177,13 @@ export class RoomState {
     }
   }
 
-  /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call */
-  initialize(handler, call) {
+  /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call @param {boolean} [wake] */
+  initialize(handler, call, wake) {
     this.enqueue(async () => {
       if (this.phase !== "loading") return;
       try {
         if (this.stored) this.api.saved = await this.stored.open();
+        if (wake && !this.api.saved) return await this.#releaseUnloaded();
         await call();
         this.#initialized = true;
         if (this.stored && (handler === "create" || !this.api.saved)) await this.save();
@@ -184,7 +199,19 @@ export class RoomState {
       if (this.phase !== "loading") return;
       this.phase = "active";
       this.uplink.send({ type: ROOM_ACCEPT, room: this.id, epoch: this.epoch });
+      this.expiry.start();
+      await this.alarm.fire(); // an overdue alarm precedes the waiting messages
     });
+  }
+
+  /** Ends a room that a node has woken although the store does not have it. Sessions that came meanwhile load it again. */
+  async #releaseUnloaded() {
+    await this.stored?.delete();
+    if (this.phase !== "loading") return;
+    this.phase = "releasing";
+    this.requests.answerWakes();
+    this.#sendRelease();
+    if (this.stored) this.stored.abandoned = true; // `save` must not run without `load`
   }
 
   /** @param {CloseError} error */
@@ -401,7 +428,7 @@ export class RoomState {
 
   /** @param {Task} action @returns {Promise<boolean>} */
   do(action) {
-    this.expiry.touch();
+    this.expiry.postpone();
     return new Promise((resolve) => this.enqueue(async () => {
       resolve(this.phase === "active" && !this.#router.stopping && await this.#call("room.do", action));
     }));
@@ -415,12 +442,30 @@ export class RoomState {
     this.lifetime.abort();
     this.enqueue(async () => {
       if (this.stored) await this.stored.saveForRelease();
+      if (!this.stored?.abandoned) this.deletion?.forEach((session) => this.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted")));
       if (this.requests.size && !this.stored?.abandoned) await this.requests.settle();
-      if (this.uplink.ended) return this.evict();
-      this.requests.end(); // the node repeats each request that is still open at the release
-      for (const session of this.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
-      this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
+      if (this.uplink.ended) this.evict();
+      else this.#sendRelease();
     });
+  }
+
+  #sendRelease() {
+    this.requests.end(); // the node repeats each request that is still open at the release
+    for (const session of this.sessions.values()) session.channels.forEach((channel) => channel.acknowledge());
+    if (this.stored?.settled && !this.#moving) this.reminder.rest(); // otherwise the reminder stays due, and loads the room again
+    this.reminder.stop();
+    this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
+  }
+
+  /** Releases the room, whose next commit becomes its deletion. Sessions that have not joined yet go to a new room. */
+  delete() {
+    if (this.phase === "loading") throw new Error("delete room: the room is still loading; call room.do(() => room.delete()) without awaiting it");
+    if (this.deletion) return;
+    if (this.phase === "gone" || this.stored?.closed) {
+      return this.#router.log.warn(`trunkline: room ${this.api.id} has left, so delete has no effect; call it in a handler or in room.do`);
+    }
+    this.deletion = [...this.present.values()];
+    this.release();
   }
 
   /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
@@ -447,6 +492,7 @@ export class RoomState {
       const clients = new Map(this.#ended); // oldest first, because the node keeps the end of a long list
       for (const [key, session] of joined) remember(clients, key, session);
       for (const [key, { lastHandled: index }] of clients) if (index) uplink.send({ type: HANDLED, room, epoch, index, ...splitSessionKey(key) });
+      this.#moving = true;
       this.release();
     });
   }
@@ -476,6 +522,7 @@ export class RoomState {
     this.uplink.end();
     this.requests.end();
     this.expiry.stop();
+    this.reminder.stop();
     if (this.stored) this.enqueue(() => this.#initialized && this.stored?.saveLast());
     this.enqueue(() => this.#initialized && this.#call("release", () => this.#router.handlers.release?.(this.api)));
     this.#router.remove(this);

@@ -1,5 +1,5 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
-import { HANDLED, ROOM_STORE, decodeJoin } from "./bodies.js";
+import { ALARM, HANDLED, ROOM_STORE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { Lease } from "./lease.js";
 import { RoomState } from "./room.js";
@@ -9,7 +9,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number }} Limits */
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, releaseAfter?: number }} Limits */
 
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
@@ -26,6 +26,7 @@ export class Router {
   lease = new Lease();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
+  #onRemove = () => {};
 
   /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
   constructor(handlers, log, limits, store) {
@@ -64,6 +65,8 @@ export class Router {
       case ROOM_RELEASED:
       case NOT_OWNER:
         return this.#find(frame)?.evict();
+      case ALARM:
+        return this.#find(frame)?.reminder.receive(frame);
       case ACK:
         return channel?.session.sent.ack(frame.seq);
       case REPEAT: // a task waits until the room's queue has space
@@ -76,7 +79,20 @@ export class Router {
   /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
   resume(tunnel) {
     if (!this.stopping) this.intake = "open";
-    for (const room of this.rooms.values()) room.uplink = new Uplink(tunnel, room.id);
+    for (const room of this.rooms.values()) {
+      room.uplink = new Uplink(tunnel, room.id);
+      room.reminder.resume();
+    }
+  }
+
+  /**
+   * Releases the empty rooms that have reminders, and resolves when they have left. The cluster would otherwise load them all again
+   * when this backend stops.
+   */
+  async restEmptyRooms() {
+    const empty = [...this.rooms.values()].filter((room) => room.reminder.exists && room.empty && room.phase === "active");
+    for (const room of empty) room.release();
+    for (const room of empty) while (this.rooms.get(room.id) === room) await new Promise((resolve) => this.#onRemove = () => resolve(null));
   }
 
   /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} [ms] */
@@ -90,6 +106,7 @@ export class Router {
   /** @param {RoomState} room */
   remove(room) {
     this.rooms.delete(room.id);
+    this.#onRemove();
     const finished = room.idle().then(() => {
       if (this.#finishing.get(room.id) === finished) this.#finishing.delete(room.id);
     });
@@ -112,16 +129,17 @@ export class Router {
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
   #open(tunnel, frame) {
-    const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame);
+    const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame, join.head?.wake);
     if (join.roomName && !room.name) room.setName(join.roomName);
     if (join.head && join.info.transport === "http") room.requests.open(frame, join, join.head);
     else room.open(frame, join);
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */
-  #findOrLoad(tunnel, frame) {
+  #findOrLoad(tunnel, frame, wake = false) {
     const { handlers } = this, existing = this.#find(frame), room = existing ?? this.#add(tunnel, frame);
-    if (!existing) room.initialize("load", () => handlers.load ? handlers.load(room.api) : handlers.create?.(room.api, "", Buffer.alloc(0)));
+    const load = () => handlers.load ? handlers.load(room.api) : handlers.create?.(room.api, "", Buffer.alloc(0));
+    if (!existing) room.initialize("load", load, wake);
     return room;
   }
 

@@ -1,7 +1,7 @@
 // Sends one request to an S3 server, and retries temporary failures. sdk/store/s3_request.go has the same rules.
 
 import { sign } from "./s3-credentials.js";
-import { MAX_RECORD } from "./store.js";
+import { MAX_RECORD } from "./record.js";
 /** @import { CredentialsSource, Keys } from "./s3-credentials.js" */
 
 const DEADLINE_MS = 10_000;

@@ -2,8 +2,10 @@
 // docs/internals/design/store.md explains the rules and the format, which the Go package sdk/store shares.
 
 import { isUtf8 } from "node:buffer";
-import { createHash, randomBytes, randomInt } from "node:crypto";
+import { randomBytes, randomInt } from "node:crypto";
 import { checkText } from "./checks.js";
+import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
+/** @import { Alarm } from "./record.js" */
 
 /**
  * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
@@ -24,17 +26,18 @@ import { checkText } from "./checks.js";
  * @property {Message[]} [handled] the last message of each client that `content` includes
  * @property {Message[]} [failed] messages that made a handler throw
  * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
+ * @property {Alarm} [alarm] the room's alarm
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 
-export const MAX_RECORD = 64 << 20;
-const MAGIC = "TRS1", SEAL = 1, STATE = 2;
-/** The magic of a record with sections, and the tag of the only section. */
-const MAGIC_SECTIONS = "TRS2", REQUESTS = 1;
-const HEADER_SIZE = 21, MESSAGE_SIZE = 26, CHECKSUM_SIZE = 32;
 const MAX_OPEN_ATTEMPTS = 32;
-/** The file with the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing. */
+/**
+ * The file with the room's name in UTF-8. The room's ID follows from the name, so all writers agree and need no fencing. A writer other
+ * than the room's first appends its seal's number, so that a paused deletion cannot remove the name of a later room.
+ */
 const NAME_FILE = "name", MAX_NAME = 64;
+/** The start of the name of a temporary file, which a crash can leave behind. */
+export const TEMP_PREFIX = "tmp-";
 
 /** The buckets that have passed `checkStore`. `openStore` omits its own test of them, which can take a second on Cloudflare R2. */
 const checked = new WeakSet();
@@ -52,8 +55,8 @@ export class FencedError extends Error {
 
 /** @param {number} number */
 export const recordName = (number) => String(number).padStart(16, "0");
-/** @param {Uint8Array} bytes */
-const checksum = (bytes) => createHash("sha256").update(bytes).digest();
+/** @param {string} file */
+const isNameFile = (file) => /^name(-\d{16})?$/.test(file);
 
 /** @param {string} room */
 function folderName(room) {
@@ -64,10 +67,11 @@ function folderName(room) {
 /** Returns the numbers of the records among a folder's files, in ascending order. @param {string[]} files */
 const recordNumbers = (files) => files.filter((name) => /^\d{16}$/.test(name)).sort().map(Number);
 
-/** @param {Bucket} bucket @param {string} folder */
-async function readName(bucket, folder) {
-  const data = await bucket.read(folder, NAME_FILE);
-  if (!data?.length || data.length > MAX_NAME || !isUtf8(data)) throw new Error(`open ${folder}: the file ${NAME_FILE} is damaged; write the room's name to it`);
+/** Returns the room's name, unless it has none or a deletion has removed it. @param {Bucket} bucket @param {string} folder @param {string[]} files */
+async function readName(bucket, folder, files) {
+  const file = files.filter(isNameFile).sort().at(-1), data = file && await bucket.read(folder, file);
+  if (!data) return undefined;
+  if (!data.length || data.length > MAX_NAME || !isUtf8(data)) throw new Error(`open ${folder}: the file ${file} is damaged; write the room's name to it`);
   return String(data);
 }
 
@@ -98,7 +102,7 @@ export async function checkStore(bucket) {
   return id;
 }
 
-/** Reports whether a room was ever opened. It writes nothing. @param {Bucket} bucket @param {string} room */
+/** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
 export const isStored = async (bucket, room) => recordNumbers(await bucket.list(folderName(room))).length > 0;
 
 /**
@@ -125,7 +129,7 @@ export async function openStore(bucket, room, epoch) {
     if (!await bucket.create(folder, seal.name, seal.data)) continue;
     // Equal bytes could pass for a retry of the first write.
     const overwrites = !checked.has(bucket) && await bucket.create(folder, seal.name, encodeRecord(SEAL, epoch, current, {}));
-    const files = await bucket.list(folder), older = recordNumbers(files), named = files.includes(NAME_FILE);
+    const files = await bucket.list(folder), older = recordNumbers(files);
     // While this process was paused, a writer may have used and deleted the number. The seal then fences nothing.
     if (older.pop() !== last + 1) continue;
     if (overwrites) throw new Error(`open ${folder}: the bucket overwrites existing files; use a server that supports If-None-Match`);
@@ -133,8 +137,9 @@ export async function openStore(bucket, room, epoch) {
     if (loaded?.kind !== STATE) continue;
     // The order matters: a writer's own seal must be gone before the seal that has taken its next number.
     for (const number of older) if (number !== current) await bucket.delete(folder, recordName(number));
-    const state = named ? { ...loaded.state, name: await readName(bucket, folder) } : loaded.state;
-    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, named), state };
+    const name = current ? await readName(bucket, folder, files) : undefined; // without a state, the file may belong to a deleted room
+    const state = name ? { ...loaded.state, name } : loaded.state;
+    return { writer: new Writer(bucket, folder, epoch, seal, { next: last + 2, current, previous: 0 }, Boolean(name)), state };
   }
   throw new Error(`open ${folder}: a record is missing, or another backend keeps writing the room; try again`);
 }
@@ -150,6 +155,9 @@ export class Writer {
   #busy = false;
   /** The record that a failed `create` may have written. @type {Buffer | undefined} */
   #pending;
+  #deleting = false;
+  /** The files that are left to remove once the tombstone is stored. @type {string[] | undefined} */
+  #obsolete;
 
   /**
    * @param {Bucket} bucket @param {string} folder @param {bigint} epoch
@@ -172,22 +180,58 @@ export class Writer {
   }
 
   /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
-  async commit(state) {
-    if (this.#busy) throw new Error(`commit ${this.#folder}: another commit is running; await it first`);
+  commit(state) {
+    return this.#exclusively("commit", async () => {
+      if (this.#deleting) throw new Error(`commit ${this.#folder}: the room was deleted; open it again`);
+      if (state.name && !this.#named) await this.#createName(state.name); // first, so that a crash never leaves the content without it
+      await this.#finishPending();
+      await this.#create(this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state));
+    });
+  }
+
+  /**
+   * Removes the room's states and its name. One small record stays, which fences earlier writers. After an error the room is whole or
+   * deleted, and the caller can delete again, except after a FencedError.
+   */
+  delete() {
+    return this.#exclusively("delete", async () => {
+      this.#deleting = true;
+      const files = this.#obsolete ??= await this.#createTombstone();
+      for (; files.length; files.shift()) await this.#bucket.delete(this.#folder, files[0]);
+    });
+  }
+
+  /** @param {string} operation @param {() => Promise<void>} write */
+  async #exclusively(operation, write) {
+    if (this.#busy) throw new Error(`${operation} ${this.#folder}: another commit is running; await it first`);
     this.#busy = true;
     try {
-      if (state.name && !this.#named) await this.#createName(state.name); // first, so that a crash never leaves the content without it
-      // A number gets only one content. Otherwise a retry could succeed after a successor has loaded and deleted the first try.
-      if (this.#pending) await this.#create(this.#pending);
-      await this.#create(this.#pending = encodeRecord(STATE, this.#epoch, this.#numbers.current, state));
+      await write();
     } finally {
       this.#busy = false;
     }
   }
 
+  /** A number gets only one content. Otherwise a retry could succeed after a successor has loaded and deleted the first try. */
+  async #finishPending() {
+    if (this.#pending) await this.#create(this.#pending);
+  }
+
+  /**
+   * Commits a seal that refers to no state, and returns the files that this makes obsolete. It lists them before the commit, whose
+   * success then proves that none belongs to a later writer.
+   */
+  async #createTombstone() {
+    await this.#finishPending();
+    const files = await this.#bucket.list(this.#folder), records = recordNumbers(files).filter((number) => number < this.#numbers.next);
+    await this.#create(this.#pending = encodeRecord(SEAL, this.#epoch, 0, { content: Buffer.from("deleted") }));
+    return [...records.map(recordName), ...files.filter((file) => isNameFile(file) || file.startsWith(TEMP_PREFIX))];
+  }
+
   /** @param {string} name */
   async #createName(name) {
-    await this.#bucket.create(this.#folder, NAME_FILE, checkText("name", name, 1, MAX_NAME));
+    const file = this.#seal.name === recordName(1) ? NAME_FILE : `${NAME_FILE}-${this.#seal.name}`;
+    await this.#bucket.create(this.#folder, file, checkText("name", name, 1, MAX_NAME));
     this.#named = true;
   }
 
@@ -202,66 +246,4 @@ export class Writer {
     this.#numbers = { next: next + 1, current: next, previous: current };
     this.#pending = undefined;
   }
-}
-
-/** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [], requests }) {
-  const header = Buffer.alloc(HEADER_SIZE, requests?.length ? MAGIC_SECTIONS : MAGIC);
-  /** @type {Buffer[]} */
-  const parts = [header];
-  header[4] = kind;
-  header.writeBigUInt64BE(epoch, 5);
-  header.writeBigUInt64BE(BigInt(base), 13);
-  for (const list of [handled, failed]) {
-    const count = Buffer.alloc(4);
-    count.writeUInt32BE(list.length);
-    parts.push(count);
-    for (const { client, seq } of list) {
-      const fixed = Buffer.alloc(MESSAGE_SIZE), user = Buffer.from(client.slice(32));
-      fixed.write(client.slice(0, 32), "hex");
-      fixed.writeBigUInt64BE(BigInt(seq), 16);
-      fixed.writeUInt16BE(user.length, 24);
-      parts.push(fixed, user);
-    }
-  }
-  if (requests?.length) {
-    const start = Buffer.of(1, REQUESTS, 0, 0, 0, 0);
-    start.writeUInt32BE(requests.length, 2);
-    parts.push(start, requests);
-  }
-  const size = parts.reduce((sum, part) => sum + part.length, content.length + CHECKSUM_SIZE);
-  if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
-  const record = Buffer.concat([...parts, content], size);
-  record.set(checksum(record.subarray(0, -CHECKSUM_SIZE)), size - CHECKSUM_SIZE);
-  return record;
-}
-
-/** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
-function decodeRecord(data, folder) {
-  const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4], magic = body.toString("latin1", 0, 4);
-  const tooNew = () => new Error(`open ${folder}: the room needs a newer SDK; upgrade @trunkline/backend`);
-  if (/^TRS[3-9]$/.test(magic)) throw tooNew();
-  if (magic !== MAGIC && magic !== MAGIC_SECTIONS || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
-  /** @type {Message[][]} */
-  const lists = [[], []];
-  let at = HEADER_SIZE;
-  for (const list of lists) {
-    if ((at += 4) > body.length) return;
-    for (let count = body.readUInt32BE(at - 4); count > 0; count--) {
-      if (at + MESSAGE_SIZE > body.length) return;
-      const end = at + MESSAGE_SIZE + body.readUInt16BE(at + 24);
-      list.push({ client: body.toString("hex", at, at + 16) + body.toString("utf8", at + MESSAGE_SIZE, end), seq: Number(body.readBigUInt64BE(at + 16)) });
-      at = end;
-    }
-  }
-  let requests;
-  for (let count = magic === MAGIC_SECTIONS ? body[at++] : 0; count > 0; count--) {
-    if (at + 5 > body.length) return;
-    if (body[at] > REQUESTS) throw tooNew();
-    if (requests || body[at] !== REQUESTS) return;
-    requests = body.subarray(at + 5, at += 5 + body.readUInt32BE(at + 1));
-  }
-  if (at > body.length || kind !== SEAL && kind !== STATE) return;
-  const state = { content: body.subarray(at), handled: lists[0], failed: lists[1], ...requests && { requests } };
-  return { kind, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state };
 }

@@ -3,6 +3,7 @@ import { checkMessage } from "./checks.js";
 import { KeyedRequests } from "./keyed.js";
 import { FencedError, isStored, openStore } from "./store.js";
 /** @import { Data } from "./checks.js" */
+/** @import { Alarm } from "./record.js" */
 /** @import { Reply } from "./reply.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
@@ -26,6 +27,8 @@ export class StoredRoom {
   abandoned = false;
   /** Whether the room's next backend will not fail in the same way: nothing repeats a request, and a skipped commit counts as progress. */
   skipsBackoff = false;
+  /** Whether the room's last commit has begun, so that no later change is stored. */
+  closed = false;
   keyed = new KeyedRequests();
 
   #room;
@@ -66,8 +69,20 @@ export class StoredRoom {
     if (state.name) this.#room.setName(state.name);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));
     this.#restored = this.#handled.size;
+    this.#room.alarm.current = state.alarm;
+    this.#room.reminder.stored(state.alarm?.time);
     this.markDirty();
     return state.content && Buffer.from(state.content);
+  }
+
+  /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
+  get settled() {
+    return Boolean(this.#writer) && !this.abandoned;
+  }
+
+  /** Reports whether the last commit has this alarm. @param {Alarm | undefined} alarm */
+  hasAlarm(alarm) {
+    return alarm?.time === this.#committed.alarm?.time && alarm?.retries === this.#committed.alarm?.retries;
   }
 
   /** Reports whether an error of `open` means that a few more assignments give the room a high enough epoch. @param {unknown} error */
@@ -120,18 +135,19 @@ export class StoredRoom {
     await this.#commit({ ...this.#committed, failed }).catch((error) => this.#warn("cannot record a failed message of", error));
   }
 
-  /** Calls the handler `save`, commits the content with the numbers of the handled messages, and confirms messages and requests. */
+  /** Commits the previous content with another alarm, or with none. @param {Alarm | undefined} alarm */
+  async recordAlarmFailure(alarm) {
+    await this.#commit({ ...this.#committed, alarm }).catch((error) => this.#warn("cannot record a failed alarm of", error));
+  }
+
+  /** Commits the room's changes or its deletion, and then confirms messages and requests. */
   async save() {
     if (this.abandoned) throw new Error("the room's content may be inconsistent");
-    if (this.#dirty && (this.#writer || !this.#room.expiry.unproven)) { // a stranger cannot add a room to the store
-      const saved = /** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api));
-      const content = Buffer.from(checkMessage(saved, Infinity, "the result of save"));
-      const { content: before, name = "", failed } = this.#committed;
-      this.#mustCommit ||= !before || !content.equals(before) || name !== this.#room.name; // it stays set after a failed commit
-      if (this.#mustCommit) await this.#commit({ content, handled: this.#handledMessages(), failed, requests: this.keyed.encode() });
-      else this.skipsBackoff = true;
-      this.#dirty = this.#mustCommit = false;
-    }
+    const room = this.#room;
+    this.#dirty ||= !this.hasAlarm(room.alarm.current); // a timer may have set it during the last commit
+    const mayCommit = this.#committed.content || !room.expiry.unproven; // a stranger cannot add a room to the store
+    if (this.#dirty && mayCommit && !room.deletion) await this.#commitChanges();
+    if (room.deletion) await this.delete();
     for (const session of this.#unacknowledged) {
       session.lastSaved = session.lastHandled;
       if (!this.#room.uplink.ended) session.scheduleAck();
@@ -140,12 +156,29 @@ export class StoredRoom {
     this.#room.requests.committed();
   }
 
+  /** Calls the handler `save`, and commits the content with the alarm and the numbers of the handled messages. */
+  async #commitChanges() {
+    const saved = /** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api));
+    const content = Buffer.from(checkMessage(saved, Infinity, "the result of save")), alarm = this.#room.alarm.current;
+    const { content: before, name = "", failed } = this.#committed;
+    this.#mustCommit ||= !before || !content.equals(before) || name !== this.#room.name || !this.hasAlarm(alarm); // it outlasts a failed commit
+    if (this.#mustCommit) await this.#commit({ content, alarm, handled: this.#handledMessages(), failed, requests: this.keyed.encode() });
+    else this.skipsBackoff = true;
+    this.#dirty = this.#mustCommit = false;
+  }
+
+  /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+  async delete() {
+    await this.#write((writer) => writer.delete(), {});
+  }
+
   /** Blocks the room until its changes are committed, or until the room must end. */
   async saveWithRetries() {
     while (!this.abandoned && this.#room.phase !== "gone") {
       try {
         return await this.save();
       } catch (error) {
+        if (/** @type {string} */ (this.#room.phase) === "gone") return; // `saveLast` follows
         this.#warn(this.abandoned ? "releasing" : "retrying to save", error);
         if (this.abandoned) return this.#room.release();
         await sleep(SAVE_INTERVAL_MS);
@@ -156,6 +189,8 @@ export class StoredRoom {
   /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
   async saveForRelease() {
     await this.saveWithRetries();
+    this.closed = true;
+    await this.saveWithRetries(); // commits only if a timer has changed the alarm or deleted the room meanwhile
     const opens = this.#writer?.opensSinceCommit ?? 0;
     const delay = this.abandoned && !this.skipsBackoff && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
     const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
@@ -164,20 +199,30 @@ export class StoredRoom {
 
   /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
   async saveLast() {
+    this.closed = true;
     if (!this.abandoned) await this.save().catch((error) => this.#warn("cannot save the last changes of", error));
   }
 
   /** @param {State} state */
   async #commit(state) {
+    const named = { ...state, name: this.#room.name };
+    if (state.alarm) await this.#room.reminder.hold();
+    await this.#write((writer) => writer.commit(named), named);
+    this.#room.alarm.schedule();
+  }
+
+  /** @param {(writer: Writer) => Promise<void>} change @param {State} state what the store has afterwards */
+  async #write(change, state) {
     try {
       if (!this.#writer) {
         const { writer, state: found } = await openStore(this.#bucket, this.#room.api.id, this.#room.epoch);
+        this.abandoned ||= Boolean(found.content); // the next load finds that content
         if (found.content) throw new Error("another backend has stored the room while this one loaded it");
         this.#writer = writer;
       }
-      const named = { ...state, name: this.#room.name };
-      await this.#writer.commit(named);
-      this.#committed = named;
+      await change(this.#writer);
+      this.#committed = state;
+      this.#room.reminder.stored(state.alarm?.time);
     } catch (error) {
       this.abandoned ||= error instanceof FencedError;
       throw error;

@@ -1,5 +1,5 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
-import { FEATURE_NODES, FEATURE_RESUME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
+import { FEATURE_ALARMS, FEATURE_NODES, FEATURE_RESUME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
 /** @import { Duplex } from "node:stream" */
@@ -50,6 +50,8 @@ export class Tunnel {
   resumes = false;
   /** Whether the node can list the addresses of the cluster. */
   listsNodes = false;
+  /** Whether the node knows the frame Alarm. */
+  alarms = false;
   /** Whether the tunnel has ended because the node was silent. */
   silent = false;
   /** Whether the node's grants no longer extend the lease. */
@@ -214,8 +216,10 @@ export class Tunnel {
     if (!this.#helloRead && input.length >= HELLO.length) {
       if (input.compare(HELLO, 0, 4, 0, 4) !== 0) throw new Error("the server uses another protocol");
       this.#helloRead = true;
-      this.resumes = Boolean(input[HELLO.length - 1] & FEATURE_RESUME);
-      this.listsNodes = Boolean(input[HELLO.length - 1] & FEATURE_NODES);
+      const features = input.readUInt32BE(HELLO.length - 4);
+      this.resumes = Boolean(features & FEATURE_RESUME);
+      this.listsNodes = Boolean(features & FEATURE_NODES);
+      this.alarms = Boolean(features & FEATURE_ALARMS);
       at = HELLO.length;
     }
     while (this.#helloRead && at + 4 <= input.length) {

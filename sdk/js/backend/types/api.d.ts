@@ -2,8 +2,12 @@ import type { Info } from "./bodies.js";
 import type { Data } from "./checks.js";
 import type { RoomState } from "./room.js";
 import type { SessionState } from "./session.js";
-/** A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend. */
-export declare class Room {
+/**
+ * A room on this backend, such as a match or a document. Handlers receive the same object until the room leaves the backend.
+ * @template [RoomData=any]
+ * @template [SessionData=any]
+ */
+export declare class Room<RoomData = any, SessionData = any> {
     #private;
     /** The room's ID in base 36. Use it as the key for stored rooms. */
     id: string;
@@ -13,16 +17,24 @@ export declare class Room {
     epoch: bigint;
     /** Aborts when the room leaves this backend. */
     signal: AbortSignal;
-    /** The application's state for the room. @type {any} */
-    data: any;
+    /** The application's state for the room. `load` or `create` must set it. @type {RoomData} */
+    data: RoomData;
     /** The stored content during `load`, if the option `store` is set and the room has a commit. @type {Buffer | undefined} */
     saved: Buffer | undefined;
     /** @param {RoomState} state */
     constructor(state: RoomState);
     /** Whether the room waits for the backend's lease. Handlers and `do` continue after a renewal. */
     get paused(): boolean;
-    /** The room's sessions. During `join`, the list includes the joining session. @returns {Session[]} */
-    get sessions(): Session[];
+    /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
+    get sessions(): Session<SessionData>[];
+    /** The time of the room's alarm in Unix milliseconds, or null. It is null inside the handler `alarm`, until that sets the next. */
+    get alarm(): number | null;
+    /**
+     * Replaces the room's alarm. It is committed with the room's content, and runs the handler `alarm` even if the room has left by then.
+     * It needs the option `store`.
+     * @param {number | Date | null} time in Unix milliseconds, or null to cancel. A time in the past is due at once
+     */
+    setAlarm(time: number | Date | null): void;
     /**
      * Sends a copy of `data` to every session. The result and the errors are the same as for `Session.send`.
      * @param {Data} data
@@ -40,15 +52,23 @@ export declare class Room {
     do(action: () => unknown): Promise<boolean>;
     /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
     release(): void;
+    /**
+     * Removes the room's content and its alarm from the store once the current handler has finished, closes its sessions with code 4000,
+     * and releases it. The response to a request follows the deletion. The name can be used again, and starts empty.
+     */
+    delete(): void;
 }
-/** One client's membership of a room. */
-export declare class Session {
+/**
+ * One client's membership of a room.
+ * @template [SessionData=any]
+ */
+export declare class Session<SessionData = any> {
     #private;
     /** The user's ID from the token. */
     user: string;
     info: Info;
-    /** The application's state for the session. @type {any} */
-    data: any;
+    /** The application's state for the session. `join` must set it. @type {SessionData} */
+    data: SessionData;
     /** The user's display name from the token. */
     name: string;
     /**

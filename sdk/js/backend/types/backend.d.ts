@@ -9,6 +9,9 @@ export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
 export type Caller = import("./requests.js").Caller;
+export type AlarmInfo = {
+    retries: number;
+};
 export type Options = {
     /**
      * tunnel addresses as "host:port". The backend tries them in turn. A URL such as
@@ -72,54 +75,64 @@ export type Options = {
      */
     store?: import("./store.js").Bucket;
     /**
+     * the milliseconds without a session or request after which a room is released. It requires `store`
+     */
+    releaseAfter?: number;
+    /**
      * the logger for connection events and exceptions, `console` by default
      */
     log?: Log;
 };
-export type Handlers = {
+export type Handlers<R = any, S = any> = {
     /**
      * initializes a room that a user has created. The default is `load`
      */
-    create?: (room: Room, user: string, data: Buffer) => unknown;
+    create?: (room: Room<R, S>, user: string, data: Buffer) => unknown;
     /**
      * initializes any other room, for example after a crash. The default is `create`
      */
-    load?: (room: Room) => unknown;
+    load?: (room: Room<R, S>) => unknown;
     /**
      * admits a session, or throws a CloseError
      */
-    join?: (room: Room, session: Session) => unknown;
+    join?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
      * runs when an admitted session ends
      */
-    leave?: (room: Room, session: Session) => unknown;
+    leave?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
      * handles a message, which is then acknowledged
      */
-    message?: (room: Room, session: Session, message: Buffer) => unknown;
+    message?: (room: Room<R, S>, session: Session<S>, message: Buffer) => unknown;
     /**
      * answers an HTTP request. The
      * response leaves after the commit, and a streamed body is read while the room continues
      */
-    request?: (room: Room, request: Request, caller: Caller) => Response | Promise<Response>;
+    request?: (room: Room<R, S>, request: Request, caller: Caller) => Response | Promise<Response>;
+    /**
+     * runs when the time of `room.setAlarm` has come. Its changes are
+     * committed once. If it throws, they are dropped, and it runs again up to six times
+     */
+    alarm?: (room: Room<R, S>, info: AlarmInfo) => unknown;
     /**
      * returns the room's content for `store`. Without `store`, it runs only before a
      * move on command, and must store the content itself. If it throws, the room does not move
      */
-    save?: (room: Room) => unknown;
+    save?: (room: Room<R, S>) => unknown;
     /**
      * frees the room's resources. Another backend may already have the room
      */
-    release?: (room: Room) => unknown;
+    release?: (room: Room<R, S>) => unknown;
 };
-/**
- * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
- * @param {Options} options
- * @param {Handlers} handlers
- */
 export declare function serve(options: Options, handlers: Handlers): Backend;
-/** A running backend, as returned by `serve`. */
-export declare class Backend {
+export declare function serve<RoomData, SessionData = any>(options: Options, handlers: Handlers<RoomData, SessionData>): Backend<RoomData, SessionData>;
+export declare function serve(options: Options, handlers: Handlers): Backend;
+/**
+ * A running backend, as returned by `serve`.
+ * @template [RoomData=any]
+ * @template [SessionData=any]
+ */
+export declare class Backend<RoomData = any, SessionData = any> {
     #private;
     /** Resolves when a node has first accepted the backend, and rejects if `closed` rejects before that. @type {Promise<void>} */
     ready: Promise<void>;
@@ -127,8 +140,8 @@ export declare class Backend {
     closed: Promise<void>;
     /** @param {Options} options @param {Handlers} handlers */
     constructor(options: Options, handlers: Handlers);
-    /** The rooms on this backend. */
-    get rooms(): Room[];
+    /** The rooms on this backend. @returns {Room<RoomData, SessionData>[]} */
+    get rooms(): Room<RoomData, SessionData>[];
     /** Handles the waiting messages for up to five seconds, and then lets the rooms move to other backends. */
     close(): Promise<void>;
 }

@@ -5,6 +5,8 @@ export declare const ROOM_STORE = 29, HANDLED = 30;
 export declare const SEQUENCE = 31, FEATURE_RESUME = 16;
 /** The frame with the addresses of the nodes, and the feature that allows the frame. */
 export declare const NODES = 32, FEATURE_NODES = 128;
+/** The frame about a room's alarm, and the feature that allows the frame and wakes. */
+export declare const ALARM = 33, FEATURE_ALARMS = 2048;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

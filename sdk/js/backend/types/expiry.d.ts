@@ -1,21 +1,23 @@
 /** @import { RoomState } from "./room.js" */
 import type { RoomState } from "./room.js";
 /**
- * Releases a room that the application has had no reason to keep: at once if it has only rejected anonymous callers, and after an idle
- * minute if it is stored and has had only requests.
+ * Releases an empty room: at once if it has only rejected anonymous callers, and otherwise only if it is stored. That happens after the
+ * option `releaseAfter`, or else after an idle minute if the room has had only requests and wakes.
  */
 export declare class Expiry {
     #private;
-    /** @param {RoomState} room */
-    constructor(room: RoomState);
+    /** @param {RoomState} room @param {number} [releaseAfter] */
+    constructor(room: RoomState, releaseAfter?: number);
     /** Whether only anonymous callers have come, and the room has admitted none of them. */
     get unproven(): boolean;
     admitRequest(): void;
-    /** Leaves the room's release to the application. */
+    /** Leaves the room's release to the application and to its option `releaseAfter`. */
     cancel(): void;
+    /** Call it when the room has loaded, because nobody may ever join. */
+    start(): void;
     stop(): void;
-    /** Restarts the idle minute. */
-    touch(): void;
+    /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
+    postpone(): void;
     /** Call it when a request or a session has ended. */
     check(): void;
 }

@@ -6,6 +6,8 @@ export declare class RequestHead {
     server: boolean;
     /** Whether a backend may have handled the request already. */
     repeated: boolean;
+    /** Whether a node asks to load the room for its alarm. No handler sees such a request. */
+    wake: boolean;
     method: string;
     target: Buffer;
     /** The names in lowercase, with their values as Latin-1. @type {[string, string][]} */

@@ -35,6 +35,8 @@ export declare class RoomRequests {
     committed(): void;
     /** Waits a short time for the requests that have begun, except for event streams. */
     settle(ms?: number): Promise<void>;
+    /** Answers the wakes of a room that will not load. */
+    answerWakes(): void;
     /** Lets the node repeat the requests that no handler has seen. */
     refuseWaiting(): void;
     /** Closes all open requests. */

@@ -1,6 +1,8 @@
+import { RoomAlarm } from "./alarm.js";
 import { Room } from "./api.js";
 import { CloseError } from "./checks.js";
 import { Expiry } from "./expiry.js";
+import { Reminder } from "./reminder.js";
 import { RoomRequests } from "./requests.js";
 import { Channel, SessionState } from "./session.js";
 import { StoredRoom } from "./stored.js";
@@ -26,6 +28,10 @@ export declare class RoomState {
     requests: RoomRequests;
     /** @type {Expiry} */
     expiry: Expiry;
+    /** @type {RoomAlarm} */
+    alarm: RoomAlarm;
+    /** @type {Reminder} */
+    reminder: Reminder;
     /** @type {"loading" | "active" | "releasing" | "gone"} */
     phase: "loading" | "active" | "releasing" | "gone";
     lifetime: AbortController;
@@ -35,8 +41,11 @@ export declare class RoomState {
     sessions: Map<string, SessionState>;
     /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
     present: Map<Session, SessionState>;
+    /** The sessions that a deletion closes, once the application has asked for one. @type {SessionState[] | undefined} */
+    deletion: SessionState[] | undefined;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
+    get empty(): boolean;
     get canSend(): boolean;
     /** The size of each session's send buffer. An older node would never acknowledge its messages. */
     get keepLimit(): number;
@@ -53,8 +62,8 @@ export declare class RoomState {
     fail(handler: string, error: unknown): void;
     /** Commits the room's changes to the store, or only calls `save` if there is no store. Only a task of the room may call it. */
     save(): Promise<void>;
-    /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call */
-    initialize(handler: string, call: Task): void;
+    /** Queues `create` or `load`, and reports the result to the node. @param {string} handler @param {Task} call @param {boolean} [wake] */
+    initialize(handler: string, call: Task, wake?: boolean): void;
     /** @param {string} name */
     setName(name: string): void;
     /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
@@ -76,6 +85,8 @@ export declare class RoomState {
     do(action: Task): Promise<boolean>;
     /** Asks the node to remove the room. The room is evicted when the node confirms. */
     release(): void;
+    /** Releases the room, whose next commit becomes its deletion. Sessions that have not joined yet go to a new room. */
+    delete(): void;
     /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
     recordHandled(frame: Required<Frame>): void;
     /** Saves the room after its queued messages, reports each client's last handled message, and releases the room. */

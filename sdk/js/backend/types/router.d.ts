@@ -8,6 +8,7 @@ export type Limits = {
     maxMessage: number;
     keep: number;
     rejoinWait: number;
+    releaseAfter?: number;
 };
 /** Holds the backend's rooms, and passes each frame to its room. */
 export declare class Router {
@@ -31,6 +32,11 @@ export declare class Router {
     handle(tunnel: Tunnel, frame: Required<Frame>): void;
     /** Moves the rooms to a new tunnel. @param {Tunnel} tunnel */
     resume(tunnel: Tunnel): void;
+    /**
+     * Releases the empty rooms that have reminders, and resolves when they have left. The cluster would otherwise load them all again
+     * when this backend stops.
+     */
+    restEmptyRooms(): Promise<void>;
     /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} [ms] */
     settleRequests(ms?: number): Promise<void>;
     /** @param {RoomState} room */

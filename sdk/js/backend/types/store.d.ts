@@ -1,3 +1,4 @@
+import type { Alarm } from "./record.js";
 export type Bucket = {
     /**
      * the path or URL, for error messages
@@ -42,30 +43,16 @@ export type State = {
      */
     requests?: Buffer;
     /**
+     * the room's alarm
+     */
+    alarm?: Alarm;
+    /**
      * the room's name, if it is known. The room keeps the first name that was committed
      */
     name?: string;
 };
-/**
- * Holds immutable files in folders. Each call must see the effects of all calls that have returned, on any machine.
- * @typedef {object} Bucket
- * @property {string} [location] the path or URL, for error messages
- * @property {(folder: string, name: string, data: Buffer) => Promise<boolean>} create writes a file atomically and durably, or returns false if it exists
- * @property {(folder: string, name: string) => Promise<Buffer | undefined>} read returns a file if it exists
- * @property {(folder: string) => Promise<string[]>} list returns the names of a folder's files
- * @property {(folder: string, name: string) => Promise<void>} delete removes a file if it exists
- */
-/** @typedef {{ client: string, seq: number }} Message one message. `client` is the client ID in hex, followed by the user ID */
-/**
- * The data of one commit.
- * @typedef {object} State
- * @property {Uint8Array} [content] the application's data
- * @property {Message[]} [handled] the last message of each client that `content` includes
- * @property {Message[]} [failed] messages that made a handler throw
- * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
- * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
- */
-export declare const MAX_RECORD: number;
+/** The start of the name of a temporary file, which a crash can leave behind. */
+export declare const TEMP_PREFIX = "tmp-";
 /** The room has a later writer. The caller must give up the room. */
 export declare class FencedError extends Error {
     /** The higher epoch that `openStore` has found. */
@@ -79,7 +66,7 @@ export declare const recordName: (number: number) => string;
 export declare const ID_FOLDER = "store", ID_NAME = "id";
 /** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
 export declare function checkStore(bucket: Bucket): Promise<number>;
-/** Reports whether a room was ever opened. It writes nothing. @param {Bucket} bucket @param {string} room */
+/** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */
 export declare const isStored: (bucket: Bucket, room: string) => Promise<boolean>;
 /**
  * Fences all earlier writers of a room, and returns the last committed state. The state is empty if the room has no commit.
@@ -112,4 +99,9 @@ export declare class Writer {
     get opensSinceCommit(): number;
     /** Stores a state durably. After an error it may be stored too. The caller can commit again, except after a FencedError. @param {State} state */
     commit(state: State): Promise<void>;
+    /**
+     * Removes the room's states and its name. One small record stays, which fences earlier writers. After an error the room is whole or
+     * deleted, and the caller can delete again, except after a FencedError.
+     */
+    delete(): Promise<void>;
 }

@@ -1,4 +1,5 @@
 import { KeyedRequests } from "./keyed.js";
+import type { Alarm } from "./record.js";
 import type { Reply } from "./reply.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
@@ -11,6 +12,8 @@ export declare class StoredRoom {
     abandoned: boolean;
     /** Whether the room's next backend will not fail in the same way: nothing repeats a request, and a skipped commit counts as progress. */
     skipsBackoff: boolean;
+    /** Whether the room's last commit has begun, so that no later change is stored. */
+    closed: boolean;
     keyed: KeyedRequests;
     /** @param {RoomState} room @param {Router} router @param {Bucket} bucket */
     constructor(room: RoomState, router: Router, bucket: Bucket);
@@ -19,6 +22,10 @@ export declare class StoredRoom {
      * folder only at the first commit.
      */
     open(): Promise<Buffer | undefined>;
+    /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
+    get settled(): boolean;
+    /** Reports whether the last commit has this alarm. @param {Alarm | undefined} alarm */
+    hasAlarm(alarm: Alarm | undefined): boolean;
     /** Reports whether an error of `open` means that a few more assignments give the room a high enough epoch. @param {unknown} error */
     needsHigherEpoch(error: unknown): boolean;
     /** Records that a handler runs, and schedules a commit. */
@@ -34,8 +41,12 @@ export declare class StoredRoom {
     requireCommit(): void;
     /** Makes the next backend skip a message when it repeats the uncommitted messages. @param {SessionState} session @param {number} seq */
     recordFailure(session: SessionState, seq: number): Promise<void>;
-    /** Calls the handler `save`, commits the content with the numbers of the handled messages, and confirms messages and requests. */
+    /** Commits the previous content with another alarm, or with none. @param {Alarm | undefined} alarm */
+    recordAlarmFailure(alarm: Alarm | undefined): Promise<void>;
+    /** Commits the room's changes or its deletion, and then confirms messages and requests. */
     save(): Promise<void>;
+    /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+    delete(): Promise<void>;
     /** Blocks the room until its changes are committed, or until the room must end. */
     saveWithRetries(): Promise<void>;
     /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */

@@ -76,6 +76,8 @@ export declare class Tunnel {
     resumes: boolean;
     /** Whether the node can list the addresses of the cluster. */
     listsNodes: boolean;
+    /** Whether the node knows the frame Alarm. */
+    alarms: boolean;
     /** Whether the tunnel has ended because the node was silent. */
     silent: boolean;
     /** Whether the node's grants no longer extend the lease. */

@@ -1,0 +1,102 @@
+import { MAX_ALARM_TIME } from "./record.js";
+/** @import { Alarm } from "./record.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "./router.js" */
+
+/** An earlier time, before March 1973, is a duration or a number of seconds by mistake. */
+const MIN_TIME = 1e11;
+/** Timers follow a clock that ignores suspensions and steps of the wall clock, so no timer is longer than this. */
+const MAX_SLEEP_MS = 1000;
+const FIRST_RETRY_MS = 2000, MAX_RETRIES = 6;
+/** A room stays loaded if its alarm is due within this time. It exceeds the time by which a node wakes a room early. */
+const NEAR_MS = 5000;
+
+/** Returns the argument of `room.setAlarm` in whole milliseconds. @param {unknown} time */
+function checkTime(time) {
+  const ms = time instanceof Date ? time.getTime() : time, advice = "pass Unix milliseconds such as Date.now() + 30_000, a Date, or null to cancel";
+  if (typeof ms !== "number") throw new TypeError(`set alarm: the time has the type ${typeof ms}; ${advice}`);
+  if (ms >= MIN_TIME && ms <= MAX_ALARM_TIME) return Math.ceil(ms);
+  throw new RangeError(`set alarm: the time ${ms} is ${ms > 0 && ms < MIN_TIME ? "a duration or in seconds" : "out of range"}; ${advice}`);
+}
+
+/** A room's alarm in memory, and the timer that runs its handler. StoredRoom commits it with the room's content. */
+export class RoomAlarm {
+  /** What the next commit stores. A change replaces the object. @type {Alarm | undefined} */
+  current;
+  #room;
+  #router;
+  /** @type {NodeJS.Timeout | undefined} */
+  #timer;
+  #queued = false;
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Whether the alarm is due too soon for the room to rest. */
+  get near() {
+    return this.#left < NEAR_MS;
+  }
+
+  get #left() {
+    return (this.current?.time ?? Infinity) - Date.now();
+  }
+
+  /** @param {number | Date | null} when */
+  set(when) {
+    const { stored, uplink, api } = this.#room, time = when === null ? undefined : checkTime(when);
+    if (time === this.current?.time && !this.current?.retries) return;
+    if (!stored) throw new Error("set alarm: the backend has no store; set the option store");
+    if (time && !this.#router.handlers.alarm) throw new Error("set alarm: the backend has no handler alarm; add it");
+    if (time && !uplink.tunnel.alarms) throw new Error("set alarm: the node does not support alarms; upgrade it");
+    // An exception would end the process if it came from a timer that has lost a race with the release.
+    if (stored.closed) return this.#router.log.warn(`trunkline: room ${api.id} has left, so setAlarm has no effect; call it in a handler or in room.do`);
+    this.current = time ? { time, retries: 0 } : undefined;
+    stored.markDirty();
+    this.schedule();
+  }
+
+  /** Restarts the timer. It ends by itself when the room leaves. */
+  schedule() {
+    clearTimeout(this.#timer);
+    if (!this.current || !this.#room.canSend || this.#queued) return;
+    this.#timer = setTimeout(() => {
+      if (this.#left > 0) return this.schedule();
+      this.#queued = true;
+      this.#room.enqueue(() => {
+        this.#queued = false;
+        return this.fire();
+      });
+    }, Math.min(Math.max(this.#left, 0), MAX_SLEEP_MS)).unref();
+  }
+
+  /** Runs the handler if the alarm is due, and commits its changes. Only a task of the room may call it. */
+  async fire() {
+    const room = this.#room, { stored } = room, { handlers, lease } = this.#router;
+    if (!stored || this.#left > 0) return this.schedule();
+    await stored.saveWithRetries(); // a failure of the handler must not lose earlier changes
+    while (room.paused) await lease.renewed(room.lifetime.signal);
+    const alarm = this.current;
+    if (!alarm || this.#left > 0) return this.schedule();
+    if (room.phase !== "active" || this.#router.stopping || !stored.hasAlarm(alarm)) return; // the alarm's commit restarts the timer
+    this.current = undefined;
+    stored.markDirty();
+    try {
+      if (!handlers.alarm) throw new Error("the room has a stored alarm, but the backend has no handler alarm; add it");
+      await handlers.alarm(room.api, { retries: alarm.retries });
+    } catch (error) {
+      room.fail("alarm", error);
+      return stored.recordAlarmFailure(this.#putOff(alarm));
+    }
+    await stored.saveWithRetries();
+  }
+
+  /** Returns the alarm that follows a failed run, if any. @param {Alarm} alarm */
+  #putOff({ retries }) {
+    if (retries < MAX_RETRIES) return { time: Date.now() + FIRST_RETRY_MS * 2 ** retries, retries: retries + 1 };
+    this.#router.log.error(`trunkline: dropping the alarm of room ${this.#room.api.id}, because its handler has failed ${retries + 1} times`);
+    return undefined;
+  }
+}

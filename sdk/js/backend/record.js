@@ -1,0 +1,106 @@
+// Encodes and decodes the records of a stored room. docs/internals/design/store.md has the format, which sdk/store shares.
+
+import { createHash } from "node:crypto";
+/** @import { Message, State } from "./store.js" */
+
+/** @typedef {{ time: number, retries: number }} Alarm a time in Unix milliseconds, and the number of failed runs of its handler */
+
+export const MAX_RECORD = 64 << 20;
+/** The last millisecond of the year 9999. */
+export const MAX_ALARM_TIME = 253_402_300_799_999;
+/** The kinds of records. */
+export const SEAL = 1, STATE = 2;
+const MAGIC = "TRS1";
+/** The magic of a record with sections, and their tags. */
+const MAGIC_SECTIONS = "TRS2", REQUESTS = 1, ALARM = 2;
+const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
+
+/** @param {Uint8Array} bytes */
+const checksum = (bytes) => createHash("sha256").update(bytes).digest();
+
+/** @param {Alarm} alarm */
+const isValid = ({ time, retries }) => Number.isInteger(time) && time > 0 && time <= MAX_ALARM_TIME && retries === (retries & 255);
+
+/** @param {Alarm} alarm */
+function encodeAlarm(alarm) {
+  if (!isValid(alarm)) throw new RangeError("invalid alarm: use whole Unix milliseconds up to the year 9999, and 0 to 255 retries");
+  const bytes = Buffer.alloc(ALARM_SIZE, alarm.retries);
+  bytes.writeBigUInt64BE(BigInt(alarm.time));
+  return bytes;
+}
+
+/** Returns undefined for a damaged section. @param {Buffer} bytes */
+function decodeAlarm(bytes) {
+  const alarm = bytes.length === ALARM_SIZE && { time: Number(bytes.readBigUInt64BE()), retries: bytes[8] };
+  return alarm && isValid(alarm) ? alarm : undefined;
+}
+
+/** Returns the parts of a section, or none if it is empty. @param {number} tag @param {Buffer} [bytes] */
+function encodeSection(tag, bytes) {
+  if (!bytes?.length) return [];
+  const start = Buffer.of(tag, 0, 0, 0, 0);
+  start.writeUInt32BE(bytes.length, 1);
+  return [start, bytes];
+}
+
+/** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
+export function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [], requests, alarm }) {
+  const sections = [...encodeSection(REQUESTS, requests), ...encodeSection(ALARM, alarm && encodeAlarm(alarm))];
+  const header = Buffer.alloc(HEADER_SIZE, sections.length ? MAGIC_SECTIONS : MAGIC);
+  /** @type {Buffer[]} */
+  const parts = [header];
+  header[4] = kind;
+  header.writeBigUInt64BE(epoch, 5);
+  header.writeBigUInt64BE(BigInt(base), 13);
+  for (const list of [handled, failed]) {
+    const count = Buffer.alloc(4);
+    count.writeUInt32BE(list.length);
+    parts.push(count);
+    for (const { client, seq } of list) {
+      const fixed = Buffer.alloc(MESSAGE_SIZE), user = Buffer.from(client.slice(32));
+      fixed.write(client.slice(0, 32), "hex");
+      fixed.writeBigUInt64BE(BigInt(seq), 16);
+      fixed.writeUInt16BE(user.length, 24);
+      parts.push(fixed, user);
+    }
+  }
+  if (sections.length) parts.push(Buffer.of(sections.length / 2), ...sections);
+  const size = parts.reduce((sum, part) => sum + part.length, content.length + CHECKSUM_SIZE);
+  if (size > MAX_RECORD) throw new RangeError(`a record of ${size} bytes exceeds the limit of 64 MiB: save less content`);
+  const record = Buffer.concat([...parts, content], size);
+  record.set(checksum(record.subarray(0, -CHECKSUM_SIZE)), size - CHECKSUM_SIZE);
+  return record;
+}
+
+/** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
+export function decodeRecord(data, folder) {
+  const body = data.subarray(0, -CHECKSUM_SIZE), kind = body[4], magic = body.toString("latin1", 0, 4);
+  const tooNew = () => new Error(`open ${folder}: the room needs a newer SDK; upgrade @trunkline/backend`);
+  if (/^TRS[3-9]$/.test(magic)) throw tooNew();
+  if (magic !== MAGIC && magic !== MAGIC_SECTIONS || !checksum(body).equals(data.subarray(-CHECKSUM_SIZE))) return;
+  /** @type {Message[][]} */
+  const lists = [[], []];
+  let at = HEADER_SIZE;
+  for (const list of lists) {
+    if ((at += 4) > body.length) return;
+    for (let count = body.readUInt32BE(at - 4); count > 0; count--) {
+      if (at + MESSAGE_SIZE > body.length) return;
+      const end = at + MESSAGE_SIZE + body.readUInt16BE(at + 24);
+      list.push({ client: body.toString("hex", at, at + 16) + body.toString("utf8", at + MESSAGE_SIZE, end), seq: Number(body.readBigUInt64BE(at + 16)) });
+      at = end;
+    }
+  }
+  let requests, alarm;
+  for (let count = magic === MAGIC_SECTIONS ? body[at++] : 0, previous = 0; count > 0; count--) {
+    if (at + 5 > body.length) return;
+    const tag = body[at], section = body.subarray(at + 5, at += 5 + body.readUInt32BE(at + 1));
+    if (tag > ALARM) throw tooNew();
+    if (tag <= previous) return;
+    previous = tag;
+    if (tag === REQUESTS) requests = section;
+    else if (!(alarm = decodeAlarm(section))) return;
+  }
+  if (at > body.length || kind !== SEAL && kind !== STATE) return;
+  const state = { content: body.subarray(at), handled: lists[0], failed: lists[1], ...requests && { requests }, ...alarm && { alarm } };
+  return { kind, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state };
+}

@@ -1,0 +1,138 @@
+import { ALARM } from "./bodies.js";
+/** @import { Frame } from "./codec.js" */
+/** @import { Log } from "./backend.js" */
+/** @import { RoomState } from "./room.js" */
+
+/** The kinds of Alarm frames. */
+export const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4;
+/** The pauses before the backend repeats a hold that has no answer, and one that the node has refused. */
+const REPEAT_MS = 1000, REFUSED_MS = 30_000;
+/** The shortest time between two reports. */
+const REPORT_MS = 250;
+
+/**
+ * The backend's side of a room's reminder, with which the cluster loads the room for its alarm. While the store has an alarm, the
+ * cluster must have a reminder that is not later. A held reminder is due at once, so it covers every alarm of a loaded room.
+ */
+export class Reminder {
+  /** Whether a node has sent the room a wake, which proves that the cluster has a reminder. */
+  woken = false;
+  /** @type {"unused" | "asked" | "held" | "refused"} */
+  #state = "unused";
+  #room;
+  #log;
+  /** The time of the committed alarm, or 0. */
+  #time = 0;
+  /** @type {NodeJS.Timeout | undefined} */
+  #holdTimer;
+  /** @type {NodeJS.Timeout | undefined} */
+  #reportTimer;
+  #onAnswer = () => {};
+
+  /** @param {RoomState} room @param {Log} log */
+  constructor(room, log) {
+    this.#room = room;
+    this.#log = log;
+  }
+
+  /** Whether the store has an alarm, or the cluster has a reminder. */
+  get exists() {
+    return this.woken || this.#state !== "unused";
+  }
+
+  /** Whether the store has an alarm for which the cluster may never load the room again. */
+  get missing() {
+    return this.#time > 0 && this.#state !== "held";
+  }
+
+  /** Resolves when the room may commit an alarm, and rejects if the room is evicted first. Only a task of the room may call it. */
+  async hold() {
+    this.#start();
+    while (this.#state === "asked") {
+      if (this.#room.phase === "gone") throw new Error("the room has left before the node confirmed its alarm");
+      await new Promise((resolve) => this.#onAnswer = () => resolve(null));
+    }
+  }
+
+  /** Records the alarm that the store has, after a load or a commit. */
+  stored(time = 0) {
+    if (time === this.#time) return;
+    this.#time = time;
+    this.#start();
+    this.#report();
+  }
+
+  /** Handles the node's answer to a hold. @param {Required<Frame>} frame */
+  receive({ size: kind, payload }) {
+    if (this.#state === "unused" || this.#state === "held") return;
+    if (kind === REFUSED) this.#refused(String(payload));
+    if (kind !== HOLD) return;
+    this.#state = "held";
+    clearTimeout(this.#holdTimer);
+    this.#onAnswer();
+  }
+
+  /** Repeats on a new tunnel what the node may have lost with the old one. */
+  resume() {
+    if (this.#state === "asked" || this.#state === "refused") this.#ask();
+    if (this.#time) this.#report();
+  }
+
+  /** Sets the reminder to the committed alarm. The release must follow directly, and the result of every commit must be known. */
+  rest() {
+    const { uplink } = this.#room;
+    this.stop();
+    if (this.exists && uplink.tunnel.alarms) uplink.send(this.#frame(REST, this.#time));
+  }
+
+  stop() {
+    clearTimeout(this.#holdTimer);
+    clearTimeout(this.#reportTimer);
+    this.#onAnswer();
+  }
+
+  #start() {
+    if (this.#state !== "unused") return;
+    this.#state = "asked";
+    this.#ask();
+  }
+
+  #ask() {
+    if (this.#room.phase === "gone") return;
+    if (!this.#room.uplink.tunnel.alarms) return this.#refused("the node does not support alarms; upgrade it");
+    this.#send(HOLD, 0);
+    this.#askAfter(this.#state === "asked" ? REPEAT_MS : REFUSED_MS);
+  }
+
+  /** @param {number} ms */
+  #askAfter(ms) {
+    clearTimeout(this.#holdTimer);
+    this.#holdTimer = setTimeout(() => this.#ask(), ms).unref();
+  }
+
+  /** @param {string} reason */
+  #refused(reason) {
+    if (this.#state === "asked") this.#log.warn(`trunkline: the alarm of room ${this.#room.api.id} fires only while the room is loaded: ${reason}`);
+    this.#state = "refused";
+    this.#askAfter(REFUSED_MS);
+    this.#onAnswer();
+  }
+
+  #report() {
+    this.#reportTimer ??= setTimeout(() => {
+      this.#reportTimer = undefined;
+      this.#send(REPORT, this.#time);
+    }, REPORT_MS).unref();
+  }
+
+  /** Sends a frame ahead of the room's queue, which may wait for a slow client. @param {number} kind @param {number} time */
+  #send(kind, time) {
+    const { ended, tunnel } = this.#room.uplink;
+    if (!ended && tunnel.alarms) tunnel.send(this.#frame(kind, time));
+  }
+
+  /** @param {number} kind @param {number} time */
+  #frame(kind, time) {
+    return { type: ALARM, room: this.#room.id, epoch: this.#room.epoch, index: time, size: kind };
+  }
+}

@@ -1,0 +1,19 @@
+import type { Alarm } from "./record.js";
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+/** A room's alarm in memory, and the timer that runs its handler. StoredRoom commits it with the room's content. */
+export declare class RoomAlarm {
+    #private;
+    /** What the next commit stores. A change replaces the object. @type {Alarm | undefined} */
+    current: Alarm | undefined;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /** Whether the alarm is due too soon for the room to rest. */
+    get near(): boolean;
+    /** @param {number | Date | null} when */
+    set(when: number | Date | null): void;
+    /** Restarts the timer. It ends by itself when the room leaves. */
+    schedule(): void;
+    /** Runs the handler if the alarm is due, and commits its changes. Only a task of the room may call it. */
+    fire(): Promise<void>;
+}

@@ -1,0 +1,34 @@
+import type { Frame } from "./codec.js";
+import type { Log } from "./backend.js";
+import type { RoomState } from "./room.js";
+/** @import { Frame } from "./codec.js" */
+/** @import { Log } from "./backend.js" */
+/** @import { RoomState } from "./room.js" */
+/** The kinds of Alarm frames. */
+export declare const HOLD = 1, REPORT = 2, REST = 3, REFUSED = 4;
+/**
+ * The backend's side of a room's reminder, with which the cluster loads the room for its alarm. While the store has an alarm, the
+ * cluster must have a reminder that is not later. A held reminder is due at once, so it covers every alarm of a loaded room.
+ */
+export declare class Reminder {
+    #private;
+    /** Whether a node has sent the room a wake, which proves that the cluster has a reminder. */
+    woken: boolean;
+    /** @param {RoomState} room @param {Log} log */
+    constructor(room: RoomState, log: Log);
+    /** Whether the store has an alarm, or the cluster has a reminder. */
+    get exists(): boolean;
+    /** Whether the store has an alarm for which the cluster may never load the room again. */
+    get missing(): boolean;
+    /** Resolves when the room may commit an alarm, and rejects if the room is evicted first. Only a task of the room may call it. */
+    hold(): Promise<void>;
+    /** Records the alarm that the store has, after a load or a commit. */
+    stored(time?: number): void;
+    /** Handles the node's answer to a hold. @param {Required<Frame>} frame */
+    receive({ size: kind, payload }: Required<Frame>): void;
+    /** Repeats on a new tunnel what the node may have lost with the old one. */
+    resume(): void;
+    /** Sets the reminder to the committed alarm. The release must follow directly, and the result of every commit must be known. */
+    rest(): void;
+    stop(): void;
+}
