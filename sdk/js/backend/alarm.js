@@ -9,7 +9,7 @@ const MIN_TIME = 1e11;
 const MAX_SLEEP_MS = 1000;
 const FIRST_RETRY_MS = 2000, MAX_RETRIES = 6;
 /** A room stays loaded if its alarm is due within this time. It exceeds the time by which a node wakes a room early. */
-const NEAR_MS = 5000;
+const NEAR_MS = 3000;
 
 /** Returns the argument of `room.setAlarm` in whole milliseconds. @param {unknown} time */
 function checkTime(time) {
@@ -83,14 +83,16 @@ export class RoomAlarm {
     if (room.phase !== "active" || this.#router.stopping || !stored.hasAlarm(alarm)) return; // the alarm's commit restarts the timer
     this.current = undefined;
     stored.markDirty();
+    let content;
     try {
       if (!handlers.alarm) throw new Error("the room has a stored alarm, but the backend has no handler alarm; add it");
       await handlers.alarm(room.api, { retries: alarm.retries });
+      if (!room.deletion) content = await stored.content(); // changes that `save` rejects make a failed run too
     } catch (error) {
       room.fail("alarm", error);
       return stored.recordAlarmFailure(this.#putOff(alarm));
     }
-    await stored.saveWithRetries();
+    await stored.saveWithRetries(content);
   }
 
   /** Returns the alarm that follows a failed run, if any. @param {Alarm} alarm */

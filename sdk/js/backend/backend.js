@@ -99,26 +99,23 @@ const REJECTIONS = {
   4502: "check the secret, or create an app with `trunkline apps create`",
 };
 
-// The first signature keeps TypeScript from inferring the types of the data from one annotated handler. The last one is what
-// `Parameters` and `ReturnType` see, which would make a type parameter `unknown`.
+/**
+ * T, which TypeScript does not infer here, so one annotated handler does not type the others. NoInfer would need TypeScript 5.4.
+ * @template T
+ * @typedef {[T][T extends unknown ? 0 : never]} Given
+ */
 
 /**
  * Starts a backend. It connects to a node, and reconnects whenever the tunnel breaks.
+ * @template [RoomData=any] the type of `room.data`
+ * @template [SessionData=any] the type of `session.data`
  * @overload
  * @param {Options} options
- * @param {Handlers} handlers
- * @returns {Backend}
- */
-/**
- * Starts a backend whose `room.data` and `session.data` have the given types.
- * @template RoomData
- * @template [SessionData=any]
- * @overload
- * @param {Options} options
- * @param {Handlers<RoomData, SessionData>} handlers
+ * @param {Handlers<Given<RoomData>, Given<SessionData>>} handlers
  * @returns {Backend<RoomData, SessionData>}
  */
 /**
+ * `Parameters` and `ReturnType` see this signature. In the first, they would make the types of the data `unknown`.
  * @overload
  * @param {Options} options
  * @param {Handlers} handlers

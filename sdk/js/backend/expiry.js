@@ -40,7 +40,8 @@ export class Expiry {
 
   /** Call it when the room has loaded, because nobody may ever join. */
   start() {
-    if (this.#releaseAfter) this.check();
+    this.#lastUsed = Date.now();
+    if (this.#releaseAfter) this.#checkAfter(this.#releaseAfter);
   }
 
   stop() {
@@ -56,9 +57,9 @@ export class Expiry {
     return this.#releaseAfter ?? (this.#admitted === "sessions" ? Infinity : IDLE_MS);
   }
 
-  /** Call it when a request or a session has ended. */
-  check() {
-    this.#lastUsed = Date.now();
+  /** Call it when a request or a session has ended. A wake is no use of the room. */
+  check(used = true) {
+    if (used) this.#lastUsed = Date.now();
     if (this.unproven) this.#queueCheck();
     else this.#checkAfter(this.#idleMs);
   }

@@ -35,7 +35,7 @@ export class Reminder {
     this.#log = log;
   }
 
-  /** Whether the store has an alarm, or the cluster has a reminder. */
+  /** Whether the cluster may have a reminder. */
   get exists() {
     return this.woken || this.#state !== "unused";
   }
@@ -45,7 +45,7 @@ export class Reminder {
     return this.#time > 0 && this.#state !== "held";
   }
 
-  /** Resolves when the room may commit an alarm, and rejects if the room is evicted first. Only a task of the room may call it. */
+  /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only a task of the room may call it. */
   async hold() {
     this.#start();
     while (this.#state === "asked") {

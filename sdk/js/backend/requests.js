@@ -68,8 +68,8 @@ export class RoomRequests {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
     if (!head.anonymous || head.wake) this.#room.expiry.admitRequest();
-    if (head.wake) this.#room.reminder.woken = true;
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
+    if (head.wake) return this.#wake(exchange);
     if (this.#waiting.size < MAX_WAITING) return void this.#waiting.set(exchange, () => this.#run(exchange, caller));
     exchange.prepare(Reply.text(503, "too many requests wait for this room; try later", ["retry-after", "1"])).send();
   }
@@ -89,14 +89,17 @@ export class RoomRequests {
     this.#watchers.delete(watcher);
   }
 
-  /** Answers the wakes of a room that will not load. */
-  answerWakes() {
-    for (const exchange of this.#waiting.keys()) if (exchange.head.wake) exchange.prepare(this.#wakeReply()).send();
+  /** A wake needs no handler, and only waits for the room to load. @param {Exchange} exchange */
+  #wake(exchange) {
+    this.#room.reminder.woken = true;
+    this.#waiting.set(exchange, () => {});
+    if (this.#room.phase === "active") this.answerWakes();
   }
 
-  /** After an error, the node keeps the reminder for a backend that has the store. */
-  #wakeReply() {
-    return this.#room.stored ? new Reply(204) : Reply.text(501, "the room has an alarm, but its backend has no store");
+  /** Tells the node that the room has loaded. After an error, the node keeps the reminder for a backend that has the store. */
+  answerWakes() {
+    const reply = this.#room.stored ? new Reply(204) : Reply.text(501, "the room has an alarm, but its backend has no store");
+    for (const exchange of this.#waiting.keys()) if (exchange.head.wake) exchange.prepare(reply).send();
   }
 
   /** Lets the node repeat the requests that no handler has seen. */
@@ -127,7 +130,7 @@ export class RoomRequests {
     this.#waiting.delete(exchange);
     this.#begun.delete(exchange);
     this.#notify();
-    if (!this.size) this.#room.expiry.check();
+    this.#room.expiry.check(!exchange.head.wake);
   }
 
   /** @param {Exchange} exchange @param {Caller} caller */
@@ -152,7 +155,6 @@ export class RoomRequests {
 
   /** Returns the response to a request that must not reach the handler. @param {RequestHead} head */
   #refusal(head) {
-    if (head.wake) return this.#wakeReply();
     if (!this.#router.handlers.request) return Reply.text(501, "the room's backend takes no HTTP requests; add the handler request");
     if (!head.supported) return Reply.text(501, "the room's backend does not support this method");
     if (!head.repeated || head.onlyReads || this.#room.stored) return undefined;

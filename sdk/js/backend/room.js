@@ -197,19 +197,24 @@ export class RoomState {
         return this.fail(handler, error);
       }
       if (this.phase !== "loading") return;
-      this.phase = "active";
-      this.uplink.send({ type: ROOM_ACCEPT, room: this.id, epoch: this.epoch });
+      this.#accept("active");
       this.expiry.start();
       await this.alarm.fire(); // an overdue alarm precedes the waiting messages
     });
+  }
+
+  /** @param {"active" | "releasing"} phase */
+  #accept(phase) {
+    this.phase = phase;
+    this.uplink.send({ type: ROOM_ACCEPT, room: this.id, epoch: this.epoch });
+    this.requests.answerWakes();
   }
 
   /** Ends a room that a node has woken although the store does not have it. Sessions that came meanwhile load it again. */
   async #releaseUnloaded() {
     await this.stored?.delete();
     if (this.phase !== "loading") return;
-    this.phase = "releasing";
-    this.requests.answerWakes();
+    this.#accept("releasing");
     this.#sendRelease();
     if (this.stored) this.stored.abandoned = true; // `save` must not run without `load`
   }

@@ -140,13 +140,13 @@ export class StoredRoom {
     await this.#commit({ ...this.#committed, alarm }).catch((error) => this.#warn("cannot record a failed alarm of", error));
   }
 
-  /** Commits the room's changes or its deletion, and then confirms messages and requests. */
-  async save() {
+  /** Commits the room's changes or its deletion, and then confirms messages and requests. @param {Buffer} [content] of `content` */
+  async save(content) {
     if (this.abandoned) throw new Error("the room's content may be inconsistent");
     const room = this.#room;
     this.#dirty ||= !this.hasAlarm(room.alarm.current); // a timer may have set it during the last commit
     const mayCommit = this.#committed.content || !room.expiry.unproven; // a stranger cannot add a room to the store
-    if (this.#dirty && mayCommit && !room.deletion) await this.#commitChanges();
+    if (this.#dirty && mayCommit && !room.deletion) await this.#commitChanges(content ?? await this.content());
     if (room.deletion) await this.delete();
     for (const session of this.#unacknowledged) {
       session.lastSaved = session.lastHandled;
@@ -156,11 +156,15 @@ export class StoredRoom {
     this.#room.requests.committed();
   }
 
-  /** Calls the handler `save`, and commits the content with the alarm and the numbers of the handled messages. */
-  async #commitChanges() {
+  /** Returns a copy of the result of the handler `save`. */
+  async content() {
     const saved = /** @type {Data} */ (await this.#router.handlers.save?.(this.#room.api));
-    const content = Buffer.from(checkMessage(saved, Infinity, "the result of save")), alarm = this.#room.alarm.current;
-    const { content: before, name = "", failed } = this.#committed;
+    return Buffer.from(checkMessage(saved, Infinity, "the result of save"));
+  }
+
+  /** Commits the content with the alarm and the numbers of the handled messages. @param {Buffer} content */
+  async #commitChanges(content) {
+    const { content: before, name = "", failed } = this.#committed, alarm = this.#room.alarm.current;
     this.#mustCommit ||= !before || !content.equals(before) || name !== this.#room.name || !this.hasAlarm(alarm); // it outlasts a failed commit
     if (this.#mustCommit) await this.#commit({ content, alarm, handled: this.#handledMessages(), failed, requests: this.keyed.encode() });
     else this.skipsBackoff = true;
@@ -172,11 +176,11 @@ export class StoredRoom {
     await this.#write((writer) => writer.delete(), {});
   }
 
-  /** Blocks the room until its changes are committed, or until the room must end. */
-  async saveWithRetries() {
-    while (!this.abandoned && this.#room.phase !== "gone") {
+  /** Blocks the room until its changes are committed, or until the room must end. @param {Buffer} [content] for the first try */
+  async saveWithRetries(content) {
+    for (; !this.abandoned && this.#room.phase !== "gone"; content = undefined) {
       try {
-        return await this.save();
+        return await this.save(content);
       } catch (error) {
         if (/** @type {string} */ (this.#room.phase) === "gone") return; // `saveLast` follows
         this.#warn(this.abandoned ? "releasing" : "retrying to save", error);
@@ -206,7 +210,7 @@ export class StoredRoom {
   /** @param {State} state */
   async #commit(state) {
     const named = { ...state, name: this.#room.name };
-    if (state.alarm) await this.#room.reminder.hold();
+    if (state.alarm && !this.hasAlarm(state.alarm)) await this.#room.reminder.hold();
     await this.#write((writer) => writer.commit(named), named);
     this.#room.alarm.schedule();
   }

@@ -4,7 +4,7 @@ import { CLOSE, DATA, OPEN } from "../codec.js";
 import { until } from "./node.js";
 import { startRouter } from "./router.js";
 
-export const ANONYMOUS = 2, SERVER = 4, REPEATED = 8;
+export const ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
 
 /** Returns a value with its length prefix. */
 function field(value = "") {
@@ -13,8 +13,8 @@ function field(value = "") {
 }
 
 /** Returns the result of `startRouter`, with the logged errors, and with `send`, which starts a request to room 2. */
-export function startRequests(handlers, store) {
-  const started = startRouter(handlers, store), { frames, receive, router } = started, errors = [];
+export function startRequests(handlers, store, limits) {
+  const started = startRouter(handlers, store, limits), { frames, receive, router } = started, errors = [];
   router.log.error = (_, error) => errors.push(error);
   let lastChannel = 100;
 

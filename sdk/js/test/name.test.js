@@ -39,6 +39,6 @@ test("a stored room learns its name, and keeps it when a client uses the ID", as
     await router.evictAll();
     assert.deepEqual(calls, [name, name, !used]);
   }
-  files.set("name", Buffer.alloc(0));
-  await assert.rejects(openStore(store, "2", 4n), /name is damaged/);
+  files.set([...files.keys()].find((file) => file.startsWith("name")), Buffer.alloc(0));
+  await assert.rejects(openStore(store, "2", 4n), /name-\d+ is damaged/);
 });

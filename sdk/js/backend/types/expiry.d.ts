@@ -18,6 +18,6 @@ export declare class Expiry {
     stop(): void;
     /** Restarts the idle minute, but not `releaseAfter`, which a game loop would otherwise defeat. */
     postpone(): void;
-    /** Call it when a request or a session has ended. */
-    check(): void;
+    /** Call it when a request or a session has ended. A wake is no use of the room. */
+    check(used?: boolean): void;
 }

@@ -35,7 +35,7 @@ export declare class RoomRequests {
     committed(): void;
     /** Waits a short time for the requests that have begun, except for event streams. */
     settle(ms?: number): Promise<void>;
-    /** Answers the wakes of a room that will not load. */
+    /** Tells the node that the room has loaded. After an error, the node keeps the reminder for a backend that has the store. */
     answerWakes(): void;
     /** Lets the node repeat the requests that no handler has seen. */
     refuseWaiting(): void;

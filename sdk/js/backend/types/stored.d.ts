@@ -43,12 +43,14 @@ export declare class StoredRoom {
     recordFailure(session: SessionState, seq: number): Promise<void>;
     /** Commits the previous content with another alarm, or with none. @param {Alarm | undefined} alarm */
     recordAlarmFailure(alarm: Alarm | undefined): Promise<void>;
-    /** Commits the room's changes or its deletion, and then confirms messages and requests. */
-    save(): Promise<void>;
+    /** Commits the room's changes or its deletion, and then confirms messages and requests. @param {Buffer} [content] of `content` */
+    save(content?: Buffer): Promise<void>;
+    /** Returns a copy of the result of the handler `save`. */
+    content(): Promise<Buffer>;
     /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
     delete(): Promise<void>;
-    /** Blocks the room until its changes are committed, or until the room must end. */
-    saveWithRetries(): Promise<void>;
+    /** Blocks the room until its changes are committed, or until the room must end. @param {Buffer} [content] for the first try */
+    saveWithRetries(content?: Buffer): Promise<void>;
     /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
     saveForRelease(): Promise<void>;
     /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */

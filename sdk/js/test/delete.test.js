@@ -1,0 +1,102 @@
+import assert from "node:assert/strict";
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { FencedError, directoryBucket, openStore } from "../backend/backend.js";
+import { ACK, CLOSE } from "../codec.js";
+import { START, World } from "./alarms.js";
+import { ANONYMOUS } from "./http.js";
+import { memoryBucket } from "./node.js";
+
+const named = (text) => ({ content: Buffer.from(text), name: "match" });
+const closeCode = ({ frames }) => frames.find(({ type, channel }) => type === CLOSE && channel === 1)?.code;
+
+test("a deleted room leaves only a tombstone, and starts empty", async (t) => {
+  const root = mkdtempSync(join(tmpdir(), "trunkline-delete-")), bucket = directoryBucket(root), folder = join(root, "room-5");
+  t.after(() => rmSync(root, { recursive: true }));
+  for (const epoch of [2n, 3n]) {
+    const { writer, state } = await openStore(bucket, "5", epoch);
+    assert.deepEqual(state, {});
+    for (const text of ["a", "b"]) await writer.commit(named(text));
+    writeFileSync(join(folder, "tmp-crashed"), "a");
+    await writer.delete();
+    await assert.rejects(writer.commit(named("c")), /was deleted/);
+    assert.equal(readdirSync(folder).length, 1);
+    await assert.rejects(openStore(bucket, "5", epoch - 1n), FencedError);
+  }
+});
+
+test("a deletion that stops at any step leaves the whole room or none, and spares its successor", async () => {
+  for (let stopAt = 0, finished = false; !finished; stopAt++) {
+    const files = new Map(), bucket = memoryBucket(files);
+    let left = Infinity, resume, onStop;
+    const stopping = Object.fromEntries(Object.entries(bucket).map(([name, operation]) => [name, async (...args) => {
+      if (left-- === 0) await new Promise((resolve) => onStop(resume = resolve));
+      return operation(...args);
+    }]));
+    const { writer } = await openStore(stopping, "5", 1n), stopped = new Promise((resolve) => onStop = resolve);
+    for (const text of ["a", "b"]) await writer.commit(named(text));
+    left = stopAt;
+    const deletion = writer.delete().catch((error) => assert.ok(error instanceof FencedError, error));
+    await Promise.race([stopped, deletion]);
+    const { writer: successor, state } = await openStore(bucket, "5", 2n);
+    assert.ok(state.content ? `${state.content} ${state.name}` === "b match" : !state.name, `step ${stopAt}`);
+    await successor.commit(named("c"));
+    finished = !resume;
+    resume?.();
+    await deletion;
+    const { content, name } = (await openStore(bucket, "5", 3n)).state;
+    assert.equal(`${content} ${name}`, "c match", `step ${stopAt}`);
+  }
+});
+
+test("a request that awaits its room's deletion is answered after the deletion", async (t) => {
+  const world = new World(t), calls = [], backend = world.backend({ leave: assert.fail, release: () => calls.push("release") });
+  await backend.join();
+  await backend.message((room) => room.setAlarm(START + 5000));
+  world.take();
+  const { create } = world.bucket;
+  let resume;
+  world.bucket.create = (...args) => new Promise((resolve) => resume = resolve).then(() => create(...args));
+  const response = await backend.request(async (room) => (await room.delete(), calls.push("returned"), room.data++));
+  assert.deepEqual([calls, response.now.status, closeCode(backend)], [["returned"], undefined, undefined]);
+  world.bucket.create = create;
+  resume();
+  await world.pass(6000);
+  assert.deepEqual([response.now.body, closeCode(backend), world.take()], ["done", 4000, ["delete", "rest none", "release"]]);
+  await backend.router.evictAll();
+  assert.deepEqual([calls, world.files.size, world.log], [["returned", "release"], 1, ""]);
+
+  const stranger = world.backend({ request: () => new Response(null, { status: 403 }) });
+  stranger.send("POST", "/", { flags: ANONYMOUS, frame: { epoch: 2n } });
+  await world.pass(2000);
+  assert.deepEqual(world.take(), ["release"]);
+});
+
+test("a room can be deleted in join, message, alarm or a timer, and without a store", async (t) => {
+  const world = new World(t), remove = (room) => room.delete();
+  for (const [handlers, act, store] of [
+    [{ join: remove }, () => {}],
+    [{}, (backend) => backend.message(remove)],
+    [{ alarm: remove }, (backend) => backend.message((room) => room.setAlarm(Date.now()))],
+    [{}, (_, room) => remove(room)],
+    [{}, (backend) => backend.message(remove), null],
+  ]) {
+    const backend = world.backend(handlers, {}, store);
+    await act(backend, await backend.join());
+    await world.pass(1);
+    const events = world.take().filter((event) => /delete|release/.test(event));
+    assert.deepEqual([events, closeCode(backend), world.log], [store === null ? ["release"] : ["delete", "release"], 4000, ""]);
+  }
+});
+
+test("a room stays whole if its handler throws after the deletion, or deletes it in load", async (t) => {
+  const world = new World(t), backend = world.backend();
+  await backend.join();
+  await backend.message((room) => (room.delete(), assert.fail()));
+  assert.deepEqual([world.take(), closeCode(backend), backend.frames.some(({ type }) => type === ACK)], [["commit 0", "commit 0", "release"], undefined, false]);
+  await world.backend({ load: (room) => room.delete() }).request(() => {});
+  assert.match(world.log, /delete room: the room is still loading/);
+  assert.deepEqual(world.take(), []);
+});
