@@ -124,8 +124,8 @@ export type Handlers<R = any, S = any> = {
      */
     release?: (room: Room<R, S>) => unknown;
 };
-export declare function serve(options: Options, handlers: Handlers): Backend;
-export declare function serve<RoomData, SessionData = any>(options: Options, handlers: Handlers<RoomData, SessionData>): Backend<RoomData, SessionData>;
+export type Given<T> = [T][T extends unknown ? 0 : never];
+export declare function serve<RoomData = any, SessionData = any>(options: Options, handlers: Handlers<Given<RoomData>, Given<SessionData>>): Backend<RoomData, SessionData>;
 export declare function serve(options: Options, handlers: Handlers): Backend;
 /**
  * A running backend, as returned by `serve`.
