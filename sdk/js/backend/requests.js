@@ -67,8 +67,9 @@ export class RoomRequests {
   open(frame, { roomName, userName, info }, head) {
     const exchange = new Exchange(this.#room.uplink, frame.channel, head, this.#events);
     const caller = { user: String(frame.user), name: userName, server: head.server, joinedByID: !roomName, info };
-    if (!head.anonymous) this.#room.expiry.admitRequest();
+    if (!head.anonymous || head.wake) this.#room.expiry.admitRequest();
     if (this.#ended || this.#router.intake === "refused") return exchange.close(UNHANDLED);
+    if (head.wake) return this.#wake(exchange);
     if (this.#waiting.size < MAX_WAITING) return void this.#waiting.set(exchange, () => this.#run(exchange, caller));
     exchange.prepare(Reply.text(503, "too many requests wait for this room; try later", ["retry-after", "1"])).send();
   }
@@ -86,6 +87,19 @@ export class RoomRequests {
     let watcher = () => {};
     await waitAtMost(ms, new Promise((resolve) => this.#watchers.add(watcher = () => isSettled() && resolve(null))));
     this.#watchers.delete(watcher);
+  }
+
+  /** A wake needs no handler, and only waits for the room to load. @param {Exchange} exchange */
+  #wake(exchange) {
+    this.#room.reminder.woken = true;
+    this.#waiting.set(exchange, () => {});
+    if (this.#room.phase === "active") this.answerWakes();
+  }
+
+  /** Tells the node that the room has loaded. After an error, the node keeps the reminder for a backend that has the store. */
+  answerWakes() {
+    const reply = this.#room.stored ? new Reply(204) : Reply.text(501, "the room has an alarm, but its backend has no store");
+    for (const exchange of this.#waiting.keys()) if (exchange.head.wake) exchange.prepare(reply).send();
   }
 
   /** Lets the node repeat the requests that no handler has seen. */
@@ -116,7 +130,7 @@ export class RoomRequests {
     this.#waiting.delete(exchange);
     this.#begun.delete(exchange);
     this.#notify();
-    if (!this.size) this.#room.expiry.check();
+    this.#room.expiry.check(!exchange.head.wake);
   }
 
   /** @param {Exchange} exchange @param {Caller} caller */
