@@ -151,7 +151,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
-		Keys: func() map[string]ed25519.PublicKey { return publicKeys(n.cluster) },
+		Keys: n.tokenKeys().all,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash
