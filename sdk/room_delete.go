@@ -13,8 +13,8 @@ const deletedReason = "Room deleted"
 // Delete removes the room's content, name and alarm from BackendConfig.Store, closes its sessions with code 4000, and releases the
 // room. A later client of the same name gets an empty room. In Load or NewRoom, Delete also rejects the room.
 //
-// Delete does not wait. The deletion takes the place of the room's next commit, so acknowledgements and responses leave after it,
-// and a handler that fails cancels it. Without a store, Delete only closes the sessions and releases the room.
+// Send any last messages first. Delete does not wait: the deletion takes the place of the room's next commit, so acknowledgements
+// and responses leave after it, and a handler that fails cancels it. Without a store, Delete only closes and releases the room.
 //
 // Delete returns [ErrDetached] while the tunnel is down, and [ErrGone] once the room's last commit on this backend has begun.
 func (r *Room) Delete() error {

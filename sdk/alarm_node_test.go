@@ -1,0 +1,314 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// memoryBucket holds files by "folder/name".
+type memoryBucket struct {
+	mu    sync.Mutex
+	files map[string][]byte
+}
+
+func (b *memoryBucket) Create(_ context.Context, folder, name string, data []byte) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if _, ok := b.files[folder+"/"+name]; ok {
+		return fs.ErrExist
+	}
+	b.files[folder+"/"+name] = data
+	return nil
+}
+
+func (b *memoryBucket) Read(_ context.Context, folder, name string) ([]byte, error) {
+	if data, ok := b.snapshot().files[folder+"/"+name]; ok {
+		return data, nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (b *memoryBucket) List(_ context.Context, folder string) (names []string, _ error) {
+	for path := range b.snapshot().files {
+		if name, ok := strings.CutPrefix(path, folder+"/"); ok {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+func (b *memoryBucket) Delete(_ context.Context, folder, name string) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.files, folder+"/"+name)
+	return nil
+}
+
+func (b *memoryBucket) snapshot() *memoryBucket {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return &memoryBucket{files: maps.Clone(b.files)}
+}
+
+// alarmFixture is a node and a backend in virtual time. Its log has the frames, handlers and commits of room 2, whose content is
+// a string. Times are shown as durations since the start.
+type alarmFixture struct {
+	requestFixture
+	*memoryBucket
+	start      time.Time
+	room       atomic.Pointer[Room]
+	warnings   *eventLog
+	stored     string      // the last commit in the log
+	silent     atomic.Bool // the node does not answer AlarmHold
+	savePanics atomic.Bool
+	failing    atomic.Bool // Create fails
+	unknown    atomic.Bool // Create fails after it has written the file
+
+	// Set while the backend is idle, and no timer is about to call them.
+	onLoad, onSave func(*Room)
+	onAlarm        func(*Room) error
+}
+
+func alarmTest(t *testing.T, cfg BackendConfig, test func(f *alarmFixture)) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &alarmFixture{memoryBucket: &memoryBucket{files: map[string][]byte{}}, start: time.Now(), warnings: newEventLog()}
+		f.onLoad, f.onSave, f.onAlarm = func(*Room) {}, func(*Room) {}, func(*Room) error { return nil }
+		node := &tunnelNode{eventLog: newEventLog(), t: t, tunnels: make(chan *nodeTunnel, 16)}
+		f.requestFixture = requestFixture{tunnelNode: node, t: t, epoch: 1}
+		cfg.Addrs, cfg.Secret, cfg.FixedAddrs, cfg.Store = []string{refusingAddr}, "s", true, f
+		cfg.Log = slog.New(slog.NewTextHandler(f, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		b, err := NewBackend(cfg, f.handlers())
+		testenv.Check(t, err)
+		b.nodes.connect = f.connect
+		ctx, cancel := context.WithCancel(context.Background())
+		var running sync.WaitGroup
+		running.Go(func() { _ = b.Run(ctx) })
+		f.backend, f.stop = b, func() error { cancel(); running.Wait(); return nil }
+		defer func() { _ = f.stop() }()
+		f.tun = f.nextTunnel(t)
+		test(f)
+	})
+}
+
+// Write takes a line of the backend's log.
+func (f *alarmFixture) Write(line []byte) (int, error) {
+	f.warnings.record("%s", line)
+	return len(line), nil
+}
+
+// Create logs what the store's next opener would find, if that changes.
+func (f *alarmFixture) Create(ctx context.Context, folder, name string, data []byte) error {
+	if f.failing.Load() {
+		return errors.New("disk full")
+	} else if err := f.memoryBucket.Create(ctx, folder, name, data); err != nil {
+		return err
+	}
+	_, state, err := store.Open(ctx, f.snapshot(), 2, 1000)
+	line := fmt.Sprintf("commit %q %s", state.Content, f.since(state.Alarm.Time))
+	if state.Content == nil {
+		line = ""
+	}
+	if line != f.stored {
+		if f.stored = line; line == "" {
+			line = "deleted"
+		}
+		f.record("%s", line)
+	}
+	if f.unknown.Load() {
+		return errors.New("timeout")
+	}
+	return err
+}
+
+func (f *alarmFixture) since(at int64) string {
+	if at <= 1 {
+		return []string{"none", "1970"}[at]
+	}
+	return time.UnixMilli(at).Sub(f.start).String()
+}
+
+func (f *alarmFixture) handlers() Handlers {
+	return Handlers{
+		Load: func(r *Room) error {
+			r.Data = string(r.Saved())
+			f.room.Store(r)
+			f.record("load %q", r.Data)
+			f.onLoad(r)
+			return nil
+		},
+		Message: func(r *Room, _ *Session, data []byte) { f.obey(r, string(data)) },
+		Request: func(r *Room, w http.ResponseWriter, req *http.Request, _ Caller) {
+			body, _ := io.ReadAll(req.Body)
+			if req.URL.Path == "/detach" {
+				detachFunc(req, func(http.ResponseWriter, *http.Request) { f.obey(r, string(body)) })
+			} else {
+				f.obey(r, string(body))
+			}
+		},
+		Alarm: func(r *Room, info AlarmInfo) error {
+			f.record("alarm at %s, retries %d, unset %t", time.Since(f.start), info.Retries, r.Alarm().IsZero())
+			r.Data = r.Data.(string) + "!"
+			return f.onAlarm(r)
+		},
+		Save: func(r *Room) ([]byte, error) {
+			if f.onSave(r); f.savePanics.Load() {
+				panic("bad content")
+			}
+			return []byte(r.Data.(string)), nil
+		},
+	}
+}
+
+// obey runs commands. A duration sets the alarm, and an unknown word is added to the content.
+func (f *alarmFixture) obey(r *Room, commands string) {
+	for _, command := range strings.Fields(commands) {
+		var failed error
+		switch d, err := time.ParseDuration(command); {
+		case err == nil:
+			failed = r.SetAlarm(f.start.Add(d))
+		case command == "cancel":
+			failed = r.SetAlarm(time.Time{})
+		case command == "release":
+			failed = r.Release()
+		case command == "delete":
+			failed = r.Delete()
+		case command == "panic":
+			panic("as told")
+		default:
+			r.Data = r.Data.(string) + command
+		}
+		if failed != nil {
+			f.record("%s: %v", command, failed)
+		}
+	}
+}
+
+func (f *alarmFixture) connect(context.Context, string, netip.AddrPort) (net.Conn, error) {
+	ours, theirs := net.Pipe()
+	go func() {
+		reg, tun, err := tunnel.Accept(context.Background(), ours, tunnel.Default())
+		if err != nil {
+			return
+		}
+		tun.Confirm(7, 1)
+		tun.Flush()
+		f.tunnels <- &nodeTunnel{Tunnel: tun, reg: reg, raw: ours}
+		_ = tun.Run(context.Background(), &alarmSink{&sink{f.tunnelNode}, f, tun})
+	}()
+	return theirs, nil
+}
+
+type alarmSink struct {
+	*sink
+	f   *alarmFixture
+	tun tunnel.Tunnel
+}
+
+func (s *alarmSink) Load(tunnel.Load)                     {}
+func (s *alarmSink) RoomAccepted(wire.RoomID, wire.Epoch) {}
+func (s *alarmSink) Sequence(uint32, uint64, uint64)      {}
+func (s *alarmSink) SessionAccepted(uint32)               {}
+func (s *alarmSink) SaveFailed(wire.RoomID, wire.Epoch)   { s.record("not saved") }
+func (s *alarmSink) AlarmRest(_ wire.RoomID, _ wire.Epoch, at int64) {
+	s.record("rest %s", s.f.since(at))
+}
+
+func (s *alarmSink) AlarmReport(_ wire.RoomID, _ wire.Epoch, at int64) {
+	s.record("report %s", s.f.since(at))
+}
+
+func (s *alarmSink) AlarmHold(_ wire.RoomID, epoch wire.Epoch) {
+	if s.record("hold"); !s.f.silent.Load() {
+		s.tun.(tunnel.HoldAnswerer).AnswerHold(2, epoch, "")
+		go s.tun.Flush()
+	}
+}
+
+func (s *alarmSink) RoomReleased(_ wire.RoomID, epoch wire.Epoch) {
+	s.record("released")
+	s.tun.Downlink(2, epoch).Released()
+	s.tun.Downlink(2, epoch).End()
+	go s.tun.Flush()
+}
+
+func (f *alarmFixture) answerHold(refusal string) {
+	f.tun.Tunnel.(tunnel.HoldAnswerer).AnswerHold(2, f.epoch, refusal)
+	f.tun.Flush()
+}
+
+// until lets the time since the start reach at, and compares the log since the last call. It skips reports unless want has one.
+func (f *alarmFixture) until(at time.Duration, want ...string) {
+	f.t.Helper()
+	time.Sleep(time.Until(f.start.Add(at)))
+	synctest.Wait()
+	f.eventLog.mu.Lock()
+	got := f.lines
+	f.lines = nil
+	f.eventLog.mu.Unlock()
+	if isReport := func(line string) bool { return strings.HasPrefix(line, "report") }; !slices.ContainsFunc(want, isReport) {
+		got = slices.DeleteFunc(got, isReport)
+	}
+	if !slices.Equal(got, want) {
+		f.t.Fatalf("until %v:\n got %q\nwant %q\nlog: %s", at, got, want, f.warnings.await(f.t, 0))
+	}
+}
+
+// logged returns how many lines of the backend's log contain text.
+func (f *alarmFixture) logged(text string) int {
+	return strings.Count(strings.Join(f.warnings.await(f.t, 0), ""), text)
+}
+
+// join opens a session, and returns a function that sends its next message.
+func (f *alarmFixture) join() (s *tunnel.Session, say func(string)) {
+	f.channel++
+	s = &tunnel.Session{Channel: f.channel, User: "u", Client: clientID(byte(f.channel)), Next: 1}
+	f.tun.Downlink(2, f.epoch).Open(s)
+	f.tun.Flush()
+	synctest.Wait()
+	var seq uint64
+	return s, func(text string) {
+		seq++
+		f.tun.Downlink(2, f.epoch).Data(s, seq, []byte(text), false)
+		f.tun.Flush()
+	}
+}
+
+// started returns a joined room with the given commands committed, one second after the start.
+func (f *alarmFixture) started(commands string) (say func(string)) {
+	_, say = f.join()
+	say(commands)
+	time.Sleep(time.Second)
+	synctest.Wait()
+	f.eventLog.mu.Lock()
+	defer f.eventLog.mu.Unlock()
+	f.lines = nil
+	return say
+}
+
+// wake wakes the room in its next epoch.
+func (f *alarmFixture) wake() *testResponse {
+	f.epoch++
+	return f.send(wakeRequest)
+}
+
+var wakeRequest = testRequest{line: "GET ", flags: wire.RequestWake | wire.RequestAnonymous}
