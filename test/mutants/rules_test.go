@@ -17,6 +17,9 @@ var storeMutants = []mutant{
 	{"a failed commit gives no response", "sdk/request_set.go", "if rs.room.stored.uncommitted() {", "if false {", "sdk", "ResponseLeavesOnlyAfter"},
 	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "sdk", "DuplicateKey"},
 	{"a key is committed with its effect", "sdk/room_store.go", "st.keysToCommit()", "nil", "sdk", "DuplicateKey"},
+	{"no commit of an alarm before its hold", "sdk/room_store.go", "st.alarm.reminder.await()", "error(nil)", "sdk", "OnlyAfterItsHold"},
+	{"no rest after an unknown commit", "sdk/room_store.go", "st.writer != nil && !st.dirty", "st.writer != nil", "sdk", "AfterAnUnknownCommit"},
+	{"a wake fences a room that has no state", "sdk/room_events.go", "st.delete()", "error(nil)", "sdk", "WakeOfAnUnknownRoom"},
 }
 
 var moveMutants = []mutant{
