@@ -84,6 +84,7 @@ func (b *Browser) send(session, method string, params Params) (id int64, err err
 // Tab is one page of a Browser. Its methods fail the test on an error.
 type Tab struct {
 	AllowFailedRequests bool
+	AllowHints          bool // whether console.debug, console.info and console.log pass, which development builds call
 
 	t       *testing.T
 	browser *Browser
@@ -148,6 +149,10 @@ func (tab *Tab) isError(m devToolsMessage) bool {
 	}
 	var event struct {
 		Entry struct{ Level, Source string }
+		Type  string
+	}
+	if m.Method == "Runtime.consoleAPICalled" && tab.AllowHints && json.Unmarshal(m.Params, &event) == nil {
+		return event.Type != "debug" && event.Type != "info" && event.Type != "log"
 	}
 	if m.Method == "Log.entryAdded" && json.Unmarshal(m.Params, &event) == nil {
 		return event.Entry.Level == "error" && (event.Entry.Source != "network" || !tab.AllowFailedRequests)

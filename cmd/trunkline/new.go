@@ -1,0 +1,50 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/cmd/trunkline/starter"
+)
+
+type newCommand struct {
+	Dir string `arg:"" help:"New or empty folder for the project."`
+}
+
+func (c *newCommand) Run(w *cli) error {
+	if c.Dir == "" {
+		return usageErrorf("the folder's name is empty; use 'trunkline new my-game'")
+	}
+	dir := filepath.Clean(c.Dir)
+	if err := starter.Write(dir); err != nil {
+		return err
+	}
+	if err := starter.CopyProgram(dir); err != nil {
+		w.warn(fmt.Sprintf("cannot copy this program into the project, so 'npm run dev' needs trunkline in PATH: %v", err))
+	}
+	_, err := fmt.Fprintf(w.stdout, `Wrote a game with a lobby to %s. To play it, with Node 20.19 or later:
+
+  cd %s
+  npm install
+  npm run dev
+
+Then open the address that it prints in two windows. README.md leads to the tutorial.
+`, dir, quotePath(dir, runtime.GOOS))
+	return err
+}
+
+var plainPath = regexp.MustCompile(`^[\w./:-]+$`)
+
+// quotePath returns path as one word for the shells of the given system.
+func quotePath(path, system string) string {
+	switch {
+	case plainPath.MatchString(path):
+		return path
+	case system == "windows":
+		return `"` + path + `"`
+	}
+	return "'" + strings.ReplaceAll(path, "'", `'\''`) + "'"
+}

@@ -1,0 +1,42 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestNewWritesAProjectAndSaysWhatToDoNext(t *testing.T) {
+	dir, term := filepath.Join(t.TempDir(), "games", "my game"), newTestCLI("")
+	if code := runCLI(t, term, "new", dir); code != 0 || !strings.Contains(term.out.String(), "cd '"+dir+"'\n  npm install\n  npm run dev\n") {
+		t.Fatalf("exit status %d, output:\n%s%s", code, &term.out, &term.err)
+	}
+	for _, name := range []string{".gitignore", ".trunkline/trunkline", "vendor/client/types/react.d.ts", "vendor/backend/backend.js"} {
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestNewLeavesExistingFilesAlone(t *testing.T) {
+	file := writeFile(t, "package.json", "mine", 0o600)
+	for target, want := range map[string]string{filepath.Dir(file): "is not empty", file: "not a directory", "": "name is empty"} {
+		term := newTestCLI("")
+		if code := runCLI(t, term, "new", target); code == 0 || !strings.Contains(term.err.String(), want) {
+			t.Errorf("new %q: exit status %d and %q, want a failure with %q", target, code, &term.err, want)
+		}
+	}
+	entries, _ := os.ReadDir(filepath.Dir(file))
+	if text, _ := os.ReadFile(file); string(text) != "mine" || len(entries) != 1 {
+		t.Errorf("the folder has %v, and its file %q", entries, text)
+	}
+}
+
+func TestPathsAreQuotedForTheShell(t *testing.T) {
+	for _, tc := range [][3]string{{"linux", "a/my-game", "a/my-game"}, {"linux", "ann's $x", `'ann'\''s $x'`}, {"windows", `C:\a b`, `"C:\a b"`}} {
+		if got := quotePath(tc[1], tc[0]); got != tc[2] {
+			t.Errorf("on %s, %s became %s, want %s", tc[0], tc[1], got, tc[2])
+		}
+	}
+}

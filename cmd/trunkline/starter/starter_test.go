@@ -1,0 +1,47 @@
+package starter
+
+import (
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestTemplateHasAtMost400Lines(t *testing.T) {
+	lines := 0
+	err := fs.WalkDir(os.DirFS("."), "template", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		text, err := embedded.ReadFile(name) // fails for a file that the embed patterns miss
+		for line := range strings.Lines(string(text)) {
+			if lines++; len([]rune(line)) > 141 {
+				t.Errorf("%s has a line of more than 140 characters: %s", name, line)
+			}
+		}
+		return err
+	})
+	if err != nil || lines == 0 || lines > 400 {
+		t.Errorf("the template has %d lines, want at most 400; error: %v", lines, err)
+	}
+}
+
+// An excerpt begins with a comment that names its file, and may be indented less than the file.
+func TestTutorialQuotesTheTemplate(t *testing.T) {
+	tutorial, err := os.ReadFile("../../../docs/build/tutorial.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	indentation := regexp.MustCompile(`(?m)^ +`)
+	excerpts := regexp.MustCompile("(?s)```tsx?\n(?:// (\\S+)\n)?(.*?)```").FindAllStringSubmatch(string(tutorial), -1)
+	for _, excerpt := range excerpts {
+		file, err := embedded.ReadFile("template/" + excerpt[1])
+		if err != nil || !strings.Contains(indentation.ReplaceAllString(string(file), ""), indentation.ReplaceAllString(excerpt[2], "")) {
+			t.Errorf("the template's file %q does not have this excerpt:\n%s", excerpt[1], excerpt[2])
+		}
+	}
+	if len(excerpts) == 0 {
+		t.Error("the tutorial has no excerpts")
+	}
+}
