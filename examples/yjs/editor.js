@@ -11,7 +11,7 @@ const APP = "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736"; 
 const [parent, state] = document.querySelectorAll("#editor, #state");
 const room = new URLSearchParams(location.search).get("room") || "notes";
 
-login({ nodes: `http://${NODE}`, app: APP }).then((token) => {
+login({ nodes: `http://${NODE}`, app: APP, remember: true }).then((token) => {
   const doc = new Doc();
   // With a BroadcastChannel, two windows of one browser would not need the server.
   const provider = new WebsocketProvider(`ws://${NODE}/room`, encodeURIComponent(room), doc, { params: { token }, disableBc: true });

@@ -180,7 +180,7 @@ test("at a real node, a guest outlasts the token, but neither a ban nor a deleti
   assert.deepEqual([room.user, await userIn(await newPage(), here)], [id, id]);
   await room.close();
 
-  await admin("DELETE", "users/" + id);
+  await admin("DELETE", "users?user=" + id);
   const next = await userIn(await newPage(), here);
   assert.notEqual(next, id);
   await admin("POST", "bans", JSON.stringify({ user: next, durationSeconds: 60 }));

@@ -15,7 +15,7 @@ export type RoomState = {
      */
     status: Status;
     /**
-     * the player's user ID, or "" until the first join
+     * the player's user ID, or "" until it is known
      */
     user: string;
     /**
