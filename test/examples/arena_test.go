@@ -7,7 +7,6 @@ import (
 	"net"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -25,12 +24,8 @@ func godotPlayer(t *testing.T, n *harness.Node) *exec.Cmd {
 }
 
 func csharpPlayer(t *testing.T, n *harness.Node) *exec.Cmd {
-	testenv.NeedTools(t, "mcs", "mono")
-	program := filepath.Join(t.TempDir(), "bot.exe")
-	if out, err := exec.Command("mcs", "-warnaserror", "-out:"+program, "../../examples/unity/*.cs").CombinedOutput(); err != nil {
-		t.Fatalf("compile the C# example: %v\n%s", err, out)
-	}
-	return exec.Command("mono", program, "http://"+n.Client)
+	testenv.NeedTools(t, "dotnet")
+	return exec.Command("dotnet", "../../.build/csharp/bin/Bot/release/Bot.dll", "http://"+n.Client) // `make csharp` builds it
 }
 
 // waitForScore reads broadcasts until backend reports at least minScore for the named player. It returns the reported score.

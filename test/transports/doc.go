@@ -3,5 +3,5 @@
 //
 // Legacy clients are left to package compat. Each test stops the processes and goroutines that it starts.
 //
-// The driver interface gives the cases one API for all clients: the Go SDK, sdk/js in Chromium, sdk/c and sdk/godot.
+// The driver interface gives the cases one API for all clients: the Go SDK, sdk/js in Chromium, sdk/c, sdk/godot and sdk/csharp.
 package transports

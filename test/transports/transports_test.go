@@ -24,12 +24,17 @@ var clients = []clientKind{
 	browserClientKind("JavaScript-WebTransport", "webtransport"),
 	cClientKind("C-DTLS", "udp"),
 	godotClientKind("Godot-DTLS", "udp"),
+	cSharpClientKind("DotNet-WebSocket", dotNet, "http"),
+	cSharpClientKind("DotNet-TLS", dotNet, "https"),
+	cSharpClientKind("Mono-WebSocket", mono, "http"),
+	cSharpClientKind("Mono-TLS", mono, "https"),
 }
 
 type fixture struct {
-	t     *testing.T
-	nodes harness.Cluster
-	page  *harness.Page // nil without Chromium
+	t      *testing.T
+	nodes  harness.Cluster
+	page   *harness.Page // nil without Chromium
+	cSharp *cSharpHosts
 }
 
 // layout lists the nodes that a backend and its clients try, in order.
@@ -50,9 +55,10 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 		page = harness.OpenPage(t)
 	}
 	shared, alone := harness.NewCluster(t, 3, harness.NewLocalDev).Start(), harness.NewCluster(t, 1, harness.NewLocalDev).Start()
+	cSharp := &cSharpHosts{t: t}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			w, layouts := &fixture{t, shared, page}, map[string]layout{}
+			w, layouts := &fixture{t, shared, page, cSharp}, map[string]layout{}
 			if c.stopsNode {
 				w.nodes = harness.NewCluster(t, 3, harness.NewLocalDev).Start()
 				w.nodes.WaitHealthy()

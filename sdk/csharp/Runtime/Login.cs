@@ -1,0 +1,106 @@
+#nullable enable
+using System;
+using System.Collections.Generic;
+using System.Linq;
+using System.Net.Http;
+using System.Text;
+using System.Text.RegularExpressions;
+using System.Threading;
+using System.Threading.Tasks;
+
+namespace Trunkline
+{
+    /// <summary>No node has issued a token.</summary>
+    public sealed class LoginException : Exception
+    {
+        internal LoginException(string message, int status = 0, string? code = null) : base(message) => (Status, Code) = (status, code);
+
+        /// <summary>The HTTP status, or 0 if the node cannot be reached.</summary>
+        public int Status { get; }
+
+        /// <summary>The node's error code, such as "bad_nickname".</summary>
+        public string? Code { get; }
+    }
+
+    /// <summary>Gets tokens from the first node that answers. Each method fails with a <see cref="LoginException"/>.</summary>
+    public sealed class Login
+    {
+        private static readonly HttpClient Http = new() { Timeout = TimeSpan.FromSeconds(5), MaxResponseContentBufferSize = 64 << 10 };
+
+        /// <summary>Takes the URLs of one or more nodes, and the app ID.</summary>
+        public Login(IEnumerable<string> nodes, string app)
+        {
+            Nodes = nodes.Select(node => node.Trim().TrimEnd('/')).ToArray();
+            if (Nodes.Length == 0 || !Nodes.All(IsHttpUrl)) throw new ArgumentException("nodes must be URLs that begin with http:// or https://");
+            if (app.Length != 64 || !app.All(Uri.IsHexDigit)) throw new ArgumentException("app ID must be 64 hex digits");
+            App = app.ToLowerInvariant();
+        }
+
+        internal string[] Nodes { get; }
+
+        internal string App { get; }
+
+        /// <summary>Returns the token of a new user, who is anonymous unless there is a nickname.</summary>
+        public Task<string> AsNewUserAsync(string? nickname = null, CancellationToken cancel = default) => string.IsNullOrEmpty(nickname)
+            ? PostAsync("login/anonymous", "{}", null, cancel)
+            : PostAsync("login/nickname", JsonObject("nickname", nickname!), null, cancel);
+
+        /// <summary>Exchanges an ID token for a node's token. <c>provider</c> is the login's name in the app's configuration.</summary>
+        public Task<string> WithIdTokenAsync(string provider, string idToken, CancellationToken cancel = default) =>
+            PostAsync("login/" + Uri.EscapeDataString(provider), JsonObject("idToken", idToken), null, cancel);
+
+        /// <summary>Exchanges the token of an anonymous or nickname login, before it expires, for a new one of the same user.</summary>
+        public Task<string> RenewAsync(string token, CancellationToken cancel = default) => PostAsync("renew", "{}", token, cancel);
+
+        private async Task<string> PostAsync(string path, string body, string? token, CancellationToken cancel)
+        {
+            for (var i = 0; ; i++)
+            {
+                try
+                {
+                    return await PostAsync(Nodes[i], path, body, token, cancel).ConfigureAwait(false);
+                }
+                catch (LoginException error) when (i + 1 < Nodes.Length && (error.Code == null || error.Status >= 500))
+                {
+                    // Only a node's own rejection holds for all nodes.
+                }
+            }
+        }
+
+        private async Task<string> PostAsync(string node, string path, string body, string? token, CancellationToken cancel)
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Post, $"{node}/{App}/{path}");
+            request.Content = new StringContent(body, Encoding.UTF8, "application/json");
+            if (token != null)
+            {
+                if (token.Any(c => c is <= ' ' or > '~')) throw new LoginException("The token is malformed", 401, "invalid_credential");
+                request.Headers.TryAddWithoutValidation("Authorization", "Bearer " + token);
+            }
+            try
+            {
+                using var response = await Http.SendAsync(request, cancel).ConfigureAwait(false);
+                var json = await response.Content.ReadAsStringAsync().ConfigureAwait(false);
+                if (response.IsSuccessStatusCode && JsonField(json, "token") is { } issued) return issued;
+                var status = (int)response.StatusCode;
+                var message = JsonField(json, "message") ?? $"{node} answers {path} with status {status}, and without a token";
+                throw new LoginException(message, status, JsonField(json, "code"));
+            }
+            catch (Exception error) when (error is not LoginException && !cancel.IsCancellationRequested) // the types differ by runtime
+            {
+                throw new LoginException($"{node} cannot be reached: {error.GetBaseException().Message}");
+            }
+        }
+
+        private static bool IsHttpUrl(string node) => Uri.TryCreate(node, UriKind.Absolute, out var url) && url.Scheme is "http" or "https";
+
+        // .NET Standard has no JSON library, and these objects are flat.
+        private static string JsonObject(string name, string value) =>
+            $"{{\"{name}\":\"{Regex.Replace(value, @"[""\\\x00-\x1f]", match => $"\\u{(int)match.Value[0]:x4}")}\"}}";
+
+        private static string? JsonField(string json, string name)
+        {
+            var match = Regex.Match(json, $@"""{name}""\s*:\s*""((?:[^""\\]|\\[""\\/bfnrt]|\\u[0-9a-fA-F]{{4}})*)""");
+            return match.Success ? Regex.Unescape(match.Groups[1].Value) : null;
+        }
+    }
+}
