@@ -29,7 +29,7 @@ import (
 func TestCSharpClient(t *testing.T) {
 	t.Parallel()
 	testenv.NeedTools(t, dotNet.tool, mono.tool)
-	node, hosts := harness.NewLocalDev(t, "--token-ttl", shortLifetime.String()).Start(), &cSharpHosts{t: t}
+	node, hosts := harness.NewLocalDev(t, "--token-ttl", "61s").Start(), &cSharpHosts{t: t}
 	for _, runtime := range []cSharpRuntime{dotNet, mono} {
 		host := hosts.host(runtime, node.CAFile)
 		t.Run(runtime.tool, func(t *testing.T) {
@@ -49,8 +49,6 @@ func TestCSharpClient(t *testing.T) {
 		})
 	}
 }
-
-const shortLifetime = 3 * time.Second
 
 // cSharpGame is an app with an echoing backend, and one player.
 type cSharpGame struct {
@@ -122,11 +120,12 @@ func (g *cSharpGame) echo() {
 	g.await("message")
 }
 
-// The node asks for a new token at once, because each one has less than a minute left.
+// The node asks for a new token a minute before the expiry, and asks again only after it has accepted one for the same user.
 func (g *cSharpGame) renewsGuestLogin() {
 	const nickname = `Zoë "\ <7>`
 	g.open(g.node.Client, url.Values{"nickname": {nickname}})
-	for expiry := g.await("connected").At.Add(shortLifetime); g.await("new-token").At.Before(expiry); {
+	for range 3 { // the login and two renewals
+		g.await("new-token")
 	}
 	g.echo()
 	if joins := g.joins.All(); len(joins) != 1 || joins[0].Name != nickname || g.count("failed") > 0 {
@@ -140,7 +139,6 @@ func (g *cSharpGame) asksForTokens() {
 		g.await("wants-token")
 		g.do("token " + g.token(lifetime))
 	}
-	g.await("new-token")
 	g.echo()
 	if g.count("connected") != 1 || g.count("wants-token") != 3 {
 		g.t.Errorf("got the events %v", g.All())
