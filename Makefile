@@ -31,6 +31,7 @@ GOOGLE      := $(PROVIDERS)/registry.opentofu.org/hashicorp/google/7.33.0
 AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
 MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
 KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
+DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 
 FUZZTIME ?= 30s
@@ -64,7 +65,7 @@ test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 
 # Each argument of steps.sh is a stage. The gate comes last, because it checks the logs of all other steps.
 test-all: test ## also run lint, the race detector, browsers, faults, compatibility and real software (needs root)
-	@test/steps.sh --append 'build npm' '-j2 test-foreground test-background' 'cover race' \
+	@test/steps.sh --append '-j2 build npm csharp' '-j2 test-foreground test-background' 'cover race' \
 	  '-j2 node compat-clustered compat faults examples real released packages' gate
 
 # These suites check time limits and mostly wait. Steps without time limits use the idle processor time.
@@ -89,7 +90,20 @@ unit: ## run go test ./...
 js: build $(JS_TOOLS) ## test the JavaScript packages
 	@$(LOGGED) npm test --silent --prefix $(JS)
 
-lint: $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
+# The compiler and its analyzers are the linter of all C#. The projects need no packages, so their only source is an empty folder.
+CSHARP      := $(BUILD)/csharp
+WITH_DOTNET := env PATH="$(DOTNET):$$PATH" DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1 DOTNET_EnableDiagnostics=0
+DOTNET_CLI  := $(WITH_DOTNET) DOTNET_CLI_HOME=$(CSHARP) DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_GENERATE_ASPNET_CERTIFICATE=false \
+  DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1 DOTNET_SKIP_WORKLOAD_INTEGRITY_CHECK=1 DOTNET_TC_CallCounting=0 DOTNET_gcServer=0 dotnet
+csharp: $(CSHARP)/built ## build and lint the C# client, its tests and its example (needs Mono and micromamba)
+
+$(CSHARP)/built: $(wildcard $(foreach d,sdk/csharp sdk/csharp/Runtime examples/unity test/transports/testdata/csharp,$(d)/*.cs $(d)/*.csproj)) | $(DOTNET)
+	@mkdir -p $(CSHARP)/packages
+	$(DOTNET_CLI) build test/transports/testdata/csharp --artifacts-path $(CSHARP) --source $(CSHARP)/packages --disable-build-servers \
+	  -c Release -v quiet -warnaserror -p:AnalysisLevel=8.0-recommended -p:NuGetAudit=false -p:UseAppHost=false
+	@touch $@
+
+lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.package-lock.json ## run the linters and tsc, and check the Windows and macOS builds
 	@unformatted=$$($(GOFUMPT) -l .); \
 	if [ -n "$$unformatted" ]; then echo "These files need make fmt:"; echo "$$unformatted"; exit 1; fi
 	go vet -tags e2e,nightly ./...
@@ -143,11 +157,11 @@ cluster: build ## test clusters of processes with network and disk faults (needs
 browser: build npm ## test the JavaScript client in Chromium
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/browser
 
-transports: build ## test every client on every transport
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/transports
+transports: build csharp ## test every client on every transport
+	@$(LOGGED) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/transports
 
-examples: build npm ## test the programs in examples
-	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/examples
+examples: build npm csharp ## test the programs in examples
+	@$(LOGGED) $(WITH_DOTNET) $(WITH_BINARY) $(GO_TEST) ./test/examples
 
 real: build npm ## test with real proxies, clients and servers on both sides of a node
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 8 ./test/real
@@ -285,6 +299,10 @@ $(TOOLS)/opentofu-%/bin/tofu:
 
 $(TOOLS)/kubernetes-%/bin:
 	micromamba create -qy -p $(@D) -c conda-forge kubernetes-server=$* etcd kubernetes-helm=4.2
+
+$(TOOLS)/dotnet-%/lib/dotnet:
+	@command -v micromamba >/dev/null || { echo "micromamba is missing: it installs the .NET SDK"; exit 1; }
+	micromamba create -qy -p $(TOOLS)/dotnet-$* -c conda-forge dotnet-sdk=$*
 
 $(TOOLS)/moto-%/bin/moto_server:
 	micromamba create -qy -p $(TOOLS)/moto-$* -c conda-forge moto=$*

@@ -74,7 +74,6 @@ function playerCard(player, index) {
 
 function codeCard() {
   const { clientUrl: url, dev } = state.viewer;
-  const roomId = players.map((player) => player.room?.id).find(Boolean);
   function tab(name) {
     function onclick() {
       language = name;
@@ -85,5 +84,5 @@ function codeCard() {
   return h("section",
     h("h2", "Join this room from your own code"),
     h("nav", Object.keys(SNIPPETS).map(tab)),
-    h("pre", SNIPPETS[language]({ url, app, room, roomId, dev }).trim()));
+    h("pre", SNIPPETS[language]({ url, app, room, dev }).trim()));
 }

@@ -58,15 +58,21 @@ func _ready():
 func on_message(data, _unreliable):
 	print(data.get_string_from_utf8())`;
 
-const cSharp = ({ url, app, roomId }) => `
-// TrunklineClient.cs is in examples/unity.
-const string Node = "${url}";
-const string App = "${app}";
-var token = await TrunklineClient.Login(Node, App, "Ann"); // needs nickname logins
-using (var client = new TrunklineClient()) {
-    await client.Join(Node, App, "${roomId ?? "JOIN ABOVE TO GET THE ID"}", token); // the room's ID
-    await client.Send("hello");
-    while (true) Console.WriteLine(await client.Receive());
+const cSharp = ({ url, app, room }) => `
+using Trunkline; // from sdk/csharp
+
+using var room = new Room(new RoomOptions
+{
+    Nodes = new[] { "${url}" },
+    App = "${app}",
+    Room = ${quote(room)},
+});
+room.MessageReceived += message => Console.WriteLine(message.Text);
+room.Send("hello");
+while (room.Status != RoomStatus.Closed)
+{
+    room.Poll(); // in Unity, call it in Update
+    Thread.Sleep(16);
 }`;
 
 export const SNIPPETS = { JavaScript: javaScript, Go: go, GDScript: gdScript, "C#": cSharp };

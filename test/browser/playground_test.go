@@ -9,7 +9,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
-	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This test follows the first steps of the README.
@@ -79,12 +78,10 @@ func testPlayground(t *testing.T, browser *harness.Browser, node *harness.Node) 
 	tab.Click("#player-2 button", "Leave")
 	tab.WaitText("#player-2 .status", "not joined")
 
-	id, err := wire.RoomOf(wire.AppIDOf(harness.DevApp.Secret), room)
-	harness.Check(t, err)
-	for language, roomInCode := range map[string]string{"JavaScript": room, "Go": room, "GDScript": room, "C#": id.String()} {
+	for _, language := range []string{"JavaScript", "Go", "GDScript", "C#"} {
 		tab.Click("nav button", language)
 		tab.WaitText("button[aria-current]", language)
-		for _, want := range []string{roomInCode, harness.DevApp.ID, node.Client} {
+		for _, want := range []string{room, harness.DevApp.ID, node.Client} {
 			tab.WaitText("pre", want)
 		}
 	}
