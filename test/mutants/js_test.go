@@ -24,6 +24,10 @@ var jsMutants = []mutant{
 	{"JS: a backend skips committed messages", "sdk/js/backend/stored.js", "seq <= (this.#handled.get(key) ?? 0)", "false", "store", "every message once"},
 	{"JS: a response waits for its commit", "sdk/js/backend/requests.js", "if (!stored) this.committed()", "if (true) this.committed()", "keyed", "after its commit"},
 	{"JS: a key is committed with its effect", "sdk/js/backend/stored.js", "requests: this.keyed.encode()", "requests: undefined", "keyed", "changes a room once"},
+	{"JS: no commit of an alarm before its hold", "sdk/js/backend/stored.js", "await this.#room.reminder.hold()", "void this.#room.reminder.hold()", "alarm", "before its hold"},
+	{"JS: no rest after an unknown commit", "sdk/js/backend/stored.js", "Boolean(this.#writer) && !this.abandoned", "Boolean(this.#writer)", "alarm", "unknown result"},
+	{"JS: an alarm waits for the wall clock", "sdk/js/backend/alarm.js", "(this.current?.time ?? Infinity) - Date.now()", "this.current ? 0 : Infinity", "alarm", "wall clock"},
+	{"JS: a paused deletion spares the next name", "sdk/js/backend/store.js", "this.#seal.name === recordName(1)", "true", "delete", "spares its successor"},
 	{"JS: a backend probes before it registers", "sdk/js/backend/tunnel.js", "frame.code === TRY_LATER", "false", "leave", "no registration"},
 }
 
