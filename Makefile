@@ -73,7 +73,7 @@ test-foreground:
 	@MAKEFLAGS= $(MAKE) -k cluster browser transports
 
 test-background:
-	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
+	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools race-control
 
 test-nightly: ## run the full simulation, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
 	@test/steps.sh 'simulation fuzz race-commands hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
@@ -128,8 +128,12 @@ compile-race:
 
 RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
 
-race: ## run the tests of each package outside cmd with the race detector
-	@$(RACE_TEST) $(RACE_PACKAGES)
+race: ## run the tests of all packages but cmd, cluster and placement with the race detector
+	@$(RACE_TEST) $$(printf '%s\n' $(RACE_PACKAGES) | grep -vE '/trunkline/(cluster|placement)$$')
+
+# These run in virtual time, so they can take the processor time that other suites leave.
+race-control: ## run the tests of cluster and placement with the race detector
+	@$(RACE_TEST) ./cluster ./placement
 
 # These start a node for most tests, and take minutes. In CI, the suites node and compat run whole nodes with the race detector.
 race-commands: ## run the tests of cmd with the race detector
