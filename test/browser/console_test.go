@@ -11,8 +11,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
@@ -37,6 +39,7 @@ func TestConsole(t *testing.T) {
 	t.Run("request", func(t *testing.T) { testPlaygroundRequest(t, browser, node) })
 	t.Run("room and disconnects", func(t *testing.T) { testRoomAndDisconnects(t, browser, node) })
 	t.Run("names with a direction or dots", func(t *testing.T) { testAwkwardNames(t, browser, node) })
+	t.Run("alarm", func(t *testing.T) { testAlarmOfARoom(t, browser) })
 	t.Run("eight tabs", func(t *testing.T) { testEightTabs(t, browser, node) })
 	t.Run("overview and dev actions", func(t *testing.T) { testOverviewWithBots(t, browser) })
 	t.Run("login and restart", func(t *testing.T) { testLoginAndRestart(t, browser) })
@@ -74,6 +77,33 @@ func testRoomAndDisconnects(t *testing.T, browser *harness.Browser, node *harnes
 		tab.WaitText("[data-heading='"+heading+"']", want)
 	}
 	checkFitsPhone(tab)
+}
+
+func testAlarmOfARoom(t *testing.T, browser *harness.Browser) {
+	node, app := harness.NewLocalDev(t).Start(), harness.DevApp
+	cfg := sdk.BackendConfig{
+		Addrs: []string{node.Tunnel}, Plain: true, Secret: sdk.Secret(app.Secret), Store: store.Dir(t.TempDir()), ReleaseAfter: time.Second,
+	}
+	backend, err := sdk.NewBackend(cfg, sdk.Handlers{
+		Load:  func(r *sdk.Room) error { return r.SetAlarm(time.Date(2100, 6, 1, 0, 0, 0, 0, time.UTC)) },
+		Save:  func(*sdk.Room) ([]byte, error) { return []byte("content"), nil },
+		Alarm: func(*sdk.Room, sdk.AlarmInfo) error { return nil },
+	})
+	harness.Check(t, err)
+	ended := make(chan error, 1)
+	go func() { ended <- backend.Run(t.Context()) }()
+	t.Cleanup(func() { <-ended })
+	harness.WaitFor(t, "the backend", func() bool { return len(node.Backends(app)) == 1 })
+	client := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "auction", Token: app.IssueToken(t, node, "ann")})
+	harness.WaitNext(t, "the client to join", &client.Connects)
+
+	const showsAlarm = `$("p.muted time")?.dateTime === "2100-06-01T00:00:00.000Z"`
+	tab := browser.OpenWindow(t, consoleURL(node, "room?room=auction"))
+	tab.WaitText("p.muted", "1 player")
+	tab.WaitUntil(showsAlarm)
+	tab.Click("td button", "Disconnect")
+	tab.WaitText("p.muted", "This room is resting")
+	tab.WaitUntil(showsAlarm)
 }
 
 // Chromium allows six connections per host, so the seventh tab loads only if hidden tabs close their streams.
