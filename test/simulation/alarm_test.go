@@ -88,6 +88,10 @@ func (b *backend) maybeChangeAlarm(r *hostedRoom) {
 		return
 	}
 	w.alarms[alarmID(r.alarm)].replaced, r.dirty = true, true
+	if w.isRisky(2) {
+		b.reach("a handler releases its room")
+		r.leaving = true
+	}
 	if r.alarm.Time != 0 && w.oneIn(4) {
 		b.reach("an alarm is canceled", uint64(r.id))
 		r.alarm = store.Alarm{}
@@ -113,7 +117,7 @@ func (b *backend) request(c *channel, wake bool, respond func()) {
 			b.deleteRoom(r)
 		case wake:
 			return
-		case b.w.now < b.w.lastFaultAt && b.w.oneIn(5):
+		case !r.dirty && b.w.now < b.w.lastFaultAt && b.w.oneIn(4):
 			b.reach("a handler deletes its room")
 			b.deleteRoom(r)
 		default:

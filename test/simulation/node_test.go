@@ -138,6 +138,13 @@ type proposal struct {
 	result   placement.Result
 }
 
+func (p *proposal) giveUp() {
+	if !p.finished {
+		p.finished = true
+		p.done(placement.Result{})
+	}
+}
+
 const proposalRetry = 800 * ms
 
 func (n *node) propose(command placement.Command, done func(placement.Result)) {
@@ -156,8 +163,7 @@ func (n *node) submit(p *proposal) {
 	n.every(proposalRetry, func() bool {
 		if p.attempts--; p.attempts == 0 && !p.finished {
 			n.reach("a proposal times out")
-			p.finished = true
-			p.done(placement.Result{})
+			p.giveUp()
 		}
 		return !p.finished && attempt()
 	})

@@ -74,7 +74,20 @@ func (n *node) rest(t *tunnel, release *placement.ReleaseAttached, at int64, don
 
 // proposeBriefly gives up early, so that some proposals commit after their proposer has moved on.
 func (n *node) proposeBriefly(command placement.Command, done func(placement.Result)) {
-	n.submit(&proposal{attempts: pick(n.w, 1, 3), done: done, commands: func(*node) []placement.Command { return []placement.Command{command} }})
+	w := n.w
+	p := &proposal{attempts: pick(w, 1, 3), done: done, commands: func(*node) []placement.Command { return []placement.Command{command} }}
+	if w.isRisky(1) {
+		n.reach("a proposal for a reminder arrives late")
+		w.after(w.between(0, 4*time.Second), func() {
+			leader := w.leader
+			leader.after(0, func() { leader.handleProposal(n, p) })
+		})
+		if w.oneIn(2) {
+			n.after(proposalRetry, p.giveUp)
+			return
+		}
+	}
+	n.submit(p)
 }
 
 // wakeState is what the waker of one term knows about a room. The room counts as loaded while its row has the epoch and generation.
