@@ -50,7 +50,7 @@ var allMutants = slices.Concat(
 
 // `make test` runs only this test, so that a change of a rule's code also updates its mutant.
 func TestEveryMutantMatchesItsFile(t *testing.T) {
-	for _, m := range allMutants {
+	for _, m := range slices.Concat(allMutants, modelMutants) {
 		m.writeOverlay(t, "../..")
 	}
 }

@@ -88,6 +88,8 @@ var simulated = []string{
 	"Transfer needs the backend's generation",
 	"MarkGone needs the backend's generation",
 	"Register needs the latest attempt",
+	"a reminder's time needs the row's epoch",
+	"a late release leaves a later hold",
 
 	"messages in flight are resent",
 	"no message overtakes a resend",

@@ -26,16 +26,20 @@ func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 
 // The simulation uses every timing that the node would accept at its start. So without an inequality, it runs unsafe timings.
 func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
-	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|progress): .*`)
+	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|alarms|progress): .*`)
+	chosen := slices.Clone(modelMutants)
 	for _, rule := range simulated {
-		t.Run(rule, func(t *testing.T) {
+		i := slices.IndexFunc(allMutants, func(m mutant) bool { return m.rule == rule })
+		if i < 0 {
+			t.Fatalf("no mutant has the rule %q; update the list", rule)
+		}
+		chosen = append(chosen, allMutants[i])
+	}
+	for _, m := range chosen {
+		t.Run(m.rule, func(t *testing.T) {
 			t.Parallel()
-			i := slices.IndexFunc(allMutants, func(m mutant) bool { return m.rule == rule })
-			if i < 0 {
-				t.Fatal("no mutant has this rule; update the list")
-			}
 			// The run ends with its first violation, and the rarest ones take more than 100,000 schedules.
-			out := allMutants[i].goTest(t, "./test/simulation", "-run", "TestSchedules", "-schedules", "500000")
+			out := m.goTest(t, "./test/simulation", "-run", "TestSchedules", "-schedules", "500000")
 			if t.Log(violation.FindString(out)); !violation.MatchString(out) {
 				t.Errorf("no invariant was violated:\n%.2000s", out)
 			}
