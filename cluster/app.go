@@ -139,7 +139,7 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	put := &placement.PutKey{ID: kid, Public: [32]byte(public), Lease: p.leaseID()}
 	err := outcomeError(p.commit(ctx, put))
 	for errors.Is(err, placement.ErrFull) {
-		evict, ok := keyToEvict(p.table.Keys())
+		evict, ok := keyToEvict(p.table.Keys(), time.Now().Add(-p.keyLifetime))
 		if !ok {
 			break
 		}
@@ -150,9 +150,10 @@ func (p *Proposer) PutKey(ctx context.Context, kid string, public ed25519.Public
 	return wrapf(err, "publish key %q", kid)
 }
 
-// keyToEvict returns the ID of a retired key, preferring the newest key of the node with the most keys. Such a node restarts
-// often, so each of its keys has probably signed few tokens.
-func keyToEvict(keys []placement.Key) (kid string, ok bool) {
+// keyToEvict returns the ID of a retired key: the oldest one if it retired before spent, because its tokens have expired.
+// Otherwise it prefers the newest key of the node with the most keys. Such a node restarts often, so each of its keys
+// has probably signed few tokens.
+func keyToEvict(keys []placement.Key, spent time.Time) (kid string, ok bool) {
 	counts := map[string]int{}
 	for _, k := range keys {
 		counts[nodeOf(k.ID)]++
@@ -160,6 +161,10 @@ func keyToEvict(keys []placement.Key) (kid string, ok bool) {
 	keys = slices.DeleteFunc(keys, func(k placement.Key) bool { return k.Retired == 0 })
 	if len(keys) == 0 {
 		return "", false
+	}
+	oldest := slices.MinFunc(keys, func(a, b placement.Key) int { return cmp.Compare(a.Retired, b.Retired) })
+	if oldest.Retired < spent.Unix() {
+		return oldest.ID, true
 	}
 	return slices.MaxFunc(keys, func(a, b placement.Key) int {
 		return cmp.Or(cmp.Compare(counts[nodeOf(a.ID)], counts[nodeOf(b.ID)]), cmp.Compare(a.Lease, b.Lease))

@@ -95,6 +95,8 @@ type Config struct {
 	// KeyRetention is how long the table keeps a token key after the signing node's lease has ended. It must exceed the
 	// lifetime of a token.
 	KeyRetention time.Duration
+	// KeyLifetime is the part of KeyRetention in which a key has unexpired tokens. A full table evicts older keys first.
+	KeyLifetime time.Duration
 	// SnapshotBytes is the log size that triggers a snapshot.
 	SnapshotBytes int64
 	// Log receives the node's log. If nil, the log is discarded.
@@ -114,7 +116,8 @@ const defaultNodePort = "7947"
 // Default returns the defaults listed in docs/reference/configuration.md.
 func Default() Config {
 	return Config{
-		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyRetention: 48 * time.Hour, SnapshotBytes: 64 << 20, MaxVoters: 5,
+		ForgetAfter: 24 * time.Hour, FreeRowTTL: 10 * time.Minute, KeyRetention: 48 * time.Hour, KeyLifetime: 48 * time.Hour,
+		SnapshotBytes: 64 << 20, MaxVoters: 5,
 		Level: placement.MaxLevel, RaiseLevelAfter: time.Hour, SweepInterval: time.Minute,
 	}
 }
@@ -126,6 +129,7 @@ func (c *Config) setDefaults() {
 	c.SweepInterval = cmp.Or(c.SweepInterval, d.SweepInterval)
 	c.FreeRowTTL = cmp.Or(c.FreeRowTTL, d.FreeRowTTL)
 	c.KeyRetention = cmp.Or(c.KeyRetention, d.KeyRetention)
+	c.KeyLifetime = cmp.Or(c.KeyLifetime, d.KeyLifetime)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, d.SnapshotBytes)
 	c.MaxVoters = cmp.Or(c.MaxVoters, d.MaxVoters)
 	c.NodeAddr = cmp.Or(c.NodeAddr, "127.0.0.1:0")

@@ -46,6 +46,7 @@ type Proposer struct {
 	table       *placement.Table
 	log         *slog.Logger
 	stopped     <-chan struct{}
+	keyLifetime time.Duration // Config.KeyLifetime
 
 	forwards batcher
 	requests requestWindow

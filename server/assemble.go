@@ -79,7 +79,7 @@ func (n *node) openCluster(ctx context.Context) (err error) {
 		cfg.Profile = placement.MultiRegion
 	}
 	// Keep each old public key until all tokens that it verifies have expired, and can no longer be renewed.
-	cfg.KeyRetention = s.keyLifetime() + auth.RenewalWindow
+	cfg.KeyLifetime, cfg.KeyRetention = s.keyLifetime(), s.keyLifetime()+auth.RenewalWindow
 	if s.KeyFile != "" {
 		if cfg.Keys, err = trust.LoadKeys(s.KeyFile); err != nil {
 			return fmt.Errorf("load --key-file: %w", err)
