@@ -13,6 +13,8 @@ const (
 type Identity struct {
 	Type, ID, Name         string
 	Email, Locale, Picture string
+	// Renewable is set for a guest whose login has asked for a token that [Tokens.VerifyGuest] accepts.
+	Renewable bool
 }
 
 // Verified holds the claims of a verified token.
@@ -31,3 +33,6 @@ type Verified struct {
 	// Expires is the time in the token's exp claim. Verify accepts the token until Expires plus [Leeway].
 	Expires time.Time
 }
+
+// IsGuest reports whether the user has logged in anonymously or with a nickname.
+func (id *Identity) IsGuest() bool { return id.Type == TypeAnonymous || id.Type == TypeNickname }

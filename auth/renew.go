@@ -10,9 +10,9 @@ import (
 // RenewalWindow is how long after its expiry a guest's token can still be exchanged for a new one.
 const RenewalWindow = 30 * 24 * time.Hour
 
-// VerifyGuest returns the user of a token that may be renewed: one that a node has issued for an anonymous or nickname login
-// to the app, and that expired less than [RenewalWindow] ago. Accounts and apps' own tokens are excluded, because their issuers
-// decide how long a user stays logged in. Any error is a [Refusal], and RefusedKey means only that the node's key is unknown.
+// VerifyGuest returns the user of a token that may be renewed: one that a node has issued as renewable to a guest of the app,
+// and that expired less than [RenewalWindow] ago. Accounts and apps' own tokens are excluded, because their issuers decide how
+// long a user stays logged in. Any error is a [Refusal], and RefusedKey means only that the node's key is unknown.
 func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if token == "" || len(token) > MaxToken {
 		return Identity{}, t.refuse(RefusedSize)
@@ -24,10 +24,11 @@ func (t *Tokens) VerifyGuest(app, token string) (Identity, error) {
 	if err != nil {
 		return Identity{}, t.refuse(refusalOf(err))
 	}
-	if _, ok := c.validate(); !ok || c.Type != TypeAnonymous && c.Type != TypeNickname {
+	id := Identity{Type: c.Type, ID: c.User, Name: c.Name, Renewable: string(c.Renewable) == "true"}
+	if _, ok := c.validate(); !ok || !id.IsGuest() || !id.Renewable {
 		return Identity{}, t.refuse(RefusedClaims)
 	}
-	return Identity{Type: c.Type, ID: c.User, Name: c.Name}, nil
+	return id, nil
 }
 
 // renewalKey returns the key of the node that has issued a token, and never an app's key.
@@ -36,10 +37,7 @@ func (t *Tokens) renewalKey(token *jwt.Token) (any, error) {
 	if c.kid, _ = token.Header["kid"].(string); c.kid == "" || c.Issuer != t.cfg.Issuer {
 		return nil, RefusedClaims
 	}
-	key, ok := t.cfg.Public(c.kid)
-	if !ok && t.cfg.Retired != nil {
-		key, ok = t.cfg.Retired(c.kid)
-	}
+	key, ok := t.cfg.Renewing(c.kid)
 	if !ok || len(key) != ed25519.PublicKeySize {
 		return nil, RefusedKey
 	}

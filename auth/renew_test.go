@@ -13,9 +13,9 @@ import (
 func TestGuestIsRenewableUntilTheWindowEnds(t *testing.T) {
 	retired := map[string]ed25519.PublicKey{}
 	rig := newTokenRig(t, func(c *Config) {
-		c.Retired = func(kid string) (ed25519.PublicKey, bool) { return retired[kid], retired[kid] != nil }
+		c.Renewing = func(kid string) (ed25519.PublicKey, bool) { return retired[kid], retired[kid] != nil }
 	})
-	ann := Identity{Type: TypeNickname, ID: "abc", Name: "Zoë"}
+	ann := Identity{Type: TypeNickname, ID: "abc", Name: "Zoë", Renewable: true}
 	token := mustMint(t, rig.Tokens, ann)
 	retired["n1.1"] = rig.keys["n1.1"]
 	delete(rig.keys, "n1.1")
@@ -35,7 +35,7 @@ func TestGuestIsRenewableUntilTheWindowEnds(t *testing.T) {
 func TestOnlyANodesGuestIsRenewable(t *testing.T) {
 	rig := newAppRig(t)
 	guest := func(key ed25519.PrivateKey, kid string, changes ...any) string {
-		changes = append([]any{"type", TypeAnonymous, "id", "abc", "iss", "test-cluster"}, changes...)
+		changes = append([]any{"type", TypeAnonymous, "id", "abc", "iss", "test-cluster", "renewable", true}, changes...)
 		return forgeToken(t, jwt.SigningMethodEdDSA, key, map[string]any{"kid": kid}, rig.claims(changes...))
 	}
 	for name, c := range map[string]struct {
@@ -43,6 +43,7 @@ func TestOnlyANodesGuestIsRenewable(t *testing.T) {
 		want  error
 	}{
 		"a guest":                      {guest(rig.key, "n1.1"), nil},
+		"a guest who has not asked":    {guest(rig.key, "n1.1", "renewable", nil), RefusedClaims},
 		"an account at Google":         {guest(rig.key, "n1.1", "type", TypeGoogle), RefusedClaims},
 		"an account at another issuer": {guest(rig.key, "n1.1", "type", "acme"), RefusedClaims},
 		"an app's token":               {guest(rig.first, "n1.1", "iss", nil), RefusedClaims},

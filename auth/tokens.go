@@ -50,8 +50,8 @@ type Config struct {
 	// Public looks up a node's public key by kid. Verify also calls Public for cached tokens, so removing a key revokes its
 	// tokens immediately. Required.
 	Public func(kid string) (ed25519.PublicKey, bool)
-	// Retired, if set, looks up a node's key that is too old for Public. Such a key counts only for [Tokens.VerifyGuest].
-	Retired func(kid string) (ed25519.PublicKey, bool)
+	// Renewing replaces Public for [Tokens.VerifyGuest], which needs older keys too. The default is Public.
+	Renewing func(kid string) (ed25519.PublicKey, bool)
 	// AppKeys returns one public key for each secret of an app. These keys verify tokens from the app's own servers. Verify
 	// also calls AppKeys for cached tokens, so removing a secret revokes its tokens immediately. Required.
 	AppKeys func(app string) []ed25519.PublicKey
@@ -63,6 +63,9 @@ func (c *Config) checkAndSetDefaults() error {
 	c.TTL = cmp.Or(c.TTL, DefaultTTL)
 	c.MaxTTL = cmp.Or(c.MaxTTL, max(c.TTL, DefaultTTL))
 	c.CacheSize = cmp.Or(c.CacheSize, defaultCache)
+	if c.Renewing == nil {
+		c.Renewing = c.Public
+	}
 	switch {
 	case c.Issuer == "":
 		return errors.New("auth: Config.Issuer is required")
@@ -192,6 +195,9 @@ func (t *Tokens) encodeClaims(app string, id Identity, now time.Time) []byte {
 			p = append(appendPair(p, extra.key, extra.value), ',')
 		}
 	}
+	if id.Renewable {
+		p = append(p, `"renewable":true,`...)
+	}
 	p = append(appendPair(p, "aud", app), ',')
 	p = append(appendPair(p, "iss", t.cfg.Issuer), ',')
 	// Cap iat, because one Hathora SDK parses it as a 32-bit integer.
@@ -205,8 +211,9 @@ type claims struct {
 	Name string          `json:"name"`
 	Room string          `json:"room"`
 	Data json.RawMessage `json:"data"`
-	// Server has no type, because an app may use the name for a claim of its own.
-	Server json.RawMessage `json:"server"`
+	// Server and Renewable have no type, because an app may use the names for claims of its own.
+	Server    json.RawMessage `json:"server"`
+	Renewable json.RawMessage `json:"renewable"`
 
 	kid string            // empty if an app's key signed the token
 	key ed25519.PublicKey // the key that verified the token

@@ -536,6 +536,8 @@ func FuzzVerify(f *testing.F) {
 	})
 	f.Add([]byte(issued))
 	good := mustMint(f, rig.Tokens, Identity{Type: TypeAnonymous, ID: "abc", Name: "Zoë"})
+	renewable := mustMint(f, rig.Tokens, Identity{Type: TypeAnonymous, ID: "abc", Renewable: true})
+	f.Add([]byte(renewable))
 	parts := strings.Split(good, ".")
 	f.Add([]byte(good))
 	f.Add([]byte("e30.eyJpZCI6ImFsaWNlIn0.x"))
@@ -546,14 +548,14 @@ func FuzzVerify(f *testing.F) {
 	f.Add([]byte(nil))
 	f.Fuzz(func(t *testing.T, token []byte) {
 		v, err := rig.Verify(token)
-		if err == nil && string(token) != good && string(token) != issued {
+		if err == nil && string(token) != good && string(token) != issued && string(token) != renewable {
 			t.Fatalf("accepted %q as %+v", token, v)
 		}
 		if _, ok := err.(Refusal); err != nil && !ok {
 			t.Fatalf("the error is a %T", err)
 		}
 		// A line break, which base64 skips, changes no claim.
-		if id, err := rig.VerifyGuest(testApp, string(token)); err == nil && strings.NewReplacer("\r", "", "\n", "").Replace(string(token)) != good {
+		if id, err := rig.VerifyGuest(testApp, string(token)); err == nil && strings.NewReplacer("\r", "", "\n", "").Replace(string(token)) != renewable {
 			t.Fatalf("would renew %q as %+v", token, id)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
@@ -32,7 +33,7 @@ func (n *node) initTokens(p *dataPlane) error {
 	p.tokens, err = auth.NewTokens(auth.Config{
 		Issuer: "trunkline-" + hex.EncodeToString(issuer[:8]), KeyID: p.keyID, Private: private,
 		TTL: n.cfg.TokenTTL.Duration(), Clock: time.Now, AppKeys: p.apps.TokenKeys,
-		Public: n.tokenKeys().find, Retired: n.tokenKeys().findRetired,
+		Public: n.tokenKeys().find, Renewing: n.tokenKeys().findRenewing,
 	})
 	if err != nil {
 		return err
@@ -53,7 +54,7 @@ func (n *node) initTokens(p *dataPlane) error {
 
 // keyLifetime returns how long a key verifies tokens after its node's lease has ended. By then, all of them have expired.
 func (s *Config) keyLifetime() time.Duration {
-	return max(cluster.Default().KeyRetention, s.TokenTTL.Duration()+time.Hour)
+	return max(cluster.Default().KeyLifetime, s.TokenTTL.Duration()+time.Hour)
 }
 
 // tokenKeys selects the table's keys that verify tokens. The table keeps older ones too, which only renew guests' logins.
@@ -74,10 +75,14 @@ func (t tokenKeys) find(kid string) (ed25519.PublicKey, bool) {
 	return t.cluster.Key(kid) // waits for the key of a node that has just started
 }
 
-// findRetired returns the key with the given ID, however old it is.
-func (t tokenKeys) findRetired(kid string) (ed25519.PublicKey, bool) {
-	k, ok := t.cluster.Table().Key(kid)
-	return k.Public[:], ok
+// findRenewing returns the key with the given ID, however old it is, unless its node is revoked. Whoever has taken over a node
+// can sign any user's token, and a renewal would turn that into a login without an end.
+func (t tokenKeys) findRenewing(kid string) (ed25519.PublicKey, bool) {
+	node := kid[:max(0, strings.LastIndexByte(kid, '.'))]
+	if info, _ := t.cluster.Table().NodeInfo(node); info.Revoked {
+		return nil, false
+	}
+	return t.cluster.Key(kid)
 }
 
 // all returns the keys that verify tokens, indexed by key ID. The JWKS endpoint publishes them.

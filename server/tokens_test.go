@@ -1,9 +1,11 @@
 package server
 
 import (
+	"crypto/ed25519"
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/cluster/clustertest"
 	"github.com/trunkline-edge/trunkline/placement"
 )
 
@@ -13,4 +15,24 @@ func TestKeyThatIsKeptForRenewalsVerifiesNoToken(t *testing.T) {
 	if !keys.verifies(&placement.Key{}) || !keys.verifies(retiredFor(47*time.Hour)) || keys.verifies(retiredFor(49*time.Hour)) {
 		t.Error("a key must verify tokens until 48 h after its retirement, and no longer")
 	}
+}
+
+func TestKeyOfARevokedNodeRenewsNoLogin(t *testing.T) {
+	clustertest.Bubble(t, func(t *testing.T) {
+		c := clustertest.Form(t, 3)
+		other, keys := c.Follower().Get(), tokenKeys{cluster: c.Leader().Get()}
+		name := other.Lease().Node
+		if err := other.PutKey(t.Context(), name+".1", make(ed25519.PublicKey, ed25519.PublicKeySize)); err != nil {
+			t.Fatal(err)
+		}
+		if _, ok := keys.findRenewing(name + ".1"); !ok {
+			t.Error("the key of another live node renews no login")
+		}
+		if err := keys.cluster.Revoke(t.Context(), name); err != nil {
+			t.Fatal(err)
+		}
+		if _, ok := keys.findRenewing(name + ".1"); ok {
+			t.Error("the key of a revoked node renews logins")
+		}
+	})
 }

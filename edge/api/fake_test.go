@@ -185,7 +185,7 @@ func (r *testAPI) do(method, path, body string, header ...string) *httptest.Resp
 
 func (r *testAPI) token(app wire.AppID, user string) string {
 	r.t.Helper()
-	token, err := r.deps.Tokens.Mint(app.String(), auth.Identity{Type: auth.TypeNickname, ID: user, Name: user})
+	token, err := r.deps.Tokens.Mint(app.String(), auth.Identity{Type: auth.TypeNickname, ID: user, Name: user, Renewable: true})
 	if err != nil {
 		r.t.Fatal(err)
 	}

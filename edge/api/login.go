@@ -57,6 +57,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if err != nil {
 		return err
 	}
+	id.Renewable = in.Renewable && id.IsGuest()
 	return a.writeToken(w, app, id)
 }
 
@@ -76,9 +77,10 @@ func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity
 }
 
 type loginBody struct {
-	Nickname string `json:"nickname"`
-	IDToken  string `json:"idToken"`
-	Nonce    string `json:"nonce"`
+	Nickname  string `json:"nickname"`
+	IDToken   string `json:"idToken"`
+	Nonce     string `json:"nonce"`
+	Renewable bool   `json:"renewable"`
 }
 
 // parseLoginBody parses a login body as JSON or as a form. JSON is accepted with any Content-Type, because several Hathora SDKs
@@ -95,7 +97,10 @@ func parseLoginBody(contentType string, body []byte) (loginBody, error) {
 			if err != nil {
 				return in, problemJSON
 			}
-			return loginBody{Nickname: form.Get("nickname"), IDToken: form.Get("idToken"), Nonce: form.Get("nonce")}, nil
+			return loginBody{
+				Nickname: form.Get("nickname"), IDToken: form.Get("idToken"), Nonce: form.Get("nonce"),
+				Renewable: form.Get("renewable") == "true",
+			}, nil
 		}
 	}
 	if json.Unmarshal(body, &in) != nil {

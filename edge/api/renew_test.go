@@ -10,6 +10,8 @@ import (
 	"github.com/trunkline-edge/trunkline/auth"
 )
 
+const renewable = `{"renewable": true}`
+
 func (r *testAPI) renew(token, body string) *httptest.ResponseRecorder {
 	return r.do("POST", "/"+testApp.String()+"/renew", body, "Authorization", "Bearer "+token)
 }
@@ -27,7 +29,7 @@ func (r *testAPI) tokenIn(w *httptest.ResponseRecorder) (string, auth.Verified) 
 
 func TestRenewalKeepsTheUser(t *testing.T) {
 	r := newTestAPI(t, nil)
-	token, first := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", ""))
+	token, first := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", renewable))
 	r.clock.Add(7 * 24 * time.Hour)
 	token, got := r.tokenIn(r.renew(token, ""))
 	if got.ID != first.ID || got.Name != first.Name || got.Type != auth.TypeAnonymous {
@@ -40,6 +42,17 @@ func TestRenewalKeepsTheUser(t *testing.T) {
 	if user := decode[publicIdentity](t, r.do("GET", "/users/"+first.ID, "")); user.Name != "Ann" {
 		t.Errorf("the lookup gives %+v", user)
 	}
+}
+
+func TestLoginIsRenewableOnlyIfItAsks(t *testing.T) {
+	r := newTestAPI(t, nil)
+	path := "/" + testApp.String() + "/login/nickname"
+	plain, _ := r.tokenIn(r.do("POST", path, `{"nickname": "Ann"}`))
+	asked, _ := r.tokenIn(r.do("POST", path, "nickname=Ann&renewable=true", "Content-Type", "application/x-www-form-urlencoded"))
+	checkResponse(t, "before its expiry", r.renew(plain, renewable), 401, "not_renewable")
+	r.clock.Add(7 * 24 * time.Hour)
+	checkResponse(t, "after its expiry", r.renew(plain, ""), 401, "not_renewable")
+	checkResponse(t, "asked in a form", r.renew(asked, ""), 200, "")
 }
 
 func TestRenewalRefuses(t *testing.T) {
@@ -55,7 +68,7 @@ func TestRenewalRefuses(t *testing.T) {
 	r.deps.Logins.Put(testApp.String(), auth.Identity{Type: "deleted", ID: "bob"})
 	checkResponse(t, "deleted", r.renew(r.token(testApp, "bob"), ""), 401, "not_renewable")
 
-	anonymous, _ := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", ""))
+	anonymous, _ := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", renewable))
 	r.apps.login = auth.LoginConfig{Configured: true, Anonymous: true}
 	checkResponse(t, "disabled", r.renew(ann, ""), 404, "login_disabled")
 	checkResponse(t, "a nickname while those are disabled", r.renew(anonymous, `{"nickname": "Ann"}`), 404, "login_disabled")
@@ -77,7 +90,7 @@ func TestNodeThatMayLackAKeyEndsNoLogin(t *testing.T) {
 
 func TestRenewalsShareTheLoginLimit(t *testing.T) {
 	r := newTestAPI(t, func(c *Config, _ *Deps) { c.LoginsPerSecond = 1 })
-	token, _ := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", ""))
+	token, _ := r.tokenIn(r.do("POST", "/"+testApp.String()+"/login/anonymous", renewable))
 	checkResponse(t, "within the burst", r.renew(token, ""), 200, "")
 	checkResponse(t, "beyond it", r.renew(token, ""), 429, "too_many_requests")
 }

@@ -62,7 +62,7 @@ var (
 	problemNotReady    = &problem{503, "not_ready", "The node is not ready.", 1}
 	problemUnavailable = &problem{503, "shutting_down", "The request was cancelled or timed out. Try again.", 1}
 
-	problemNotRenewable = &problem{401, "not_renewable", "Only the token of an anonymous or nickname login to this app can be renewed, until 30 days after its expiry. Log in again.", 0}
+	problemNotRenewable = &problem{401, "not_renewable", "Only a guest's token for this app can be renewed, if its login set 'renewable', and until 30 days after its expiry. Log in again.", 0}
 
 	problemVersionLength    = &problem{400, "bad_backend_version", "The backendVersion must be at most 64 bytes.", 0}
 	problemVersionsDisabled = &problem{503, "versions_disabled", "Backend versions need feature level 2. Upgrade all nodes, and see 'trunkline status'.", 10}

@@ -123,7 +123,7 @@ func (g *cSharpGame) echo() {
 // The node asks for a new token a minute before the expiry, and asks again only after it has accepted one for the same user.
 func (g *cSharpGame) renewsGuestLogin() {
 	const nickname = `Zoë "\ <7>`
-	g.open(g.node.Client, url.Values{"nickname": {nickname}})
+	g.open(g.node.Client, url.Values{"nickname": {nickname}, "renewable": {""}})
 	for range 3 { // the login and two renewals
 		g.await("new-token")
 	}

@@ -41,15 +41,17 @@ namespace Trunkline
         internal string App { get; }
 
         /// <summary>Returns the token of a new user, who is anonymous unless there is a nickname.</summary>
-        public Task<string> AsNewUserAsync(string? nickname = null, CancellationToken cancel = default) => string.IsNullOrEmpty(nickname)
-            ? PostAsync("login/anonymous", "{}", null, cancel)
-            : PostAsync("login/nickname", JsonObject("nickname", nickname!), null, cancel);
+        public Task<string> AsNewUserAsync(string? nickname = null, bool renewable = false, CancellationToken cancel = default)
+        {
+            var body = "{" + JsonPair("nickname", nickname ?? "") + (renewable ? ",\"renewable\":true}" : "}");
+            return PostAsync(string.IsNullOrEmpty(nickname) ? "login/anonymous" : "login/nickname", body, null, cancel);
+        }
 
         /// <summary>Exchanges an ID token for a node's token. <c>provider</c> is the login's name in the app's configuration.</summary>
         public Task<string> WithIdTokenAsync(string provider, string idToken, CancellationToken cancel = default) =>
-            PostAsync("login/" + Uri.EscapeDataString(provider), JsonObject("idToken", idToken), null, cancel);
+            PostAsync("login/" + Uri.EscapeDataString(provider), "{" + JsonPair("idToken", idToken) + "}", null, cancel);
 
-        /// <summary>Exchanges the token of an anonymous or nickname login, before it expires, for a new one of the same user.</summary>
+        /// <summary>Exchanges a guest's renewable token, until 30 days after its expiry, for a new one of the same user.</summary>
         public Task<string> RenewAsync(string token, CancellationToken cancel = default) => PostAsync("renew", "{}", token, cancel);
 
         private async Task<string> PostAsync(string path, string body, string? token, CancellationToken cancel)
@@ -94,8 +96,8 @@ namespace Trunkline
         private static bool IsHttpUrl(string node) => Uri.TryCreate(node, UriKind.Absolute, out var url) && url.Scheme is "http" or "https";
 
         // .NET Standard has no JSON library, and these objects are flat.
-        private static string JsonObject(string name, string value) =>
-            $"{{\"{name}\":\"{Regex.Replace(value, @"[""\\\x00-\x1f]", match => $"\\u{(int)match.Value[0]:x4}")}\"}}";
+        private static string JsonPair(string name, string value) =>
+            $"\"{name}\":\"{Regex.Replace(value, @"[""\\\x00-\x1f]", match => $"\\u{(int)match.Value[0]:x4}")}\"";
 
         private static string? JsonField(string json, string name)
         {

@@ -30,6 +30,9 @@ namespace Trunkline
         /// <summary>The name with which the client logs in if it has no token. Without one, it logs in anonymously.</summary>
         public string? Nickname { get; set; }
 
+        /// <summary>Whether the client's own login asks for a renewable token. If not, the guest is a new user after its expiry.</summary>
+        public bool Renewable { get; set; }
+
         /// <summary>The version of your program, for the backend.</summary>
         public string? Version { get; set; }
 

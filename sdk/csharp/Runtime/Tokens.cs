@@ -32,8 +32,11 @@ namespace Trunkline
         public bool CanReplace => LogsIn || options.GetToken != null;
 
         /// <summary>Gets the first token, or one in place of a rejected token.</summary>
-        public async Task<string> ReplaceAsync(CancellationToken cancel) =>
-            current = await (LogsIn ? login.AsNewUserAsync(options.Nickname, cancel) : AskGameAsync(cancel)).ConfigureAwait(false);
+        public async Task<string> ReplaceAsync(CancellationToken cancel)
+        {
+            var next = LogsIn ? login.AsNewUserAsync(options.Nickname, options.Renewable, cancel) : AskGameAsync(cancel);
+            return current = await next.ConfigureAwait(false);
+        }
 
         /// <summary>Gets a new token for the same user. The node asks a minute before the expiry, which leaves time for retries.</summary>
         public async Task<string> RenewAsync(CancellationToken cancel)

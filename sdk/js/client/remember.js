@@ -78,8 +78,9 @@ function inTurn(task) {
 }
 
 /** @param {App & Guest} options @returns {Promise<string>} */
-const newUser = async ({ nickname, ...app }) =>
-  (await post(app, "login/" + (nickname ? "nickname" : "anonymous"), 5000, JSON.stringify({ nickname }))).token;
+const newUser = async ({ nickname, remember, ...app }) =>
+  (await post(app, "login/" + (nickname ? "nickname" : "anonymous"), 5000,
+    JSON.stringify({ nickname, renewable: remember ? true : undefined }))).token;
 
 /**
  * Returns the remembered user's token. It renews the token once per page, because the cluster may have stopped accepting it, and
@@ -92,15 +93,17 @@ export const remembered = (options, old, rejected) => inTurn(async () => {
   const { nickname } = options, slot = slotOf(options.app, options.remember), saved = slot.read();
   let token;
   if (saved) {
-    const { iat, exp, name } = claimsOf(saved.token), used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
+    const { iat, exp, name, renewable } = claimsOf(saved.token);
+    const used = Math.abs(Date.now() - saved.at) / 1000 / (exp - iat), isOld = saved.token === old;
     if (confirmed[slot.name] && used < 0.5 && !isOld && (!nickname || nickname === name)) return saved.token;
     try {
       ({ token } = await post(options, "renew", 5000, JSON.stringify({ nickname }), { Authorization: saved.token }));
     } catch (error) {
       const { code, status } = /** @type {{ code?: string, status: number }} */ (error);
-      const noRoute = code === "not_found", passing = !code || status >= 429;
-      if ((noRoute || passing) && used < 1 && !(isOld && rejected)) return saved.token;
-      if (!noRoute && code !== "not_renewable" && code !== "login_disabled") throw error;
+      // An older node has no such route, and its own tokens are not renewable. Such a login lasts as long as its token.
+      const oldNode = code === "not_found" || code === "not_renewable" && !renewable, passing = !code || status >= 429;
+      if ((oldNode || passing) && used < 1 && !(isOld && rejected)) return saved.token;
+      if (!oldNode && code !== "not_renewable" && code !== "login_disabled") throw error;
     }
   }
   if (!token) {

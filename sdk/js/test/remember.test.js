@@ -45,7 +45,7 @@ function fakeCluster(t) {
   t.mock.method(globalThis, "fetch", async (url, { headers, body }) => {
     const renews = url.endsWith("/renew"), failure = renews && await cluster.renew(url);
     if (failure) return failure;
-    const user = renews ? claims(headers.Authorization) : { id: "user" + ++cluster.users };
+    const user = renews ? claims(headers.Authorization) : { id: "user" + ++cluster.users, renewable: !cluster.old && JSON.parse(body).renewable };
     const iat = renews ? ++cluster.renewals : 0, payload = { ...user, name: JSON.parse(body).nickname ?? user.name, iat, exp: iat + 86400 };
     return Response.json({ token: `head.${Buffer.from(JSON.stringify(payload)).toString("base64url")}.signature` });
   });
@@ -138,6 +138,15 @@ test("only a refusal of the login creates a new user", async (t) => {
   }
 });
 
+test("a login at an older node lasts as long as its token, although newer nodes refuse to renew it", async (t) => {
+  const cluster = Object.assign(fakeCluster(t), { old: true, renew: () => refuse(401, "not_renewable") }), got = [];
+  for (const hours of [0, 1, 25]) {
+    cluster.now += hours * HOUR;
+    got.push(await userIn(await newPage()));
+  }
+  assert.deepEqual(got, ["user1", "user1", "user2"]);
+});
+
 test("a session renews its token when warned or rejected, and loses no message", async (t) => {
   fakeCluster(t);
   const { node, room, first, events } = join(t, { token: undefined, remember: true }), socket = await first;
@@ -173,6 +182,8 @@ test("at a real node, a guest outlasts the token, but neither a ban nor a deleti
     const answer = await fetch(`http://${node.admin}/v1/apps/${app.id}/${path}`, { method, body, headers: { "Content-Type": "application/json" } });
     assert.ok(answer.ok, await answer.text());
   };
+  const plain = await fetch(`${here.nodes}/${app.id}/renew`, { method: "POST", headers: { Authorization: await login(here) } });
+  assert.equal((await plain.json()).code, "not_renewable", "without remember");
   const room = app.connect("lobby", {}, guest);
   await room.ready;
   const { id, exp } = claims(await login({ ...here, remember: true }));
