@@ -14,6 +14,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -32,13 +33,13 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	first := pair(ann, bob)
 	ann.drop(0, 0)
 	bob.drop(1, 1)
-	ann.WaitText("h2", "Your turn")
+	ann.drop(2, 0)
+	bob.drop(3, 1)
+	ann.WaitUntil(`$$(".board i[class]").length === 4`)
 	ann.WaitUntil(`globalThis.beforeReload = true`)
 	ann.Call("Page.reload", harness.Params{}, nil)
 	ann.WaitUntil(`!globalThis.beforeReload`)
-	ann.drop(2, 0) // she still has her seat
-	bob.drop(3, 1)
-	ann.WaitText("h2", "Your turn")
+	ann.WaitText("h2", "Your turn") // she still has her seat, and her join has followed the commit of the last move
 	if !project.stores(first) {
 		t.Errorf("the store has no folder for match %s", first)
 	}
@@ -62,7 +63,9 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	second := pair(ann, bob)
 	project.edit("server/game.ts", "TURN_MS = 30_000, RESULT_MS = 5000", "TURN_MS = 4000, RESULT_MS = 0")
 	bob.leaveMatch()
+	bob.WaitText("nav .seat1", "(away)")
 	ann.drop(0, 3)
+	ann.WaitUntil(`$(".board .seat0")`)
 	ann.leaveMatch()
 	ann.WaitUntil(`$$("nav .away").length === 2`)
 	harness.Check(t, syscall.Kill(project.backendPID(), syscall.SIGKILL))
@@ -102,9 +105,11 @@ func (p *starterProject) command(name string, args ...string) *exec.Cmd {
 
 func (p *starterProject) run(name string, args ...string) {
 	p.t.Helper()
+	start := time.Now()
 	if out, err := p.command(name, args...).CombinedOutput(); err != nil {
 		p.t.Fatalf("%s %q: %v\n%s", name, args, err, out)
 	}
+	p.t.Logf("%s %q took %v", name, args, time.Since(start))
 }
 
 // A teammate's clone has no copy of the program. A missing file in TRUNKLINE takes the same path, whatever is in PATH.
