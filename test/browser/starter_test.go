@@ -41,7 +41,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	ann.WaitUntil(`!globalThis.beforeReload`)
 	ann.WaitText("h2", "Your turn") // she still has her seat, and her join has followed the commit of the last move
 	if !project.stores(first) {
-		t.Errorf("the store has no folder for match %s", first)
+		t.Errorf("the store has no record of match %s", first)
 	}
 
 	// Bob leaves and Ann moves after the backend has handled its last event.
@@ -150,9 +150,13 @@ func (p *starterProject) edit(name, from, to string) {
 	harness.WaitFor(p.t, "the backend to restart", func() bool { return p.backendPID() != before })
 }
 
+// stores reports whether a record of the room has a game. A deleted room keeps only a tombstone.
 func (p *starterProject) stores(room string) bool {
-	_, err := os.Stat(filepath.Join(p.dir, ".trunkline", "rooms", "room-"+room))
-	return err == nil
+	records, _ := filepath.Glob(filepath.Join(p.dir, ".trunkline", "rooms", "room-"+room, "*"))
+	return slices.ContainsFunc(records, func(path string) bool {
+		record, _ := os.ReadFile(path)
+		return strings.Contains(string(record), `"columns"`)
+	})
 }
 
 type starterWindow struct{ *harness.Tab }
