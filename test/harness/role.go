@@ -44,7 +44,7 @@ func Emit(e Event) {
 
 // StartRole runs role in a new process of the test binary. A nil host selects the test's own network namespace. If onEvent
 // is not nil, it receives the events that the role emits.
-func StartRole(t *testing.T, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
+func StartRole(t testing.TB, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
 	t.Helper()
 	self, err := os.Executable()
 	Check(t, err)
@@ -52,7 +52,7 @@ func StartRole(t *testing.T, host *faultnet.Host, name string, role Role, onEven
 }
 
 // StartRoleOf is like StartRole, but runs another test binary, such as that of an earlier release.
-func StartRoleOf(t *testing.T, binary string, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
+func StartRoleOf(t testing.TB, binary string, host *faultnet.Host, name string, role Role, onEvent func(Event)) *Process {
 	t.Helper()
 	fields, err := json.Marshal(role)
 	Check(t, err)

@@ -1,21 +1,26 @@
 // The JavaScript twin of alarmBackend in alarm_backend_test.go.
 
-import { serve, directoryBucket } from "../../sdk/js/backend/backend.js";
+import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
 
-const [nodes, secret, dir] = process.argv.slice(2);
+const [nodes, secret, dir, releaseAfter] = process.argv.slice(2);
+const emit = (event) => console.log(JSON.stringify(event));
 
-await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBucket(dir), releaseAfter: 200 }, {
+await serve({ nodes: nodes.split(","), secret, plain: true, store: directoryBucket(dir), releaseAfter: Number(releaseAfter) }, {
   load: (room) => room.data = { count: Number(room.saved ?? 0) },
+  message(room, session, data) {
+    room.setAlarm(Number(data));
+    session.send(data);
+  },
   request(room, request) {
-    const query = new URL(request.url).searchParams, at = Number(query.get("at"));
-    if (at) room.setAlarm(at);
+    const query = new URL(request.url).searchParams;
+    if (query.has("at")) room.setAlarm(Number(query.get("at")));
     if (query.has("delete")) room.delete();
     return new Response(String(room.data.count));
   },
   alarm(room) {
     room.data.count++;
-    console.log(JSON.stringify({ Op: "fired", Room: room.id, At: Date.now() * 1e6 + 1e3 }));
+    emit({ Op: "fired", Room: room.id, N: Date.now() });
   },
   save: (room) => String(room.data.count),
 }).ready;
-console.log(JSON.stringify({ Op: "attached" }));
+emit({ Op: "attached" });

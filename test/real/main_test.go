@@ -8,4 +8,4 @@ import (
 	"github.com/trunkline-edge/trunkline/test/harness"
 )
 
-func TestMain(m *testing.M) { harness.Main(m, new(counterBackend)) }
+func TestMain(m *testing.M) { harness.Main(m, new(counterBackend), new(alarmBackend)) }

@@ -1,0 +1,188 @@
+//go:build e2e
+
+package real
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/eventlog"
+	"github.com/trunkline-edge/trunkline/test/harness"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// alarmBackend counts each room's alarms, and emits "fired" with the Unix milliseconds in N. A message or ?at= sets the alarm.
+type alarmBackend struct {
+	Tunnels      []string
+	Secret, Dir  string
+	ReleaseAfter time.Duration
+}
+
+func setAlarm(r *sdk.Room, millis string) error {
+	at, _ := strconv.ParseInt(millis, 10, 64)
+	return r.SetAlarm(time.UnixMilli(at))
+}
+
+func (b *alarmBackend) Run() error {
+	backend, err := sdk.NewBackend(sdk.BackendConfig{
+		Addrs: b.Tunnels, Plain: true, Secret: sdk.Secret(b.Secret), Store: store.Dir(b.Dir), ReleaseAfter: b.ReleaseAfter,
+		OnAttached: func(string) { harness.Emit(harness.Event{Op: "attached"}) },
+	}, sdk.Handlers{
+		Load: func(r *sdk.Room) error {
+			r.Data, _ = strconv.Atoi(string(r.Saved()))
+			return nil
+		},
+		Message: func(r *sdk.Room, s *sdk.Session, data []byte) {
+			if setAlarm(r, string(data)) == nil {
+				s.Send(data)
+			}
+		},
+		Request: func(r *sdk.Room, w http.ResponseWriter, req *http.Request, _ sdk.Caller) {
+			var err error
+			if query := req.URL.Query(); query.Has("at") {
+				err = setAlarm(r, query.Get("at"))
+			} else if query.Has("delete") {
+				err = r.Delete()
+			}
+			if err != nil {
+				http.Error(w, err.Error(), http.StatusConflict)
+			}
+			fmt.Fprint(w, r.Data)
+		},
+		Alarm: func(r *sdk.Room, _ sdk.AlarmInfo) error {
+			r.Data = r.Data.(int) + 1
+			harness.Emit(harness.Event{Op: "fired", Room: r.ID().String(), N: int(time.Now().UnixMilli())})
+			return nil
+		},
+		Save: func(r *sdk.Room) ([]byte, error) { return fmt.Append(nil, r.Data), nil },
+	})
+	if err != nil {
+		return err
+	}
+	return backend.Run(context.Background())
+}
+
+// The values of ReleaseAfter.
+const soon, never = 200 * time.Millisecond, time.Hour
+
+var backendSDKs = []string{"go", "js"}
+
+// alarmApp is an app whose backends have one SDK, and share a store.
+type alarmApp struct {
+	harness.App
+	t               testing.TB
+	nodes           harness.Cluster
+	sdk, dir, token string
+	fired           eventlog.Log[harness.Event]
+	backends        []*harness.Process
+}
+
+func newAlarmApp(t testing.TB, nodes harness.Cluster, sdk string) *alarmApp {
+	return &alarmApp{App: harness.NewApp("alarms"), t: t, nodes: nodes, sdk: sdk, dir: t.TempDir()}
+}
+
+func (a *alarmApp) startBackend(releaseAfter time.Duration) (p *harness.Process) {
+	var attached eventlog.Log[bool]
+	onEvent := func(e harness.Event) {
+		if e.Op == "fired" {
+			a.fired.Add(e)
+		} else {
+			attached.Add(true)
+		}
+	}
+	if tunnels := a.nodes.TunnelAddrs(); a.sdk == "go" {
+		p = harness.StartRole(a.t, nil, "go-backend", &alarmBackend{tunnels, a.Secret, a.dir, releaseAfter}, onEvent)
+	} else {
+		cmd := exec.Command("node", "alarm_backend.mjs", strings.Join(tunnels, ","), a.Secret, a.dir, fmt.Sprint(releaseAfter.Milliseconds()))
+		p = harness.Start(a.t, "js-backend", cmd, func(line string) {
+			if e := new(harness.Event); json.Unmarshal([]byte(line), e) == nil {
+				onEvent(*e)
+			}
+		})
+	}
+	harness.WaitNext(a.t, "the backend to attach", &attached)
+	if a.token == "" {
+		a.token = a.IssueToken(a.t, a.nodes[0], "ann")
+	}
+	a.backends = append(a.backends, p)
+	return p
+}
+
+// post returns the room's count. It waits while the node limits the rate of new rooms.
+func (a *alarmApp) post(room wire.RoomID, query string) string {
+	node, header := a.nodes[int(room)%len(a.nodes)], http.Header{"Authorization": {"Bearer " + a.token}}
+	var status int
+	var body string
+	harness.Poll(harness.Timeout, func() bool {
+		status, body = node.Do(http.MethodPost, fmt.Sprintf("http://%s/room/%s?%s", node.Client, room, query), header, "")
+		return status != http.StatusTooManyRequests
+	})
+	if status != http.StatusOK {
+		a.t.Errorf("room %s, %q: %d %s", room, query, status, body)
+	}
+	return body
+}
+
+func (a *alarmApp) setAlarm(room wire.RoomID, at time.Time) time.Time {
+	a.post(room, fmt.Sprint("at=", at.UnixMilli()))
+	return time.UnixMilli(at.UnixMilli())
+}
+
+// status is empty if the room has neither a row nor a reminder.
+func (a *alarmApp) status(room wire.RoomID) string {
+	return a.nodes[0].Rooms(a.App)[room.String()].Status
+}
+
+// rest sets an alarm, and waits until the room is released. A room stays loaded near its alarm, so a slow machine needs a later one.
+func (a *alarmApp) rest(room wire.RoomID) time.Time {
+	for delay := 5 * time.Second; delay < harness.Timeout; delay *= 2 {
+		at := a.setAlarm(room, time.Now().Add(delay))
+		if harness.Poll(time.Until(at)-3*time.Second, func() bool { return a.status(room) == "resting" }) {
+			return at
+		}
+	}
+	a.t.Fatalf("room %s is not released", room)
+	return time.Time{}
+}
+
+// expectFired waits for one alarm of each room, and returns how late they were.
+func (a *alarmApp) expectFired(due map[wire.RoomID]time.Time) (lateness []time.Duration) {
+	seen := map[wire.RoomID]bool{}
+	for range len(due) {
+		e := harness.WaitNext(a.t, "an alarm", &a.fired)
+		room, _ := wire.ParseRoomID(e.Room)
+		at, isSet := due[room]
+		late := time.UnixMilli(int64(e.N)).Sub(at)
+		if !isSet || seen[room] || late < 0 {
+			a.t.Fatalf("room %s has fired %v after its time; alarm set: %v, fired before: %v", room, late, isSet, seen[room])
+		}
+		seen[room], lateness = true, append(lateness, late)
+	}
+	return lateness
+}
+
+// expectStoredOnce waits until the cluster has forgotten the rooms, ends the backends, and reads the store.
+func (a *alarmApp) expectStoredOnce(due map[wire.RoomID]time.Time) {
+	for room := range due {
+		harness.WaitFor(a.t, "the reminder's end", func() bool { return a.status(room) == "" })
+	}
+	for _, p := range a.backends {
+		p.Kill()
+	}
+	for room := range due {
+		_, state, err := store.Open(a.t.Context(), store.Dir(a.dir), room, wire.Epoch(math.MaxUint64))
+		if err != nil || string(state.Content) != "1" || state.Alarm.Time != 0 {
+			a.t.Errorf("room %s has the count %q and the alarm %v (%v), want 1 and none", room, state.Content, state.Alarm, err)
+		}
+	}
+}
