@@ -28,7 +28,7 @@ func NewApp(name string) App {
 var DevApp = App{"dev", "dev-secret", wire.AppIDOf("dev-secret").String()}
 
 // IssueToken issues a token for a user through the admin API.
-func (a App) IssueToken(t testing.TB, n *Node, user string) string {
+func (a App) IssueToken(t *testing.T, n *Node, user string) string {
 	t.Helper()
 	token, err := n.AdminAPI().MintToken(t.Context(), a.ID, admin.TokenRequest{User: user})
 	Check(t, err)

@@ -4,6 +4,8 @@ package real
 
 import (
 	"context"
+	"crypto/ed25519"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -14,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/admin"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
@@ -84,20 +87,29 @@ type alarmApp struct {
 	nodes           harness.Cluster
 	sdk, dir, token string
 	fired           eventlog.Log[harness.Event]
+	attached        eventlog.Log[bool]
 	backends        []*harness.Process
 }
 
 func newAlarmApp(t testing.TB, nodes harness.Cluster, sdk string) *alarmApp {
-	return &alarmApp{App: harness.NewApp("alarms"), t: t, nodes: nodes, sdk: sdk, dir: t.TempDir()}
+	app := harness.NewApp("alarms")
+	return &alarmApp{App: app, t: t, nodes: nodes, sdk: sdk, dir: t.TempDir(), token: serverToken(app)}
+}
+
+// serverToken may open many more new rooms in a second than a player's token.
+func serverToken(app harness.App) string {
+	encode, now := base64.RawURLEncoding.EncodeToString, time.Now().Unix()
+	claims := fmt.Appendf(nil, `{"sub":"ann","aud":%q,"iat":%d,"exp":%d,"server":true}`, app.ID, now, now+3600)
+	signed := encode([]byte(`{"alg":"EdDSA","typ":"JWT"}`)) + "." + encode(claims)
+	return signed + "." + encode(ed25519.Sign(wire.TokenKeyOf(app.Secret), []byte(signed)))
 }
 
 func (a *alarmApp) startBackend(releaseAfter time.Duration) (p *harness.Process) {
-	var attached eventlog.Log[bool]
 	onEvent := func(e harness.Event) {
 		if e.Op == "fired" {
 			a.fired.Add(e)
 		} else {
-			attached.Add(true)
+			a.attached.Add(true)
 		}
 	}
 	if tunnels := a.nodes.TunnelAddrs(); a.sdk == "go" {
@@ -110,10 +122,8 @@ func (a *alarmApp) startBackend(releaseAfter time.Duration) (p *harness.Process)
 			}
 		})
 	}
-	harness.WaitNext(a.t, "the backend to attach", &attached)
-	if a.token == "" {
-		a.token = a.IssueToken(a.t, a.nodes[0], "ann")
-	}
+	harness.WaitNext(a.t, "the backend to attach", &a.attached)
+	a.nodes.WaitAll("the app's key", func(n *harness.Node) bool { return len(n.Backends(a.App)) > 0 })
 	a.backends = append(a.backends, p)
 	return p
 }
@@ -138,10 +148,21 @@ func (a *alarmApp) setAlarm(room wire.RoomID, at time.Time) time.Time {
 	return time.UnixMilli(at.UnixMilli())
 }
 
-// status is empty if the room has neither a row nor a reminder.
-func (a *alarmApp) status(room wire.RoomID) string {
-	return a.nodes[0].Rooms(a.App)[room.String()].Status
+// rooms returns the status of each room that has a row or a reminder.
+func (a *alarmApp) rooms() map[string]string {
+	all := map[string]string{}
+	for _, filter := range []string{"", "&status=resting", ""} { // a room may change lists meanwhile
+		var list admin.RoomList
+		_, body := a.nodes[0].Do(http.MethodGet, "http://"+a.nodes[0].Admin+"/v1/rooms?app="+a.ID+filter, nil, "")
+		harness.Check(a.t, json.Unmarshal([]byte(body), &list))
+		for _, r := range list.Rooms {
+			all[r.Room] = r.Status
+		}
+	}
+	return all
 }
+
+func (a *alarmApp) status(room wire.RoomID) string { return a.rooms()[room.String()] }
 
 // rest sets an alarm, and waits until the room is released. A room stays loaded near its alarm, so a slow machine needs a later one.
 func (a *alarmApp) rest(room wire.RoomID) time.Time {
@@ -173,9 +194,7 @@ func (a *alarmApp) expectFired(due map[wire.RoomID]time.Time) (lateness []time.D
 
 // expectStoredOnce waits until the cluster has forgotten the rooms, ends the backends, and reads the store.
 func (a *alarmApp) expectStoredOnce(due map[wire.RoomID]time.Time) {
-	for room := range due {
-		harness.WaitFor(a.t, "the reminder's end", func() bool { return a.status(room) == "" })
-	}
+	harness.WaitFor(a.t, "the end of all rows and reminders", func() bool { return len(a.rooms()) == 0 })
 	for _, p := range a.backends {
 		p.Kill()
 	}

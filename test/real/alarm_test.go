@@ -4,7 +4,6 @@ package real
 
 import (
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"syscall"
@@ -83,15 +82,7 @@ func (a *alarmApp) pauseBackend() {
 	first.Signal(syscall.SIGSTOP)
 	a.expectFired(due)
 	first.Signal(syscall.SIGCONT)
-	harness.WaitFor(a.t, "the paused backend to return", func() bool {
-		connected := 0
-		for _, b := range a.nodes[0].Backends(a.App) {
-			if b.Connected {
-				connected++
-			}
-		}
-		return connected == 2
-	})
+	harness.WaitNext(a.t, "the paused backend to return", &a.attached)
 	a.expectStoredOnce(due)
 }
 
@@ -119,9 +110,7 @@ func (a *alarmApp) fireMany(n int) (lateness, responses []time.Duration) {
 	a.post(running, "")
 	stop := harness.RunEvery(a.t, 20*time.Millisecond, func(int) {
 		sent := time.Now()
-		if status, body := a.nodes[0].Get(fmt.Sprint("/room/", running), a.token); status != http.StatusOK {
-			a.t.Errorf("the running room has answered %d %s", status, body)
-		}
+		a.post(running, "")
 		responses = append(responses, time.Since(sent))
 	})
 	lateness = a.expectFired(due)
@@ -166,7 +155,7 @@ func TestAlarmsCostTwoLogEntriesAndSurviveARestart(t *testing.T) {
 // changeOften counts the log's entries from a room's first alarm to its release.
 func (a *alarmApp) changeOften(t *testing.T) {
 	const room, commits, perCommit = wire.RoomID(1), 20, 500
-	player := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: sdk.Token(a.token), Room: room.String()})
+	player := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: a.token, Room: room.String()})
 	harness.WaitFor(t, "the room's row", func() bool { return a.status(room) == "firm" })
 	before, at := a.nodes[0].Status().TableIndex, time.Now().Add(never)
 	for range commits {
