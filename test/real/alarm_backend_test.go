@@ -87,7 +87,6 @@ type alarmApp struct {
 	nodes           harness.Cluster
 	sdk, dir, token string
 	fired           eventlog.Log[harness.Event]
-	attached        eventlog.Log[bool]
 	backends        []*harness.Process
 }
 
@@ -105,11 +104,12 @@ func serverToken(app harness.App) string {
 }
 
 func (a *alarmApp) startBackend(releaseAfter time.Duration) (p *harness.Process) {
+	var attached eventlog.Log[bool]
 	onEvent := func(e harness.Event) {
 		if e.Op == "fired" {
 			a.fired.Add(e)
 		} else {
-			a.attached.Add(true)
+			attached.Add(true)
 		}
 	}
 	if tunnels := a.nodes.TunnelAddrs(); a.sdk == "go" {
@@ -122,7 +122,7 @@ func (a *alarmApp) startBackend(releaseAfter time.Duration) (p *harness.Process)
 			}
 		})
 	}
-	harness.WaitNext(a.t, "the backend to attach", &a.attached)
+	harness.WaitNext(a.t, "the backend to attach", &attached)
 	a.nodes.WaitAll("the app's key", func(n *harness.Node) bool { return len(n.Backends(a.App)) > 0 })
 	a.backends = append(a.backends, p)
 	return p
@@ -195,14 +195,24 @@ func (a *alarmApp) expectFired(due map[wire.RoomID]time.Time) (lateness []time.D
 
 // expectStoredOnce waits until the cluster has forgotten the rooms, ends the backends, and reads the store.
 func (a *alarmApp) expectStoredOnce(due map[wire.RoomID]time.Time) {
-	harness.WaitFor(a.t, "the end of all rows and reminders", func() bool { return len(a.rooms()) == 0 })
+	harness.Retry(a.t, harness.Timeout, func() error {
+		if rooms := a.rooms(); len(rooms) > 0 {
+			return fmt.Errorf("these rooms remain: %v", rooms)
+		}
+		return nil
+	})
 	for _, p := range a.backends {
 		p.Kill()
 	}
 	for room := range due {
-		_, state, err := store.Open(a.t.Context(), store.Dir(a.dir), room, wire.Epoch(math.MaxUint64))
-		if err != nil || string(state.Content) != "1" || state.Alarm.Time != 0 {
-			a.t.Errorf("room %s has the count %q and the alarm %v (%v), want 1 and none", room, state.Content, state.Alarm, err)
+		if state := a.stored(room); string(state.Content) != "1" || state.Alarm.Time != 0 {
+			a.t.Errorf("room %s has the count %q and the alarm %v, want 1 and none", room, state.Content, state.Alarm)
 		}
 	}
+}
+
+func (a *alarmApp) stored(room wire.RoomID) store.State {
+	_, state, err := store.Open(a.t.Context(), store.Dir(a.dir), room, wire.Epoch(math.MaxUint64))
+	harness.Check(a.t, err)
+	return state
 }

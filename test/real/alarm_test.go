@@ -4,7 +4,6 @@ package real
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"syscall"
 	"testing"
@@ -48,9 +47,6 @@ func (a *alarmApp) releaseAndDelete() {
 	a.rest(2)
 	a.post(2, "delete")
 	harness.WaitFor(a.t, "the deleted room's reminder to end", func() bool { return a.status(2) == "" })
-	if files, _ := os.ReadDir(a.dir); slices.ContainsFunc(files, func(f os.DirEntry) bool { return f.Name() == "room-2" }) {
-		a.t.Error("the deleted room still has its folder")
-	}
 	due := map[wire.RoomID]time.Time{1: a.rest(1), 3: a.setAlarm(3, time.Now())}
 	a.expectFired(due)
 	a.post(3, "delete")
@@ -60,6 +56,9 @@ func (a *alarmApp) releaseAndDelete() {
 	}
 	delete(due, 3)
 	a.expectStoredOnce(due)
+	if state := a.stored(2); state.Content != nil || state.Alarm.Time != 0 {
+		a.t.Errorf("the deleted room still has the count %q and the alarm %v", state.Content, state.Alarm)
+	}
 }
 
 // loadOnOneOfTwo returns the backend that has an empty room with an alarm.
@@ -82,7 +81,7 @@ func (a *alarmApp) pauseBackend() {
 	first.Signal(syscall.SIGSTOP)
 	a.expectFired(due)
 	first.Signal(syscall.SIGCONT)
-	harness.WaitNext(a.t, "the paused backend to return", &a.attached)
+	harness.WaitFor(a.t, "the paused backend to return", func() bool { return len(a.nodes[0].Backends(a.App)) == 2 })
 	a.expectStoredOnce(due)
 }
 
@@ -152,12 +151,13 @@ func TestAlarmsCostTwoLogEntriesAndSurviveARestart(t *testing.T) {
 	}
 }
 
-// changeOften counts the log's entries from a room's first alarm to its release.
+// changeOften counts the log's commands from a room's first alarm to its release. Even an idle leader adds entries without any.
 func (a *alarmApp) changeOften(t *testing.T) {
 	const room, commits, perCommit = wire.RoomID(1), 20, 500
 	player := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: a.token, Room: room.String()})
 	harness.WaitFor(t, "the room's row", func() bool { return a.status(room) == "firm" })
-	before, at := a.nodes[0].Status().TableIndex, time.Now().Add(never)
+	leader := a.nodes.WaitLeader()
+	before, at := leader.Metric("trunkline_table_commands_total"), time.Now().Add(never)
 	for range commits {
 		var sent []string
 		for range perCommit - 1 {
@@ -172,8 +172,8 @@ func (a *alarmApp) changeOften(t *testing.T) {
 	}
 	player.Stop()
 	harness.WaitFor(t, "the room's release", func() bool { return a.status(room) == "resting" })
-	if entries := a.nodes[0].Status().TableIndex - before; entries > 2 {
-		t.Errorf("%s: %d changes of an alarm added %d log entries", a.sdk, commits*perCommit, entries)
+	if entries := leader.Metric("trunkline_table_commands_total") - before; entries != 2 {
+		t.Errorf("%s: %d changes of an alarm added %v log entries", a.sdk, commits*perCommit, entries)
 	}
 }
 
