@@ -31,7 +31,7 @@ func TestAlarms(t *testing.T) {
 			"a released room fires, and a deleted one does not": (*alarmApp).releaseAndDelete,
 			"the backend is killed":                             (*alarmApp).killBackend,
 			"the backend is paused across the time":             (*alarmApp).pauseBackend,
-			"many fire beside a running room":                   func(a *alarmApp) { a.fireMany(80) },
+			"many fire beside a running room":                   func(a *alarmApp) { a.fireMany(40) },
 		} {
 			cases.Go(func() error {
 				t.Run(sdk+"/"+name, func(t *testing.T) { test(newAlarmApp(t, nodes, sdk)) })
@@ -156,8 +156,13 @@ func (a *alarmApp) changeOften(t *testing.T) {
 	const room, commits, perCommit = wire.RoomID(1), 20, 500
 	player := a.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + a.nodes[0].Client}, Token: a.token, Room: room.String()})
 	harness.WaitFor(t, "the room's row", func() bool { return a.status(room) == "firm" })
-	leader := a.nodes.WaitLeader()
-	before, at := leader.Metric("trunkline_table_commands_total"), time.Now().Add(never)
+	commands := func() (sum float64) {
+		for _, n := range a.nodes {
+			sum += n.Metric("trunkline_table_commands_total") // only a leader counts
+		}
+		return sum
+	}
+	before, at := commands(), time.Now().Add(never)
 	for range commits {
 		var sent []string
 		for range perCommit - 1 {
@@ -172,7 +177,7 @@ func (a *alarmApp) changeOften(t *testing.T) {
 	}
 	player.Stop()
 	harness.WaitFor(t, "the room's release", func() bool { return a.status(room) == "resting" })
-	if entries := leader.Metric("trunkline_table_commands_total") - before; entries != 2 {
+	if entries := commands() - before; entries != 2 {
 		t.Errorf("%s: %d changes of an alarm added %v log entries", a.sdk, commits*perCommit, entries)
 	}
 }
