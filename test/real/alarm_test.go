@@ -101,8 +101,9 @@ func (a *alarmApp) fireMany(n int) (lateness, responses []time.Duration) {
 		posts.Wait()
 	}
 	start, sample := time.Now(), min(n, 1000)
-	setAlarms(sample, start.Add(never)) // shows how long all rooms will take
-	first := time.Now().Add(time.Since(start)*time.Duration(2*n/sample) + 5*time.Second)
+	setAlarms(sample, start.Add(never))                                         // shows how long all rooms will take
+	perRoom := max(time.Since(start)/time.Duration(sample), 2*time.Millisecond) // a node admits 500 new rooms a second
+	first := time.Now().Add(perRoom*time.Duration(n)*3/2 + 5*time.Second)
 	setAlarms(n, first)
 	time.Sleep(time.Until(first) - 2*time.Second)
 	running := wire.RoomID(n + 1)
