@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -25,28 +26,30 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-// TestCSharpClient tests what the shared cases leave out.
+// TestCSharpClient tests what the shared cases leave out. A node checks tokens only every 15 s, so all cases wait at once, and
+// beside the shared cases.
 func TestCSharpClient(t *testing.T) {
 	t.Parallel()
-	testenv.NeedTools(t, dotNet.tool, mono.tool)
-	node, hosts := harness.NewLocalDev(t, "--token-ttl", "61s").Start(), &cSharpHosts{t: t}
+	testenv.NeedTools(t, cSharpTools...)
+	node := harness.NewLocalDev(t, "--token-ttl", "61s").Start()
+	var running sync.WaitGroup
+	defer running.Wait()
 	for _, runtime := range []cSharpRuntime{dotNet, mono} {
-		host := hosts.host(runtime, node.CAFile)
-		t.Run(runtime.tool, func(t *testing.T) {
-			t.Parallel()
-			if out, err := exec.Command(runtime.tool, runtime.program, "../../wire/testdata").CombinedOutput(); err != nil {
-				t.Errorf("unit tests: %v\n%s", err, out)
-			}
-			for name, test := range map[string]func(*cSharpGame){
-				"a guest stays the same user":           (*cSharpGame).renewsGuestLogin,
-				"tokens come from the game":             (*cSharpGame).asksForTokens,
-				"it resumes while the game never polls": (*cSharpGame).resumesWithoutPolling,
-				"it says why the room waits":            (*cSharpGame).reportsWaiting,
-				"it logs in with an ID token":           (*cSharpGame).logsInWithIDToken,
-			} {
-				t.Run(name, func(t *testing.T) { test(startCSharpGame(t, host, node)) })
-			}
-		})
+		host := startCSharpHost(t, runtime, node.CAFile)
+		if out, err := exec.Command(runtime.tool, runtime.program, "../../wire/testdata").CombinedOutput(); err != nil {
+			t.Errorf("unit tests on %s: %v\n%s", runtime.tool, err, out)
+		}
+		for name, test := range map[string]func(*cSharpGame){
+			"a guest stays the same user":           (*cSharpGame).renewsGuestLogin,
+			"tokens come from the game":             (*cSharpGame).asksForTokens,
+			"it resumes while the game never polls": (*cSharpGame).resumesWithoutPolling,
+			"it says why the room waits":            (*cSharpGame).reportsWaiting,
+			"it logs in with an ID token":           (*cSharpGame).logsInWithIDToken,
+		} {
+			running.Go(func() {
+				t.Run(runtime.tool+"/"+name, func(t *testing.T) { test(startCSharpGame(t, host, node)) })
+			})
+		}
 	}
 }
 
@@ -203,7 +206,6 @@ func (g *cSharpGame) logsInWithIDToken() {
 
 // Unity ignores each file and folder of a git package that lacks a .meta file, and warns about a .meta file without its asset.
 func TestUnityPackageIsComplete(t *testing.T) {
-	t.Parallel()
 	const root = "../../sdk/csharp"
 	guid, owners := regexp.MustCompile(`(?m)^guid: [0-9a-f]{32}$`), map[string]string{}
 	harness.Check(t, filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {

@@ -17,6 +17,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -28,11 +29,12 @@ type cSharpRuntime struct{ tool, program string }
 var (
 	dotNet = cSharpRuntime{"dotnet", "../../.build/csharp/bin/Trunkline.Tests/release_net8.0/Trunkline.Tests.dll"}
 	mono   = cSharpRuntime{"mono", "../../.build/csharp/bin/Trunkline.Tests/release_net48/Trunkline.Tests.exe"}
+
+	cSharpTools = []string{dotNet.tool, mono.tool} // the build needs both
 )
 
 func cSharpClientKind(name string, runtime cSharpRuntime, scheme string) clientKind {
-	// Both builds need the .NET SDK.
-	return clientKind{name: name, transport: "websocket", tools: []string{"dotnet", "mono"}, open: func(w *fixture, at destination) driver {
+	return clientKind{name: name, transport: "websocket", tools: cSharpTools, open: func(w *fixture, at destination) driver {
 		options := url.Values{"app": {at.app.ID}, "room": {at.room}, "token": {at.token}, "backendVersion": {at.backendVersion}}
 		for _, n := range at.nodes {
 			addr := n.Client
@@ -42,39 +44,24 @@ func cSharpClientKind(name string, runtime cSharpRuntime, scheme string) clientK
 			}
 			options.Add("node", scheme+"://"+addr)
 		}
-		return w.cSharp.host(runtime, at.nodes[0].CAFile).open(w.t, options)
+		return w.cSharp[runtime].open(w.t, options)
 	}}
 }
 
-// cSharpHosts starts one process for each runtime and certificate authority, because a runtime is slow to start.
-type cSharpHosts struct {
-	t     *testing.T
-	hosts map[string]*cSharpHost
-}
-
-func (all *cSharpHosts) host(runtime cSharpRuntime, caFile string) *cSharpHost {
-	ca, err := os.ReadFile(caFile)
-	harness.Check(all.t, err)
-	key := runtime.tool + string(ca)
-	if all.hosts == nil {
-		all.hosts = map[string]*cSharpHost{}
-	}
-	if all.hosts[key] == nil {
-		all.hosts[key] = startCSharpHost(all.t, runtime, ca)
-	}
-	return all.hosts[key]
-}
-
-// cSharpHost is a process that runs many players. Each line in either direction begins with a player's ID.
+// cSharpHost is a process that runs many players, because a runtime is slow to start. Each line in either direction begins with
+// a player's ID.
 type cSharpHost struct {
 	stdin   io.Writer
 	players sync.Map // maps an ID to its *cSharpPlayer
-	lastID  int
+	lastID  atomic.Int32
 }
 
-func startCSharpHost(t *testing.T, runtime cSharpRuntime, ca []byte) *cSharpHost {
+func startCSharpHost(t *testing.T, runtime cSharpRuntime, caFile string) *cSharpHost {
 	t.Helper()
-	_, err := os.Stat(runtime.program)
+	if _, err := os.Stat(runtime.program); err != nil {
+		t.Fatalf("%v; run `make csharp`", err)
+	}
+	ca, err := os.ReadFile(caFile)
 	harness.Check(t, err)
 	block, _ := pem.Decode(ca)
 	certificate, err := x509.ParseCertificate(block.Bytes)
@@ -98,8 +85,7 @@ func startCSharpHost(t *testing.T, runtime cSharpRuntime, ca []byte) *cSharpHost
 
 // open starts a player with the options of testdata/csharp/Player.cs.
 func (h *cSharpHost) open(t *testing.T, options url.Values) *cSharpPlayer {
-	h.lastID++
-	p := &cSharpPlayer{stdin: h.stdin, id: fmt.Sprint(h.lastID)}
+	p := &cSharpPlayer{stdin: h.stdin, id: fmt.Sprint(h.lastID.Add(1))}
 	p.in = p
 	h.players.Store(p.id, p)
 	harness.Check(t, p.command("open "+options.Encode()))

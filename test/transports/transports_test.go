@@ -34,7 +34,7 @@ type fixture struct {
 	t      *testing.T
 	nodes  harness.Cluster
 	page   *harness.Page // nil without Chromium
-	cSharp *cSharpHosts
+	cSharp map[cSharpRuntime]*cSharpHost
 }
 
 // layout lists the nodes that a backend and its clients try, in order.
@@ -44,6 +44,7 @@ type layout struct {
 }
 
 func TestEveryClientOnEveryTransport(t *testing.T) {
+	t.Parallel()
 	var installed []clientKind
 	for _, k := range clients {
 		if testenv.HasTools(t, k.tools...) {
@@ -55,7 +56,12 @@ func TestEveryClientOnEveryTransport(t *testing.T) {
 		page = harness.OpenPage(t)
 	}
 	shared, alone := harness.NewCluster(t, 3, harness.NewLocalDev).Start(), harness.NewCluster(t, 1, harness.NewLocalDev).Start()
-	cSharp := &cSharpHosts{t: t}
+	cSharp := map[cSharpRuntime]*cSharpHost{}
+	if testenv.HasTools(t, cSharpTools...) {
+		for _, runtime := range []cSharpRuntime{dotNet, mono} {
+			cSharp[runtime] = startCSharpHost(t, runtime, alone[0].CAFile) // all dev nodes share one CA
+		}
+	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			w, layouts := &fixture{t, shared, page, cSharp}, map[string]layout{}

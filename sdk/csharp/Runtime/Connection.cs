@@ -111,7 +111,7 @@ namespace Trunkline
             }
             catch (Exception error) // the socket's types differ by runtime
             {
-                var text = error is InvalidDataException ? "Invalid frame from the node: " + error.Message : "The connection to the node broke";
+                var text = error is InvalidDataException ? "Invalid frame from the node: " + error.Message : CloseReason.BrokenText;
                 reason = new CloseReason(CloseReason.Broken, text);
             }
             lock (session.Lock) End(reason);

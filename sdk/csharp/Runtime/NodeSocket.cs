@@ -69,7 +69,7 @@ namespace Trunkline
                 var text = socket.CloseStatusDescription;
                 // .NET reports a close frame without a code as 1000. Only the node's own Close frame ends a session normally.
                 var code = socket.CloseStatus is null or WebSocketCloseStatus.NormalClosure ? CloseReason.Broken : (int)socket.CloseStatus;
-                return new CloseReason(code, string.IsNullOrEmpty(text) ? "The connection to the node broke" : text);
+                return new CloseReason(code, string.IsNullOrEmpty(text) ? CloseReason.BrokenText : text);
             }
             into.Advance(result.Count);
             return null;

@@ -18,6 +18,7 @@ namespace Trunkline
         private readonly Session session;
         private RoomState state;
         private volatile bool leaving;
+        private volatile bool disposed;
 
         /// <summary>Starts to connect. Handlers that are added before the first <see cref="Poll"/> miss nothing.</summary>
         /// <exception cref="ArgumentException">An option is invalid.</exception>
@@ -84,6 +85,7 @@ namespace Trunkline
         {
             for (var left = inbox.Count; left > 0 && inbox.TryTake(out var next); left--)
             {
+                if (disposed && next.Kind != EventKind.State) continue;
                 switch (next.Kind)
                 {
                     case EventKind.Message: MessageReceived?.Invoke(next.Message); break;
@@ -123,17 +125,17 @@ namespace Trunkline
             }
         }
 
-        /// <summary>Waits up to 5 s for the backend to handle all messages, and then leaves the room. It needs no <see cref="Poll"/>.</summary>
+        /// <summary>Waits up to 5 s for the backend to handle all messages, and then leaves the room. It needs no Poll.</summary>
         public Task CloseAsync()
         {
             leaving = true;
             lock (session.Lock) return session.CloseAsync();
         }
 
-        /// <summary>Leaves the room without waiting for the backend.</summary>
+        /// <summary>Leaves the room without waiting for the backend. Poll then delivers no more messages.</summary>
         public void Dispose()
         {
-            leaving = true;
+            leaving = disposed = true;
             lock (session.Lock) session.Dispose();
         }
 
