@@ -43,7 +43,7 @@ type fakePlacer struct {
 	beforePlace, afterPlace func()
 	failedPlacements        atomic.Int32 // how many further calls of Place fail
 
-	leaderless    atomic.Bool  // makes Barrier, EndBackend and Release fail
+	leaderless    atomic.Bool  // makes Barrier, EndBackend, Transfer and the releases fail
 	loseReplies   atomic.Bool  // Register and Confirm commit but return an error
 	registerDelay atomic.Int64 // a time.Duration that Register sleeps before it commits
 
@@ -222,7 +222,7 @@ func (p *fakePlacer) RequireVersion(_ context.Context, app wire.AppID, id wire.R
 }
 
 func (p *fakePlacer) ReleaseAttached(ctx context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen) error {
-	if p.table.Level() < placement.TransferLevel {
+	if p.table.Level() < placement.TransferLevel || p.leaderless.Load() {
 		return p.Release(ctx, app, id, epoch)
 	}
 	return p.resultError(p.apply(&placement.ReleaseAttached{Release: placement.Release{App: app, Room: id, Epoch: epoch}, Gen: gen}))
@@ -246,6 +246,9 @@ func (p *fakePlacer) Rest(_ context.Context, app wire.AppID, id wire.RoomID, epo
 }
 
 func (p *fakePlacer) Transfer(_ context.Context, app wire.AppID, id wire.RoomID, epoch wire.Epoch, gen wire.Gen, to wire.BackendID) error {
+	if p.leaderless.Load() {
+		return placement.ErrUnknown
+	}
 	return p.resultError(p.apply(&placement.Transfer{App: app, Room: id, Expect: epoch, To: to, Gen: gen}))
 }
 

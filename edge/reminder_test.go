@@ -112,6 +112,10 @@ func TestReminderIsEchoedAfterItsCommitAndBeforeTheRelease(t *testing.T) {
 
 func TestLateReleaseCannotPostponeTheReminderOfALoadedRoom(t *testing.T) {
 	withReminders(t, func(_ *testing.T, m reminderFixture) {
+		app, _ := m.placer.table.App(room7.App)
+		set := placement.SetApp{App: app.ID, Expect: app.Version, Secrets: app.Secrets}
+		set.Settings.ServeWithoutQuorum = true // the room of any other app would stay frozen
+		m.placer.apply(set.Command())
 		m.hold()
 		m.placer.leaderless.Store(true)
 		m.rest(5000)

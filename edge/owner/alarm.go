@@ -29,7 +29,7 @@ type alarmState struct {
 
 	holding chan struct{} // closed when the hold that is being committed has ended; otherwise nil
 	resting bool          // a release with a time is being committed
-	// restMayCommit means that such a release has failed. It could still reach the log, so the table's held reminder is no proof.
+	// restMayCommit means that settleRelease has given up on one. It could still reach the log, so a held reminder is no proof.
 	restMayCommit bool
 }
 
@@ -171,7 +171,7 @@ func (t *Tunnel) prepareRest(id wire.RoomID, epoch wire.Epoch, at int64) func(co
 			case <-ctx.Done():
 			}
 		}
-		err := t.env.Placer.Rest(ctx, t.backend.App, id, epoch, t.Gen, at)
+		err := t.settleRelease(ctx, id, epoch, func() error { return t.env.Placer.Rest(ctx, t.backend.App, id, epoch, t.Gen, at) })
 		t.alarms.ifKnown(id, epoch, func(a *alarmState) { a.resting, a.restMayCommit = false, true })
 		t.answerRelease(id, epoch, err)
 	}

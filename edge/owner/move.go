@@ -90,23 +90,34 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	if <-m.decided; m.err != nil {
 		return m.err
 	}
-	defer h.room.Update(func() {
+	return h.reassign(ctx, m, q, handover, handOver)
+}
+
+// reassign ends a move whose room the backend has released.
+func (h *Host) reassign(ctx context.Context, m *move, q MoveRequest, handover Handover, handOver func(context.Context, Handover) error) error {
+	o := h.owner
+	unfreeze := func() {
 		h.endMove()
 		h.room.Unfreeze(nil)
-	})
+	}
 	handover.Handled, handover.Probe = m.handled.entries, false
 	if len(handover.Handled) == 0 { // the backend may never have loaded the room
 		handover.Handled = o.handovers.take(q.Key, h.backend.id)
 	}
-	if err = handOver(ctx, handover); err == nil {
+	err := handOver(ctx, handover)
+	if err == nil {
 		err = o.env.Placer.Transfer(ctx, q.App, q.ID, q.Epoch, m.tunnel.Gen, q.To)
 	}
 	if err != nil {
-		m.tunnel.release(ctx, q.ID, q.Epoch)
+		o.env.Go(func(ctx context.Context) { // the release also fences the transfer, and may have to wait for a quorum
+			defer h.room.Update(unfreeze)
+			m.tunnel.release(ctx, q.ID, q.Epoch)
+		})
 		return fmt.Errorf("the room was saved, but any backend may load it: %w", err)
 	}
 	m.tunnel.Conn.Downlink(q.ID, q.Epoch).Released()
 	m.tunnel.Conn.Flush()
+	h.room.Update(unfreeze)
 	return nil
 }
 

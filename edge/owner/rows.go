@@ -147,23 +147,6 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	}
 }
 
-// release commits the release of a room and sends the result to the backend.
-func (t *Tunnel) release(ctx context.Context, id wire.RoomID, epoch wire.Epoch) {
-	t.answerRelease(id, epoch, t.env.Placer.ReleaseAttached(ctx, t.backend.App, id, epoch, t.Gen))
-}
-
-func (t *Tunnel) answerRelease(id wire.RoomID, epoch wire.Epoch, err error) {
-	if err != nil {
-		t.env.LogFailedProposal("release", t.backend.App, id, err)
-		t.Disown(id, epoch)
-		return
-	}
-	t.alarms.forget(id, epoch)
-	t.env.Stats.RoomsReleased.Add(1)
-	t.Conn.Downlink(id, epoch).Released()
-	t.Conn.Flush()
-}
-
 // untaint records that the backend has dropped its stale copy of a room that has moved.
 func (t *Tunnel) untaint(id wire.RoomID, row room.Row) {
 	if row.Taint != t.backend.Name {

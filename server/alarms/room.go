@@ -11,7 +11,8 @@ const (
 	// The pause between a room's wakes doubles. Successful ones count too, because an alarm may crash each backend that loads its room.
 	minPause = 100 * time.Millisecond
 	maxPause = 5 * time.Minute
-	// A loaded room is woken again after recheckAfter, because a release that fails unloads it without a trace in the table.
+	// A loaded room is woken again after recheckAfter, because an app that serves without a quorum may unload it without a trace in the
+	// table.
 	recheckAfter  = time.Minute
 	recheckSpread = 10 * time.Second
 

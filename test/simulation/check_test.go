@@ -17,8 +17,7 @@ import (
 // An app that serves without a quorum gives up I2* and the leases of its backends, and keeps the rest.
 //
 //	I1          The epochs of the frames that a node or a backend accepts never fall.
-//	I2*         No backend can run a room's handlers after the room was loaded in a later epoch, unless its node has given up
-//	            waiting for the release of the earlier one.
+//	I2*         No backend can run a room's handlers after the room was loaded in a later epoch.
 //	I2          The epochs of a room's records never fall. A commit fails if it starts after a later epoch has opened the room.
 //	I3          Every acknowledged message is stored once and in order. All commits and loads belong to one history.
 //	I4          Replicas return the same results, and have the same hash at the same index.
@@ -45,8 +44,7 @@ type roomHistory struct {
 	newest  file       // the record with the highest number
 	stored  [clientCount]uint64
 
-	state         store.State // what the next opener would load
-	mayBeReleased wire.Epoch  // the last epoch whose release has had an unknown outcome
+	state store.State // what the next opener would load
 }
 
 func (p *process) checkEpoch(c *channel) {
@@ -65,9 +63,6 @@ func (w *world) checkHandlers() {
 			}
 			if w.serves {
 				b.reach("two copies of a serving app's room run")
-				continue
-			}
-			if r.epoch <= w.rooms[r.id].mayBeReleased { // the late release removes the row of a room that was loaded again
 				continue
 			}
 			if w.clocksAreGood() {

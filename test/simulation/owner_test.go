@@ -283,11 +283,12 @@ func (n *node) roomReleased(t *tunnel, room wire.RoomID, epoch wire.Epoch, rest 
 		t.evict(room, epoch)
 	}
 	release := &placement.ReleaseAttached{Release: placement.Release{App: app, Room: room, Epoch: epoch}, Gen: t.gen}
+	command := func() placement.Command { return release }
 	switch {
 	case to == 0 && rest != nil:
 		n.rest(t, release, *rest, finish)
 	case to == 0:
-		n.propose(release, finish)
+		n.settleRelease(t, release, command, finish)
 	default:
 		n.propose(&placement.Transfer{App: app, Room: room, Expect: epoch, To: to, Gen: t.gen}, func(r placement.Result) {
 			if r.Outcome == placement.Done {
@@ -295,7 +296,7 @@ func (n *node) roomReleased(t *tunnel, room wire.RoomID, epoch wire.Epoch, rest 
 				finish(r)
 			} else {
 				n.reach("a move fails after the release")
-				n.propose(release, finish)
+				n.settleRelease(t, release, command, finish)
 			}
 		})
 	}

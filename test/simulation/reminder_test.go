@@ -61,14 +61,29 @@ func (n *node) rest(t *tunnel, release *placement.ReleaseAttached, at int64, don
 		state.afterHold = func() { n.rest(t, release, at, done) }
 		return
 	}
-	n.proposeBriefly(&placement.Rest{ReleaseAttached: *release, At: at, Seen: n.table.Index()}, func(r placement.Result) {
+	command := func() placement.Command {
+		return &placement.Rest{ReleaseAttached: *release, At: at, Seen: n.table.Index()}
+	}
+	n.settleRelease(t, release, command, func(r placement.Result) {
 		if r == (placement.Result{}) {
 			n.reach("a rest has an unknown outcome", uint64(release.Room))
-			state.restMayCommit, n.w.rooms[release.Room].mayBeReleased = release.Epoch, release.Epoch
+			state.restMayCommit = release.Epoch
 		} else if r.Outcome == placement.Done {
 			n.reach("a room rests", uint64(release.Room), uint64(at))
 		}
 		done(r)
+	})
+}
+
+// settleRelease repeats a release until no attempt can remove the row any more, unless the app serves without a quorum.
+func (n *node) settleRelease(t *tunnel, release *placement.ReleaseAttached, command func() placement.Command, done func(placement.Result)) {
+	n.proposeBriefly(command(), func(r placement.Result) {
+		if r != (placement.Result{}) || n.w.serves || !n.isCurrent(t.id, t.gen) || !n.serves(t, release.Room, release.Epoch) {
+			done(r)
+			return
+		}
+		n.reach("a release is repeated", uint64(release.Room))
+		n.settleRelease(t, release, command, done)
 	})
 }
 
@@ -77,7 +92,7 @@ func (n *node) proposeBriefly(command placement.Command, done func(placement.Res
 	w := n.w
 	p := &proposal{attempts: pick(w, 1, 3), done: done, commands: func(*node) []placement.Command { return []placement.Command{command} }}
 	if w.isRisky(1) {
-		n.reach("a proposal for a reminder arrives late")
+		n.reach("a hold or a release arrives late")
 		w.after(w.between(0, 4*time.Second), func() {
 			leader := w.leader
 			leader.after(0, func() { leader.handleProposal(n, p) })

@@ -1,0 +1,53 @@
+package edge
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/placement"
+)
+
+// A failed proposal may still commit. It would then free the room for a second backend while the first one runs it again.
+func TestRoomStaysFrozenUntilItsReleaseHasAResult(t *testing.T) {
+	for name, release := range map[string]func(reminderFixture){
+		"release": func(m reminderFixture) { m.release(0, 0) },
+		"rest":    func(m reminderFixture) { m.rest(5000) },
+		"failed move": func(m reminderFixture) {
+			result := m.start(0)
+			m.expect(0, "store 7")
+			m.release(0, 0)
+			m.expectResult(result, "the room was saved")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withReminders(t, func(t *testing.T, m reminderFixture) {
+				m.placer.leaderless.Store(true)
+				release(m)
+				m.join(plainJoin, "ann")
+				time.Sleep(time.Second)
+				synctest.Wait()
+				m.expect(0, "")
+				m.placer.leaderless.Store(false)
+				time.Sleep(time.Second)
+				synctest.Wait()
+				if row := m.row(); row.Epoch <= m.epoch {
+					t.Errorf("got the row %+v, want ann's room in a later epoch than %d", row, m.epoch)
+				}
+			})
+		})
+	}
+}
+
+func TestReleaseIsNotRepeatedForABackendThatIsGone(t *testing.T) {
+	withReminders(t, func(_ *testing.T, m reminderFixture) {
+		m.hold()
+		m.placer.leaderless.Store(true)
+		m.rest(5000)
+		m.placer.apply(&placement.MarkGone{Backend: m.ids[0], Gen: m.row().Gen})
+		m.placer.leaderless.Store(false)
+		time.Sleep(time.Second)
+		synctest.Wait()
+		m.expectReminder("held")
+	})
+}
