@@ -24,7 +24,7 @@ func TestRoomStaysFrozenUntilItsReleaseHasAResult(t *testing.T) {
 			withReminders(t, func(t *testing.T, m reminderFixture) {
 				m.placer.leaderless.Store(true)
 				release(m)
-				m.join(plainJoin, "ann")
+				go func() { _, _ = m.clients.r.Join(m.clients.ctx, plainJoin(secret, 7, "ann", &fakeOut{})) }()
 				time.Sleep(time.Second)
 				synctest.Wait()
 				m.expect(0, "")
