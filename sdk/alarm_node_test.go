@@ -161,6 +161,8 @@ func (f *alarmFixture) handlers() Handlers {
 			body, _ := io.ReadAll(req.Body)
 			if req.URL.Path == "/detach" {
 				detachFunc(req, func(http.ResponseWriter, *http.Request) { f.obey(r, string(body)) })
+			} else if req.URL.Path == "/reject" {
+				w.WriteHeader(http.StatusNotFound)
 			} else {
 				f.obey(r, string(body))
 			}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestDeletedRoomClosesItsSessionsAndStartsEmpty(t *testing.T) {
@@ -15,6 +16,16 @@ func TestDeletedRoomClosesItsSessionsAndStartsEmpty(t *testing.T) {
 		f.epoch++
 		f.send(post("/", "c")).expect("200")
 		f.until(3*sec, `load ""`, `commit "" none`, `commit "c" none`)
+	})
+}
+
+func TestStrangerCannotBringADeletedRoomBack(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		f.started("a 1h")("delete")
+		f.until(2*sec, "deleted", "acked 1 2", "close 1 4000 Room deleted", "rest none", "released")
+		f.epoch++
+		f.send(testRequest{line: "GET /reject", flags: wire.RequestAnonymous}).expect("404")
+		f.until(3*sec, `load ""`, "released")
 	})
 }
 

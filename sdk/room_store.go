@@ -50,7 +50,7 @@ type storedRoom struct {
 	epoch  wire.Epoch
 	log    *slog.Logger
 
-	unwanted *atomic.Bool // the room has admitted no one, so the store gets no new folder
+	unwanted *atomic.Bool // the room has admitted no one, so the store gets no first commit
 	required bool         // overrides unwanted
 
 	deleting *atomic.Bool // Room.Delete was called
@@ -149,7 +149,7 @@ func (st *storedRoom) save() error {
 		return errAbandoned
 	} else if st.deleting.Load() {
 		return st.delete()
-	} else if st.writer == nil && st.unwanted.Load() && !st.required {
+	} else if st.committed.Content == nil && st.unwanted.Load() && !st.required {
 		st.dirty = false
 		return nil
 	}
