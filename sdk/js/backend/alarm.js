@@ -61,7 +61,7 @@ export class RoomAlarm {
   /** Restarts the timer. It ends by itself when the room leaves. */
   schedule() {
     clearTimeout(this.#timer);
-    if (!this.current || !this.#room.canSend || this.#queued) return;
+    if (!this.current || !this.#room.canSend || this.#queued || !this.#router.handlers.alarm) return;
     this.#timer = setTimeout(() => {
       if (this.#left > 0) return this.schedule();
       this.#queued = true;
@@ -75,6 +75,10 @@ export class RoomAlarm {
   /** Runs the handler if the alarm is due, and commits its changes. Only a task of the room may call it. */
   async fire() {
     const room = this.#room, { stored } = room, { handlers, lease } = this.#router;
+    if (!handlers.alarm) { // the alarm stays for a backend that has the handler
+      if (this.current) this.#router.log.error(`trunkline: room ${room.api.id} has an alarm, but the backend has no handler alarm; add it`);
+      return;
+    }
     if (!stored || this.#left > 0) return this.schedule();
     await stored.saveWithRetries(); // a failure of the handler must not lose earlier changes
     while (room.paused) await lease.renewed(room.lifetime.signal);
@@ -85,7 +89,6 @@ export class RoomAlarm {
     stored.markDirty();
     let content;
     try {
-      if (!handlers.alarm) throw new Error("the room has a stored alarm, but the backend has no handler alarm; add it");
       await handlers.alarm(room.api, { retries: alarm.retries });
       if (!room.deletion) content = await stored.content(); // changes that `save` rejects make a failed run too
     } catch (error) {

@@ -220,6 +220,17 @@ test("a failing alarm runs seven times, and none of its changes is stored", asyn
   assert.match(world.log, /dropping the alarm of room 2, because its handler has failed 7 times/);
 });
 
+test("a backend without the handler alarm keeps the room and its alarm", async (t) => {
+  const world = new World(t);
+  await world.rest(0);
+  const backend = world.backend({ alarm: undefined });
+  await backend.join();
+  await backend.message((room) => room.data++);
+  await world.pass(5000);
+  assert.deepEqual(world.take(), ["hold", "commit 1 @0"]);
+  assert.equal(world.log.match(/no handler alarm/g).length, 1);
+});
+
 test("a failing alarm keeps the changes before it", async (t) => {
   const { world, room } = await joined(t, { alarm: () => assert.fail() });
   await room.do(() => (room.data = 7, setTo(10)(room)));
