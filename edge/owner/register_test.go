@@ -2,6 +2,7 @@ package owner
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"log/slog"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -84,7 +86,9 @@ func TestPanicWhileRegisteringEndsItsConnectionOnly(t *testing.T) {
 		if _, err := io.WriteString(theirs, `{"appSecret":"secret","storeId":"a"}`); err != nil {
 			t.Fatal(err)
 		}
-		reg, _, reason := o.readRegistration(t.Context(), ours, nil)
+		raw := pipe.NewConn(ours, o.pipeOptions())
+		defer raw.Close()
+		reg, _, reason := o.readRegistration(t.Context(), raw, func(context.Context) (net.Conn, string) { return raw, "" })
 		if reason != "" {
 			_, _ = io.ReadAll(theirs) // returns when the node closes the connection
 		}
