@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -45,6 +46,9 @@ func TestCSharpClient(t *testing.T) {
 			"it resumes while the game never polls": (*cSharpGame).resumesWithoutPolling,
 			"it says why the room waits":            (*cSharpGame).reportsWaiting,
 			"it logs in with an ID token":           (*cSharpGame).logsInWithIDToken,
+			"an expired guest stays the same user":  (*cSharpGame).renewsExpiredLogin,
+			"a forgotten guest logs in again":       (*cSharpGame).replacesForgottenLogin,
+			"a banned guest stops trying":           (*cSharpGame).stopsWhenBanned,
 		} {
 			running.Go(func() {
 				t.Run(runtime.tool+"/"+name, func(t *testing.T) { test(startCSharpGame(t, host, node)) })
@@ -92,7 +96,7 @@ func (g *cSharpGame) open(addr string, options url.Values) {
 }
 
 func (g *cSharpGame) token(lifetime time.Duration) string {
-	token, err := sdk.IssueToken(sdk.Secret(g.app.Secret), sdk.UserToken{App: g.app.ID, User: "ann", Lifetime: lifetime})
+	token, err := sdk.IssueToken(sdk.Secret(g.app.Secret), sdk.UserToken{App: g.app.ID, User: "ann", Name: "ann", Lifetime: lifetime})
 	harness.Check(g.t, err)
 	return token
 }
@@ -201,6 +205,56 @@ func (g *cSharpGame) logsInWithIDToken() {
 	g.open(g.node.Client, url.Values{"node": {login.URL}, "idToken": {"a.b.c"}})
 	if e := g.await("connected"); e.Node != 1 {
 		g.t.Errorf("got %v, want the second node", e)
+	}
+}
+
+// openExpiredGuest starts a player whose first token has expired, as after a phone's sleep. A stand-in answers the logins and the
+// renewal, and any later login is the user "stranger".
+func (g *cSharpGame) openExpiredGuest(renewalStatus int, renewal string) {
+	expired := g.token(-time.Hour)
+	stranger, err := sdk.IssueToken(sdk.Secret(g.app.Secret), sdk.UserToken{App: g.app.ID, User: "eve", Name: "stranger", Lifetime: time.Hour})
+	harness.Check(g.t, err)
+	var logins atomic.Int32
+	login := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case strings.HasSuffix(r.URL.Path, "/renew"):
+			w.WriteHeader(renewalStatus)
+			fmt.Fprint(w, renewal)
+		case !strings.HasSuffix(r.URL.Path, "/login/anonymous"):
+			http.NotFound(w, r)
+		case logins.Add(1) == 1:
+			fmt.Fprintf(w, `{"token": %q}`, expired)
+		default:
+			fmt.Fprintf(w, `{"token": %q}`, stranger)
+		}
+	}))
+	g.t.Cleanup(login.Close)
+	g.open(g.node.Client, url.Values{"node": {login.URL}, "renewable": {""}})
+}
+
+func (g *cSharpGame) wantUser(want string) {
+	g.t.Helper()
+	g.echo()
+	if got := g.joins.All()[0].Name; got != want {
+		g.t.Errorf("the player has joined as %s, want %s", got, want)
+	}
+}
+
+func (g *cSharpGame) renewsExpiredLogin() {
+	g.openExpiredGuest(http.StatusOK, fmt.Sprintf(`{"token": %q}`, g.token(time.Hour)))
+	g.wantUser("ann")
+}
+
+func (g *cSharpGame) replacesForgottenLogin() {
+	g.openExpiredGuest(http.StatusUnauthorized, `{"code": "not_renewable"}`)
+	g.wantUser("stranger")
+}
+
+func (g *cSharpGame) stopsWhenBanned() {
+	g.openExpiredGuest(http.StatusForbidden, `{"code": "banned"}`)
+	_, _, err := g.Wait(harness.Context(g.t), 0, func(e event) bool { return e.What == "closed" || e.What == "connected" })
+	if err != nil || g.count("connected") > 0 {
+		g.t.Errorf("got the events %v, want the room closed; error: %v", g.All(), err)
 	}
 }
 

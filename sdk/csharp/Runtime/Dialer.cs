@@ -51,6 +51,10 @@ namespace Trunkline
             {
                 token = await GetTokenAsync().ConfigureAwait(false);
             }
+            catch (LoginException error) when (error.Code == "banned")
+            {
+                return Fail(new CloseReason(CloseReason.Banned, error.Message));
+            }
             catch (Exception error) // GetToken may throw anything
             {
                 return Fail(CloseReason.OfHttpStatus((error as LoginException)?.Status ?? 0, "Cannot get a token: " + error.Message));
@@ -84,6 +88,7 @@ namespace Trunkline
             {
                 if (!session.TokenRejected && tokens.Current is { } current) return current;
             }
+            if (await tokens.TryKeepGuestAsync(ended).ConfigureAwait(false)) return tokens.Current!;
             var token = await tokens.ReplaceAsync(ended).ConfigureAwait(false);
             lock (session.Lock)
             {

@@ -38,6 +38,21 @@ namespace Trunkline
             return current = await next.ConfigureAwait(false);
         }
 
+        /// <summary>Renews the client's own login, which may have expired. Returns false if only a new login can help.</summary>
+        public async Task<bool> TryKeepGuestAsync(CancellationToken cancel)
+        {
+            if (!LogsIn || !options.Renewable || current == null) return false;
+            try
+            {
+                current = await login.RenewAsync(current, cancel).ConfigureAwait(false);
+                return true;
+            }
+            catch (LoginException error) when (error.Code is "not_renewable" or "not_found" or "login_disabled")
+            {
+                return false;
+            }
+        }
+
         /// <summary>Gets a new token for the same user. The node asks a minute before the expiry, which leaves time for retries.</summary>
         public async Task<string> RenewAsync(CancellationToken cancel)
         {
