@@ -25,6 +25,7 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.run("npm", "install", "--prefer-offline", "--no-audit", "--no-fund")
 	project.run("npm", "test")
 	project.run("npm", "run", "build") // also the type check of the template
+	project.checkHandlers()
 	project.checkCloneWithoutProgram()
 	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
@@ -110,6 +111,13 @@ func (p *starterProject) run(name string, args ...string) {
 		p.t.Fatalf("%s %q: %v\n%s", name, args, err, out)
 	}
 	p.t.Logf("%s %q took %v", name, args, time.Since(start))
+}
+
+func (p *starterProject) checkHandlers() {
+	script, err := os.ReadFile("testdata/starter.test.js")
+	harness.Check(p.t, err)
+	harness.Check(p.t, os.WriteFile(filepath.Join(p.dir, "starter.test.js"), script, 0o600))
+	p.run("node", "--import", "tsx", "starter.test.js")
 }
 
 // A teammate's clone has no copy of the program. A missing file in TRUNKLINE takes the same path, whatever is in PATH.

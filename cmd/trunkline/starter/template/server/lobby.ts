@@ -4,7 +4,7 @@ import type { LobbyView, Player } from "./game.ts";
 
 /** A match's whole listing, which has no players once it is over. The match's epoch and its count of reports give the order. */
 export type Report = { id: string; players: Player[]; epoch: string; count: number };
-export type Lobby = Record<string, Report & { expires?: number; heldUntil?: number }>;
+export type Lobby = Record<string, Report & { expires?: number; held?: { user: string; until: number } }>;
 const HOLD_MS = 5000, FORGET_MS = 600_000; // the token of a delayed report expires before the lobby forgets its match
 
 /** Reports whether the lobby has saved the report. */
@@ -17,17 +17,18 @@ export function sendReport(report: Report) {
 export function record(matches: Lobby, report: Report) {
   const old = matches[report.id];
   if (old && (old.epoch === report.epoch ? old.count >= report.count : BigInt(old.epoch) > BigInt(report.epoch))) return;
-  matches[report.id] = { ...report, heldUntil: old?.heldUntil, expires: report.players.length ? undefined : Date.now() + FORGET_MS };
+  matches[report.id] = { ...report, held: old?.held, expires: report.players.length ? undefined : Date.now() + FORGET_MS };
 }
 
 /** Returns the player's own match, or else holds a free seat for her, or else lists a new match until that reports itself. */
 export function find(matches: Lobby, player: Player) {
   const all = Object.values(matches), own = all.find(({ players }) => players.some(({ user }) => user === player.user));
   if (own) return own.id;
-  const open = all.find(({ players, heldUntil = 0 }) => players.length === 1 && players[0].online && heldUntil < Date.now());
+  const waiting = all.filter(({ players }) => players.length === 1 && players[0].online);
+  const open = waiting.find(({ held }) => held?.user === player.user) ?? waiting.find(({ held }) => !held || held.until < Date.now());
   const id = open?.id ?? `m${randomBytes(5).toString("hex")}`;
-  if (open) open.heldUntil = Date.now() + HOLD_MS;
-  else matches[id] = { id, players: [player], epoch: "0", count: 0, expires: Date.now() + HOLD_MS };
+  if (!open) matches[id] = { id, players: [player], epoch: "0", count: 0, expires: Date.now() + HOLD_MS };
+  else if (open.held?.user !== player.user) open.held = { user: player.user, until: Date.now() + HOLD_MS };
   return id;
 }
 

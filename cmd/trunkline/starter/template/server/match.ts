@@ -1,9 +1,9 @@
-import type { Handlers, Room } from "@trunkline/backend";
+import { CloseError, type Handlers, type Room } from "@trunkline/backend";
 import { type Game, type Player, type View, TURN_MS, end, newGame, play } from "./game.ts";
 import { sendReport } from "./lobby.ts";
 
 /** Only `game` is saved. `reported` is the last listing that the lobby has confirmed to this backend. */
-type Match = { game: Game; reports: number; reported?: string };
+type Match = { game: Game; notBefore: number; reports: number; reported?: string };
 
 // Presence is never saved: after a crash, nobody would run `leave` for a player who has gone meanwhile.
 const players = (room: Room<Match>): Player[] =>
@@ -16,13 +16,15 @@ const seatOf = (game: Game, user: string) => game.players.findIndex((player) => 
 function update(room: Room<Match>, reportAt = Date.now()) {
   const { game } = room.data, view = { ...game, players: players(room), now: Date.now() };
   for (const session of room.sessions) session.send(JSON.stringify({ ...view, seat: seatOf(game, session.user) } satisfies View));
-  room.setAlarm(isReported(room) ? game.deadline : reportAt);
+  room.setAlarm(Math.max(room.data.notBefore, isReported(room) ? game.deadline : reportAt));
 }
 
 export const match: Handlers<Match> = {
   load(room) {
-    room.data = { game: room.saved ? JSON.parse(String(room.saved)) : newGame(), reports: 0 };
-    update(room, Date.now() + 1000); // after a crash, the players and their waiting moves come first
+    if (!/^m[0-9a-f]{10}$/.test(room.id)) throw new CloseError(4600, "There is no such match"); // the page could not open it
+    const notBefore = room.saved ? Date.now() + 1000 : 0; // after a crash, the players and their waiting moves come first
+    room.data = { game: room.saved ? JSON.parse(String(room.saved)) : newGame(), notBefore, reports: 0 };
+    update(room, Date.now() + 1000);
   },
   save: (room) => JSON.stringify(room.data.game),
   join(room, { user, name }) {
