@@ -8,8 +8,8 @@ import (
 // Table describes a node's copy of the table.
 type Table struct {
 	Rooms        int    `table_rooms:"Rooms in the table."`
-	Reminders    int    `table_reminders:"Reminders to load a room for its alarm. A resting room has only its reminder in the table." labels:"room=placed"`
-	Resting      int    `labels:"room=resting"`
+	Reminders    int    `table_reminders:"Reminders to load a room for its alarm. A resting room has only its reminder in the table." labels:"state=placed"`
+	Resting      int    `labels:"state=resting"`
 	Apps         int    `table_apps:"Apps in the table."`
 	LiveBackends int    `table_backends:"Backends in the table, including disconnected ones that still have rooms." labels:"status=live"`
 	GoneBackends int    `labels:"status=gone"`
