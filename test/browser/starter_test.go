@@ -27,9 +27,14 @@ func TestStarterIsPlayedThroughAReloadACrashAndADeadline(t *testing.T) {
 	project.run("npm", "run", "build") // also the type check of the template
 	project.checkHandlers()
 	project.checkCloneWithoutProgram()
-	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev"), nil)
+	project.dev = harness.Start(t, "dev", project.command("npm", "run", "dev", "--", "--port", "0"), nil)
 	url, browser := project.lastPrinted(`Play at (\S+)`), harness.StartBrowser(t)
 	ann, bob := openStarter(t, browser, url), openStarter(t, browser, url)
+
+	// A phone can reach only the page's port, and must not read the node's data there.
+	ann.WaitUntil(`performance.getEntriesByType("resource").every(({ name }) => name.startsWith(location.origin))`)
+	harness.Check(t, os.WriteFile(filepath.Join(project.dir, ".trunkline", "rooms", "secret"), nil, 0o600))
+	ann.WaitUntil(`(() => { const r = new XMLHttpRequest(); r.open("GET", "/.trunkline/rooms/secret", false); r.send(); return r.status === 403 })()`)
 
 	first := pair(ann, bob)
 	ann.drop(0, 0)
@@ -100,7 +105,7 @@ func (p *starterProject) command(name string, args ...string) *exec.Cmd {
 	cmd := exec.Command(name, args...)
 	cmd.Dir = p.dir
 	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "TRUNKLINE") })
-	cmd.Env = append(cmd.Env, "PORT=0", "TRUNKLINE_BIND_ADDR="+p.ip, "XDG_CACHE_HOME="+harness.WorkDir)
+	cmd.Env = append(cmd.Env, "TRUNKLINE_BIND_ADDR="+p.ip, "XDG_CACHE_HOME="+harness.WorkDir)
 	return cmd
 }
 

@@ -1,9 +1,11 @@
-// Runs a Trunkline node, the backend and Vite. PORT sets the page's port, and variables such as TRUNKLINE_CLIENT_ADDR set the node's.
+// Runs a Trunkline node, the backend and Vite. --port sets the page's port, and --host opens the page to your network.
 import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync, watch } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
+import { parseArgs } from "node:util";
 import { createServer } from "vite";
 
+const { host, port } = parseArgs({ options: { host: { type: "boolean" }, port: { type: "string", default: "5173" } } }).values;
 const copy = `.trunkline/trunkline${process.platform === "win32" ? ".exe" : ""}`, portsFile = `.trunkline/ports-${process.pid}.json`;
 const program = process.env.TRUNKLINE ?? (existsSync(copy) ? copy : "trunkline");
 const flags = ["--data-dir", ".trunkline/node", "--ports-file", portsFile, "--drain", "0s", "--log-level", "warn"];
@@ -20,9 +22,11 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"]) process.on(signal, () => p
 while (!existsSync(portsFile)) await sleep(50);
 const ports: Record<string, string[]> = JSON.parse(readFileSync(portsFile, "utf8")), url = `http://${ports.client[0]}`;
 rmSync(portsFile);
-Object.assign(process.env, { NODE_URL: url, VITE_NODE_URL: url, APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
-const vite = await (await createServer({ clearScreen: false })).listen();
+Object.assign(process.env, { NODE_URL: url, VITE_NODE_URL: "/node", APP_SECRET: "dev-secret", STORE_DIR: ".trunkline/rooms" });
+const proxy = { "/node/": { target: url, ws: true, rewrite: (path: string) => path.slice("/node".length) } }; // also for other devices
+const vite = await (await createServer({ clearScreen: false, server: { host, port: Number(port), proxy } })).listen();
 console.log(`Play at ${vite.resolvedUrls?.local[0]} in two windows. Trunkline's console is at http://${ports.admin[0]}`);
+for (const address of vite.resolvedUrls?.network ?? []) console.log(`Other devices open ${address}`);
 
 let onEdit = () => {};
 watch("server", { recursive: true }, () => onEdit());

@@ -4,7 +4,10 @@ import { defineConfig } from "vite";
 export default defineConfig({
   plugins: [react()],
   base: "./", // the built page works in any folder of a host
-  server: { port: Number(process.env.PORT ?? 5173), watch: { ignored: ["**/.trunkline/**"] } },
+  server: {
+    watch: { ignored: ["**/.trunkline/**"] },
+    fs: { deny: ["**/.*", "**/.trunkline/**", "**/.git/**", "*.{crt,pem,key}"] }, // never serve the node's keys or the saved rooms
+  },
   build: { outDir: "dist/web" },
   ssr: { noExternal: true }, // the built backend needs no node_modules
 });

@@ -3,7 +3,7 @@ import { useEffect, useState, useSyncExternalStore } from "react";
 import { type LobbyView, type Player, type View, ROWS } from "../server/game.ts";
 
 const where = {
-  nodes: import.meta.env.VITE_NODE_URL ?? "http://localhost:8080",
+  nodes: new URL(import.meta.env.VITE_NODE_URL ?? "http://localhost:8080", location.href).href,
   app: import.meta.env.VITE_APP_ID ?? "298754db2dbab6ec62605ceb0379eb7ee376580359449efe0caa3aa06cd56736", // the app of `trunkline dev`
   remember: import.meta.env.DEV ? "tab" : true, // while you develop, each window is another player
 } as const;
