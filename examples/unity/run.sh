@@ -11,4 +11,4 @@ dotnet build examples/unity --artifacts-path bin/unity --disable-build-servers -
 background dotnet bin/unity/bin/Bot/debug/Bot.dll
 
 echo "Open file://$PWD/examples/arena/page.html to play against the bot."
-wait $trunkline
+wait "$trunkline"

@@ -11,7 +11,7 @@ const typed = serve<Game, Player>({ ...options, releaseAfter: 1000 }, {
     room.broadcast("hi", { except: session });
     room.setAlarm(room.alarm ?? new Date());
     // @ts-expect-error a player has no such field
-    room.sessions[0].data.score;
+    void room.sessions[0].data.score;
     // @ts-expect-error a time is no string
     room.setAlarm("soon");
   },
@@ -21,7 +21,7 @@ const typed = serve<Game, Player>({ ...options, releaseAfter: 1000 }, {
   },
 });
 // @ts-expect-error a game has no such field
-typed.rooms[0].data.other;
+void typed.rooms[0].data.other;
 serve<Game>(options, { join: (room, session) => session.data.anything = room.data.turn });
 const wrap = <R>(handlers: Handlers<R>) => serve<R>(options, handlers);
 
