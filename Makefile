@@ -218,13 +218,15 @@ bench-docs: build-bench ## run the benchmarks of docs/reference/performance.md; 
 	bin/trunkline-bench isolation --rounds 6
 	bin/trunkline-bench requests --rounds 5 --duration 1500ms
 
-bench-peers: build-bench ## compare with HAProxy and nginx (installs their Debian packages)
-	@missing=; for peer in haproxy nginx; do command -v $$peer >/dev/null || missing="$$missing $$peer"; done; \
+bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare with HAProxy, nginx, NATS and Socket.IO (installs them): make bench-peers PEERS="--only game"
+	@missing=; for peer in haproxy nginx:nginx-light nats-server; do \
+	  PATH="$$PATH:/usr/sbin" command -v $${peer%:*} >/dev/null || missing="$$missing $${peer#*:}"; \
+	done; \
 	if [ -n "$$missing" ]; then \
 	  if [ "$$(id -u)" = 0 ]; then apt-get install -y --no-install-recommends $$missing; \
 	  else sudo apt-get install -y --no-install-recommends $$missing; fi; \
 	fi
-	bin/trunkline-bench $(BENCH) --peers
+	bin/trunkline-bench $(if $(filter file,$(origin BENCH)),peers $(PEERS),$(BENCH) --peers)
 
 soak: build npm ## run the randomized and process tests SOAK (20) times, longer and with random seeds
 	TRUNKLINE_SOAK=1 go test -tags e2e -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation

@@ -25,6 +25,7 @@ const (
 type conn struct {
 	nc         net.Conn
 	legacy     bool // whether nc carries WebSocket frames instead of native frames
+	nats       bool // whether nc carries the protocol of NATS
 	unreliable bool
 	// requestStart begins each HTTP request. It is nil if nc carries frames.
 	requestStart []byte
@@ -46,6 +47,10 @@ func newConn(nc net.Conn, legacy bool) *conn {
 func (c *conn) queue(message []byte) {
 	if c.requestStart != nil {
 		c.queueRequest(message)
+		return
+	}
+	if c.nats {
+		c.queueNATS(message)
 		return
 	}
 	if c.legacy {
@@ -103,6 +108,8 @@ func (c *conn) receive(handle func(message []byte) error) error {
 	}
 	if c.requestStart != nil {
 		return c.parseResponses(handle)
+	} else if c.nats {
+		return c.parseNATS(handle)
 	} else if c.legacy {
 		return c.parseWebSocket(handle)
 	}
@@ -158,6 +165,8 @@ func closeError(code int, reason string) error {
 func (c *conn) join(room, token string) error {
 	if c.legacy {
 		return c.joinLegacy(room, token)
+	} else if c.nats {
+		return c.subscribeNATS()
 	}
 	body := wire.ConnectBody{Next: 1, Room: []byte(room), Token: []byte(token)}
 	rand.Read(body.Client[:])

@@ -18,18 +18,25 @@ type idleCommand struct {
 	commonFlags
 	protocolFlags
 	Duration time.Duration `default:"2s" help:"Time to wait after a forced garbage collection before measuring memory."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' heap profiles. If omitted, profiling is disabled."`
 }
 
 func (c *idleCommand) Run(ctx context.Context, out io.Writer) error {
 	var rows []*row
 	for _, tr := range c.transports() {
-		tr.unreliable = false // heartbeats arrive on the reliable stream, and idle clients must respond to them
+		tr = tr.idle()
 		if tr.baseline != "" {
 			rows = append(rows, baselineRow(tr, false, c.measure))
 		}
 		rows = append(rows, c.appRows(tr, backendCommand{Native: c.Native}, c.measure)...)
 	}
 	return c.run(ctx, out, rows)
+}
+
+// idle returns the transport for idle clients. They must respond to heartbeats, which arrive on the reliable stream.
+func (tr transport) idle() transport {
+	tr.unreliable = false
+	return tr
 }
 
 func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
@@ -40,6 +47,23 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 	if err != nil {
 		return sample{}, err
 	}
+	return c.measureIdle(ctx, t, before, c.memoryAfterGC)
+}
+
+// measureResident measures what a login and a join add to the resident memory. It forces no collection, so garbage counts.
+func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, error) {
+	before, err := t.readUsage(ctx)
+	if err == nil && t.api.App != "" {
+		err = t.ensureUsersAndRooms(ctx, int(c.Conns), 0)
+	}
+	if err != nil {
+		return sample{}, err
+	}
+	return c.measureIdle(ctx, t, before.memoryBytes, c.memoryAfterWait)
+}
+
+// measureIdle connects the clients, and divides the growth of memory among them.
+func (c *idleCommand) measureIdle(ctx context.Context, t *target, before float64, memory func(context.Context, *server) (float64, error)) (sample, error) {
 	conns, err := t.connectAll(ctx, int(c.Conns), idlePerRoom)
 	if err != nil {
 		return sample{}, err
@@ -49,7 +73,10 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 	for _, conn := range conns {
 		l.spawn(conn.discardMessages)
 	}
-	after, err := c.memoryAfterGC(l.ctx, t.server)
+	after, err := memory(l.ctx, t.server)
+	if err == nil && c.Profile != "" {
+		err = t.saveProfiles(ctx, c.Profile, "heap?gc=1")
+	}
 	return sample{MemoryMiB: after / (1 << 20), KiBPerConn: (after - before) / 1024 / float64(c.Conns)}, err
 }
 
@@ -61,6 +88,10 @@ func (c *idleCommand) memoryAfterGC(ctx context.Context, s *server) (float64, er
 			return 0, err
 		}
 	}
+	return c.memoryAfterWait(ctx, s)
+}
+
+func (c *idleCommand) memoryAfterWait(ctx context.Context, s *server) (float64, error) {
 	if !sleep.For(ctx, c.Duration) {
 		return 0, context.Cause(ctx)
 	}

@@ -18,7 +18,7 @@ import (
 // The server replaces the 100th message with the result of alter, or drops the message if that result is nil.
 func newTestWorkload(t *testing.T, size int, alter func([]byte) []byte) *workload {
 	near, far := net.Pipe()
-	l := newWorkload(t.Context(), loadFlags{Size: size, Duration: time.Second}, []*conn{newConn(near, true)})
+	l := newWorkload(t.Context(), loadFlags{Size: size, timingFlags: timingFlags{Duration: time.Second}}, []*conn{newConn(near, true)})
 	t.Cleanup(l.close)
 	l.spawn(func() error {
 		for n := 1; ; n++ {

@@ -1,9 +1,9 @@
 // Command trunkline-bench measures the throughput, latency, CPU time and memory of Trunkline
-// nodes. It compares them with a bare echo server, HAProxy, nginx or another Trunkline binary.
+// nodes. It compares them with a bare echo server, HAProxy, nginx, NATS, Socket.IO or another Trunkline binary.
 //
 // Each benchmark prints a table with one row per configuration. Every round measures each configuration with fresh processes
 // on loopback. Nodes are ordinary `trunkline dev` processes, or `trunkline serve` in the benchmark `cluster`. Their CPU time and
-// memory are read from /proc, and are therefore reported only on Linux.
+// memory are reported only on Linux.
 //
 // A benchmark fails if a connection closes, or if a reliable message is lost, corrupted or
 // reordered. Each measurement waits for the goroutines and processes that it started.
@@ -26,6 +26,7 @@ import (
 //lint:file-ignore SA5008 Kong accepts repeated set tags.
 
 type commands struct {
+	Peers      peersCommand     `cmd:"" set:"rounds=5" set:"duration=1s" set:"warmup=300ms" help:"Compare with HAProxy, nginx, NATS and Socket.IO, and print each ratio beside its target. Needs Linux."`
 	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
 	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
 	Requests   requestsCommand  `cmd:"" help:"Measure small HTTP requests to rooms, beside HAProxy and nginx in front of the same handler."`
@@ -47,19 +48,26 @@ var defaults = kong.Vars{
 	"nodes":      "1",
 	"window":     "1",
 	"duration":   "2s",
+	"warmup":     "500ms",
+	"rounds":     "3",
+	"rows":       contestNames(),
 	"native":     "false",
 	"transport":  "legacy",
 	"transports": transportNames(),
 }
 
-type commonFlags struct {
+type runFlags struct {
 	Binary  string      `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Against string      `type:"existingfile" placeholder:"FILE" help:"Second Trunkline binary to benchmark against --binary, in alternating rounds."`
-	Nodes   positiveInt `default:"${nodes}" help:"Number of nodes in the cluster. If greater than 1, the benchmark also measures a single node."`
-	Disk    bool        `help:"Whether to store node data on disk instead of in memory."`
-	Conns   positiveInt `default:"${conns}" help:"Number of client connections."`
-	Rounds  positiveInt `default:"3" help:"Number of rounds per benchmark."`
+	Rounds  positiveInt `default:"${rounds}" help:"Number of rounds per benchmark."`
 	JSON    bool        `help:"Whether to print JSON instead of text."`
+}
+
+type commonFlags struct {
+	runFlags
+	Nodes positiveInt `default:"${nodes}" help:"Number of nodes in the cluster. If greater than 1, the benchmark also measures a single node."`
+	Disk  bool        `help:"Whether to store node data on disk instead of in memory."`
+	Conns positiveInt `default:"${conns}" help:"Number of client connections."`
 }
 
 type protocolFlags struct {
@@ -68,9 +76,13 @@ type protocolFlags struct {
 }
 
 type loadFlags struct {
-	Size     int           `default:"64" help:"Message size in bytes, at least 16."`
+	Size int `default:"64" help:"Message size in bytes, at least 16."`
+	timingFlags
+}
+
+type timingFlags struct {
 	Duration time.Duration `default:"${duration}" help:"Duration of each measurement."`
-	Warmup   time.Duration `default:"500ms" help:"Duration of the warmup before each measurement."`
+	Warmup   time.Duration `default:"${warmup}" help:"Duration of the warmup before each measurement."`
 	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' CPU profiles. If omitted, profiling is disabled."`
 }
 

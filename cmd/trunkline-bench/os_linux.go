@@ -32,3 +32,14 @@ func withTicker(every time.Duration, f func(waitForTick func() error) error) err
 func lowerPriority() error {
 	return os.NewSyscallError("setpriority", unix.Setpriority(unix.PRIO_PGRP, 0, 19))
 }
+
+// cpuTime returns the CPU time of all threads of a process, or 0 if it has exited. The ID 0 means this process. The times in /proc
+// count in steps of 10 ms, which is too coarse for a second of light load.
+func cpuTime(pid int) time.Duration {
+	const schedulerClock = 2 // the clock ID is built as in clock_getcpuclockid(3)
+	var t unix.Timespec
+	if unix.ClockGettime(int32(^pid<<3|schedulerClock), &t) != nil {
+		return 0
+	}
+	return time.Duration(t.Nano())
+}

@@ -14,3 +14,5 @@ func withTicker(every time.Duration, f func(waitForTick func() error) error) err
 }
 
 func lowerPriority() error { return nil }
+
+func cpuTime(int) time.Duration { return 0 }

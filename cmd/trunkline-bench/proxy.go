@@ -1,33 +1,53 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"text/template"
 
 	"github.com/trunkline-edge/trunkline/internal/process"
 )
 
-// proxy is a third-party reverse proxy that is measured in front of the baseline server.
-type proxy struct {
+// program is a third-party server.
+type program struct {
 	name   string
-	config string // format string; takes the listen address, then the upstream address
+	config string // a template; see programConfig
 	args   []string
 }
 
-const proxyConfigFile = "proxy.conf"
+// programConfig has the values for the template of a configuration file.
+type programConfig struct {
+	Listen, Upstream string
+	TLS              bool
+}
 
-var proxies = []proxy{
-	{"haproxy", haproxyConfig, []string{"-db", "-q", "-f", proxyConfigFile}},
-	{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", proxyConfigFile}},
+// These files are in a program's working directory.
+const (
+	configFile      = "server.conf"
+	certificateFile = "server.pem" // with the key
+)
+
+// The proxies use all CPUs and log no requests. With TLS they use what a node and a Go client agree on: TLS 1.3, a P-256
+// certificate and AES-128-GCM.
+var proxies = []program{
+	{"haproxy", haproxyConfig, []string{"-db", "-q", "-f", configFile}},
+	{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", configFile}},
 }
 
 const haproxyConfig = `global
     maxconn 9000
     log stderr local0 emerg
+    ssl-default-bind-ciphersuites TLS_AES_128_GCM_SHA256
 defaults
     mode http
     timeout connect 5s
@@ -35,17 +55,18 @@ defaults
     timeout server 1h
     timeout tunnel 1h
 frontend clients
-    bind %[1]s
+    bind {{.Listen}}{{if .TLS}} ssl crt ` + certificateFile + `{{end}}
     default_backend echo
 backend echo
-    server echo %[2]s
+    server echo {{.Upstream}}
 `
 
 const nginxConfig = `daemon off;
 pid nginx.pid;
 error_log stderr crit;
 worker_processes auto;
-events { worker_connections 9000; }
+worker_rlimit_nofile 18000;
+events { worker_connections 18000; }
 http {
     access_log off;
     client_body_temp_path body;
@@ -54,9 +75,15 @@ http {
     uwsgi_temp_path uwsgi;
     scgi_temp_path scgi;
     keepalive_requests 1000000000;
-    upstream echo { server %[2]s; keepalive 1000; keepalive_requests 1000000000; }
+    upstream echo { server {{.Upstream}}; keepalive 1000; keepalive_requests 1000000000; }
     server {
-        listen %[1]s;
+        listen {{.Listen}} reuseport{{if .TLS}} ssl{{end}};
+        {{if .TLS}}
+        ssl_certificate ` + certificateFile + `;
+        ssl_certificate_key ` + certificateFile + `;
+        ssl_protocols TLSv1.3;
+        ssl_conf_command Ciphersuites TLS_AES_128_GCM_SHA256;
+        {{end}}
         location /room/ {
             proxy_pass http://echo;
             proxy_http_version 1.1;
@@ -67,6 +94,7 @@ http {
             proxy_http_version 1.1;
             proxy_set_header Upgrade $http_upgrade;
             proxy_set_header Connection "upgrade";
+            proxy_buffer_size 16k; # as in HAProxy
             proxy_read_timeout 1h;
             proxy_send_timeout 1h;
         }
@@ -74,27 +102,37 @@ http {
 }
 `
 
-// proxyRows returns a row for each installed proxy. The proxies serve WebSocket or HTTP, without TLS.
+// proxyRows returns a row for each installed proxy. The proxies serve WebSocket or HTTP in front of the baseline server.
 func proxyRows(tr transport, measure measureFunc) []*row {
 	var rows []*row
 	for _, p := range proxies {
-		path, err := exec.LookPath(p.name)
-		if err != nil {
-			path, err = exec.LookPath("/usr/sbin/" + p.name) // Debian only puts sbin in root's PATH
-		}
-		if err != nil {
+		if _, err := findProgram(p.name); err != nil {
 			fmt.Fprintf(os.Stderr, "skipping %s: not installed\n", p.name)
 			continue
 		}
 		rows = append(rows, targetRow(p.name, measure, func(ctx context.Context, e *environment) (*target, error) {
-			return p.start(ctx, e, path, tr)
+			plain := tr
+			plain.tls = false
+			upstream, err := e.startBaseline(ctx, plain, false)
+			if err != nil {
+				return nil, err
+			}
+			return p.start(ctx, e, tr, upstream.clientAddr)
 		}))
 	}
 	return rows
 }
 
-func (p proxy) start(ctx context.Context, e *environment, path string, tr transport) (*target, error) {
-	upstream, err := e.startBaseline(ctx, tr, false)
+func findProgram(name string) (string, error) {
+	if path, err := exec.LookPath(name); err == nil {
+		return path, nil
+	}
+	return exec.LookPath("/usr/sbin/" + name) // Debian only puts sbin in root's PATH
+}
+
+// start runs the program, and waits until it accepts connections.
+func (p program) start(ctx context.Context, e *environment, tr transport, upstream string) (*target, error) {
+	path, err := findProgram(p.name)
 	if err != nil {
 		return nil, err
 	}
@@ -103,22 +141,50 @@ func (p proxy) start(ctx context.Context, e *environment, path string, tr transp
 	if err != nil {
 		return nil, err
 	}
-	addr := ln.Addr().String()
+	s := &server{clientAddr: ln.Addr().String()}
 	ln.Close()
-	config := fmt.Appendf(nil, p.config, addr, upstream.clientAddr)
-	if err := os.WriteFile(filepath.Join(e.dir, proxyConfigFile), config, 0o600); err != nil {
+	if s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls}); err != nil {
 		return nil, err
 	}
 	proc, err := e.group.Start(ctx, process.Command{Name: p.name, Path: path, Args: p.args, Dir: e.dir})
 	if err != nil {
 		return nil, err
 	}
+	s.pids = []int{proc.PID()}
+	var dialErr error
 	err = retry(ctx, setupTimeout, func() error {
-		nc, err := net.Dial("tcp", addr)
-		if err != nil {
-			return fmt.Errorf("connect to proxy: %w; proxy output: %s", err, proc.Tail())
+		var nc net.Conn
+		if nc, dialErr = net.Dial("tcp", s.clientAddr); dialErr == nil {
+			return nc.Close()
+		} else if !proc.Running() {
+			return nil
 		}
-		return nc.Close()
+		return dialErr
 	})
-	return newTarget(&server{clientAddr: addr, pids: []int{proc.PID()}}, tr, ""), err
+	if err = cmp.Or(err, dialErr); err != nil {
+		return nil, fmt.Errorf("connect to %s: %w; its output: %s", p.name, err, proc.Tail())
+	}
+	return newTarget(s, tr, ""), nil
+}
+
+// writeFiles writes the configuration and a new certificate, and returns the TLS configuration for clients.
+func (p program) writeFiles(dir string, values programConfig) (*tls.Config, error) {
+	var config bytes.Buffer
+	if err := template.Must(template.New(p.name).Parse(p.config)).Execute(&config, values); err != nil {
+		return nil, err
+	}
+	cert, err := selfSignedCertificate()
+	if err != nil {
+		return nil, err
+	}
+	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
+	if err != nil {
+		return nil, err
+	}
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	certPath := filepath.Join(dir, certificateFile)
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, configFile), config.Bytes(), 0o600), os.WriteFile(certPath, both, 0o600)); err != nil {
+		return nil, err
+	}
+	return clientTLS(certPath, "localhost")
 }

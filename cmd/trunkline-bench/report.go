@@ -32,13 +32,19 @@ type column struct {
 	format func(float64) string
 }
 
+var (
+	rateColumn    = column{"per second", func(s sample) float64 { return s.PerSecond }, formatNumber}
+	cpuColumn     = column{"CPU µs each", func(s sample) float64 { return s.CPUMicros }, formatNumber}
+	perConnColumn = column{"KiB per connection", func(s sample) float64 { return s.KiBPerConn }, formatNumber}
+)
+
 var columns = []column{
-	{"per second", func(s sample) float64 { return s.PerSecond }, formatNumber},
-	{"CPU µs each", func(s sample) float64 { return s.CPUMicros }, formatNumber},
+	rateColumn,
+	cpuColumn,
 	{"p50", func(s sample) float64 { return s.P50Micros }, formatMicros},
 	{"p99", func(s sample) float64 { return s.P99Micros }, formatMicros},
 	{"memory MiB", func(s sample) float64 { return s.MemoryMiB }, formatNumber},
-	{"KiB per connection", func(s sample) float64 { return s.KiBPerConn }, formatNumber},
+	perConnColumn,
 	{"lost", func(s sample) float64 { return s.Lost }, func(n float64) string { return fmt.Sprint(n) }},
 }
 
@@ -52,38 +58,57 @@ func (s sample) String() string {
 	return strings.Join(parts, ", ")
 }
 
-func (c column) formatValues(r *row) string {
+func (c column) values(r *row) spread {
 	var values []float64
 	for _, s := range r.Samples {
 		values = append(values, c.value(s))
 	}
-	return summarize(values, c.format)
+	return spreadOf(values)
 }
 
-// formatRatios formats r's results as ratios to the --against binary's results. It compares samples from the same round,
-// because they were measured under similar conditions.
-func (c column) formatRatios(r *row) string {
+// ratios divides the results of r by those of base. It compares samples from the same round, because they were measured under
+// similar conditions.
+func (c column) ratios(r, base *row) spread {
 	var ratios []float64
 	for i, s := range r.Samples {
-		if base := c.value(r.against.Samples[i]); base != 0 {
-			ratios = append(ratios, c.value(s)/base)
+		if divisor := c.value(base.Samples[i]); divisor != 0 {
+			ratios = append(ratios, c.value(s)/divisor)
 		}
 	}
-	return summarize(ratios, formatNumber)
+	return spreadOf(ratios)
 }
 
-// summarize formats values as "median (min-max)". It sorts values in place.
-func summarize(values []float64, format func(float64) string) string {
+func (c column) formatValues(r *row) string { return c.values(r).format(c.format) }
+
+func (c column) formatRatios(r *row) string { return c.ratios(r, r.against).format(formatNumber) }
+
+// spread summarizes one value over all rounds.
+type spread struct {
+	Median float64 `json:"median"`
+	Min    float64 `json:"min"`
+	Max    float64 `json:"max"`
+	Rounds int     `json:"rounds"`
+}
+
+// spreadOf sorts values in place.
+func spreadOf(values []float64) spread {
 	n := len(values)
-	switch n {
+	if n == 0 {
+		return spread{}
+	}
+	slices.Sort(values)
+	return spread{(values[(n-1)/2] + values[n/2]) / 2, values[0], values[n-1], n}
+}
+
+// format returns "median (min-max)".
+func (s spread) format(number func(float64) string) string {
+	switch s.Rounds {
 	case 0:
 		return "-"
 	case 1:
-		return format(values[0])
+		return number(s.Median)
 	}
-	slices.Sort(values)
-	median := (values[(n-1)/2] + values[n/2]) / 2
-	return fmt.Sprintf("%s (%s-%s)", format(median), format(values[0]), format(values[n-1]))
+	return fmt.Sprintf("%s (%s-%s)", number(s.Median), number(s.Min), number(s.Max))
 }
 
 // formatNumber formats v with about three significant digits, using a k or M suffix for large values.

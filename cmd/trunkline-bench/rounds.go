@@ -33,44 +33,66 @@ func targetRow(name string, measure measureFunc, start func(context.Context, *en
 	}}
 }
 
-// nodeRows returns a row for each combination of cluster size and binary. measure receives the running cluster.
-func (f *commonFlags) nodeRows(label string, measure func(context.Context, *environment, *server) (sample, error)) []*row {
-	newRow := func(name, binary string, nodes int) *row {
-		if nodes > 1 {
-			name += fmt.Sprintf(", %d nodes", nodes)
-		}
-		return &row{Name: name + ", " + label, measure: func(ctx context.Context, e *environment) (sample, error) {
-			s, err := e.startCluster(ctx, binary, nodes, f.Disk)
-			if err != nil {
-				return sample{}, err
-			}
-			return measure(ctx, e, s)
-		}}
-	}
-	sizes := []int{1}
-	if f.Nodes > 1 {
-		sizes = append(sizes, int(f.Nodes))
-	}
-	var rows []*row
-	for _, nodes := range sizes {
-		r := newRow("trunkline", binaryPath(f.Binary), nodes)
-		rows = append(rows, r)
-		if f.Against != "" {
-			r.against = newRow("against", f.Against, nodes)
-			rows = append(rows, r.against)
-		}
-	}
-	return rows
-}
+// clusterFunc measures a running cluster.
+type clusterFunc func(context.Context, *environment, *server) (sample, error)
 
-func (f *commonFlags) appRows(tr transport, backend backendCommand, measure measureFunc) []*row {
-	return f.nodeRows(tr.name, func(ctx context.Context, e *environment, s *server) (sample, error) {
+// onApp returns a clusterFunc that starts an app and measures it.
+func onApp(tr transport, backend backendCommand, measure measureFunc) clusterFunc {
+	return func(ctx context.Context, e *environment, s *server) (sample, error) {
 		t, err := e.startApp(ctx, s, tr, backend)
 		if err != nil {
 			return sample{}, err
 		}
 		return measure(ctx, t)
+	}
+}
+
+// binaryRow returns the row of --binary, with that of --against attached.
+func (f *runFlags) binaryRow(label string, measure func(ctx context.Context, e *environment, binary string) (sample, error)) *row {
+	newRow := func(name, binary string) *row {
+		return &row{Name: name + ", " + label, measure: func(ctx context.Context, e *environment) (sample, error) {
+			return measure(ctx, e, binary)
+		}}
+	}
+	r := newRow("trunkline", binaryPath(f.Binary))
+	if f.Against != "" {
+		r.against = newRow("against", f.Against)
+	}
+	return r
+}
+
+func (f *runFlags) clusterRow(label string, nodes int, disk bool, measure clusterFunc) *row {
+	if nodes > 1 {
+		label = fmt.Sprintf("%d nodes, %s", nodes, label)
+	}
+	return f.binaryRow(label, func(ctx context.Context, e *environment, binary string) (sample, error) {
+		s, err := e.startCluster(ctx, binary, nodes, disk)
+		if err != nil {
+			return sample{}, err
+		}
+		return measure(ctx, e, s)
 	})
+}
+
+// withAgainst returns r, followed by its row for --against if it has one.
+func (r *row) withAgainst() []*row {
+	if r.against == nil {
+		return []*row{r}
+	}
+	return []*row{r, r.against}
+}
+
+// nodeRows returns a row for each combination of cluster size and binary.
+func (f *commonFlags) nodeRows(label string, measure clusterFunc) []*row {
+	rows := f.clusterRow(label, 1, f.Disk, measure).withAgainst()
+	if f.Nodes > 1 {
+		rows = append(rows, f.clusterRow(label, int(f.Nodes), f.Disk, measure).withAgainst()...)
+	}
+	return rows
+}
+
+func (f *commonFlags) appRows(tr transport, backend backendCommand, measure measureFunc) []*row {
+	return f.nodeRows(tr.name, onApp(tr, backend, measure))
 }
 
 // binaryPath applies the default of --binary.
@@ -79,11 +101,27 @@ func binaryPath(flag string) string {
 	return cmp.Or(flag, filepath.Join(filepath.Dir(self), "trunkline"))
 }
 
-// run measures all rows and writes the report. Each round starts with a different row, so that drift in the machine's speed
-// does not always favor the same row.
-func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error {
+// run measures all rows and writes the report.
+func (f *runFlags) run(ctx context.Context, out io.Writer, rows []*row) error {
+	if err := measureRounds(ctx, int(f.Rounds), rows); err != nil {
+		return err
+	}
+	if f.JSON {
+		return writeJSON(out, rows)
+	}
+	return writeMarkdown(out, rows)
+}
+
+func writeJSON(out io.Writer, v any) error {
+	encoder := json.NewEncoder(out)
+	encoder.SetIndent("", "  ")
+	return encoder.Encode(v)
+}
+
+// measureRounds starts each round with a different row, so that drift in the machine's speed does not always favor the same row.
+func measureRounds(ctx context.Context, rounds int, rows []*row) error {
 	debug.SetGCPercent(800) // collect garbage less often, to leave more CPU time to the nodes
-	for round := range int(f.Rounds) {
+	for round := range rounds {
 		for i := range rows {
 			r := rows[(round+i)%len(rows)]
 			s, err := r.measureOnce(ctx)
@@ -91,15 +129,10 @@ func (f *commonFlags) run(ctx context.Context, out io.Writer, rows []*row) error
 				return fmt.Errorf("measure %s: %w", r.Name, err)
 			}
 			r.Samples = append(r.Samples, s)
-			fmt.Fprintf(os.Stderr, "round %d of %d: %s: %v\n", round+1, f.Rounds, r.Name, s)
+			fmt.Fprintf(os.Stderr, "round %d of %d: %s: %v\n", round+1, rounds, r.Name, s)
 		}
 	}
-	if f.JSON {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(rows)
-	}
-	return writeMarkdown(out, rows)
+	return nil
 }
 
 func (r *row) measureOnce(ctx context.Context) (sample, error) {

@@ -68,7 +68,7 @@ func (t *target) connectAll(ctx context.Context, n, perRoom int) ([]*conn, error
 		return nil, err
 	}
 	return openAll(ctx, n, func(ctx context.Context, i int) (*conn, error) {
-		return t.connect(ctx, t.rooms[i/perRoom], t.tokens[i%perRoom])
+		return t.connect(ctx, t.rooms[i/perRoom], t.tokens[i%len(t.tokens)])
 	})
 }
 
@@ -81,9 +81,10 @@ func (t *target) connect(ctx context.Context, room, token string) (*conn, error)
 		return nil, err
 	}
 	c := newConn(nc, t.transport.legacy)
+	c.nats = t.transport.nats
 	if t.transport.requests {
 		c.requestStart = requestStart(room, token)
-	} else if room != "" {
+	} else if room != "" || t.transport.nats {
 		nc.SetDeadline(time.Now().Add(setupTimeout))
 		if err := c.join(room, token); err != nil {
 			nc.Close()

@@ -28,6 +28,7 @@ type transport struct {
 	legacy     bool // whether clients use the Hathora protocol
 	unreliable bool // whether messages are sent as datagrams; if so, dial must return a datagramConn
 	requests   bool // whether each message is an HTTP request
+	nats       bool // whether clients use the protocol of NATS
 }
 
 var transports = []transport{
@@ -44,7 +45,11 @@ var transports = []transport{
 	{name: "udp-datagrams", dial: (*target).dialDTLS, tls: true, unreliable: true},
 }
 
-var legacyTransport = transports[0]
+var legacyTransport = transportNamed("legacy")
+
+func transportNamed(name string) transport {
+	return transports[slices.IndexFunc(transports, func(tr transport) bool { return tr.name == name })]
+}
 
 // datagramConn is a stream that can also carry datagrams.
 type datagramConn interface {

@@ -42,10 +42,8 @@ func (s *server) readUsage(ctx context.Context) (usage, error) {
 // addProcess adds the usage of a process and its descendants, such as nginx workers, to u. It adds nothing if the process
 // has exited or the system has no /proc.
 func (u *usage) addProcess(pid string) {
-	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
-	// The process name may contain spaces, so fields are counted from its closing parenthesis.
-	const utime, stime = 11, 12
-	u.cpuSeconds += sumFields(stat[bytes.LastIndexByte(stat, ')')+1:], utime, stime) / ticksPerSecond
+	id, _ := strconv.Atoi(pid) // 0 for "self"
+	u.cpuSeconds += cpuTime(id).Seconds()
 	status, _ := os.ReadFile("/proc/" + pid + "/status")
 	u.memoryBytes += numberAfter(status, "\nVmRSS:") * 1024
 
@@ -94,9 +92,14 @@ func numberAfter(text []byte, label string) float64 {
 
 // writeProfiles profiles the CPU of each Go process in s for d, but at least one second, and saves the profiles in dir.
 func (s *server) writeProfiles(ctx context.Context, dir string, d time.Duration) error {
-	prefix := strings.NewReplacer(",", "", " ", "-").Replace(s.name)
+	return s.saveProfiles(ctx, dir, fmt.Sprintf("profile?seconds=%.0f", max(d.Seconds(), 1)))
+}
+
+// saveProfiles fetches a path below /debug/pprof from each Go process in s, and saves the responses in dir.
+func (s *server) saveProfiles(ctx context.Context, dir, path string) error {
+	prefix := strings.NewReplacer(",", "", ":", "", " ", "-").Replace(s.name)
 	return runParallel(ctx, len(s.adminURLs), func(ctx context.Context, i int) error {
-		profile, err := process.Get(ctx, fmt.Sprintf("%s/debug/pprof/profile?seconds=%.0f", s.adminURLs[i], max(d.Seconds(), 1)))
+		profile, err := process.Get(ctx, s.adminURLs[i]+"/debug/pprof/"+path)
 		if err != nil {
 			return err
 		}

@@ -16,19 +16,19 @@ import (
 )
 
 // dialWebSocket opens a WebSocket connection. It returns the raw socket for the legacy protocol, and a webSocketStream for
-// the native protocol.
+// the others.
 func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	nc, err := t.dialStream(ctx, t.clientAddr)
 	if err != nil {
 		return nil, err
 	}
 	var dialer ws.Dialer
-	if !t.transport.legacy {
+	if !t.transport.legacy && !t.transport.nats {
 		dialer.Protocols = []string{nativeSubprotocol}
 	}
 	nc.SetDeadline(time.Now().Add(setupTimeout))
-	// The server sends no frames until the client does, so the buffered reader from Upgrade can be ignored.
-	if _, _, err := dialer.Upgrade(nc, &url.URL{Scheme: "ws", Host: t.clientAddr, Path: "/connect/" + t.api.App}); err != nil {
+	early, _, err := dialer.Upgrade(nc, &url.URL{Scheme: "ws", Host: t.clientAddr, Path: "/connect/" + t.api.App})
+	if err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("upgrade to WebSocket: %w", err)
 	}
@@ -36,7 +36,11 @@ func (t *target) dialWebSocket(ctx context.Context) (net.Conn, error) {
 	if t.transport.legacy {
 		return nc, nil
 	}
-	return &webSocketStream{Conn: nc, messages: newConn(nc, true)}, nil
+	messages := newConn(nc, true)
+	if early != nil { // only NATS sends frames before the client does
+		messages.unread, _ = early.Peek(early.Buffered())
+	}
+	return &webSocketStream{Conn: nc, messages: messages}, nil
 }
 
 // webSocketStream adapts a WebSocket to a byte stream. Each write becomes one binary message.

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/process"
+)
+
+// contest is one row of the benchmark `peers`: a load, the servers that run it, and the result that Trunkline aims for.
+type contest struct {
+	name, work string
+	metric     *metric
+	target     float64 // for the ratio to the best peer, unless absolute is set
+	absolute   bool    // whether target is in the unit of the metric
+	load       contestLoad
+	lineup     lineup
+}
+
+type contestLoad struct {
+	conns, window positiveInt
+	size          int
+	rate          float64
+	tls           bool
+}
+
+// lineup describes who takes part in a contest.
+type lineup struct {
+	programs []string // must be installed
+	entries  func(*peersCommand, contestLoad) []entry
+}
+
+// entry is Trunkline with one kind of client, and the rows to compare it with. Entries can share peers.
+type entry struct {
+	clients string
+	ours    *row
+	peers   []*row
+	peer    string // names the peer if its row's name does not
+}
+
+var contests = []contest{
+	{"echo-tls", "Echo of 64 bytes, TLS", cpuMetric, 0.5, false, contestLoad{conns: 100, window: 1, size: 64, tls: true}, echoLineup},
+	{"game", "Game, 20 messages/s", cpuMetric, 0.8, false, contestLoad{conns: 500, rate: 20, size: 64}, echoLineup},
+	{"game-tls", "Game, 20 messages/s, TLS", cpuMetric, 0.8, false, contestLoad{conns: 500, rate: 20, size: 64, tls: true}, echoLineup},
+	{"echo-1k", "Echo of 1 KiB", cpuMetric, 0.9, false, contestLoad{conns: 1000, window: 8, size: 1024}, echoLineup},
+	{"link", "Two nodes, under load", cpuMetric, 1.4, false, contestLoad{conns: 100, window: 8, size: 64}, linkLineup},
+	{"link-single", "Two nodes, one message", cpuMetric, 2.3, false, contestLoad{conns: 1, window: 1, size: 64}, linkLineup},
+	{"udp", "UDP datagrams", cpuMetric, 1, false, contestLoad{conns: 100, window: 8, size: 64}, datagramLineup},
+	{"broadcast", "Broadcast of 256 bytes", rateMetric, 1.1, false, contestLoad{conns: 1000, window: 4, size: 256}, broadcastLineup},
+	{"js", "JavaScript echo", rateMetric, 1.5, false, contestLoad{conns: 100, window: 8}, scriptLineup},
+	{"memory", "Idle client", memoryMetric, 6, true, contestLoad{conns: 5000}, residentLineup},
+	{"memory-tls", "Idle client, TLS", memoryMetric, 1, false, contestLoad{conns: 5000, tls: true}, residentLineup},
+	{"memory-udp", "Idle UDP client", memoryMetric, 30, true, contestLoad{conns: 3000}, idleLineup("udp-datagrams")},
+	{"memory-quic", "Idle QUIC client", memoryMetric, 60, true, contestLoad{conns: 3000}, idleLineup("quic")},
+	{"memory-webtransport", "Idle WebTransport client", memoryMetric, 80, true, contestLoad{conns: 3000}, idleLineup("webtransport")},
+}
+
+func contestNames() string {
+	var names []string
+	for _, c := range contests {
+		names = append(names, c.name)
+	}
+	return strings.Join(names, ",")
+}
+
+var (
+	echoLineup      = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).echoEntries}
+	residentLineup  = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).residentEntries}
+	broadcastLineup = lineup{[]string{natsServer.name}, (*peersCommand).broadcastEntries}
+	scriptLineup    = lineup{[]string{"node"}, (*peersCommand).scriptEntries}
+	linkLineup      = lineup{nil, (*peersCommand).linkEntries}
+	datagramLineup  = lineup{nil, (*peersCommand).datagramEntries}
+)
+
+// The kinds of client. Each runs with a backend of its own protocol.
+const (
+	nativeClients  = "native"
+	hathoraClients = "hathora"
+)
+
+// webSocket returns the transport for a kind of client. The proxies get the plain messages of Hathora clients.
+func (l contestLoad) webSocket(clients string) transport {
+	names := map[string][2]string{nativeClients: {"ws", "wss"}, hathoraClients: {"legacy", "legacy-tls"}}[clients]
+	if l.tls {
+		return transportNamed(names[1])
+	}
+	return transportNamed(names[0])
+}
+
+func (c *peersCommand) appRow(nodes int, tr transport, broadcast bool, measure measureFunc) *row {
+	return c.clusterRow(tr.name, nodes, false, onApp(tr, backendCommand{Native: !tr.legacy, Broadcast: broadcast}, measure))
+}
+
+// webSocketEntries returns an entry on one node for each kind of client.
+func (c *peersCommand) webSocketEntries(l contestLoad, broadcast bool, measure measureFunc, peers ...*row) []entry {
+	var entries []entry
+	for _, clients := range c.Clients {
+		entries = append(entries, entry{clients: clients, ours: c.appRow(1, l.webSocket(clients), broadcast, measure), peers: peers})
+	}
+	return entries
+}
+
+func (c *peersCommand) echo(l contestLoad) measureFunc {
+	echo := echoCommand{loadFlags: loadFlags{l.size, c.timingFlags}, PerRoom: 10, Window: l.window, Rate: l.rate}
+	echo.Conns = l.conns
+	return echo.measureLoad
+}
+
+func (c *peersCommand) idle(l contestLoad, wait time.Duration) *idleCommand {
+	return &idleCommand{commonFlags: commonFlags{Conns: l.conns}, Duration: wait, Profile: c.Profile}
+}
+
+func (c *peersCommand) echoEntries(l contestLoad) []entry {
+	return c.webSocketEntries(l, false, c.echo(l), proxyRows(l.webSocket(hathoraClients), c.echo(l))...)
+}
+
+func (c *peersCommand) residentEntries(l contestLoad) []entry {
+	measure := c.idle(l, c.Duration).measureResident
+	return c.webSocketEntries(l, false, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
+}
+
+func (c *peersCommand) broadcastEntries(l contestLoad) []entry {
+	fanout := fanoutCommand{commonFlags: commonFlags{Conns: l.conns}, loadFlags: loadFlags{l.size, c.timingFlags}, Window: l.window}
+	return c.webSocketEntries(l, true, fanout.measure, natsRow(fanout.measure))
+}
+
+func (c *peersCommand) linkEntries(l contestLoad) []entry {
+	var entries []entry
+	for _, clients := range c.Clients {
+		tr := l.webSocket(clients)
+		entries = append(entries, entry{clients, c.appRow(2, tr, false, c.echo(l)), []*row{c.appRow(1, tr, false, c.echo(l))}, "one node"})
+	}
+	return entries
+}
+
+func (c *peersCommand) datagramEntries(l contestLoad) []entry {
+	over := func(name string) *row { return c.appRow(1, transportNamed(name), false, c.echo(l)) }
+	return []entry{{nativeClients, over("udp-datagrams"), []*row{over("quic-datagrams")}, "QUIC datagrams"}}
+}
+
+// idleLineup measures as the benchmark `idle` does, after a forced collection. No peer serves these transports.
+func idleLineup(transport string) lineup {
+	return lineup{nil, func(c *peersCommand, l contestLoad) []entry {
+		return []entry{{clients: nativeClients, ours: c.appRow(1, transportNamed(transport).idle(), false, c.idle(l, c.Duration).measure)}}
+	}}
+}
+
+func (c *peersCommand) scriptEntries(l contestLoad) []entry {
+	ours := c.binaryRow("js", func(ctx context.Context, e *environment, binary string) (sample, error) {
+		return c.runScript(ctx, e, l, "trunkline", binary)
+	})
+	peer := &row{Name: "socket.io", measure: func(ctx context.Context, e *environment) (sample, error) {
+		return c.runScript(ctx, e, l, "socket.io", binaryPath(c.Binary))
+	}}
+	return []entry{{clients: nativeClients, ours: ours, peers: []*row{peer}}}
+}
+
+// runScript lets the JavaScript benchmark measure one server once.
+func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestLoad, server, binary string) (s sample, err error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+	defer cancel()
+	p, err := e.group.Start(ctx, process.Command{
+		Name: c.Script, Path: "node", Args: []string{c.Script, fmt.Sprint(l.conns), fmt.Sprint(l.window), "--json", server},
+		Env: []string{"TRUNKLINE_BINARY=" + binary}, WaitReady: true,
+	})
+	if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal([]byte(p.ReadyLine()), &s); err != nil {
+		return s, fmt.Errorf("decode the output of %s: %w", c.Script, err)
+	}
+	defer context.AfterFunc(ctx, p.Kill)()
+	return s, cmp.Or(p.Wait(), ctx.Err())
+}
