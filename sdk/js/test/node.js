@@ -36,10 +36,13 @@ export function memoryBucket(files = new Map()) {
 }
 
 /** Starts `trunkline dev` on free ports. `make build` creates the binary. */
-export async function startNode(...flags) {
+export const startNode = (...flags) => startBinary(BINARY, ...flags);
+
+/** Is like `startNode` for another build. @param {string} binary @param {string[]} flags */
+export async function startBinary(binary, ...flags) {
   const dir = mkdtempSync(join(tmpdir(), "trunkline-")), file = join(dir, "ports.json");
   const addresses = ["client", "tunnel", "tcp", "udp", "admin", "node", "gossip"].map((port) => `--${port}-addr=127.0.0.1:0`);
-  const child = spawn(BINARY, ["dev", "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
+  const child = spawn(binary, ["dev", "--bind-addr=127.0.0.1", "--ports-file", file, ...addresses, ...flags], { stdio: "ignore" });
   child.unref();
   process.on("exit", () => {
     child.kill("SIGKILL");
