@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -59,12 +58,12 @@ var contests = []contest{
 	{"memory-webtransport", "Idle WebTransport client", memoryMetric, 80, true, contestLoad{conns: 3000}, idleLineup("webtransport")},
 }
 
-func contestNames() string {
+func contestNames(separator string) string {
 	var names []string
 	for _, c := range contests {
 		names = append(names, c.name)
 	}
-	return strings.Join(names, ",")
+	return strings.Join(names, separator)
 }
 
 var (
@@ -160,19 +159,20 @@ func (c *peersCommand) scriptEntries(l contestLoad) []entry {
 }
 
 // runScript lets the JavaScript benchmark measure one server once.
-func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestLoad, server, binary string) (s sample, err error) {
-	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
+func (c *peersCommand) runScript(ctx context.Context, e *environment, l contestLoad, server, binary string) (sample, error) {
+	ctx, cancel := context.WithTimeout(ctx, setupTimeout+c.Warmup+c.Duration)
 	defer cancel()
-	p, err := e.group.Start(ctx, process.Command{
-		Name: c.Script, Path: "node", Args: []string{c.Script, fmt.Sprint(l.conns), fmt.Sprint(l.window), "--json", server},
-		Env: []string{"TRUNKLINE_BINARY=" + binary}, WaitReady: true,
-	})
+	const jitWarmup = time.Second
+	p, err := e.group.Start(ctx, process.Command{Name: c.Script, Path: "node", WaitReady: true, Args: []string{
+		c.Script, "--server", server, "--binary", binary, "--warmup", fmt.Sprint((jitWarmup + c.Warmup).Milliseconds()),
+		"--duration", fmt.Sprint(c.Duration.Milliseconds()), fmt.Sprint(l.conns), fmt.Sprint(l.window),
+	}})
 	if err != nil {
-		return s, err
+		return sample{}, err
 	}
-	if err := json.Unmarshal([]byte(p.ReadyLine()), &s); err != nil {
-		return s, fmt.Errorf("decode the output of %s: %w", c.Script, err)
+	var r struct{ Rate, ServerMicros, NodeMicros, P50Millis, P99Millis float64 }
+	if err := json.Unmarshal([]byte(p.ReadyLine()), &r); err != nil {
+		return sample{}, fmt.Errorf("decode the output of %s: %w", c.Script, err)
 	}
-	defer context.AfterFunc(ctx, p.Kill)()
-	return s, cmp.Or(p.Wait(), ctx.Err())
+	return sample{PerSecond: r.Rate, CPUMicros: r.ServerMicros + r.NodeMicros, P50Micros: 1e3 * r.P50Millis, P99Micros: 1e3 * r.P99Millis}, nil
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,8 +17,8 @@ import (
 type peersCommand struct {
 	runFlags
 	timingFlags
-	Only    []string `enum:"${rows}" default:"${rows}" placeholder:"ROW" help:"Rows to measure: ${enum}. Default: all."`
-	Clients []string `enum:"native,hathora" default:"native,hathora" help:"Kinds of client in the WebSocket rows: ${enum}."`
+	Only    []string `enum:"${rows}" default:"${rows}" placeholder:"ROW" help:"Rows to measure: ${rowList}. Default: all."`
+	Clients []string `enum:"native,hathora" default:"native,hathora" placeholder:"KIND" help:"Kinds of client in the WebSocket rows: native, hathora. Default: both."`
 	Conns   uint16   `placeholder:"N" help:"Number of client connections in every row. Default: each row's own, for which its target holds."`
 	Chart   string   `type:"path" placeholder:"FILE" help:"SVG file to write a chart of the ratios to."`
 	Script  string   `type:"path" default:"sdk/js/bench/echo.js" placeholder:"FILE" help:"Script of the row js. Default: ${default}."`
@@ -95,7 +96,7 @@ func (c *peersCommand) check(selected []contest) error {
 		return fmt.Errorf("this benchmark needs Linux, not %s", runtime.GOOS)
 	}
 	if len(selected) == 0 || len(c.Clients) == 0 {
-		return fmt.Errorf("--only and --clients must not be empty")
+		return errors.New("--only and --clients must not be empty")
 	}
 	for _, k := range selected {
 		for _, name := range k.lineup.programs {

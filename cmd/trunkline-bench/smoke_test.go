@@ -32,6 +32,7 @@ func TestSmoke(t *testing.T) {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	t.Run("cluster", func(t *testing.T) { smokeCluster(t, binary) })
+	t.Run("peers", func(t *testing.T) { smokePeers(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,
@@ -83,5 +84,33 @@ func smokeCluster(t *testing.T, binary string) {
 		if (strings.HasPrefix(f.Name, "idle traffic") || strings.HasPrefix(f.Name, "memory")) && f.Value <= 0 {
 			t.Errorf("%s is %v", f.Name, f.Value)
 		}
+	}
+}
+
+// smokePeers runs one row for each peer and each metric.
+func smokePeers(t *testing.T, binary string) {
+	t.Parallel()
+	for _, name := range []string{"haproxy", "nginx", "nats-server"} {
+		if _, err := findProgram(name); err != nil && os.Getenv("CI") == "" {
+			t.Skipf("needs %s", name)
+		}
+	}
+	chart := filepath.Join(t.TempDir(), "peers.svg")
+	var progress bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "peers", "--binary", binary, "--only=game-tls,broadcast,memory", "--clients=hathora",
+		"--conns=20", "--rounds=1", "--duration=20ms", "--warmup=0s", "--json", "--chart", chart)
+	cmd.Stderr = &progress
+	out, err := cmd.Output()
+	var report peersReport
+	if err != nil || json.Unmarshal(out, &report) != nil || len(report.Verdicts) != 3 || len(report.Measurements) != 8 {
+		t.Fatalf("%v\n%s\n%s", err, out, &progress)
+	}
+	for _, r := range report.Measurements {
+		if s := r.Samples[0]; s.MemoryMiB == 0 || (s.CPUMicros == 0) != strings.HasPrefix(r.Name, "memory") {
+			t.Errorf("row %q has the result %v", r.Name, s)
+		}
+	}
+	if svg, err := os.ReadFile(chart); !bytes.Contains(svg, []byte("against nats-server")) {
+		t.Errorf("the chart lacks the broadcast (error: %v):\n%s", err, svg)
 	}
 }
