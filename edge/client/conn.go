@@ -21,7 +21,7 @@ const (
 )
 
 // client is one client connection. It implements [Out] and the logic that all protocols share, such as rate limiting and
-// closing. One goroutine, called the reader, reads from the connection. Any goroutine may write.
+// closing. One goroutine at a time, called the reader, reads from the connection. Any goroutine may write.
 type client struct {
 	identity
 
@@ -35,9 +35,10 @@ type client struct {
 	session       Session
 	transportName string // for example "websocket"
 	addr          netip.Addr
-	app           wire.AppID   // the session counts against this app's Config.ConnsPerApp limit
-	expiry        *tokenExpiry // nil for legacy clients, whose sessions outlast their tokens
-	throttle      throttle     // owned by the reader
+	app           wire.AppID    // the session counts against this app's Config.ConnsPerApp limit
+	expiry        *tokenExpiry  // nil for legacy clients, whose sessions outlast their tokens
+	throttle      throttle      // owned by the reader
+	resumedAt     time.Duration // when parking last ended, since Server.created; owned by the reader
 	measured      measured
 	maxMessage    int32 // in bytes
 	unlisted      bool  // the session also counts against Config.UnlistedConns
@@ -50,7 +51,8 @@ type client struct {
 	missedPings   uint8
 
 	// Owned by the reader.
-	restarting        bool // a new goroutine will replace the reader
+	exit              readerExit
+	parks             bool // the reader parks the connection instead of waiting for input
 	leaving           bool // the client has announced that it leaves
 	sessionNeedsFlush bool // messages to the backend are waiting for Session.Flush
 	repliesNeedFlush  bool // replies to the client are waiting for Flush
@@ -124,26 +126,16 @@ func (c *client) close(details *closeDetails) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// prepareRestart sets c.restarting if err shows that the sweep interrupted the read. The sweep interrupts idle readers so
-// that exitReader can replace them with new goroutines, which have small stacks.
-func (c *client) prepareRestart(err error) {
-	if errors.Is(err, os.ErrDeadlineExceeded) && c.wantRestart.Swap(false) {
-		c.restarting = true
-		c.stackGrown.Store(false)
-		_ = c.pc.SetReadDeadline(time.Time{})
-	}
-}
-
-// exitReader starts a new reader goroutine if c.restarting is set. Otherwise it leaves the session and closes the
-// connection. It recovers panics, so it must be deferred directly.
+// exitReader leaves the session and closes the connection, unless another reader follows.
+// It recovers panics, so it must be deferred directly.
 func (c *client) exitReader() {
 	if r := recover(); r != nil {
 		c.srv.LogPanic(r)
 		c.closeWithLabel(wire.CodeInternal, "", labelPanic)
 	}
-	if c.restarting {
-		c.restarting = false
-		go c.readLoop()
+	if exit := c.exit; exit != exitEnds {
+		c.exit = exitEnds
+		c.replaceReader(exit)
 		return
 	}
 	if c.leaving {

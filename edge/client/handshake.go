@@ -267,7 +267,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	hs.reportRTT(hs.request.RTT)
 	hs.recordJoin()
 	s.registerClient(hs)
-	go c.readLoop()
+	c.startReader()
 	return true
 }
 

@@ -14,8 +14,8 @@ import (
 
 // This file holds the functions that carry a message from the socket to the Session, in call order.
 
-// readLoop reads and handles input until the session ends. It waits at a shallow call depth, so an idle client needs only a
-// 2 KiB stack.
+// readLoop reads and handles input until the session ends or the client is quiet. It waits at a shallow call depth, so an idle
+// client that cannot park needs only a 2 KiB stack.
 func (c *client) readLoop() {
 	defer c.exitReader()
 	for {
@@ -24,8 +24,14 @@ func (c *client) readLoop() {
 			return
 		}
 		c.readState.Store(readerActive)
-		if _, err := c.rd.Fill(need); err != nil {
-			c.prepareRestart(err)
+		var err error
+		if c.parks {
+			_, err = c.rd.TryFill(need)
+		} else {
+			_, err = c.rd.Fill(need)
+		}
+		if err != nil {
+			c.exit = c.exitAfter(err)
 			return
 		}
 		c.readState.Store(readerBusy)

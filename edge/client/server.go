@@ -31,6 +31,8 @@ type Server struct {
 	httpServer *http.Server
 	handoff    *handoffListener
 	wheel      timingWheel
+	parking    pipe.Parking
+	created    time.Time
 	perHost    ratelimit.Quota[netip.Prefix]
 	perApp     ratelimit.Quota[wire.AppID]
 	unlisted   ratelimit.Quota[struct{}] // sessions of all unlisted apps
@@ -60,7 +62,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
-	s := &Server{cfg: cfg, deps: d, handshakes: make(map[*handshake]struct{})}
+	s := &Server{cfg: cfg, deps: d, created: time.Now(), handshakes: make(map[*handshake]struct{})}
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	if d.TLS != nil {
@@ -85,6 +87,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.shutdown()
 	_ = s.httpServer.Close()
 	s.running.Wait()
+	s.parking.Close()
 	return nil
 }
 

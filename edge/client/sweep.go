@@ -98,7 +98,7 @@ func (s *Server) checkClient(c *client, now time.Time) {
 }
 
 // handleSilence pings or disconnects a client that has sent nothing for a whole ping interval. If the reader's stack may
-// have grown, handleSilence also restarts the reader goroutine to free that memory.
+// have grown, handleSilence also interrupts the reader to free that memory.
 func (s *Server) handleSilence(c *client) {
 	if c.stackGrown.Load() && c.wantRestart.CompareAndSwap(false, true) {
 		_ = c.pc.SetReadDeadline(time.Now())

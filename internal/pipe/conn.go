@@ -59,6 +59,7 @@ type Conn struct {
 	onDrained  func()
 	err        error
 	linger     *time.Timer
+	parking    *Parking // nil unless the reader is parked
 	maxPending int32
 	stall      int32 // Stall in milliseconds
 	maxDelay   int32 // MaxDelay in milliseconds; constant while a Writer is in use
@@ -71,6 +72,7 @@ type Conn struct {
 	waitWritable bool // makes writeSocket wait for space; owned by the writing goroutine
 	writing      bool // a goroutine is writing to the socket
 	closing      bool // CloseAfterFlush was called
+	hasDeadline  bool // a read deadline is set
 }
 
 // NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
@@ -252,7 +254,7 @@ func (c *Conn) KeepAlive(interval time.Duration, count int) {
 func (c *Conn) SetWriteDeadline(time.Time) error { return nil }
 
 // SetDeadline sets only the read deadline.
-func (c *Conn) SetDeadline(t time.Time) error { return c.Conn.SetReadDeadline(t) }
+func (c *Conn) SetDeadline(t time.Time) error { return c.SetReadDeadline(t) }
 
 // Close closes the connection immediately and discards pending bytes.
 func (c *Conn) Close() error { return c.fail(net.ErrClosed) }
@@ -271,6 +273,7 @@ func (c *Conn) fail(cause error) error {
 	if linger != nil {
 		linger.Stop()
 	}
+	c.unpark()
 	err := c.Conn.Close()
 	if drained != nil {
 		drained() // lets a paused Writer see the error

@@ -4,6 +4,7 @@
 //   - [Conn] is a net.Conn with a non-blocking Write, even under TLS. It disconnects a peer that reads too slowly.
 //   - [Writer] combines the writes of many goroutines into one batch.
 //   - [Reader] waits for input without a buffer.
+//   - [Parking] waits for input without a goroutine per connection.
 //   - [Shared] is a message that many Writers send from a single copy.
 //   - [Budget] limits the buffer memory of many connections.
 //
@@ -13,5 +14,5 @@
 //
 // A Conn runs one goroutine while it has pending bytes. A Flush that needs many writes continues in a new goroutine. A
 // Budget starts a goroutine to close a connection. Each of these goroutines exits when its work is done or the connection
-// closes.
+// closes. A Parking runs one goroutine from its first use until Close.
 package pipe

@@ -115,14 +115,14 @@ func (rd *Reader) finishRead(n int, err error) bool {
 	if rd.r == rd.w {
 		rd.Close()
 	}
-	if errors.Is(err, errWouldBlock) {
+	if errors.Is(err, ErrWouldBlock) && !rd.noWait {
 		return false
 	}
 	rd.err = err
 	return true
 }
 
-// Read reads from the underlying connection. Inside a Reader's callback it returns errWouldBlock instead of waiting.
+// Read reads from the underlying connection. Inside a Reader's callback it returns ErrWouldBlock instead of waiting.
 func (c *Conn) Read(p []byte) (int, error) {
 	if c.rawFD < 0 {
 		if c.peeked >= 0 && len(p) > 0 {
@@ -132,14 +132,14 @@ func (c *Conn) Read(p []byte) (int, error) {
 		return c.Conn.Read(p)
 	}
 	if c.shortRead || len(p) == 0 {
-		return 0, errWouldBlock
+		return 0, ErrWouldBlock
 	}
 	n, err := readSocket(int(c.rawFD), p)
 	c.shortRead = n < len(p)
 	return n, err
 }
 
-// readSocket does one non-blocking read. It returns errWouldBlock if no data is available.
+// readSocket does one non-blocking read. It returns ErrWouldBlock if no data is available.
 func readSocket(fd int, p []byte) (int, error) {
 	for {
 		n, err := readFD(fd, p)
@@ -148,7 +148,7 @@ func readSocket(fd int, p []byte) (int, error) {
 			return n, nil
 		case err == syscall.EINTR:
 		case err == syscall.EAGAIN:
-			return 0, errWouldBlock
+			return 0, ErrWouldBlock
 		case err != nil:
 			return 0, os.NewSyscallError("read", err)
 		default:
@@ -160,7 +160,8 @@ func readSocket(fd int, p []byte) (int, error) {
 // wouldBlock is a temporary net.Error. Package crypto/tls returns such errors without failing the connection.
 type wouldBlock struct{}
 
-var errWouldBlock net.Error = wouldBlock{}
+// ErrWouldBlock means that a read which must not wait has found no input.
+var ErrWouldBlock net.Error = wouldBlock{}
 
 func (wouldBlock) Error() string   { return "pipe: would block" }
 func (wouldBlock) Timeout() bool   { return true }

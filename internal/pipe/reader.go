@@ -24,6 +24,7 @@ type Reader struct {
 	need       int // number of bytes that Fill is waiting for
 	charged    int // buffer bytes that currently count against the Budget
 	err        error
+	noWait     bool // Fill runs for TryFill
 }
 
 // NewReader returns a Reader on c with buffers of at least size bytes.

@@ -1,0 +1,45 @@
+package client
+
+import (
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func (w *fixture) awaitParked() {
+	w.t.Helper()
+	testenv.WaitFor(w.t, "the client is parked", func() bool { return w.srv.parking.Len() == 1 })
+}
+
+func TestOnlyAClientThatSendsOftenKeepsItsReader(t *testing.T) {
+	w := newFixture(t, withManualSweep)
+	c, s := w.joinD()
+	for range 2 {
+		w.awaitParked()
+		testenv.WaitFor(t, "the client keeps its reader", func() bool {
+			c.send(0x82, "x")
+			s.nextMessage(t)
+			time.Sleep(time.Millisecond) // gives the reader the time to park
+			return w.srv.parking.Len() == 0
+		})
+		testenv.WaitFor(t, "the sweep parks the silent client", func() bool {
+			w.sweepAll(time.Now())
+			return w.srv.parking.Len() == 1
+		})
+	}
+}
+
+func TestParkedClientIsPingedAndCut(t *testing.T) {
+	w := newFixture(t, withManualSweep)
+	c, s := w.joinD(origin)
+	w.awaitParked()
+	for range 4 {
+		w.sweepAll(time.Now())
+	}
+	c.expect(0x89, "")
+	c.expect(0x89, "")
+	c.expectClose(wire.CodeGoingAway)
+	s.awaitLeave(t) // the client never closes its end
+}
