@@ -43,7 +43,7 @@ func TestWaitForTheHoldEndsWithTheRoom(t *testing.T) {
 			f.silent.Store(true)
 			f.started("a 1h")
 			end(f)
-			testenv.Receive(t, f.room.Load().finished, name+" has not ended the room")
+			testenv.Receive(t, f.room.Load().finished, "%s has not ended the room", name)
 			f.until(time.Minute)
 		})
 	}
