@@ -95,6 +95,7 @@ http {
             proxy_set_header Upgrade $http_upgrade;
             proxy_set_header Connection "upgrade";
             proxy_buffer_size 16k; # as in HAProxy
+            proxy_buffers 4 16k;
             proxy_read_timeout 1h;
             proxy_send_timeout 1h;
         }
