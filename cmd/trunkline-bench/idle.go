@@ -12,6 +12,8 @@ import (
 const (
 	idlePerRoom    = 10
 	maxWarmupConns = 200
+	// startupTime lets a server finish its start. nginx accepts connections before its workers have allocated their memory.
+	startupTime = 200 * time.Millisecond
 )
 
 type idleCommand struct {
@@ -52,6 +54,7 @@ func (c *idleCommand) measure(ctx context.Context, t *target) (sample, error) {
 
 // measureResident measures what a login and a join add to the resident memory. It forces no collection, so garbage counts.
 func (c *idleCommand) measureResident(ctx context.Context, t *target) (sample, error) {
+	sleep.For(ctx, startupTime)
 	before, err := t.readUsage(ctx)
 	if err == nil && t.api.App != "" {
 		err = t.ensureUsersAndRooms(ctx, int(c.Conns), 0)

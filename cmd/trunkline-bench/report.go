@@ -78,7 +78,13 @@ func (c column) ratios(r, base *row) spread {
 	return spreadOf(ratios)
 }
 
-func (c column) formatValues(r *row) string { return c.values(r).format(c.format) }
+func (c column) formatValues(r *row) string {
+	values := c.values(r)
+	if values.Min == 0 && values.Max == 0 {
+		return "-"
+	}
+	return values.format(c.format)
+}
 
 func (c column) formatRatios(r *row) string { return c.ratios(r, r.against).format(formatNumber) }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"time"
 )
 
 // row is one benchmark configuration and its results. It becomes one line of the report.
@@ -18,6 +19,8 @@ type row struct {
 
 	measure func(context.Context, *environment) (sample, error)
 	against *row // the same configuration with the --against binary, or nil
+	// external is set if the measured processes exit by themselves. Their CPU time then cannot be told from that of other programs.
+	external bool
 }
 
 type measureFunc func(context.Context, *target) (sample, error)
@@ -124,12 +127,13 @@ func measureRounds(ctx context.Context, rounds int, rows []*row) error {
 	for round := range rounds {
 		for i := range rows {
 			r := rows[(round+i)%len(rows)]
+			start := time.Now()
 			s, err := r.measureOnce(ctx)
 			if err != nil {
 				return fmt.Errorf("measure %s: %w", r.Name, err)
 			}
 			r.Samples = append(r.Samples, s)
-			fmt.Fprintf(os.Stderr, "round %d of %d: %s: %v\n", round+1, rounds, r.Name, s)
+			fmt.Fprintf(os.Stderr, "round %d of %d: %s: %v (%.1fs)\n", round+1, rounds, r.Name, s, time.Since(start).Seconds())
 		}
 	}
 	return nil
@@ -143,6 +147,8 @@ func (r *row) measureOnce(ctx context.Context) (sample, error) {
 	defer e.close()
 	otherLoad := trackOtherLoad()
 	s, err := r.measure(ctx, e)
-	s.OtherLoad = otherLoad()
+	if !r.external {
+		s.OtherLoad = otherLoad()
+	}
 	return s, err
 }
