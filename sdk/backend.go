@@ -79,7 +79,7 @@ type BackendConfig struct {
 	// A URL such as "wss://edge.example.com" opens the tunnel as a WebSocket on the client port instead, through the proxy in
 	// HTTPS_PROXY unless NO_PROXY excludes the host. For "host:port" with TLS, that proxy is tried if the direct dial fails.
 	Addrs []string
-	// InOrder makes the backend start with the first address in Addrs. By default, it starts with a random address.
+	// InOrder makes the backend try Addrs in the given order. By default, each backend has its own random order.
 	InOrder bool
 	// FixedAddrs makes the backend dial only Addrs. By default, it learns the IP addresses of the other nodes from its node, and
 	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A backend that reaches its node

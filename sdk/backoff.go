@@ -8,6 +8,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -40,8 +41,9 @@ type backoff struct {
 
 func newBackoff(addrs []string, inOrder bool) *backoff {
 	b := &backoff{addrs: addrs, timeout: initialDialTimeout}
-	if !inOrder {
-		b.index = rand.IntN(len(addrs))
+	if !inOrder { // with only a random start, all clients of a failed node would go to the same next one
+		b.addrs = slices.Clone(addrs)
+		rand.Shuffle(len(addrs), func(i, j int) { b.addrs[i], b.addrs[j] = b.addrs[j], b.addrs[i] })
 	}
 	return b
 }

@@ -91,6 +91,21 @@ func TestFirstAddressIsRandomByDefault(t *testing.T) {
 	}
 }
 
+// Otherwise all clients of a failed node would go to the next one in the list.
+func TestClientsOfAFailedNodeSpreadOverTheOthers(t *testing.T) {
+	addrs, second := []string{"a", "b", "c", "d"}, make(map[string]bool)
+	for range 1000 {
+		b := newBackoff(addrs, false)
+		if first, _ := b.next(); first == "a" {
+			addr, _ := b.next()
+			second[addr] = true
+		}
+	}
+	if len(second) != 3 || second["a"] || strings.Join(addrs, "") != "abcd" {
+		t.Fatalf("the clients of a go to %v; the configured list is now %v", second, addrs)
+	}
+}
+
 // When an address refuses the connection, the client tries the next address immediately.
 func TestClientSkipsRefusedAddresses(t *testing.T) {
 	refuses := "tcp://" + refusingAddr

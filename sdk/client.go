@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"net/url"
 	"strings"
 	"sync"
@@ -30,7 +31,7 @@ type ClientConfig struct {
 	//
 	// Only QUIC sends unreliable messages as datagrams and survives a change of the client's IP address.
 	Addrs []string
-	// InOrder makes the client start with the first address in Addrs. By default, it starts with a random address.
+	// InOrder makes the client try Addrs in the given order. By default, each client has its own random order.
 	InOrder bool
 	// FixedAddrs makes the client dial only Addrs. By default, it learns the IP addresses of the other nodes from its node, and
 	// tries them when an address in Addrs fails. TLS then still verifies the name in Addrs. A client that reaches its node
@@ -63,6 +64,9 @@ type ClientConfig struct {
 	TLS *tls.Config
 	// RootCAs replaces the system's root certificates. It is ignored if TLS is set.
 	RootCAs *x509.CertPool
+	// Dial, if set, opens the client's TCP connections, for example from a chosen local address. The connection's RemoteAddr
+	// should be the node's. QUIC and the measurements of Auto do not use it.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// OnMessage handles a message from the backend. data is only valid during the call.
 	OnMessage func(data []byte)
 	// OnConnected is called each time the client connects.
@@ -209,6 +213,9 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	cfg.Log = cmp.Or(cfg.Log, slog.Default())
+	if cfg.Dial == nil {
+		cfg.Dial = new(net.Dialer).DialContext
+	}
 	c := &Client{cfg: cfg, app: app, tlsConfig: tlsConfigOrDefault(cfg.TLS, cfg.RootCAs), quicTokens: quic.NewLRUTokenStore(8, 2)}
 	c.flushed.L, c.nodes.connect = &c.mu, c.dial
 	rand.Read(c.id[:])

@@ -95,8 +95,8 @@ func (o *outbox) writeLoop(ctx context.Context, ended <-chan struct{}) {
 	var b []byte
 	for {
 		var hasMessages bool
-		if b, hasMessages = o.nextBatch(b[:0]); hasMessages {
-			o.watch.use()
+		if b, hasMessages = o.nextBatch(b[:0]); hasMessages && o.watch.use(true) {
+			beat.Reset(heartbeatInterval) // a lone message tests the connection as well
 		}
 		if len(b) > 0 {
 			if o.t.write(b) != nil {

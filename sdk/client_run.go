@@ -221,7 +221,7 @@ func (c *Client) readLoop(ctx context.Context, conn *connection, out *outbox, wg
 		}
 		switch f.Type {
 		case wire.Data:
-			out.watch.use()
+			out.watch.use(false)
 			if err := c.handleData(&f, &message); err != nil {
 				return err
 			}

@@ -305,3 +305,19 @@ func TestClientReportsMessagesThatItCannotRepeat(t *testing.T) {
 	peer.readMessage(4)
 	j.expect(t, "connected 5 resumed false", "disconnected", "connected 5 resumed true", "gap 0-0 lost 2 certain false")
 }
+
+func TestClientUsesTheConfiguredDial(t *testing.T) {
+	for scheme, web := range map[string]bool{"tcp": false, "ws": true} {
+		n, j := newFakeNode(t, web), newEventLog()
+		_, listens, _ := strings.Cut(n.addr(), "://")
+		runClient(t, j, ClientConfig{
+			Addrs: []string{scheme + "://" + refusingAddr},
+			Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+				j.record("dial " + addr)
+				return new(net.Dialer).DialContext(ctx, network, listens)
+			},
+		})
+		j.awaitLine(t, "dial "+refusingAddr)
+		n.nextClient(t).accept(1, 1)
+	}
+}

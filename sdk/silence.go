@@ -20,6 +20,9 @@ const (
 // silenceWatch notices within 3 seconds that the node of a busy client has fallen silent. If a tick passes without input, it
 // sends a heartbeat and waits for any byte. An idle client has no running timer, and is checked only with its regular heartbeat.
 //
+// A message that the client sends after a quiet time is lone. It is watched only until the node is heard, and its reply is not
+// watched. Any further message makes the client busy.
+//
 // The watch counts ticks instead of elapsed time, so that a pause of this process does not look like a silent node.
 type silenceWatch struct {
 	// ping sends a heartbeat. It returns the extra time that the answer may need.
@@ -27,7 +30,7 @@ type silenceWatch struct {
 	// onSilent is called at most once. If it is nil, the watch only sends the regular heartbeats.
 	onSilent func()
 
-	used    atomic.Bool // a message has passed since the last tick
+	used    atomic.Bool // a message of a busy client has passed since the last tick
 	heard   atomic.Bool // a read has returned since the last tick
 	reading atomic.Bool // the reader waits for the node, and not for a callback
 
@@ -35,6 +38,8 @@ type silenceWatch struct {
 	timer     *time.Timer   // nil while the connection is idle
 	ticksLeft int           // until the connection counts as idle
 	patience  time.Duration // time left for the answer, or 0 if no heartbeat is pending
+	lastUse   time.Time
+	replyDue  bool // the last message was lone
 	stopped   bool
 }
 
@@ -50,14 +55,25 @@ func (w *silenceWatch) read(t transport, b []byte) ([]byte, error) {
 	return b, err
 }
 
-// use records that a message has been sent or received.
-func (w *silenceWatch) use() {
-	if !w.used.Load() {
-		w.used.Store(true)
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.startLocked()
+// use records that a message is about to be sent, or has been received. It reports whether the message is lone.
+func (w *silenceWatch) use(sending bool) (lone bool) {
+	if w.used.Load() {
+		return false
 	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	quiet := time.Since(w.lastUse) > watchTicks*silenceTick
+	lone, isReply := sending && quiet, !sending && !quiet && w.replyDue
+	w.lastUse, w.replyDue = time.Now(), lone
+	if isReply {
+		return false
+	}
+	if lone && w.heard.Swap(false) { // earlier input answers a heartbeat, but not this message
+		w.patience = 0
+	}
+	w.used.Store(!lone)
+	w.startLocked()
+	return lone
 }
 
 // probe sends the regular heartbeat, and waits for its answer.

@@ -69,7 +69,24 @@ func TestClientLeavesASilentNode(t *testing.T) {
 			w.deliver(wire.Frame{Type: wire.Data, Seq: 1})
 			time.Sleep(2600 * time.Millisecond)
 		}},
-		"while idle": {limit: heartbeatInterval + 3*time.Second},
+		"after sending, soon after a heartbeat": {
+			limit:  3 * time.Second,
+			before: func(*watchedClient) { time.Sleep(heartbeatInterval + silenceTick/2) },
+			after:  func(w *watchedClient) { w.Send([]byte("a")) },
+		},
+		"after two replies": {limit: 3 * time.Second, before: func(w *watchedClient) {
+			w.exchange(1)
+			w.deliver(wire.Frame{Type: wire.Data, Seq: 2})
+			time.Sleep(2600 * time.Millisecond)
+		}},
+		"between frequent exchanges": {limit: 3 * time.Second, before: func(w *watchedClient) {
+			for seq := range uint64(2) {
+				w.exchange(seq + 1)
+				time.Sleep(2600 * time.Millisecond)
+			}
+		}},
+		"after a rare exchange": {limit: heartbeatInterval + 3*time.Second, before: func(w *watchedClient) { w.exchange(1) }},
+		"while idle":            {limit: heartbeatInterval + 3*time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -132,4 +149,25 @@ func TestMessageLargerThanTheSendBufferGetsTimeToArrive(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		w.expectConnected(t)
 	})
+}
+
+// The reply to a rare message shows that the node is alive. Five heartbeats for each would be most of a crowd's traffic.
+func TestRareMessagesNeedNoHeartbeats(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := runWatchedClient(t, nil)
+		for seq := range uint64(6) {
+			w.exchange(seq + 1)
+			time.Sleep(10 * time.Second)
+		}
+		if w.expectConnected(t); w.heartbeats.Load() != 0 {
+			t.Errorf("got %d heartbeats for six messages", w.heartbeats.Load())
+		}
+	})
+}
+
+// exchange sends a message, and lets the node reply.
+func (w *watchedClient) exchange(seq uint64) {
+	w.Send([]byte("a"))
+	synctest.Wait()
+	w.deliver(wire.Frame{Type: wire.Data, Seq: seq})
 }

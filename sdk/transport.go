@@ -28,8 +28,9 @@ import (
 
 const (
 	subprotocol = "trunkline.v1"
-	// readChunk is the minimum free space in the buffer before each read, in bytes.
-	readChunk = 16 << 10
+	// A read buffer has at least minRead free bytes before each read. While reads fill it, it doubles up to busyReadBuffer.
+	minRead        = 512
+	busyReadBuffer = 32 << 10
 	// writeBatch is the target size of a write in bytes. Messages are not split across batches, so a batch can be larger.
 	writeBatch = 64 << 10
 	// maxWSWrite is the maximum size of an outgoing WebSocket message in bytes. writeAll also uses it as its chunk size.
@@ -60,16 +61,20 @@ func (c *Client) dial(ctx context.Context, addr string, at netip.AddrPort) (tran
 		learned = at.String()
 	}
 	host := cmp.Or(learned, u.Host)
-	dialStream := new(net.Dialer).DialContext
 	switch u.Scheme {
 	case "quic":
 		return c.dialQUIC(ctx, &url.URL{Scheme: u.Scheme, Host: host}, tlsConfig)
 	case "ws", "wss":
-		return dialWebSocket(ctx, u, c.cfg.App, wsdial.Options{TLS: tlsConfig, Addr: learned})
-	case "tls":
-		dialStream = (&tls.Dialer{Config: tlsConfig}).DialContext
+		return dialWebSocket(ctx, u, c.cfg.App, wsdial.Options{TLS: tlsConfig, Addr: learned, Dial: c.cfg.Dial})
 	}
-	nc, err := dialStream(ctx, "tcp", host)
+	nc, err := c.cfg.Dial(ctx, "tcp", host)
+	if err == nil && u.Scheme == "tls" {
+		secure := tls.Client(nc, tlsConfig)
+		if err = secure.HandshakeContext(ctx); err != nil {
+			nc.Close()
+		}
+		nc = secure
+	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
@@ -91,14 +96,17 @@ func readSome(r io.Reader, nc interface{ SetReadDeadline(t time.Time) error }, b
 	if err := nc.SetReadDeadline(time.Now().Add(readTimeout)); err != nil {
 		return b, err
 	}
-	if cap(b)-len(b) < readChunk {
-		b = append(make([]byte, 0, 2*cap(b)+2*readChunk), b...)
+	if cap(b)-len(b) < max(minRead, cap(b)/2) {
+		b = append(make([]byte, 0, 2*max(cap(b), minRead)), b...)
 	}
 	n, err := r.Read(b[len(b):cap(b)])
 	if n > 0 {
 		err = nil
 	}
-	return b[:len(b)+n], err
+	if b = b[:len(b)+n]; len(b) == cap(b) && cap(b) < busyReadBuffer {
+		b = append(make([]byte, 0, 2*cap(b)), b...)
+	}
+	return b, err
 }
 
 func (t *tcpTransport) write(b []byte) error { return writeAll(t.Conn, b) }
@@ -157,7 +165,7 @@ func dialWebSocket(ctx context.Context, u *url.URL, app string, options wsdial.O
 		conn.Conn.Close()
 		return nil, fmt.Errorf("connect to %s: server does not support subprotocol %s; check that the address belongs to a Trunkline node", u, subprotocol)
 	}
-	return &wsTransport{tcpTransport: tcpTransport{conn.Conn}, r: bufio.NewReaderSize(conn.Reader, readChunk)}, nil
+	return &wsTransport{tcpTransport: tcpTransport{conn.Conn}, r: bufio.NewReader(conn.Reader)}, nil
 }
 
 // read appends the payload of binary messages to b, ignoring message boundaries. It also responds to control frames.

@@ -64,6 +64,8 @@ type Options struct {
 	Addr     string // replaces the host and the port that are dialed, but not the name that TLS verifies
 	// ConnectTimeout, if set, limits the TCP connect, but not the wait for the server.
 	ConnectTimeout time.Duration
+	// Dial, if set, opens the TCP connection, without ConnectTimeout.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// ReadRefusal makes Dial read the rest of a refusing response, and return a *Refusal.
 	ReadRefusal bool
 }
@@ -90,7 +92,10 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	if u.Scheme != "ws" && u.Scheme != "wss" {
 		return nil, fmt.Errorf("invalid scheme %q: must be ws or wss", u.Scheme)
 	}
-	nc, err := (&net.Dialer{Timeout: o.ConnectTimeout}).DialContext(ctx, "tcp", cmp.Or(o.Addr, Addr(u)))
+	if o.Dial == nil {
+		o.Dial = (&net.Dialer{Timeout: o.ConnectTimeout}).DialContext
+	}
+	nc, err := o.Dial(ctx, "tcp", cmp.Or(o.Addr, Addr(u)))
 	if err != nil {
 		return nil, err
 	}
