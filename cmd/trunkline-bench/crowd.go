@@ -1,0 +1,262 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"runtime"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+)
+
+// crowdFill is the share of a process's file descriptors that the benchmark plans to use for clients.
+const crowdFill = 0.85
+
+// crowdCommand keeps a large number of SDK clients playing while it kills a backend, and then the leader's node.
+//
+// Rooms are in a store, because only then do the guarantees promise that an acknowledged message outlives its backend. Each room
+// tallies the numbers of its users' messages, and every client asks for its tally again after the last fault.
+type crowdCommand struct {
+	Binary   string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
+	Conns    positiveInt   `default:"100000" help:"Number of clients. Each is its own user, and ten share a room."`
+	Nodes    int           `help:"Number of nodes, at least 3. Default: as many as the limit of open files requires after one has died."`
+	Interval time.Duration `default:"10s" help:"Time between two messages of a client, at least 100ms. Each phase lasts one interval."`
+	Store    string        `default:"/dev/shm" placeholder:"DIR" help:"Directory in memory for the backends' temporary store. Default: ${default}."`
+	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' CPU profiles before the faults. If omitted, profiling is disabled."`
+	JSON     bool          `help:"Whether to print JSON instead of text."`
+}
+
+func (c *crowdCommand) Validate() error {
+	switch {
+	case c.Nodes != 0 && (c.Nodes < 3 || c.Nodes > maxClusterNodes):
+		return fmt.Errorf("invalid --nodes %d: must be from 3 to %d", c.Nodes, maxClusterNodes)
+	case c.Interval < 10*paceTick:
+		return fmt.Errorf("invalid --interval %v: must be at least %v", c.Interval, 10*paceTick)
+	}
+	return nil
+}
+
+type crowdResult struct {
+	Figures   []figure `json:"figures"`
+	OtherLoad float64  `json:"other_load"`
+
+	failures []error
+}
+
+func (r *crowdResult) add(name string, value float64) {
+	r.Figures = append(r.Figures, figure{name, value})
+	fmt.Fprintf(os.Stderr, "%s: %s\n", name, formatFigure(value))
+}
+
+func (r *crowdResult) addTimes(name string, times []time.Duration) {
+	if len(times) == 0 {
+		return
+	}
+	slices.Sort(times)
+	at := func(share float64) float64 { return times[int(math.Ceil(share*float64(len(times))))-1].Seconds() * 1e3 }
+	r.add(name+", p50 ms", at(0.5))
+	r.add(name+", p99 ms", at(0.99))
+	r.add(name+", maximum ms", at(1))
+}
+
+// expectNone adds a figure that fails the benchmark unless it is zero.
+func (r *crowdResult) expectNone(name string, n int) {
+	if r.add(name, float64(n)); n > 0 {
+		r.failures = append(r.failures, fmt.Errorf("%s: %d", name, n))
+	}
+}
+
+func (r *crowdResult) addDisconnects(name string, report crowdReport) {
+	total := 0
+	for reason, n := range report.Disconnects {
+		total += n
+		fmt.Fprintf(os.Stderr, "%d disconnected: %s\n", n, reason)
+	}
+	r.expectNone(name, total)
+}
+
+func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
+	r := new(crowdResult)
+	if err := c.measure(ctx, r); err != nil {
+		return err
+	}
+	if c.JSON {
+		return errors.Join(append(r.failures, json.NewEncoder(out).Encode(r))...)
+	}
+	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
+	fmt.Fprintf(w, "\n%s/%s, %d CPUs; nodes with --limit-conns-per-app=0\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	fmt.Fprintf(w, "| clients\t| %d\t|\n| ---\t| ---\t|\n", c.Conns)
+	for _, f := range r.Figures {
+		fmt.Fprintf(w, "| %s\t| %s\t|\n", f.Name, formatFigure(f.Value))
+	}
+	warnOfOtherLoad(w, []float64{r.OtherLoad}, func(load float64) float64 { return load })
+	return errors.Join(append(r.failures, w.Flush())...)
+}
+
+func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	store, err := os.MkdirTemp(c.Store, "trunkline-bench-")
+	if err != nil {
+		return fmt.Errorf("create the store: %w; check --store", err)
+	}
+	defer os.RemoveAll(store)
+	e, err := newEnvironment("crowd")
+	if err != nil {
+		return err
+	}
+	defer e.close()
+	defer e.group.Kill() // nodes that stop together would each wait for the others
+	m := &crowdMeasurement{crowdCommand: c, crowdCluster: crowdCluster{env: e}, result: r}
+	if err := m.setUp(ctx, store); err != nil {
+		return fmt.Errorf("set up: %w", errors.Join(err, m.checkRunning()))
+	}
+	for _, phase := range []func(context.Context) error{m.play, m.killBackend, m.killLeader, m.countMessages} {
+		if err := phase(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// crowdMeasurement runs the phases of the benchmark.
+type crowdMeasurement struct {
+	*crowdCommand
+	crowdCluster
+	result *crowdResult
+	empty  usage // of the nodes before the first room
+}
+
+func (m *crowdMeasurement) setUp(ctx context.Context, store string) error {
+	limits, _ := os.ReadFile("/proc/self/limits")
+	files := numberAfter(limits, "\nMax open files")
+	if files == 0 {
+		return errors.New("cannot read the limit of open files; this benchmark needs Linux")
+	}
+	processes := int(math.Ceil(float64(m.Conns) / (crowdFill * files)))
+	if m.Nodes == 0 {
+		m.Nodes = max(processes+1, 3)
+	}
+	if err := m.startNodes(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
+		return err
+	}
+	if err := m.startBackends(ctx, store); err != nil {
+		return err
+	}
+	m.result.add("nodes", float64(m.Nodes))
+	m.empty = m.nodeUsage()
+	start := time.Now()
+	rooms, err := m.createRooms(ctx, (int(m.Conns)+crowdPerRoom-1)/crowdPerRoom)
+	if err != nil {
+		return err
+	}
+	m.result.add("set-up: create the rooms, s", time.Since(start).Seconds())
+	start = time.Now()
+	report, err := m.connectClients(ctx, processes, int(m.Conns), rooms)
+	if err != nil {
+		return err
+	}
+	m.result.add("set-up: connect the clients, s", time.Since(start).Seconds())
+	m.result.add("set-up: CPU of all nodes per client, µs", (m.nodeUsage().cpuSeconds-m.empty.cpuSeconds)*1e6/float64(m.Conns))
+	m.result.addDisconnects("set-up: clients disconnected", report)
+	return nil
+}
+
+// play measures the cluster without a fault.
+func (m *crowdMeasurement) play(ctx context.Context) error {
+	otherLoad, start, before := trackOtherLoad(), time.Now(), m.nodeUsage()
+	var ownBefore, ownAfter usage
+	ownBefore.addProcess("self")
+	if _, err := m.order(crowdOrder{Pace: m.Interval}); err != nil {
+		return err
+	}
+	if m.Profile != "" {
+		if err := m.server().writeProfiles(ctx, m.Profile, m.Interval); err != nil {
+			return err
+		}
+	}
+	report, err := m.playUntil(ctx, start.Add(m.Interval*11/10)) // then each client has heard from its backend
+	if err != nil {
+		return err
+	}
+	after, seconds := m.nodeUsage(), time.Since(start).Seconds()
+	ownAfter.addProcess("self")
+	m.result.OtherLoad = otherLoad()
+	m.result.addTimes("play: round trip", report.RoundTrips)
+	m.result.add("play: CPU of all nodes, ms/s", (after.cpuSeconds-before.cpuSeconds)*1e3/seconds)
+	m.result.add("play: CPU with clients and backends, ms/s", (ownAfter.cpuSeconds-ownBefore.cpuSeconds)*1e3/seconds)
+	m.result.add("play: memory of all nodes, MiB", after.memoryBytes/(1<<20))
+	m.result.add("play: memory above empty nodes, KiB per client", (after.memoryBytes-m.empty.memoryBytes)/1024/float64(m.Conns))
+	m.result.add("play: memory with clients and backends, MiB", ownAfter.memoryBytes/(1<<20))
+	m.result.addDisconnects("play: clients disconnected", report)
+	return nil
+}
+
+func (m *crowdMeasurement) playUntil(ctx context.Context, end time.Time) (crowdReport, error) {
+	if !sleep.For(ctx, time.Until(end)) {
+		return crowdReport{}, context.Cause(ctx)
+	}
+	return m.order(crowdOrder{})
+}
+
+// recoverFrom waits until the clients have overcome a fault, and then until each has sent another message.
+func (m *crowdMeasurement) recoverFrom(ctx context.Context, fault crowdFault) (crowdReport, error) {
+	report, err := m.order(crowdOrder{Fault: &fault})
+	if err != nil {
+		return report, err
+	}
+	later, err := m.playUntil(ctx, time.Now().Add(m.Interval))
+	report.add(later)
+	return report, err
+}
+
+// killBackend kills a backend of a follower, so that the leader keeps its tunnels.
+func (m *crowdMeasurement) killBackend(ctx context.Context) error {
+	const victim = 1
+	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.backends[victim]), Backends: []uint32{victim}})
+	if err != nil {
+		return fmt.Errorf("kill a backend: %w", err)
+	}
+	m.result.add("backend killed: clients in its rooms", float64(len(report.Pauses)))
+	m.result.addTimes("backend killed: their pause", report.Pauses)
+	m.result.addDisconnects("backend killed: clients disconnected", report)
+	return nil
+}
+
+// killLeader kills the node whose loss is hardest: its backends can attach elsewhere only after an election.
+func (m *crowdMeasurement) killLeader(ctx context.Context) error {
+	if err := m.findLeader(ctx); err != nil {
+		return err
+	}
+	backends := m.backendsOf(m.leader)
+	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.leader.Process), Node: "ws://" + m.leader.Client, Backends: backends})
+	if err != nil {
+		return fmt.Errorf("kill the leader: %w", err)
+	}
+	m.result.add("leader killed: its clients", float64(len(report.Returns)))
+	m.result.addTimes("leader killed: until they have a reply", report.Returns)
+	m.result.add("leader killed: its tunnels", float64(len(backends)))
+	m.result.add("leader killed: other clients of those backends", float64(len(report.Pauses)))
+	m.result.addTimes("leader killed: their pause", report.Pauses)
+	m.result.addDisconnects("leader killed: other clients disconnected", report)
+	return nil
+}
+
+func (m *crowdMeasurement) countMessages(context.Context) error {
+	report, err := m.order(crowdOrder{Stop: true})
+	if err != nil {
+		return err
+	}
+	m.result.addDisconnects("end: clients disconnected", report)
+	m.result.add("messages sent", float64(report.Sent))
+	m.result.expectNone("messages missing in their room", report.Lost)
+	m.result.expectNone("messages twice in their room", report.Repeated)
+	return nil
+}

@@ -1,0 +1,270 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+const (
+	// paceTick is the step in which a process sends the messages that are due.
+	paceTick = 10 * time.Millisecond
+	// recoveryTimeout limits the wait for a reply.
+	recoveryTimeout = 30 * time.Second
+)
+
+// crowdOrder is the next step for a process of clients. An empty order only asks for a crowdReport.
+type crowdOrder struct {
+	Join  *crowdShare
+	Pace  time.Duration // each client starts to send at this interval
+	Fault *crowdFault
+	Stop  bool // the clients stop sending, and count their messages
+}
+
+// crowdShare is the part of the crowd that one process runs.
+type crowdShare struct {
+	Addrs       []string
+	App, Secret string
+	Rooms       []string
+	First, End  int // range of user IDs
+}
+
+// crowdFault describes a process that has just been killed.
+type crowdFault struct {
+	At       time.Time
+	Node     string   // its URL, if it was a node
+	Backends []uint32 // the backend itself, or those whose tunnel ended at the node
+}
+
+// crowdReport has what the clients have seen since their last report.
+type crowdReport struct {
+	Err         string
+	RoundTrips  []time.Duration
+	Disconnects map[string]int // by reason; without the connections to a killed node
+	// These run from a fault to the reply to the next message, for the clients of the killed node and for those of its backends.
+	Returns, Pauses []time.Duration
+	// These are set after crowdOrder.Stop, and cover the whole run.
+	Sent, Lost, Repeated int
+}
+
+// crowdClientsCommand runs SDK clients. It prints an address, at which it answers each crowdOrder with a crowdReport.
+type crowdClientsCommand struct{}
+
+func (*crowdClientsCommand) Run(ctx context.Context, out io.Writer) error {
+	go exitWithParent(ctx)
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return err
+	}
+	fmt.Fprintln(out, ln.Addr())
+	parent, err := ln.Accept()
+	if ln.Close(); err != nil {
+		return err
+	}
+	c := &crowd{disconnects: map[[2]string]int{}}
+	for orders := json.NewDecoder(parent); ; {
+		var order crowdOrder
+		if err := orders.Decode(&order); err != nil {
+			return err
+		}
+		if err := json.NewEncoder(parent).Encode(c.follow(ctx, order)); err != nil {
+			return err
+		}
+	}
+}
+
+// crowd has the clients of one process.
+type crowd struct {
+	players    []*player
+	stopPacing func()
+	deadNode   string
+
+	mu          sync.Mutex // also guards the players
+	roundTrips  []time.Duration
+	disconnects map[[2]string]int // by node and reason
+}
+
+type player struct {
+	client *sdk.Client
+	node   string       // URL of the first connection's node
+	sent   uint32       // number of the last message
+	reply  crowdMessage // the last reply
+	// awaited is the number of the first message after a fault, and answeredAt the time of the first reply that covers it.
+	awaited    uint32
+	answeredAt time.Time
+}
+
+func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
+	var err error
+	switch {
+	case order.Join != nil:
+		c.players = make([]*player, order.Join.End-order.Join.First)
+		err = runParallel(ctx, len(c.players), func(_ context.Context, i int) (err error) {
+			c.players[i], err = c.join(ctx, order.Join, order.Join.First+i)
+			return err
+		})
+		rand.Shuffle(len(c.players), func(i, j int) { c.players[i], c.players[j] = c.players[j], c.players[i] })
+	case order.Pace > 0:
+		ctx, cancel := context.WithCancel(ctx)
+		var pacing sync.WaitGroup
+		pacing.Go(func() { c.pace(ctx, order.Pace) })
+		c.stopPacing = func() { cancel(); pacing.Wait() }
+	case order.Fault != nil:
+		err = c.awaitRecovery(ctx, order.Fault, &r)
+	case order.Stop:
+		c.stopPacing()
+		c.count(ctx, &r)
+	}
+	if err != nil {
+		r.Err = err.Error()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r.RoundTrips, c.roundTrips, r.Disconnects = c.roundTrips, nil, map[string]int{}
+	for key, n := range c.disconnects {
+		if node, reason := key[0], key[1]; node != c.deadNode {
+			r.Disconnects[reason] += n
+		}
+	}
+	clear(c.disconnects)
+	return r
+}
+
+// join starts a client, and waits until it is in its room. All clients have the same addresses, as those of a game do.
+func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player, error) {
+	token, err := sdk.IssueToken(sdk.Secret(share.Secret), sdk.UserToken{User: strconv.Itoa(user)})
+	if err != nil {
+		return nil, err
+	}
+	p, joined, node := new(player), make(chan error, 1), ""
+	p.client, err = sdk.NewClient(sdk.ClientConfig{
+		Addrs: share.Addrs, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token, Log: slog.New(slog.DiscardHandler),
+		Dial:      func(ctx context.Context, _, addr string) (net.Conn, error) { return new(target).dialStream(ctx, addr) },
+		OnMessage: func(data []byte) { c.receive(p, data) },
+		OnConnected: func(to sdk.Connected) {
+			if node = to.Addr; !to.Resumed {
+				p.node = node
+				joined <- nil
+			}
+		},
+		OnDisconnected: func(err error) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.disconnects[[2]string{node, disconnectReason(err)}]++
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	go func() { chans.TrySend(joined, p.client.Run(ctx)) }() // ends with the process
+	select {
+	case err = <-joined:
+		return p, err
+	case <-time.After(setupTimeout):
+		return nil, fmt.Errorf("user %d has not joined within %v", user, setupTimeout)
+	}
+}
+
+// disconnectReason omits the addresses of a network error, so that equal reasons are counted together.
+func disconnectReason(err error) string {
+	if failed, ok := err.(*net.OpError); ok {
+		err = failed.Err
+	}
+	return err.Error()
+}
+
+// pace spreads the players evenly over the interval. A round trip starts when its message was due, even if this process is late.
+func (c *crowd) pace(ctx context.Context, interval time.Duration) {
+	slots := int(interval / paceTick)
+	for slot, due := 0, time.Now(); sleep.For(ctx, time.Until(due)); slot, due = (slot+1)%slots, due.Add(paceTick) {
+		c.mu.Lock()
+		for i := slot; i < len(c.players); i += slots {
+			c.players[i].send(due)
+		}
+		c.mu.Unlock()
+	}
+}
+
+// send ignores errors, because a message that was not sent counts as lost. The caller holds crowd.mu.
+func (p *player) send(at time.Time) {
+	p.sent++
+	data, _ := binary.Append(nil, binary.BigEndian, &crowdMessage{Number: p.sent, SentAt: at.UnixNano()})
+	_ = p.client.Send(data)
+}
+
+func (c *crowd) receive(p *player, data []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	_, _ = binary.Decode(data, binary.BigEndian, &p.reply)
+	now := time.Now()
+	c.roundTrips = append(c.roundTrips, now.Sub(time.Unix(0, p.reply.SentAt)))
+	if p.answeredAt.IsZero() && p.reply.Number >= p.awaited {
+		p.answeredAt = now
+	}
+}
+
+// awaitRecovery makes each client that the fault has hit send a message at once, and waits for the replies. With the regular
+// messages alone, most clients would sleep through the pause.
+func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport) error {
+	c.deadNode = f.Node
+	var hit []*player
+	c.mu.Lock()
+	for _, p := range c.players {
+		if p.node == f.Node || slices.Contains(f.Backends, p.reply.Backend) {
+			p.send(time.Now())
+			p.awaited, p.answeredAt, hit = p.sent, time.Time{}, append(hit, p)
+		}
+	}
+	c.mu.Unlock()
+	if err := c.await(ctx, hit, func(p *player) bool { return !p.answeredAt.IsZero() }); err != nil {
+		return err
+	}
+	for _, p := range hit {
+		if p.node == f.Node {
+			r.Returns = append(r.Returns, p.answeredAt.Sub(f.At))
+		} else {
+			r.Pauses = append(r.Pauses, p.answeredAt.Sub(f.At))
+		}
+	}
+	return nil
+}
+
+func (c *crowd) await(ctx context.Context, players []*player, done func(*player) bool) error {
+	waiting := slices.Clone(players)
+	return retry(ctx, recoveryTimeout, func() error {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for len(waiting) > 0 && done(waiting[0]) {
+			waiting = waiting[1:]
+		}
+		if len(waiting) > 0 {
+			return fmt.Errorf("a client has had no reply within %v", recoveryTimeout)
+		}
+		return nil
+	})
+}
+
+// count compares what the clients have sent with the tallies of their rooms. A message without a reply counts as lost too.
+func (c *crowd) count(ctx context.Context, r *crowdReport) {
+	_ = c.await(ctx, c.players, func(p *player) bool { return p.reply.Number == p.sent })
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.players {
+		r.Sent += int(p.sent)
+		r.Lost += int(p.reply.Tally.Missing + p.sent - p.reply.Tally.Last)
+		r.Repeated += int(p.reply.Tally.Repeated)
+	}
+}

@@ -1,0 +1,206 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/trunkline-edge/trunkline/admin"
+	"github.com/trunkline-edge/trunkline/internal/process"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+const crowdBackends = 10
+
+// oneThread keeps the many backends and client processes from spinning on the CPUs that the nodes need.
+const oneThread = "GOMAXPROCS=1"
+
+// crowdCluster has the processes of the benchmark.
+type crowdCluster struct {
+	regionalCluster
+	env      *environment
+	backends []*process.Process
+	clients  []clientProcess
+}
+
+type clientProcess struct {
+	*process.Process
+	orders net.Conn
+}
+
+// startNodes starts `trunkline serve` with default timeouts, and creates the app. The only raised limit is the share of a node's
+// file descriptors that one app may use.
+func (c *crowdCluster) startNodes(ctx context.Context, binary string, size int) error {
+	c.secret, c.env.group.Trunkline = rand.Text(), binary
+	c.client = &http.Client{Timeout: setupTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
+	key, err := c.env.group.CreateKeyFile(ctx, c.env.dir, "bench")
+	if err != nil {
+		return err
+	}
+	for i := range size {
+		name := fmt.Sprintf("node-%d", i+1)
+		portsFile := filepath.Join(c.env.dir, name+".json")
+		args := append([]string{
+			"serve", "--node-id", name, "--data-dir", filepath.Join(c.env.dir, name), "--key-file", key, "--advertise-addr=127.0.0.1",
+			"--tls=off", "--limit-conns-per-app=0", "--pprof", "--log-level=warn",
+		}, process.DevArgs(portsFile)[1:]...)
+		if i > 0 {
+			args = append(args, "--join", c.nodes[0].Node)
+		}
+		n := new(process.Dev)
+		if n.Process, err = c.env.group.Start(ctx, process.Command{Name: name, Path: binary, Args: args}); err != nil {
+			return err
+		}
+		c.nodes = append(c.nodes, n)
+		if err = retry(ctx, setupTimeout, func() (err error) { n.Ports, err = process.ReadPorts(portsFile); return err }); err == nil {
+			err = process.WaitForCluster(ctx, c.nodes)
+		}
+		if err != nil {
+			return fmt.Errorf("start %s: %w; output: %s", name, err, n.Tail())
+		}
+	}
+	operator, err := admin.NewClient(c.nodes[0].Admin, "", nil)
+	if err == nil {
+		_, err = operator.CreateApp(ctx, admin.CreateAppRequest{Secret: c.secret})
+	}
+	return err
+}
+
+// startBackends attaches the backends to the nodes in turn, starting with the leader.
+func (c *crowdCluster) startBackends(ctx context.Context, store string) error {
+	if err := c.findLeader(ctx); err != nil {
+		return err
+	}
+	leader := slices.Index(c.nodes, c.leader)
+	c.nodes[0], c.nodes[leader] = c.leader, c.nodes[0]
+	for i := range crowdBackends {
+		args := []string{"crowd-backend", fmt.Sprint(i), store}
+		for j := range c.nodes {
+			args = append(args, c.nodes[(i+j)%len(c.nodes)].Tunnel)
+		}
+		p, err := c.env.startChild(ctx, args, "BENCH_SECRET="+c.secret, oneThread)
+		if err != nil {
+			return err
+		}
+		c.backends = append(c.backends, p)
+	}
+	return nil
+}
+
+// backendsOf returns the backends that have attached to a node at their start.
+func (c *crowdCluster) backendsOf(n *process.Dev) (backends []uint32) {
+	for i := slices.Index(c.nodes, n); i < len(c.backends); i += len(c.nodes) {
+		if c.backends[i].Running() {
+			backends = append(backends, uint32(i))
+		}
+	}
+	return backends
+}
+
+func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error) {
+	defer c.client.CloseIdleConnections()
+	token, err := sdk.IssueToken(sdk.Secret(c.secret), sdk.UserToken{User: "host"})
+	if err != nil {
+		return nil, err
+	}
+	rooms := make([]string, n)
+	return rooms, runParallel(ctx, n, func(ctx context.Context, i int) (err error) {
+		rooms[i], err = c.api(i).Create(ctx, token, nil)
+		return err
+	})
+}
+
+// connectClients starts the client processes, and waits until all users are in their rooms.
+func (c *crowdCluster) connectClients(ctx context.Context, processes, users int, rooms []string) (crowdReport, error) {
+	share := crowdShare{App: c.api(0).App, Secret: c.secret, Rooms: rooms}
+	for _, n := range c.nodes {
+		share.Addrs = append(share.Addrs, "ws://"+n.Client)
+	}
+	for range processes {
+		p, err := c.env.startChild(ctx, []string{"crowd-clients"}, oneThread)
+		if err != nil {
+			return crowdReport{}, err
+		}
+		orders, err := net.DialTimeout("tcp", p.ReadyLine(), setupTimeout)
+		if err != nil {
+			return crowdReport{}, err
+		}
+		context.AfterFunc(ctx, func() { orders.Close() })
+		c.clients = append(c.clients, clientProcess{p, orders})
+	}
+	return c.orderEach(func(i int) crowdOrder {
+		own := share
+		own.First, own.End = i*users/processes, (i+1)*users/processes
+		return crowdOrder{Join: &own}
+	})
+}
+
+func (c *crowdCluster) order(o crowdOrder) (crowdReport, error) {
+	return c.orderEach(func(int) crowdOrder { return o })
+}
+
+// orderEach gives an order to each client process, and adds up their reports.
+func (c *crowdCluster) orderEach(order func(i int) crowdOrder) (crowdReport, error) {
+	reports := make([]crowdReport, len(c.clients))
+	var group errgroup.Group
+	for i, p := range c.clients {
+		group.Go(func() error {
+			if err := errors.Join(json.NewEncoder(p.orders).Encode(order(i)), json.NewDecoder(p.orders).Decode(&reports[i])); err != nil {
+				return fmt.Errorf("ask a client process: %w; output: %s", err, p.Tail())
+			} else if reports[i].Err != "" {
+				return errors.New(reports[i].Err)
+			}
+			return nil
+		})
+	}
+	err := group.Wait()
+	var sum crowdReport
+	for _, r := range reports {
+		sum.add(r)
+	}
+	return sum, err
+}
+
+func (r *crowdReport) add(other crowdReport) {
+	r.RoundTrips = append(r.RoundTrips, other.RoundTrips...)
+	r.Returns, r.Pauses = append(r.Returns, other.Returns...), append(r.Pauses, other.Pauses...)
+	r.Sent, r.Lost, r.Repeated = r.Sent+other.Sent, r.Lost+other.Lost, r.Repeated+other.Repeated
+	if r.Disconnects == nil {
+		r.Disconnects = map[string]int{}
+	}
+	for reason, n := range other.Disconnects {
+		r.Disconnects[reason] += n
+	}
+}
+
+// kill sends SIGKILL, and waits until the process can answer no more messages. It returns the time of the signal.
+func kill(p *process.Process) time.Time {
+	at := time.Now()
+	p.Kill()
+	<-p.Done()
+	return at
+}
+
+func (c *crowdCluster) server() *server {
+	s := &server{name: c.env.name}
+	for _, n := range c.nodes {
+		s.adminURLs = append(s.adminURLs, "http://"+n.Admin)
+	}
+	return s
+}
+
+func (c *crowdCluster) nodeUsage() (u usage) {
+	for _, n := range c.nodes {
+		u.addProcess(fmt.Sprint(n.PID()))
+	}
+	return u
+}
