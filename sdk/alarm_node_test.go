@@ -176,7 +176,7 @@ func (f *alarmFixture) handlers() Handlers {
 			if f.onSave(r); f.savePanics.Load() {
 				panic("bad content")
 			}
-			return []byte(r.Data.(string)), nil
+			return append([]byte(nil), r.Data.(string)...), nil // nil for an empty room
 		},
 	}
 }

@@ -29,6 +29,18 @@ func TestStrangerCannotBringADeletedRoomBack(t *testing.T) {
 	})
 }
 
+func TestEmptyRoomThatAStrangerHasLoadedCommitsItsAlarms(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		f.onAlarm = func(r *Room) error { r.Data = ""; return r.SetAlarm(time.Now().Add(sec)) }
+		f.started("a 10s")("release")
+		f.until(11*sec, "acked 1 2", "rest 10s", "released")
+		f.epoch++
+		f.send(testRequest{line: "GET /reject", flags: wire.RequestAnonymous})
+		f.until(12*sec+sec/2, `load "a"`, "alarm at 11s, retries 0, unset true", "hold", `commit "" 12s`,
+			"alarm at 12s, retries 0, unset true", `commit "" 13s`)
+	})
+}
+
 func TestResponseLeavesAfterTheDeletion(t *testing.T) {
 	for _, path := range []string{"/", "/detach"} {
 		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {

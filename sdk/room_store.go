@@ -149,7 +149,7 @@ func (st *storedRoom) save() error {
 		return errAbandoned
 	} else if st.deleting.Load() {
 		return st.delete()
-	} else if st.committed.Content == nil && st.unwanted.Load() && !st.required {
+	} else if st.committed.Content == nil && st.writtenAt.IsZero() && st.unwanted.Load() && !st.required { // Save may return nil
 		st.dirty = false
 		return nil
 	}
