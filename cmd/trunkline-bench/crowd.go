@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -88,7 +87,7 @@ func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	if c.JSON {
-		return errors.Join(append(r.failures, json.NewEncoder(out).Encode(r))...)
+		return errors.Join(append(r.failures, writeJSON(out, r))...)
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 1, ' ', 0)
 	fmt.Fprintf(w, "\n%s/%s, %d CPUs; nodes with --limit-conns-per-app=0\n\n", runtime.GOOS, runtime.GOARCH, runtime.NumCPU())

@@ -32,6 +32,7 @@ func TestSmoke(t *testing.T) {
 		t.Fatalf("build: %v\n%s", err, out)
 	}
 	t.Run("cluster", func(t *testing.T) { smokeCluster(t, binary) })
+	t.Run("crowd", func(t *testing.T) { smokeCrowd(t, binary) })
 	t.Run("peers", func(t *testing.T) { smokePeers(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
 	for line, wantRows := range map[string]int{

@@ -1,0 +1,31 @@
+//go:build e2e
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"testing"
+)
+
+func smokeCrowd(t *testing.T, binary string) {
+	t.Parallel()
+	var progress bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--store", t.TempDir(), "--json")
+	cmd.Stderr = &progress
+	out, err := cmd.Output()
+	var result crowdResult
+	if err != nil || json.Unmarshal(out, &result) != nil {
+		t.Fatalf("%v\n%s\n%s", err, out, &progress)
+	}
+	figures := map[string]float64{}
+	for _, f := range result.Figures {
+		figures[f.Name] = f.Value
+	}
+	// No pause can be shorter than the backend's grace period.
+	if figures["backend killed: their pause, p50 ms"] < 1000 || figures["leader killed: its clients"] == 0 || figures["messages sent"] < 900 {
+		t.Errorf("the faults have not hit the clients:\n%s", &progress)
+	}
+}
