@@ -2,6 +2,7 @@ package edge
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -201,6 +202,106 @@ func TestBackgroundFlushWaitsForTheLease(t *testing.T) {
 		w.renewLease()
 		if n := int(written.Load()); n < len(all) {
 			t.Errorf("the node wrote to %d of %d clients after the renewal", n, len(all))
+		}
+	})
+}
+
+// oneByOne joins clients to a Hathora backend. It returns them with a function that sends a message to each, and flushes after
+// every 64 KiB, as the tunnel's reader does.
+func (w *testNode) oneByOne(clients int) (all []*player, b *fakeTunnel, sendToEach func(s tunnel.Sink, payload []byte)) {
+	b = w.attachBackend(tunnel.Legacy, secret, "s1")
+	for i := range clients {
+		p := w.join(secret, 7, fmt.Sprint("user", i))
+		p.user = fmt.Sprint("user", i)
+		all = append(all, p)
+	}
+	time.Sleep(5 * time.Second) // the room loads
+	return all, b, func(s tunnel.Sink, payload []byte) {
+		for chunk := range slices.Chunk(all, 64<<10/len(payload)) {
+			for _, p := range chunk {
+				s.ToUser(7, 0, []byte(p.user), payload)
+			}
+			s.Flush()
+		}
+	}
+}
+
+// A Hathora backend broadcasts with one message per user. The messages that arrive while a client waits for its turn share a write.
+func TestMessagesToManyUsersShareWrites(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		all, b, sendToEach := w.oneByOne(256)
+		gate, writes := make(chan struct{}), new(atomic.Int32)
+		for _, p := range all {
+			p.takeFrames()
+			p.onFlush = func() {
+				writes.Add(1)
+				<-gate
+			}
+		}
+		var want []string
+		for _, letter := range []string{"a", "b", "c", "d"} {
+			want = append(want, strings.Repeat(letter, 512))
+			w.fromBackend(b, func(s tunnel.Sink) { sendToEach(s, []byte(want[len(want)-1])) })
+		}
+		close(gate)
+		synctest.Wait()
+		if n := int(writes.Load()); n != len(all)+1 { // the first client's write had begun before its second message
+			t.Errorf("four messages to each of %d clients took %d writes", len(all), n)
+		}
+		for _, p := range all {
+			checkReceived(t, p.user, p.takeFrames(), strings.Join(want, "; "))
+			p.leave()
+		}
+	})
+}
+
+func TestGatheredMessagesAreBounded(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		all, b, sendToEach := w.oneByOne(256)
+		gate := make(chan struct{})
+		all[0].onFlush = func() { <-gate }
+		const each, total = 256 << 10, 6 << 20
+		read := 0
+		w.fromBackend(b, func(s tunnel.Sink) {
+			for ; read < total; read += each {
+				sendToEach(s, make([]byte, each/len(all)))
+			}
+		})
+		if read < 2<<20 || read > 4<<20 {
+			t.Errorf("%d bytes were read while no write finished", read)
+		}
+		close(gate)
+		synctest.Wait()
+		if read != total {
+			t.Errorf("%d bytes were read in the end", read)
+		}
+		for _, p := range all {
+			p.leave()
+		}
+	})
+}
+
+// The flow to a peer is flushed by the tunnel's reader, even if it is the last of many outputs, because it must throttle the reader.
+func TestPeerDoesNotWaitForBackgroundFlushes(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		all, b, _ := w[0].oneByOne(128)
+		there := w[1].join(secret, 7, "there")
+		synctest.Wait()
+		there.takeFrames()
+		gate := make(chan struct{})
+		all[0].onFlush = func() { <-gate }
+		w[0].fromBackend(b, func(s tunnel.Sink) {
+			for _, p := range all {
+				s.ToUser(7, 0, []byte(p.user), make([]byte, 400))
+			}
+			s.ToUser(7, 0, []byte("there"), []byte("hello"))
+			s.Flush()
+		})
+		checkReceived(t, "a client at the other node", there.takeFrames(), "hello")
+		close(gate)
+		synctest.Wait()
+		for _, p := range append(all, there) {
+			p.leave()
 		}
 	})
 }

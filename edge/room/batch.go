@@ -13,6 +13,16 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
+const (
+	// A Batch is long if it has more than longBatchMessages, which take up more than longBatchBytes with their frames. That
+	// is half of what a tunnel or link reads at once, so more input is probably waiting.
+	longBatchMessages = 32
+	longBatchBytes    = 32 << 10
+	frameOverhead     = 48
+	// maxTotalReadAhead is like MaxReadAhead, for the messages to all clients together. A broadcast counts once.
+	maxTotalReadAhead = 8 * MaxReadAhead
+)
+
 // Output is a connection that a Batch flushes.
 type Output struct {
 	To Flusher
@@ -20,7 +30,7 @@ type Output struct {
 	// next output's Throttle, so all outputs share one timeout.
 	Throttle func(deadline time.Time) time.Time
 
-	dirty atomic.Bool // the output is already in a Batch and awaits a flush
+	unflushed atomic.Int64 // approximate bytes since the last flush; positive while the output is in a Batch
 }
 
 // Batch collects the outputs that have queued messages, so that each is flushed once. A Batch belongs to the reader of one
@@ -31,30 +41,40 @@ type Batch struct {
 	permit            lease.Permit
 	outputs           []*Output
 	acksDue           []*Session    // clients without an SDK, for which Flush acknowledges
+	messages, bytes   int           // delivered since the last flush
 	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
 	background        chan struct{} // closed when all background flushes have finished; nil if there are none
 	readAhead         int           // bytes delivered since the background flushes started
+	longestQueue      int           // the most unflushed bytes that one output has had since then
 }
 
 // NewBatch returns an empty Batch for the outputs of one app.
 func NewBatch(e *env.Env, app wire.AppID) Batch { return Batch{Env: e, permit: e.Permit(app)} }
 
 // Add marks an output for the next Flush.
-func (b *Batch) Add(o *Output) {
-	if !o.dirty.Swap(true) {
+func (b *Batch) Add(o *Output) { b.addMessage(o, 0) }
+
+// addMessage is like Add, for an output that has queued a payload of the given size.
+func (b *Batch) addMessage(o *Output, size int) {
+	size += frameOverhead
+	unflushed := int(o.unflushed.Add(int64(size)))
+	if unflushed == size {
 		b.outputs = append(b.outputs, o)
 	}
+	b.longestQueue = max(b.longestQueue, unflushed)
 }
 
 // RecordDelivery records that a message was queued for the given number of recipients.
 func (b *Batch) RecordDelivery(payload []byte, recipients int) {
-	b.readAhead += len(payload)
+	b.messages++
+	b.bytes += len(payload) + frameOverhead
+	b.readAhead += len(payload) + frameOverhead
 	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
 
-// Flush flushes all outputs. After a large broadcast, it flushes the first InlineFlushes outputs itself and the rest in the
-// background. It blocks while the node has no permit. The caller must hold no lock.
+// Flush flushes all outputs, or leaves some to the background. The caller reads on meanwhile, so a client's next messages
+// can join the same write. Flush blocks while the node has no permit. The caller must hold no lock.
 func (b *Batch) Flush() {
 	for !b.TryFlush() && b.permit.Wait(b.Env.Done()) {
 	}
@@ -65,14 +85,13 @@ func (b *Batch) TryFlush() bool {
 	if b.background != nil && !b.limitReadAhead() || len(b.outputs) > 0 && !b.permit.Held() {
 		return false
 	}
-	inline := b.outputs
-	if b.hasLargeBroadcast && len(inline) > InlineFlushes {
-		b.flushInBackground(slices.Clone(inline[InlineFlushes:]))
-		inline = inline[:InlineFlushes]
+	inline, later := b.splitOutputs()
+	if len(later) > 0 {
+		b.flushInBackground(slices.Clone(later))
 	}
-	flushOutputs(inline, time.Time{})
+	flushOutputs(inline)
 	clear(b.outputs)
-	b.outputs, b.hasLargeBroadcast = b.outputs[:0], false
+	b.outputs, b.messages, b.bytes, b.hasLargeBroadcast = b.outputs[:0], 0, 0, false
 	for _, s := range b.acksDue {
 		s.Received(s.toClient.Delivered())
 	}
@@ -81,10 +100,33 @@ func (b *Batch) TryFlush() bool {
 	return true
 }
 
-// limitReadAhead blocks until the background flushes finish, if the batch has delivered MaxReadAhead bytes since they
-// started. It returns false if the permit expires first, because those flushes then wait for it.
+// splitOutputs decides which outputs the reader flushes itself. These include all that can throttle it.
+func (b *Batch) splitOutputs() (inline, later []*Output) {
+	n := len(b.outputs)
+	if b.hasLargeBroadcast {
+		n = min(n, InlineFlushes)
+	} else if b.spreadsOverClients() {
+		n = 0
+	}
+	for i := n; i < len(b.outputs); i++ {
+		if b.outputs[i].Throttle != nil {
+			b.outputs[n], b.outputs[i] = b.outputs[i], b.outputs[n]
+			n++
+		}
+	}
+	return b.outputs[:n], b.outputs[n:]
+}
+
+// spreadsOverClients reports whether the backend is sending to many clients one by one, as Hathora's backends do for a
+// broadcast. That starts with a long batch in which most clients have a single message.
+func (b *Batch) spreadsOverClients() bool {
+	return b.messages > longBatchMessages && b.bytes > longBatchBytes && (b.background != nil || b.messages < 2*len(b.outputs))
+}
+
+// limitReadAhead blocks until the background flushes finish, if the batch has reached MaxReadAhead or maxTotalReadAhead since
+// they started. It returns false if the permit expires first, because those flushes then wait for it.
 func (b *Batch) limitReadAhead() bool {
-	for b.readAhead >= MaxReadAhead && b.background != nil && !b.Env.Stopped() {
+	for (b.longestQueue >= MaxReadAhead || b.readAhead >= maxTotalReadAhead) && b.background != nil && !b.Env.Stopped() {
 		if !b.permit.Held() {
 			return false
 		}
@@ -108,35 +150,34 @@ func (b *Batch) flushInBackground(outputs []*Output) {
 	previous, done := b.background, make(chan struct{})
 	b.background = done
 	if previous == nil {
-		b.readAhead = 0
+		b.readAhead, b.longestQueue = 0, 0
 	}
 	b.Env.Go(func(context.Context) {
 		defer close(done)
 		if previous != nil {
 			<-previous
 		}
-		var deadline time.Time
 		for chunk := range slices.Chunk(outputs, InlineFlushes) {
 			if !b.permit.Wait(b.Env.Done()) {
 				return
 			}
-			deadline = flushOutputs(chunk, deadline)
+			flushOutputs(chunk)
 			pipe.Yield()
 		}
 	})
 }
 
-func flushOutputs(outputs []*Output, deadline time.Time) time.Time {
+func flushOutputs(outputs []*Output) {
 	for _, o := range outputs {
-		o.dirty.Store(false) // clear before flushing, so that a concurrent delivery causes another flush
+		o.unflushed.Store(0) // clear before flushing, so that a concurrent delivery causes another flush
 		o.To.Flush()
 	}
+	var deadline time.Time
 	for _, o := range outputs {
 		if o.Throttle != nil {
 			deadline = o.Throttle(deadline)
 		}
 	}
-	return deadline
 }
 
 // Channels maps the channel numbers of one tunnel or flow to values. It is safe for concurrent use.

@@ -21,8 +21,8 @@ const (
 	// InlineFlushes is the maximum number of broadcast recipients that a Batch flushes synchronously. Each write blocks the
 	// tunnel's or link's reader for about 10 µs, and a link also carries the traffic of other apps.
 	InlineFlushes = 64
-	// MaxReadAhead limits the bytes that a Batch delivers while background flushes are running. At the limit, Batch.Flush
-	// blocks, which keeps the clients' write queues bounded.
+	// MaxReadAhead limits the bytes that a Batch queues for one client while background flushes are running. At the limit,
+	// Batch.Flush blocks, which keeps the clients' write queues bounded.
 	MaxReadAhead = 512 << 10
 
 	// minSharedSize is the message size at which the recipients of a broadcast start to share one buffer. Smaller messages
@@ -305,7 +305,7 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unrelia
 	default:
 		b.acksDue = append(b.acksDue, s)
 	}
-	b.Add(&s.output)
+	b.addMessage(&s.output, len(payload))
 }
 
 // Acked forwards a backend's acknowledgement to the client. It does not require the room's lock.
