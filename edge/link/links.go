@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	ackBytes         = 64 << 10         // unacknowledged input that triggers an immediate acknowledgement; at most half of Config.Ring
+	ackBytes         = 256 << 10        // unacknowledged input for which the reader does not wait for Config.AckDelay
 	handshakeTimeout = 10 * time.Second // for one connection attempt
 )
 

@@ -154,13 +154,16 @@ func parseRecordHeader(b []byte) (kind byte, n int, err error) {
 	return 0, 0, fmt.Errorf("%w: invalid record header (kind %d, length %d)", errProtocol, kind, n)
 }
 
-// fill waits until at least n bytes are buffered, and returns all buffered bytes. It flushes the flows' receivers before it
-// blocks.
+// fill waits until at least n bytes are buffered, and returns all buffered bytes. Before it blocks, it flushes the flows'
+// receivers, and sends an acknowledgement if much input has had none with the data.
 func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	if b := c.r.Buffered(); len(b) >= n {
 		return b, nil
 	}
 	s.link.flushReceivers()
+	if sent := s.ackSent.Load(); s.received.Load()-sent >= uint64(min(ackBytes, s.links.cfg.Ring/4)) {
+		s.flush(false)
+	}
 	s.extendDeadline(c)
 	return c.r.Fill(n)
 }
@@ -176,12 +179,7 @@ func (s *stream) extendDeadline(c *connection) {
 
 // recordReceived counts n received bytes and schedules their acknowledgement.
 func (s *stream) recordReceived(n int) {
-	received := s.received.Add(uint64(n))
-	unacked := received - s.ackSent.Load()
-	switch {
-	case unacked >= ackBytes:
-		s.wakeWriter()
-	case unacked == uint64(n): // these are the first unacknowledged bytes, so start the timer
+	if received := s.received.Add(uint64(n)); received-s.ackSent.Load() == uint64(n) { // the first unacknowledged bytes
 		s.ackTimer.Reset(s.links.cfg.AckDelay)
 	}
 }

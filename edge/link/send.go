@@ -265,12 +265,17 @@ type ring struct {
 	latency     *metrics.Histogram
 	writes      uint64
 	sampleStart time.Time // start of the current sample; zero if there is none
+	lastSample  time.Time // start of the latest sample
 	sampleEnd   uint64    // the sample ends when the peer acknowledges this position
 	pinged      bool      // a ping was sent for the current sample
 }
 
-// sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.
-const sampleEvery = 64
+const (
+	// sampleEvery is the number of writes per latency sample. Reading the clock for every write is too expensive.
+	sampleEvery = 64
+	// sampleInterval is the shortest time between two samples. Each costs the peer a write and wakes both nodes.
+	sampleInterval = 100 * time.Millisecond
+)
 
 const minRingSize = 16 << 10
 
@@ -288,8 +293,9 @@ func (r *ring) write(p []byte) {
 	n := copy(r.buf[at:], p)
 	copy(r.buf, p[n:])
 	r.end += uint64(len(p))
-	if r.writes++; r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() {
-		r.sampleStart, r.sampleEnd, r.pinged = time.Now(), r.end, false
+	if r.writes++; r.writes%sampleEvery == 1 && r.latency != nil && r.sampleStart.IsZero() && time.Since(r.lastSample) >= sampleInterval {
+		r.lastSample = time.Now()
+		r.sampleStart, r.sampleEnd, r.pinged = r.lastSample, r.end, false
 	}
 }
 
