@@ -2,9 +2,11 @@ package link
 
 import (
 	"context"
+	"io"
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/metrics"
@@ -141,4 +143,38 @@ func BenchmarkRingWrite(b *testing.B) {
 			}
 		})
 	}
+}
+
+// A link that only receives has no data for its acknowledgements to ride on. It must not leave the peer's ring to the timer.
+func TestReaderAcknowledgesLongInput(t *testing.T) {
+	_, _, out, in := connectedPair(t, newNetwork(t), func(c *Config) { c.AckDelay, c.Heartbeat, c.Silence = time.Hour, time.Hour, 2*time.Hour })
+	out.mu.Lock()
+	out.out.latency = nil // a sample would ask for an acknowledgement
+	out.mu.Unlock()
+	go func() { _, _ = io.Copy(io.Discard, out) }()
+	go func() { _, _ = io.Copy(io.Discard, in) }()
+	testenv.Check(t, out.queueAndWakeWriter(nil, make([]byte, 4*ackBytes)))
+	testenv.WaitFor(t, "the ring is almost empty", func() bool {
+		out.mu.Lock()
+		defer out.mu.Unlock()
+		return out.out.len() < ackBytes
+	})
+}
+
+func TestLatencySamplesAreSpacedInTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, pings := ring{latency: new(metrics.Histogram)}, 0
+		for range 3 {
+			for range 10 * sampleEvery {
+				if r.write([]byte("x")); r.needsPing(r.end) {
+					pings++
+				}
+				r.ack(r.end)
+			}
+			time.Sleep(sampleInterval)
+		}
+		if pings != 3 {
+			t.Errorf("three bursts caused %d pings", pings)
+		}
+	})
 }
