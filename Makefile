@@ -73,10 +73,10 @@ test-foreground:
 	@MAKEFLAGS= $(MAKE) -k cluster browser transports
 
 test-background:
-	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools race-control
+	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
 
 test-nightly: ## run the full simulation, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
-	@test/steps.sh 'simulation fuzz race-commands hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
+	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
 
 # The build tag e2e marks tests that need more than Go and Node, or take long. The tag nightly marks the slowest.
 GO_TEST := go test -count=1 -timeout 20m -v -tags e2e
@@ -114,7 +114,8 @@ lint: csharp $(GOFUMPT) $(STATICCHECK) $(JS_TOOLS) examples/yjs/node_modules/.pa
 	npm run --silent --prefix $(JS) check
 	@$(LOGGED) $(GO_TEST) -run TestOtherSystemsCompile .
 
-RACE_PACKAGES = $$(go list ./... | grep -v -e /test/ -e /cmd/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
+# The data plane and the SDK share the most memory between goroutines.
+RACE_PACKAGES := ./edge/... ./internal/... ./tunnel ./sdk
 # The arithmetic of TLS handshakes shares no memory, and is many times slower with race instrumentation.
 RACE := -race $(foreach p,edwards25519/... mlkem nistec/... bigmod,-gcflags=crypto/internal/fips140/$(p)=-race=false)
 # Fewer garbage collections and page faults save about a quarter of the processor time under the race detector.
@@ -128,26 +129,22 @@ compile-race:
 
 RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
 
-race: ## run the tests of all packages but cmd, cluster and placement with the race detector
-	@$(RACE_TEST) $$(printf '%s\n' $(RACE_PACKAGES) | grep -vE '/trunkline/(cluster|placement)$$')
+race: ## run the tests of the data plane and the Go SDK with the race detector
+	@$(RACE_TEST) $(RACE_PACKAGES)
 
-# These run in virtual time, so they can take the processor time that other suites leave.
-race-control: ## run the tests of cluster and placement with the race detector
-	@$(RACE_TEST) ./cluster ./placement
-
-# These start a node for most tests, and take minutes. In CI, the suites node and compat run whole nodes with the race detector.
-race-commands: ## run the tests of cmd with the race detector
-	@$(RACE_TEST) ./cmd/...
+# This takes too long for CI, where the suite compat runs whole nodes with the race detector.
+race-all: build-race ## run the tests of all packages, and the suite node, with the race detector
+	@$(RACE_TEST) $$(go list ./... | grep -v -e /test/ -e 'edge/trunkline$$') ./test/faultnet ./test/compat/legacy...
+	@test/logged.sh race-node $(WITH_RACE) $(GO_TEST) ./test/node
 
 faults: ## test the control plane in memory, with network and disk faults
 	@$(LOGGED) $(GO_TEST) -parallel 4 ./test/faults
 
-# Suites with tight time limits use the binary without the race detector.
 WITH_BINARY = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(CURDIR)/bin/trunkline
 WITH_RACE   = env TRUNKLINE_LOGS=$(BUILD)/logs/$@ TRUNKLINE_BINARY=$(BUILD)/race/trunkline TRUNKLINE_RACE=1
 
-node: build-race ## test node processes: failover, ordering, restarts and hostile peers
-	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/node
+node: build ## test node processes: failover, ordering, restarts and hostile peers
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) ./test/node
 
 compat: build-race npm ## test the published Hathora packages and the old protocols
 	@$(LOGGED) $(WITH_RACE) $(GO_TEST) ./test/compat

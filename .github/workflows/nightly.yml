@@ -9,7 +9,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [simulation fuzz, race-commands hundred-nodes runbooks, mutants, terraform-test, helm-test, soak-faults, soak-messages, soak]
+        target: [simulation fuzz, race-all hundred-nodes runbooks, mutants, terraform-test, helm-test, soak-faults, soak-messages, soak]
     runs-on: ubuntu-24.04
     # Tests make network namespaces and mounts.
     container: {image: "golang:1.26-bookworm", options: --privileged}
