@@ -43,12 +43,12 @@ export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 1, 17);
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;
 
-// Each field has a letter, a name and a size in bytes. 8n is an ID, decoded as a BigInt. TEXT has a two-byte length prefix. REST
-// extends to the end of the frame.
-const TEXT = 0, REST = -1;
-/** @type {Record<string, [string, number | bigint]>} */
+// Each field has a letter, a name and a size in bytes. An ID is decoded as a BigInt. TEXT has a two-byte length prefix. REST extends to
+// the end of the frame.
+const ID = true, TEXT = 0, REST = -1;
+/** @type {Record<string, [name: string, size: number, isID?: boolean]>} */
 const fields = {
-  c: ["channel", 4], q: ["seq", 8], r: ["room", 8n], e: ["epoch", 8n], g: ["gen", 4], n: ["node", 8n], o: ["conn", 8n],
+  c: ["channel", 4], q: ["seq", 8], r: ["room", 8, ID], e: ["epoch", 8, ID], g: ["gen", 4], n: ["node", 8, ID], o: ["conn", 8, ID],
   s: ["client", 16], k: ["code", 2], i: ["index", 8], z: ["size", 4], u: ["user", TEXT], p: ["payload", REST],
   a: ["app", 32], x: ["next", 8], y: ["seen", 8], d: ["down", 8], m: ["name", TEXT], t: ["token", TEXT], v: ["version", TEXT],
 };
@@ -69,27 +69,32 @@ function layout(type, flags) {
 /** The results of `layout`, by type and flags. @type {ReturnType<typeof layout>[]} */
 const cachedLayouts = [];
 
+/** The unused end of a block that frames share, because an allocation takes longer than encoding a small frame. */
+let spare = new Uint8Array();
+
 /**
- * Returns the bytes of a frame.
+ * Returns the bytes of a frame, as a view of a larger buffer.
  * @param {Frame & Record<string, any>} frame
  */
 export function encode(frame) {
   const { type, flags = 0 } = frame, list = cachedLayouts[flags << 8 | type] ??= layout(type, flags);
   let length = 6, at = 0;
-  for (const [name, kind] of list) length += kind > 0 ? Number(kind) : (frame[name]?.length ?? 0) + (kind === TEXT ? 2 : 0);
-  const out = new Uint8Array(length);
+  for (const [name, kind] of list) length += kind > 0 ? kind : (frame[name]?.length ?? 0) + (kind === TEXT ? 2 : 0);
+  if (spare.length < length) spare = new Uint8Array(Math.max(length, 8192));
+  const out = spare.subarray(0, length);
+  spare = spare.subarray(length);
   // Creating a DataView would take longer than encoding a small frame.
   const put = (/** @type {number} */ size, value = 0) => {
     for (let i = at += size; size--; value /= 256) out[--i] = value;
   };
   put(4, length - 4);
   put(2, type << 8 | flags);
-  for (const [name, kind] of list) {
-    const value = frame[name] ?? (kind > 8 || kind < 1 ? [] : 0);
+  for (const [name, kind, isID] of list) {
+    const value = frame[name] ?? 0; // `out` is zeroed
     if (kind === TEXT) put(2, value.length);
-    if (kind === 8n) for (const shift of [32n, 0n]) put(4, Number((BigInt(value) >> shift) % 2n ** 32n));
-    else if (typeof value === "number") put(Number(kind), value);
-    else out.set(value, at), at += kind > 0 ? Number(kind) : value.length;
+    if (isID) put(4, Number(BigInt(value) >> 32n)), put(4, Number(BigInt(value) % 2n ** 32n));
+    else if (value.length >= 0) out.set(value, at), at += kind > 0 ? kind : value.length;
+    else if (kind > 0) put(kind, value);
   }
   return out;
 }
@@ -108,9 +113,9 @@ export function decode(b) {
     while (size--) value = value * 256 + (b[at++] ?? 0);
     return value;
   };
-  for (const [name, kind] of cachedLayouts[flags << 8 | type] ??= layout(type, flags)) {
-    const size = kind === TEXT ? get(2) : kind === REST ? Math.max(0, b.length - at) : Number(kind);
-    frame[name] = kind === 8n ? BigInt(get(4)) << 32n | BigInt(get(4))
+  for (const [name, kind, isID] of cachedLayouts[flags << 8 | type] ??= layout(type, flags)) {
+    const size = kind === TEXT ? get(2) : kind === REST ? Math.max(0, b.length - at) : kind;
+    frame[name] = isID ? BigInt(get(4)) << 32n | BigInt(get(4))
       : kind > 8 || kind < 1 ? b.subarray(at, at += size)
       : get(size);
   }

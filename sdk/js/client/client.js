@@ -102,8 +102,8 @@ export class Room {
   #unread = [];
   #unreadBytes = 0;
   #arrived = () => {}; // wakes the reader
-  /** Settles `ready`. @type {{ resolve(): void, reject(error: Error): void }} */
-  #settle = { resolve() {}, reject() {} };
+  /** Settles `ready`. @type {{ resolve(): void, reject(error: Error): void } | undefined} */
+  #settle;
   #closed = () => {};
   /** @type {Promise<void>} */
   #done = new Promise((resolve) => this.#closed = resolve);
@@ -334,7 +334,7 @@ export class Room {
 
   /** @param {Connection} connection @param {Required<Frame>} frame @param {string} node */
   #handleFrame(connection, { type, flags, seq, index, size, code, payload, next, down, room }, node) {
-    if (type === CLOSE) connection.end(code, new TextDecoder().decode(payload));
+    if (type === CLOSE) connection.end(code, String(new Message(payload)));
     else if (type === CONNECTED) this.#join(connection, node, next, down, room.toString(36));
     else if (type === DATA) this.#receive(new Message(payload), flags & UNRELIABLE ? 0 : seq);
     else if (type === GAP) this.#miss(index, seq);
@@ -373,7 +373,7 @@ export class Room {
     this.node = node;
     this.transport = connection.transport;
     this.id = id;
-    this.#settle.resolve();
+    this.#settle?.resolve();
     this.#set("connected");
     this.#setWaiting(0); // the new node reports a wait that continues
     if (moved && !this.#end) this.#emit("moved", { node, transport: this.transport });
@@ -432,7 +432,7 @@ export class Room {
 
   /** Drops the kept messages up to and including `seq`. @param {number} seq */
   #forget(seq) {
-    while (this.#kept.length && this.#kept[0].seq <= seq) this.buffered -= this.#kept.shift()?.bytes.length ?? 0;
+    while (this.#kept[0]?.seq <= seq) this.buffered -= this.#kept.shift()?.bytes.length ?? 0;
     if (this.#closing && !this.#kept.length) this.#finish(CLOSED);
   }
 
@@ -447,7 +447,7 @@ export class Room {
     this.#current?.leave();
     this.#next?.leave();
     this.#current = this.#next = this.waiting = undefined;
-    this.#settle.reject(new RoomError(why));
+    this.#settle?.reject(new RoomError(why));
     this.#set("closed", why);
     this.#wake();
     this.#arrived();

@@ -6,6 +6,16 @@ const JOIN_TIME = 10_000; // timeout for joining the room
 const IDLE = 15_000; // idle time before a heartbeat
 const SILENCE = 2000; // timeout for a heartbeat's acknowledgement
 const CHECK = 500; // interval between timeout checks
+const BATCH = 32, SMALL = 1024; // a write is due at this many frames, or after a larger frame. That keeps it below 64 KiB
+
+/** Returns a copy of the parts in one array. @param {Uint8Array[]} parts */
+function concat(parts) {
+  let length = 0, at = 0;
+  for (const part of parts) length += part.length;
+  const whole = new Uint8Array(length);
+  for (const part of parts) whole.set(part, at), at += part.length;
+  return whole;
+}
 
 /** Exchanges frames over a pipe. It reassembles messages and closes if the node stops responding. */
 export class Connection {
@@ -23,7 +33,9 @@ export class Connection {
   #checked = Date.now();
   #late = false; // the timeout was extended after a clock jump, such as a system sleep
   #timer = setInterval(() => this.#check(), CHECK);
-  #hello = HELLO; // sent before the first frame
+  /** What the next write carries. @type {Uint8Array[]} */
+  #output = [HELLO]; // it waits for the first frame, because a WebSocket message must hold whole frames
+  #arrived = 0; // messages received since the running code began
   #skip = HELLO.length; // bytes of the node's hello to skip
   /** An unfinished frame. @type {Uint8Array} */
   #input = new Uint8Array();
@@ -42,6 +54,7 @@ export class Connection {
   constructor(pipe, on) {
     this.#pipe = pipe;
     this.#on = on;
+    this.transport = pipe.transport;
     pipe.onend = (code, reason) => this.end(code, reason || "The connection to the node broke");
     pipe.onbytes = (b, datagram) => {
       this.#lastRead = Date.now();
@@ -56,26 +69,27 @@ export class Connection {
     };
   }
 
-  get transport() {
-    return this.#pipe.transport;
-  }
-
-  /** @param {Frame} frame */
+  /**
+   * Sends a frame. While several messages arrive together, the replies from the second one on share a write, which happens when the
+   * running code returns. Any other frame leaves at once, because the program may compute or exit next.
+   * @param {Frame} frame
+   */
   send(frame) {
     this.#used ||= frame.type === DATA;
-    const hello = this.#hello, b = encode(frame);
-    if (hello.length) { // send it with the first frame, because a WebSocket message must hold whole frames
-      this.#hello = new Uint8Array();
-      this.#pipe.write(Uint8Array.of(...hello, ...b));
-    } else this.#pipe.write(b);
+    const b = encode(frame);
+    if (this.#output.push(b) >= BATCH || b.length > SMALL || this.#arrived < 2) this.#flush();
+  }
+
+  #flush() {
+    if (this.#output.length) this.#pipe.write(concat(this.#output.splice(0)));
   }
 
   /** Sends a message, or drops it if it would have to wait. @param {Uint8Array} payload */
   sendUnreliable(payload) {
     this.#used = true;
-    const b = encode({ type: DATA, flags: UNRELIABLE, seq: ++this.#sent, payload });
-    if (this.#pipe.datagram) this.#pipe.datagram(b);
-    else if (this.#pipe.waiting() < 16384) this.#pipe.write(b);
+    const frame = { type: DATA, flags: UNRELIABLE, seq: ++this.#sent, payload };
+    if (this.#pipe.datagram) this.#pipe.datagram(encode(frame));
+    else if (this.#pipe.waiting() < 16384) this.send(frame);
   }
 
   /** Sends a heartbeat unless one is pending. */
@@ -99,6 +113,7 @@ export class Connection {
     if (this.#done) return;
     this.#done = true;
     clearInterval(this.#timer);
+    this.#flush();
     this.#pipe.close();
     this.#on.end({ code, reason });
   }
@@ -121,15 +136,10 @@ export class Connection {
 
   /** @param {Uint8Array} b */
   #read(b) {
-    if (this.#input.length) {
-      const whole = new Uint8Array(this.#input.length + b.length);
-      whole.set(this.#input);
-      whole.set(b, this.#input.length);
-      b = whole;
-    }
+    if (this.#input.length) b = concat([this.#input, b]);
     let at = this.#skip;
     while (!this.#done && b.length >= at + 4) {
-      const end = at + 4 + new DataView(b.buffer, b.byteOffset + at).getUint32(0);
+      const end = at + 4 + ((b[at] * 256 + b[at + 1]) * 256 + b[at + 2]) * 256 + b[at + 3]; // creating a DataView is slow
       if (b.length < end) break;
       this.#skip = 0;
       this.#handleFrame(decode(b.subarray(at + 4, end)));
@@ -154,6 +164,10 @@ export class Connection {
     }
     if (type === DATA) {
       this.#used = true;
+      if (!this.#arrived++) Promise.resolve().then(() => {
+        this.#arrived = 0;
+        this.#flush();
+      });
       if (flags & UNRELIABLE) {
         if (seq <= this.#seen) return;
         this.#seen = seq;

@@ -47,13 +47,13 @@ async function open(opened, connection, signal) {
  */
 export async function openWebSocket(node, app, Socket, signal) {
   const ws = new Socket(node.replace(/^http/, "ws") + "/connect/" + app, "trunkline.v1");
-  ws.binaryType = "arraybuffer";
+  if (/** @type {string} */ (ws.binaryType) !== "nodebuffer") ws.binaryType = "arraybuffer"; // the package ws would copy each Buffer
   /** @type {Pipe} */
   const pipe = {
     transport: "websocket", onbytes() {}, onend() {}, close: () => ws.close(), waiting: () => ws.bufferedAmount,
     write: (b) => ws.send(/** @type {Uint8Array<ArrayBuffer>} */ (b)),
   };
-  ws.onmessage = ({ data }) => pipe.onbytes(new Uint8Array(data));
+  ws.onmessage = ({ data }) => pipe.onbytes(data.buffer ? data : new Uint8Array(data));
   await open(new Promise((resolve, reject) => {
     ws.onopen = resolve;
     // An error ends the connection too, because the WebSocket of Node 22 emits no close event after it.
@@ -94,7 +94,7 @@ export function openWebTransport(node, app, signal, hash) {
  * @returns {Promise<Pipe>}
  */
 async function tryWebTransport(node, app, signal, answer, hash) {
-  if (!answer.ok) throw new Error("no WebTransport");
+  if (!answer.ok) throw new Error(); // the caller falls back to a WebSocket
   const json = await answer.json();
   hash ??= json.certificateHash;
   const session = new WebTransport((json.url ?? node.replace(/^http:/, "https:")) + "/connect/" + app, /** @type {any} */ ({

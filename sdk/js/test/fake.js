@@ -15,6 +15,8 @@ export class FakeNode {
     const node = this;
     this.WebSocket = class {
       frames = [];
+      /** The size of each WebSocket message from the client. */
+      writes = [];
       bufferedAmount = 0;
       #waiting = [];
 
@@ -26,6 +28,8 @@ export class FakeNode {
 
       /** Called by the client. */
       send(bytes) {
+        if (this.closed) return;
+        this.writes.push(bytes.length);
         if (!this.hello) this.hello = bytes.slice(0, HELLO.length), bytes = bytes.slice(HELLO.length);
         for (let at = 0; at < bytes.length;) {
           const end = at + 4 + new DataView(bytes.buffer, bytes.byteOffset + at).getUint32(0);

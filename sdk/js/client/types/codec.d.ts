@@ -62,7 +62,7 @@ export declare const HELLO: Uint8Array;
 /** The largest payload of a frame. */
 export declare const FRAGMENT = 32768;
 /**
- * Returns the bytes of a frame.
+ * Returns the bytes of a frame, as a view of a larger buffer.
  * @param {Frame & Record<string, any>} frame
  */
 export declare function encode(frame: Frame & Record<string, any>): Uint8Array;

@@ -3,6 +3,7 @@ import type { Pipe } from "./transport.js";
 /** Exchanges frames over a pipe. It reassembles messages and closes if the node stops responding. */
 export declare class Connection {
     #private;
+    transport: "websocket" | "webtransport";
     /** The last round trip in milliseconds. */
     rtt: number;
     /**
@@ -20,8 +21,11 @@ export declare class Connection {
         }) => void;
         backlog: () => number;
     });
-    get transport(): "websocket" | "webtransport";
-    /** @param {Frame} frame */
+    /**
+     * Sends a frame. While several messages arrive together, the replies from the second one on share a write, which happens when the
+     * running code returns. Any other frame leaves at once, because the program may compute or exit next.
+     * @param {Frame} frame
+     */
     send(frame: Frame): void;
     /** Sends a message, or drops it if it would have to wait. @param {Uint8Array} payload */
     sendUnreliable(payload: Uint8Array): void;
