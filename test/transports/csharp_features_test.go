@@ -209,7 +209,7 @@ func (g *cSharpGame) logsInWithIDToken() {
 }
 
 // openExpiredGuest starts a player whose first token has expired, as after a phone's sleep. A stand-in answers the logins and the
-// renewal, and any later login is the user "stranger".
+// renewal, and any later login is the user "stranger". The first node is one that has none of these routes.
 func (g *cSharpGame) openExpiredGuest(renewalStatus int, renewal string) {
 	expired := g.token(-time.Hour)
 	stranger, err := sdk.IssueToken(sdk.Secret(g.app.Secret), sdk.UserToken{App: g.app.ID, User: "eve", Name: "stranger", Lifetime: time.Hour})
@@ -229,7 +229,11 @@ func (g *cSharpGame) openExpiredGuest(renewalStatus int, renewal string) {
 		}
 	}))
 	g.t.Cleanup(login.Close)
-	g.open(g.node.Client, url.Values{"node": {login.URL}, "renewable": {""}})
+	old := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"code": "not_found"}`, http.StatusNotFound)
+	}))
+	g.t.Cleanup(old.Close)
+	g.open(g.node.Client, url.Values{"node": {old.URL, login.URL}, "renewable": {""}})
 }
 
 func (g *cSharpGame) wantUser(want string) {

@@ -56,17 +56,23 @@ namespace Trunkline
 
         private async Task<string> PostAsync(string path, string body, string? token, CancellationToken cancel)
         {
-            for (var i = 0; ; i++)
+            LoginException? failure = null;
+            foreach (var node in Nodes)
             {
                 try
                 {
-                    return await PostAsync(Nodes[i], path, body, token, cancel).ConfigureAwait(false);
+                    return await PostAsync(node, path, body, token, cancel).ConfigureAwait(false);
                 }
-                catch (LoginException error) when (i + 1 < Nodes.Length && (error.Code == null || error.Status >= 500))
+                catch (LoginException error) when (error.Code == "not_found") // a newer node may have the route
                 {
-                    // Only a node's own rejection holds for all nodes.
+                    failure ??= error;
+                }
+                catch (LoginException error) when (error.Code == null || error.Status >= 500) // a node's own rejection holds for all nodes
+                {
+                    failure = error;
                 }
             }
+            throw failure!;
         }
 
         private async Task<string> PostAsync(string node, string path, string body, string? token, CancellationToken cancel)
