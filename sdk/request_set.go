@@ -19,6 +19,8 @@ const (
 	// finishTimeout is how long a release or a shutdown waits for the responses that have begun.
 	finishTimeout = 3 * time.Second
 	finishPoll    = 5 * time.Millisecond
+	// roundTripTimeout is how long a tunnel that ends waits for its node to confirm the last responses.
+	roundTripTimeout = time.Second
 )
 
 // requestSet holds a room's requests.
@@ -213,7 +215,7 @@ func (att *attachment) finishRequests(timeout time.Duration, cut bool) {
 		return
 	}
 	finishRequests(att.b.allRooms(), timeout, cut)
-	ctx, cancel := context.WithTimeout(context.Background(), timeout/3)
+	ctx, cancel := context.WithTimeout(context.Background(), roundTripTimeout)
 	defer cancel()
 	_ = att.tun.Probe(ctx) // the tunnel closes in any case
 	att.tun.Flush()
