@@ -6,9 +6,11 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/alecthomas/kong"
 
+	"github.com/trunkline-edge/trunkline/internal/reclaim"
 	"github.com/trunkline-edge/trunkline/server"
 )
 
@@ -23,6 +25,7 @@ func (c *serveCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 	if !slices.Contains(givenFlags(k), "profile") {
 		c.Profile = "" // the default is no reason for a warning
 	}
+	defer startReclaiming(ctx)()
 	return server.Serve(ctx, &c.Config, proc)
 }
 
@@ -45,7 +48,20 @@ func (c *devCommand) Run(ctx context.Context, w *cli, k *kong.Context) error {
 		return usageError{err}
 	}
 	proc := w.serverProcess(c.LogFormat, c.LogLevel, c.Warnings(givenFlags(k)))
+	defer startReclaiming(ctx)()
 	return server.Dev(ctx, &c.DevConfig, proc)
+}
+
+// startReclaiming returns the garbage of bursts to the operating system until stop is called. It affects the whole process, so
+// package server leaves it to the program.
+func startReclaiming(ctx context.Context) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { reclaim.Run(ctx) })
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // serverProcess sets up the log of a node, which begins with the warnings about its configuration.
