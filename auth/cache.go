@@ -24,7 +24,7 @@ type tokenCache struct {
 
 	mu    sync.Mutex
 	index map[[32]byte]int
-	slots []cacheSlot
+	slots []*cacheSlot // pointers, so that growing the slice copies and discards little
 	hand  int
 }
 
@@ -51,7 +51,7 @@ func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 	}
 	if len(c.slots) < c.max {
 		c.index[sum] = len(c.slots)
-		c.slots = append(c.slots, cacheSlot{sum: sum, cachedToken: e})
+		c.slots = append(c.slots, &cacheSlot{sum: sum, cachedToken: e})
 		return
 	}
 	for c.slots[c.hand].used {
@@ -59,7 +59,7 @@ func (c *tokenCache) put(sum [32]byte, e cachedToken) {
 		c.hand = (c.hand + 1) % len(c.slots)
 	}
 	delete(c.index, c.slots[c.hand].sum)
-	c.slots[c.hand] = cacheSlot{sum: sum, cachedToken: e}
+	*c.slots[c.hand] = cacheSlot{sum: sum, cachedToken: e}
 	c.index[sum] = c.hand
 	c.hand = (c.hand + 1) % len(c.slots)
 }
@@ -74,7 +74,7 @@ func (c *tokenCache) drop(sum [32]byte) {
 	last := len(c.slots) - 1
 	c.slots[i] = c.slots[last]
 	c.index[c.slots[i].sum] = i
-	c.slots[last] = cacheSlot{}
+	c.slots[last] = nil
 	c.slots = c.slots[:last]
 	delete(c.index, sum)
 	if c.hand >= last {

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -157,7 +158,7 @@ func (t *Tokens) Mint(app string, id Identity) (string, error) {
 	b := make([]byte, 0, 2048)
 	b = append(b, t.header...)
 	b = append(b, '.')
-	b = base64.RawURLEncoding.AppendEncode(b, t.encodeClaims(app, id, now))
+	b = base64.RawURLEncoding.AppendEncode(b, t.appendClaims(make([]byte, 0, 1024), app, id, now))
 	signature := ed25519.Sign(t.cfg.Private, b)
 	b = append(b, '.')
 	b = base64.RawURLEncoding.AppendEncode(b, signature)
@@ -180,9 +181,8 @@ func (t *Tokens) cacheIssued(token []byte, app string, id Identity, now time.Tim
 	t.cache.put(sha256.Sum256(token), e)
 }
 
-// encodeClaims returns the claims as ASCII JSON. The result encodes identically in base64 and base64url (see appendText).
-func (t *Tokens) encodeClaims(app string, id Identity, now time.Time) []byte {
-	p := make([]byte, 0, 1024)
+// appendClaims appends the claims as ASCII JSON. The result encodes identically in base64 and base64url (see appendText).
+func (t *Tokens) appendClaims(p []byte, app string, id Identity, now time.Time) []byte {
 	p = append(p, '{')
 	p = append(appendPair(p, "type", id.Type), ',')
 	p = append(appendPair(p, "id", id.ID), ',')
@@ -201,7 +201,9 @@ func (t *Tokens) encodeClaims(app string, id Identity, now time.Time) []byte {
 	p = append(appendPair(p, "aud", app), ',')
 	p = append(appendPair(p, "iss", t.cfg.Issuer), ',')
 	// Cap iat, because one Hathora SDK parses it as a 32-bit integer.
-	return fmt.Appendf(p, `"iat":%d,"exp":%d}`, min(now.Unix(), math.MaxInt32), now.Add(t.cfg.TTL).Unix())
+	p = strconv.AppendInt(append(p, `"iat":`...), min(now.Unix(), math.MaxInt32), 10)
+	p = strconv.AppendInt(append(p, `,"exp":`...), now.Add(t.cfg.TTL).Unix(), 10)
+	return append(p, '}')
 }
 
 type claims struct {

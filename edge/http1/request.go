@@ -66,6 +66,7 @@ func (r *Request) Parse(b []byte) (status int) {
 	if status := r.parseRequestLine(line); status != http.StatusOK {
 		return status
 	}
+	r.Fields = slices.Grow(r.Fields, min(bytes.Count(b, []byte("\n")), MaxHeaders))
 	for {
 		if line, b = nextLine(b); len(line) == 0 {
 			return http.StatusOK
