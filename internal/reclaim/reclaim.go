@@ -19,8 +19,8 @@ import (
 
 const (
 	sampleInterval = 500 * time.Millisecond
-	// A burst is over when an interval allocates less than the busiest one, divided by calmDivisor.
-	calmDivisor = 8
+	// A burst is over when calmIntervals in a row each allocate less than the busiest one, divided by calmDivisor.
+	calmIntervals, calmDivisor = 2, 8
 	// A collection is worth its time if memory has grown by minGrowth bytes, and by its former size divided by growthDivisor.
 	minGrowth, growthDivisor = 4 << 20, 4
 	// In the long run, releases are as rare as the collections that the runtime forces on an idle process.
@@ -53,12 +53,15 @@ func watch(ctx context.Context, read func() usage, release func()) {
 	limiter := rate.NewLimiter(rate.Every(releaseInterval), releasesInARow)
 	last := read()
 	lowest, busiest := last.held, uint64(0) // since the last release
-	for sleep.For(ctx, sampleInterval) {
+	for calm := 0; sleep.For(ctx, sampleInterval); {
 		now := read()
 		allocated := now.allocated - last.allocated
 		last, lowest, busiest = now, min(lowest, now.held), max(busiest, allocated)
+		if calm++; allocated >= busiest/calmDivisor {
+			calm = 0
+		}
 		grown := now.held-lowest >= max(minGrowth, lowest/growthDivisor)
-		if grown && allocated < busiest/calmDivisor && limiter.Allow() {
+		if grown && calm >= calmIntervals && limiter.Allow() {
 			release()
 			last = read()
 			lowest, busiest = last.held, 0

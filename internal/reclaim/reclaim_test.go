@@ -40,12 +40,13 @@ func TestMemoryIsReleasedOnlyAfterABurst(t *testing.T) {
 		"idle":                      {100 * mib, steady(0), nil},
 		"light steady load":         {100 * mib, steady(1), nil},
 		"uneven steady load":        {100 * mib, steady(50, 200, 30), nil},
-		"burst":                     {100 * mib, []uint64{0, 40, 80, 20, 0, 0, 0}, []int{4}},
-		"burst amid steady load":    {100 * mib, append([]uint64{2, 80, 80}, steady(2)...), []int{3}},
+		"burst":                     {100 * mib, []uint64{0, 40, 80, 20, 0, 0, 0}, []int{5}},
+		"burst with gaps":           {100 * mib, []uint64{80, 0, 80, 0, 80, 0, 0}, []int{6}},
+		"burst amid steady load":    {100 * mib, append([]uint64{2, 80, 80}, steady(2)...), []int{4}},
 		"small burst":               {8 * mib, []uint64{3, 0, 0}, nil},
 		"small for a large process": {1000 * mib, []uint64{200, 0, 0}, nil},
-		"bursts without end":        {100 * mib, slices.Repeat([]uint64{80, 0}, 300), []int{1, 3, 5, 241, 481}},
-		"burst beyond the limit":    {100 * mib, append(slices.Repeat([]uint64{80, 0}, 4), steady(0)...), []int{1, 3, 5, 241}},
+		"bursts without end":        {100 * mib, slices.Repeat([]uint64{80, 0, 0}, 200), []int{2, 5, 8, 242, 482}},
+		"burst beyond the limit":    {100 * mib, append(slices.Repeat([]uint64{80, 0, 0}, 4), steady(0)...), []int{2, 5, 8, 242}},
 	} {
 		if got := releasesOf(t, c.live, c.garbage); !slices.Equal(got, c.want) {
 			t.Errorf("%s: released after the intervals %v, want %v", name, got, c.want)
