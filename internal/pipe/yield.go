@@ -16,7 +16,7 @@ func Yield() {
 		written := false
 		_ = p.in.Read(func(fd uintptr) bool {
 			if written {
-				_, _ = readFD(int(fd), p.b[:])
+				_, _ = readPipe(int(fd), p.b[:])
 				return true
 			}
 			_, err := p.out.Write(p.b[:])
