@@ -194,6 +194,10 @@ func (w *Writer) Release(b []byte) {
 // connection's first error.
 func (w *Writer) Flush() error {
 	w.mu.Lock()
+	return w.flushAndUnlock()
+}
+
+func (w *Writer) flushAndUnlock() error {
 	if w.flushing || w.isEmptyLocked() || w.destinationFull() {
 		return w.skipAndUnlock()
 	}
@@ -203,29 +207,36 @@ func (w *Writer) Flush() error {
 
 // FlushShared is like Flush but first calls runtime.Gosched, so that other goroutines can add to the batch. Under load, one
 // system call then carries many messages. If the batch did not grow, later calls skip Gosched with exponential backoff.
+//
+// Whoever fills the batch during that wait writes it at once, while it is still in the processor's cache.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
-	if w.flushing || w.isEmptyLocked() {
-		return w.skipAndUnlock()
-	}
-	w.flushing = true
-	if own := len(w.buf); own < fullBatch && w.yieldSkips == 0 {
-		w.mu.Unlock()
-		runtime.Gosched()
-		w.mu.Lock()
-		w.yieldBackoff = min(2*w.yieldBackoff+1, maxYieldSkips)
-		if len(w.buf) > own {
-			w.yieldBackoff = 0
+	if !w.flushing && !w.isEmptyLocked() && len(w.buf) < fullBatch {
+		if w.yielding {
+			return w.skipAndUnlock()
 		}
-		w.yieldSkips = w.yieldBackoff
-	} else if w.yieldSkips > 0 {
+		w.yieldLocked()
+	}
+	return w.flushAndUnlock()
+}
+
+// yieldLocked unlocks w.mu while other goroutines run, unless that has recently added nothing to the batch.
+func (w *Writer) yieldLocked() {
+	if w.yieldSkips > 0 {
 		w.yieldSkips--
+		return
 	}
-	if w.destinationFull() {
-		w.flushing = false
-		return w.skipAndUnlock()
+	own := len(w.buf)
+	w.yielding = true
+	w.mu.Unlock()
+	runtime.Gosched()
+	w.mu.Lock()
+	w.yielding = false
+	w.yieldBackoff = min(2*w.yieldBackoff+1, maxYieldSkips)
+	if len(w.buf) != own {
+		w.yieldBackoff = 0
 	}
-	return w.writeAndUnlock()
+	w.yieldSkips = w.yieldBackoff
 }
 
 // destinationFull reports whether the destination signals backpressure through an optional Full method. The Writer then
