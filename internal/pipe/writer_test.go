@@ -157,3 +157,15 @@ func TestFlushSharedWritesALoneMessage(t *testing.T) {
 		t.Errorf("an empty flush wrote: %d writes, %v", c.n, err)
 	}
 }
+
+func TestFullBatchDoesNotWaitForTheYieldingGoroutine(t *testing.T) {
+	c := &countingConn{}
+	w := NewWriter(c)
+	w.yielding = true
+	for _, step := range []struct{ add, queued int }{{fullBatch - 1, fullBatch - 1}, {1, 0}} {
+		w.Release(w.Append(w.Acquire(), pattern(step.add), nil))
+		if err := w.FlushShared(); err != nil || w.Queued() != step.queued {
+			t.Fatalf("%d bytes are queued, want %d; error %v", w.Queued(), step.queued, err)
+		}
+	}
+}
