@@ -36,9 +36,9 @@ type chart struct {
 	limit float64 // the ratio at chartRight
 }
 
-// drawChart returns an SVG image with one bar for each verdict that has a ratio, grouped by metric.
+// drawChart returns an SVG image with one bar for each verdict that has a peer, grouped by metric.
 func drawChart(verdicts []verdict) []byte {
-	verdicts = slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return v.Ratio.Rounds == 0 })
+	verdicts = slices.DeleteFunc(slices.Clone(verdicts), func(v verdict) bool { return v.PeerValue.Median <= 0 })
 	c := &chart{y: 28, limit: 2}
 	for _, v := range verdicts {
 		c.limit = max(c.limit, math.Ceil(v.Ratio.Median), math.Ceil(v.targetRatio()))

@@ -26,7 +26,7 @@ import (
 //lint:file-ignore SA5008 Kong accepts repeated set tags.
 
 type commands struct {
-	Peers      peersCommand     `cmd:"" set:"rounds=5" set:"duration=1s" set:"warmup=300ms" help:"Compare with HAProxy, nginx, NATS and Socket.IO, and print each ratio beside its target. Needs Linux."`
+	Peers      peersCommand     `cmd:"" set:"rounds=5" set:"duration=1s" set:"warmup=300ms" help:"Compare with HAProxy, nginx, NATS and Socket.IO, and print each ratio beside its target. Rows of memory run at most 3 rounds. Needs Linux."`
 	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
 	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
 	Requests   requestsCommand  `cmd:"" help:"Measure small HTTP requests to rooms, beside HAProxy and nginx in front of the same handler."`

@@ -24,6 +24,9 @@ type peersCommand struct {
 	Script  string   `type:"path" default:"sdk/js/bench/echo.js" placeholder:"FILE" help:"Script of the row js. Default: ${default}."`
 }
 
+// maxMemoryRounds limits the rows of memory, which take the longest and vary the least.
+const maxMemoryRounds = 3
+
 // metric is the figure that decides a contest.
 type metric struct {
 	column
@@ -127,7 +130,11 @@ func (c *peersCommand) measure(ctx context.Context, k *contest, report *peersRep
 	for _, r := range rows {
 		r.Name = k.name + ": " + r.Name
 	}
-	if err := measureRounds(ctx, int(c.Rounds), rows); err != nil {
+	rounds := int(c.Rounds)
+	if k.metric == memoryMetric {
+		rounds = min(rounds, maxMemoryRounds)
+	}
+	if err := measureRounds(ctx, rounds, rows); err != nil {
 		return err
 	}
 	report.Measurements = append(report.Measurements, rows...)
@@ -194,6 +201,9 @@ func writeVerdicts(out io.Writer, verdicts []verdict, against bool) error {
 	writeLine(w, "---", fields, func(field) string { return "---" })
 	for _, v := range verdicts {
 		writeLine(w, v.Row, fields, func(f field) string { return f.cell(v) })
+	}
+	if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.Value.Rounds < verdicts[0].Value.Rounds }) {
+		fmt.Fprintf(w, "\nThe rows of memory ran %d rounds.\n", maxMemoryRounds)
 	}
 	return w.Flush()
 }

@@ -69,6 +69,7 @@ func (f *runFlags) clusterRow(label string, nodes int, disk bool, measure cluste
 		label = fmt.Sprintf("%d nodes, %s", nodes, label)
 	}
 	return f.binaryRow(label, func(ctx context.Context, e *environment, binary string) (sample, error) {
+		defer e.group.Kill() // nodes that stop together would each wait for the others
 		s, err := e.startCluster(ctx, binary, nodes, disk)
 		if err != nil {
 			return sample{}, err
