@@ -41,7 +41,7 @@ type Batch struct {
 	permit            lease.Permit
 	outputs           []*Output
 	acksDue           []*Session    // clients without an SDK, for which Flush acknowledges
-	messages, bytes   int           // delivered since the last flush
+	messages, bytes   int           // delivered to single users of large rooms since the last flush
 	hasLargeBroadcast bool          // the batch contains a broadcast to more than InlineFlushes recipients
 	background        chan struct{} // closed when all background flushes have finished; nil if there are none
 	readAhead         int           // bytes delivered since the background flushes started
@@ -66,8 +66,6 @@ func (b *Batch) addMessage(o *Output, size int) {
 
 // RecordDelivery records that a message was queued for the given number of recipients.
 func (b *Batch) RecordDelivery(payload []byte, recipients int) {
-	b.messages++
-	b.bytes += len(payload) + frameOverhead
 	b.readAhead += len(payload) + frameOverhead
 	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
@@ -117,8 +115,8 @@ func (b *Batch) splitOutputs() (inline, later []*Output) {
 	return b.outputs[:n], b.outputs[n:]
 }
 
-// spreadsOverClients reports whether the backend is sending to many clients one by one, as Hathora's backends do for a
-// broadcast. That starts with a long batch in which most clients have a single message.
+// spreadsOverClients reports whether the backend is sending to the users of a large room one by one, as Hathora's backends do
+// for a broadcast. That starts with a long batch in which most clients have a single message.
 func (b *Batch) spreadsOverClients() bool {
 	return b.messages > longBatchMessages && b.bytes > longBatchBytes && (b.background != nil || b.messages < 2*len(b.outputs))
 }

@@ -326,6 +326,10 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 
 // ToUser queues a message for each session of a user, and reports whether the user has any sessions.
 func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
+	if len(r.sessions) > InlineFlushes {
+		b.messages++
+		b.bytes += len(payload) + frameOverhead
+	}
 	head := r.users[string(user)]
 	for s := head; s != nil; s = s.next {
 		if !s.isExchanging() {
