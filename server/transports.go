@@ -46,7 +46,9 @@ func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.St
 		if err != nil {
 			return
 		}
-		receive(b)
+		if backend := receive(b); backend != nil {
+			backend.Flush()
+		}
 	}
 }
 
@@ -54,7 +56,7 @@ func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.St
 func newUDPPort(clients *client.Server, plain bool, config *tls.Config) (*udpport.Port, error) {
 	cfg := udpport.Default()
 	deps := udpport.Deps{OnPanic: clients.LogPanic, ServeNative: func(ctx context.Context, s *udpport.Stream) {
-		if receive := clients.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram}); receive != nil {
+		if receive := clients.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram, Flush: s.Flush}); receive != nil {
 			s.OnDatagram(receive)
 		}
 	}}

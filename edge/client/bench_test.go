@@ -18,12 +18,13 @@ import (
 
 type countingSession struct{ messages int }
 
-func (b *countingSession) Down([]byte) error { b.messages++; return nil }
-func (b *countingSession) Datagram([]byte)   {}
-func (b *countingSession) Flush()            {}
-func (*countingSession) Received(uint64)     {}
-func (*countingSession) Sweep()              {}
-func (b *countingSession) Leave(bool)        {}
+func (b *countingSession) Down([]byte) error            { b.messages++; return nil }
+func (b *countingSession) Datagram([]byte)              {}
+func (b *countingSession) QueueDatagram([]byte) Flusher { return nil }
+func (b *countingSession) Flush()                       {}
+func (*countingSession) Received(uint64)                {}
+func (*countingSession) Sweep()                         {}
+func (b *countingSession) Leave(bool)                   {}
 
 var transportKinds = []string{"ws", "ws_native", "tcp", "tcp_native"}
 

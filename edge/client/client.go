@@ -28,6 +28,8 @@ type Session interface {
 	// Datagram forwards an unreliable message on a best-effort basis. It must not block or retain payload. Any goroutine may
 	// call Datagram, even during Down or after Leave.
 	Datagram(payload []byte)
+	// QueueDatagram is like Datagram, but the caller must flush the result unless it is nil. Many messages can so share a write.
+	QueueDatagram(payload []byte) Flusher
 	// Received is called when a native client confirms that it has received the messages up to seq.
 	Received(seq uint64)
 	// Sweep is called once per ping interval, from another goroutine. It must not block.
@@ -36,6 +38,9 @@ type Session interface {
 	// reports whether the client is expected to reconnect.
 	Leave(mayResume bool)
 }
+
+// Flusher is a connection with queued messages.
+type Flusher = interface{ Flush() }
 
 // Out is the sending side of a client's connection. It queues frames until Flush is called. Its methods never block and are
 // safe for concurrent use. They do nothing after the connection has closed.

@@ -77,6 +77,11 @@ func (s *fakeSession) Down(payload []byte) error {
 
 func (s *fakeSession) Datagram(payload []byte) { s.got <- "datagram " + string(payload) }
 
+func (s *fakeSession) QueueDatagram(payload []byte) Flusher {
+	s.Datagram(payload)
+	return s
+}
+
 func (s *fakeSession) Flush() { s.rt.flushes.Add(1) }
 
 func (s *fakeSession) Received(seq uint64) { s.received.Store(seq) }

@@ -16,12 +16,13 @@ type idleRouter struct{ joined chan struct{} }
 
 type idleSession struct{}
 
-func (idleSession) Down([]byte) error { return nil }
-func (idleSession) Datagram([]byte)   {}
-func (idleSession) Flush()            {}
-func (idleSession) Received(uint64)   {}
-func (idleSession) Sweep()            {}
-func (idleSession) Leave(bool)        {}
+func (idleSession) Down([]byte) error            { return nil }
+func (idleSession) Datagram([]byte)              {}
+func (idleSession) QueueDatagram([]byte) Flusher { return nil }
+func (idleSession) Flush()                       {}
+func (idleSession) Received(uint64)              {}
+func (idleSession) Sweep()                       {}
+func (idleSession) Leave(bool)                   {}
 
 func (r *idleRouter) Join(_ context.Context, q JoinRequest) (Session, *Refusal) {
 	q.Out.Registered()

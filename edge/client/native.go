@@ -13,12 +13,13 @@ const maxNativeMessage = 8 * wire.MaxFrame
 
 // native is the transport of the native protocol, over a WebSocket or a byte stream.
 type native struct {
-	c             *client
-	ws            *webSocket            // nil unless the client uses a WebSocket
-	writeDatagram func(datagram []byte) // nil if the transport has no datagrams
-	hello         wire.Hello
-	resumed       bool
-	earlyFrames   []byte // frames that followed Connect in the same WebSocket message
+	c              *client
+	ws             *webSocket            // nil unless the client uses a WebSocket
+	writeDatagram  func(datagram []byte) // nil if the transport has no datagrams
+	flushDatagrams func()                // nil unless writeDatagram only queues
+	hello          wire.Hello
+	resumed        bool
+	earlyFrames    []byte // frames that followed Connect in the same WebSocket message
 
 	// Owned by the reader.
 	expectedSeq uint64 // sequence number of the client's next message

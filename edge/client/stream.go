@@ -18,6 +18,8 @@ type StreamInfo struct {
 	// Send sends one datagram on a best-effort basis. It must not block or retain the slice. Send is nil if the transport
 	// has no datagrams.
 	Send func(datagram []byte)
+	// Flush, if not nil, is called after one or more calls of Send, which then only needs to queue.
+	Flush func()
 }
 
 // ServeStream serves the native protocol on a connection that the caller has accepted, such as a QUIC stream. It returns
@@ -25,8 +27,8 @@ type StreamInfo struct {
 // graceful close.
 //
 // The caller passes the client's datagrams to the returned function, from one goroutine at a time. That function never
-// blocks. If the client was rejected, ServeStream returns nil.
-func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte)) {
+// blocks, and the caller must flush its result unless that is nil. If the client was rejected, ServeStream returns nil.
+func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) (receive func(datagram []byte) Flusher) {
 	hs := s.admit(nc)
 	if hs == nil {
 		return nil
@@ -39,7 +41,7 @@ func (s *Server) ServeStream(ctx context.Context, nc net.Conn, info StreamInfo) 
 		c := hs.newClient(info.Transport, handshakeBufferSize) // use the smaller size, because a WebTransport client holds its read buffer even while idle
 		c.app = info.App
 		n := newNative(c)
-		n.writeDatagram, c.transport = info.Send, n
+		n.writeDatagram, n.flushDatagrams, c.transport = info.Send, info.Flush, n
 		if hs.join(ctx) {
 			receive = n.receiveDatagram
 		}
@@ -65,24 +67,24 @@ func (c *client) sendDatagram(payload []byte) bool {
 	return true
 }
 
-// receiveDatagram forwards a datagram that holds exactly one unreliable Data frame. It drops datagrams that are invalid, out
+// receiveDatagram queues a datagram that holds exactly one unreliable Data frame. It drops datagrams that are invalid, out
 // of order or over the rate limit, and leaves the connection open.
-func (n *native) receiveDatagram(datagram []byte) {
+func (n *native) receiveDatagram(datagram []byte) Flusher {
 	c := n.c
 	defer c.closeOnPanic()
 	var f wire.Frame
 	if size, err := f.DecodeFirst(datagram); err != nil || size == 0 || size != len(datagram) {
-		return
+		return nil
 	}
 	if f.Type != wire.Data || f.Flags != wire.Unreliable || f.Channel != 0 || len(f.Payload) > int(c.maxMessage) || c.closed.Load() != nil || !n.acceptUnreliableSeq(f.Seq) {
-		return
+		return nil
 	}
 	c.readState.CompareAndSwap(readerSilent, readerActive)
 	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, time.Now(), len(datagram)) {
 		c.srv.counters.Throttled.Add(1)
-		return
+		return nil
 	}
-	c.session.Datagram(f.Payload)
+	return c.session.QueueDatagram(f.Payload)
 }
 
 // acceptUnreliableSeq records seq and returns true, unless the message is a duplicate or out of order. Unreliable messages

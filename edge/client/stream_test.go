@@ -14,8 +14,8 @@ import (
 type datagramConn struct {
 	*nativeClient
 	net.Conn
-	down    chan []byte           // datagrams to the client
-	receive func(datagram []byte) // delivers a datagram to the server
+	down    chan []byte                   // datagrams to the client
+	receive func(datagram []byte) Flusher // delivers a datagram to the server
 }
 
 // serveStream connects a client through ServeStream. The result's receive field is nil if the server rejected the client.

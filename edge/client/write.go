@@ -114,7 +114,12 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 }
 
 // Flush writes the queued frames. It ignores errors, because the reader also detects a failed connection.
-func (c *client) Flush() { _ = c.w.Flush() }
+func (c *client) Flush() {
+	if n, ok := c.transport.(*native); ok && n.flushDatagrams != nil {
+		n.flushDatagrams()
+	}
+	_ = c.w.Flush()
+}
 
 func (c *client) Queued() int { return c.w.Queued() }
 

@@ -24,6 +24,11 @@
 // The sender retransmits from ack after a timeout or three duplicate acknowledgements. The send window is at most 64 KiB for
 // a client and 128 KiB for the node. The window shrinks after a loss.
 //
+// # DTLS
+//
+// The DTLS library runs the handshake. A secureConn then takes its keys, and handles records, alerts and address changes with the
+// library's cipher suites, framing and replay detector. Records that wait for the same client share a packet.
+//
 // # Without DTLS
 //
 // If Config.Plain is set, datagrams are unencrypted and start with an 8-byte connection ID. A client requests an ID by
@@ -41,5 +46,6 @@
 //
 // # Goroutines
 //
-// Serve owns two goroutines per connection, a reader and the handler. It waits for them before it returns.
+// Serve reads the socket in batches, and handles the packets of established connections itself. A connection has a goroutine only during
+// its handshake and its call of Deps.ServeNative. Serve waits for these before it returns. Whoever queues a datagram also flushes it.
 package udpport

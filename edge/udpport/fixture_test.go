@@ -12,6 +12,7 @@ import (
 	"github.com/pion/dtls/v4"
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
@@ -49,10 +50,34 @@ func startNode(t *testing.T, change func(*Config)) *node {
 }
 
 func (n *node) echo(_ context.Context, s *Stream) {
-	s.OnDatagram(func(b []byte) { s.SendDatagram(b) })
+	s.OnDatagram(func(b []byte) Flusher {
+		s.SendDatagram(b)
+		return s
+	})
 	n.streams <- s
 	_, _ = io.Copy(s, s)
 	_ = s.Close()
+}
+
+// directConn is a datagramConn that writes each datagram at once.
+type directConn struct{ net.Conn }
+
+func (c directConn) queue(b []byte) { _, _ = c.Write(b) }
+func (c directConn) flush()         {}
+func (c directConn) close()         { _ = c.Close() }
+
+// readInto passes the datagrams of conn to s until conn ends.
+func readInto(s *Stream, conn net.Conn) {
+	defer panics.RecoverAndClose(s, s.onPanic)
+	b := make([]byte, readBufferSize)
+	for {
+		n, err := conn.Read(b)
+		if err != nil {
+			s.closeWithError(io.EOF)
+			return
+		}
+		s.handleDatagram(b[:n])
+	}
 }
 
 // connect performs a DTLS handshake with the node at addr, and returns the client's Stream.

@@ -114,16 +114,16 @@ func (e *lossyConn) Close() error {
 }
 
 func startNodeStream(conn net.Conn) *Stream {
-	s := newStream(conn, 10*time.Second, new(atomic.Uint64))
-	go s.readLoop()
+	s := newStream(directConn{conn}, 10*time.Second, new(atomic.Uint64))
+	go readInto(s, conn)
 	return s
 }
 
 // startClientStream starts a Stream on conn with the 64 KiB send window that clients use.
 func startClientStream(conn net.Conn) *Stream {
-	s := newStream(conn, 10*time.Second, new(atomic.Uint64))
+	s := newStream(directConn{conn}, 10*time.Second, new(atomic.Uint64))
 	s.out.windowLimit = 64 << 10
-	go s.readLoop()
+	go readInto(s, conn)
 	return s
 }
 
@@ -173,7 +173,7 @@ func TestLossDelaysNoLaterUnreliableMessage(t *testing.T) {
 		defer b.Close()
 		sent := make([]time.Time, 1_000)
 		arrived, last, late := 0, -1, 0
-		b.OnDatagram(func(d []byte) {
+		b.OnDatagram(func(d []byte) Flusher {
 			n := int(binary.BigEndian.Uint32(d))
 			if n <= last {
 				t.Errorf("message %d came after %d", n, last)
@@ -183,6 +183,7 @@ func TestLossDelaysNoLaterUnreliableMessage(t *testing.T) {
 			}
 			last = n
 			arrived++
+			return nil
 		})
 		go exchange(t, a, b, 1<<20)
 		for i := range sent {

@@ -29,7 +29,10 @@ func TestStreamAndDatagramsGoBothWays(t *testing.T) {
 		}
 		mustEcho(t, s, "hello")
 		got := make(chan []byte, 1)
-		s.OnDatagram(func(b []byte) { got <- bytes.Clone(b) })
+		s.OnDatagram(func(b []byte) Flusher {
+			got <- bytes.Clone(b)
+			return nil
+		})
 		sent := bytes.Repeat([]byte("x"), 1_100) // clients and nodes never send a larger datagram
 		s.SendDatagram(sent)
 		select {
@@ -166,12 +169,12 @@ func TestRandomPacketsDisturbNothing(t *testing.T) {
 				}
 				out := net.PacketConn(outsider)
 				_, _ = out.WriteTo(b, n.addr)
-				_, _ = s.conn.Write(b) // also send the garbage over an established connection
+				s.conn.queue(b) // also send the garbage over an established connection
 				if i%100 == 0 {
 					mustEcho(t, s, "between")
 				}
 			}
-			_, _ = s.conn.Write(make([]byte, 2*readBufferSize)) // this datagram exceeds the node's read buffer
+			s.conn.queue(make([]byte, 2*readBufferSize)) // this datagram exceeds the node's read buffer
 			mustEcho(t, s, "after")
 		})
 	}
@@ -311,7 +314,7 @@ func FuzzDatagrams(f *testing.F) {
 	f.Add(part(200, 0, ""), []byte{kindUnreliable, 1, 2}, []byte{9})
 	f.Fuzz(func(t *testing.T, a, b, c []byte) {
 		near, _ := newLossyPath(1)
-		s := newStream(near, time.Second, &new(Port).count.Retransmits)
+		s := newStream(directConn{near}, time.Second, &new(Port).count.Retransmits)
 		defer s.Close()
 		_, _ = s.Write(make([]byte, 100))
 		for _, d := range [][]byte{a, b, c, a, c, b} {
@@ -388,7 +391,9 @@ func TestPanicOfAUDPStreamEndsOnlyItsConnection(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				p.serveConn(t.Context(), conn) // returns once the connection is closed
+				s := p.newStream(directConn{conn})
+				go p.serveStream(t.Context(), s)
+				readInto(s, conn) // returns once the connection is closed
 				synctest.Wait()
 				if len(panicked) == 0 {
 					t.Error("the port reported no panic")
@@ -406,7 +411,7 @@ func TestPanicOfAUDPHandlerEndsOnlyItsConnection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p.serveConn(t.Context(), node); panics != 1 {
+	if p.serveStream(t.Context(), p.newStream(directConn{node})); panics != 1 {
 		t.Errorf("the port reported %d panics, want 1", panics)
 	}
 }

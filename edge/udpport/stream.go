@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"sync"
@@ -23,23 +22,35 @@ const (
 
 const (
 	segmentHeaderSize = 1 + 8 + 8
-	// readBufferSize exceeds the size of any valid datagram.
-	readBufferSize = 2048
 	// ackDelay is how long the stream delays an acknowledgement, so that outgoing data can carry it.
 	ackDelay = 20 * time.Millisecond
 )
 
 var errStalled = errors.New("timed out waiting for an acknowledgement from the client")
 
+// Flusher is the destination of a message that is queued but not yet sent. It must be comparable.
+type Flusher = interface{ Flush() }
+
+// datagramConn carries the datagrams of one Stream to its client. It is safe for concurrent use.
+type datagramConn interface {
+	// queue keeps a copy of datagram for the next flush. The listener flushes after it has delivered datagrams.
+	queue(datagram []byte)
+	flush()
+	// close flushes too. It may be called more than once.
+	close()
+	LocalAddr() net.Addr
+	RemoteAddr() net.Addr
+}
+
 // Stream is a client's connection. It implements net.Conn over the reliable stream, and also carries datagrams. It is safe
 // for concurrent use.
 type Stream struct {
-	conn        net.Conn // each Read or Write transfers one datagram
+	conn        datagramConn
 	stall       time.Duration
 	rtt         time.Duration
 	retransmits *atomic.Uint64
 	onPanic     func(p any)
-	receive     atomic.Pointer[func(datagram []byte)]
+	receive     atomic.Pointer[func(datagram []byte) Flusher]
 
 	bytesIn, bytesOut atomic.Uint64
 
@@ -59,39 +70,28 @@ type Stream struct {
 	ackTimerArmed               bool
 }
 
-func newStream(conn net.Conn, stall time.Duration, retransmits *atomic.Uint64) *Stream {
+func newStream(conn datagramConn, stall time.Duration, retransmits *atomic.Uint64) *Stream {
 	s := &Stream{conn: conn, stall: stall, retransmits: retransmits, out: newSender()}
 	s.changed.L = &s.mu
 	return s
 }
 
-// readLoop handles the client's datagrams until the connection ends.
-func (s *Stream) readLoop() {
+// handleDatagram dispatches a datagram by its kind. Malformed datagrams are dropped. The caller must flush the
+// connection, and the result unless it is nil.
+func (s *Stream) handleDatagram(b []byte) Flusher {
 	defer panics.RecoverAndClose(s, s.onPanic)
-	b := make([]byte, readBufferSize)
-	for {
-		n, err := s.conn.Read(b)
-		if err != nil {
-			s.closeWithError(io.EOF)
-			return
-		}
-		s.bytesIn.Add(uint64(n))
-		s.handleDatagram(b[:n])
-	}
-}
-
-// handleDatagram dispatches a datagram by its kind. Malformed datagrams are dropped.
-func (s *Stream) handleDatagram(b []byte) {
+	s.bytesIn.Add(uint64(len(b)))
 	switch {
 	case len(b) > 1 && b[0] == kindUnreliable:
 		if receive := s.receive.Load(); receive != nil {
-			(*receive)(b[1:])
+			return (*receive)(b[1:])
 		}
 	case len(b) >= segmentHeaderSize && len(b) <= segmentHeaderSize+maxSegmentSize && b[0] == kindStream:
 		if s.handleSegment(binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:]), b[segmentHeaderSize:]) {
 			s.closeWithError(net.ErrClosed)
 		}
 	}
+	return nil
 }
 
 // handleSegment applies one segment. It reports whether a closing stream has delivered its last byte.
@@ -113,7 +113,7 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 			s.ackTimer = armTimer(s.ackTimer, ackDelay, s.sendDelayedAck)
 		}
 	}
-	s.flushLocked(now)
+	s.sendLocked(now)
 	if changed {
 		s.changed.Broadcast()
 	}
@@ -122,6 +122,7 @@ func (s *Stream) handleSegment(ack, offset uint64, b []byte) (drained bool) {
 
 func (s *Stream) sendDelayedAck() {
 	defer panics.RecoverAndClose(s, s.onPanic)
+	defer s.Flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ackTimerArmed = false; s.unackedSegments > 0 && s.err == nil {
@@ -129,8 +130,8 @@ func (s *Stream) sendDelayedAck() {
 	}
 }
 
-// flushLocked sends as many bytes as the window allows, and arms the retransmission timer.
-func (s *Stream) flushLocked(now time.Time) {
+// sendLocked queues as many bytes as the window allows, and arms the retransmission timer.
+func (s *Stream) sendLocked(now time.Time) {
 	for {
 		before := s.out.sent
 		offset, b := s.out.nextSegment(now)
@@ -149,13 +150,13 @@ func (s *Stream) flushLocked(now time.Time) {
 	}
 }
 
-// sendSegmentLocked sends b together with an acknowledgement. A write error is treated as packet loss.
+// sendSegmentLocked queues b together with an acknowledgement.
 func (s *Stream) sendSegmentLocked(offset uint64, b []byte) {
 	d := append(pipe.TakeBuffer(segmentHeaderSize+len(b)), kindStream)
 	d = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(d, s.in.next), offset)
 	d = append(d, b...)
 	s.bytesOut.Add(uint64(len(d)))
-	_, _ = s.conn.Write(d)
+	s.conn.queue(d)
 	pipe.ReturnBuffer(d)
 	s.unackedSegments = 0
 }
@@ -165,6 +166,7 @@ func (s *Stream) onResendTimer() {
 	if err := s.retransmit(time.Now()); err != nil {
 		s.closeWithError(err)
 	}
+	s.Flush()
 }
 
 // retransmit resends the overdue bytes. It returns errStalled if the client has stopped acknowledging.
@@ -180,7 +182,7 @@ func (s *Stream) retransmit(now time.Time) error {
 	case !now.Before(s.out.retransmitAt):
 		s.out.onTimeout(now)
 	}
-	s.flushLocked(now)
+	s.sendLocked(now)
 	return nil
 }
 
@@ -199,7 +201,7 @@ func (s *Stream) closeWithError(err error) {
 		s.changed.Broadcast()
 	}
 	s.mu.Unlock()
-	_ = s.conn.Close()
+	s.conn.close()
 }
 
 // Read reads from the reliable stream. Unreliable messages go to the OnDatagram handler instead.
@@ -237,6 +239,7 @@ func (s *Stream) awaitReadableLocked() error {
 
 // Write writes to the stream. It blocks while the send window is full.
 func (s *Stream) Write(p []byte) (n int, err error) {
+	defer s.Flush()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for {
@@ -250,25 +253,29 @@ func (s *Stream) Write(p []byte) (n int, err error) {
 			return n, os.ErrDeadlineExceeded
 		}
 		n += s.out.enqueue(p[n:], now)
-		s.flushLocked(now)
+		s.sendLocked(now)
 		if n == len(p) {
 			return n, nil
 		}
+		s.Flush()
 		s.changed.Wait()
 	}
 }
 
-// SendDatagram sends b in a single datagram, which is never retransmitted.
+// SendDatagram queues a copy of b as a single datagram, which is never retransmitted. The caller must call Flush.
 func (s *Stream) SendDatagram(b []byte) {
 	d := append(append(pipe.TakeBuffer(1+len(b)), kindUnreliable), b...)
 	s.bytesOut.Add(uint64(len(d)))
-	_, _ = s.conn.Write(d) // an error counts as packet loss
+	s.conn.queue(d)
 	pipe.ReturnBuffer(d)
 }
 
-// OnDatagram sets the handler for the client's datagrams. The handler must not block or retain the slice. Datagrams are
-// dropped until a handler is set.
-func (s *Stream) OnDatagram(receive func(datagram []byte)) { s.receive.Store(&receive) }
+// Flush sends the queued datagrams, together with those for the socket's other clients.
+func (s *Stream) Flush() { s.conn.flush() }
+
+// OnDatagram sets the handler for the client's datagrams, which are dropped until then. The handler runs on the socket's reader, so it
+// must not block or retain the slice. Unless it returns nil, the port flushes its result after the packets that were read together.
+func (s *Stream) OnDatagram(receive func(datagram []byte) Flusher) { s.receive.Store(&receive) }
 
 // CloseWrite rejects further writes, and closes the connection once all bytes are acknowledged.
 func (s *Stream) CloseWrite() error {

@@ -1,0 +1,199 @@
+package udpport
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/pion/dtls/v4"
+	"github.com/pion/dtls/v4/pkg/crypto/ciphersuite"
+	"github.com/pion/dtls/v4/pkg/protocol"
+	"github.com/pion/logging"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/panics"
+)
+
+const (
+	// maxHandshakeRecords limits the records in one epoch of a handshake, which needs about ten, plus retransmissions. The DTLS library
+	// accepts each record number only once, so dropping higher numbers bounds its memory. It would otherwise buffer up to 2 MB.
+	maxHandshakeRecords = 64
+	// handshakeQueueSize is the number of packets that may wait for a handshake's goroutine.
+	handshakeQueueSize = 32
+	// handshakeBacklog limits the goroutines, beyond Config.MaxHalfOpen, whose handshake has yet to begin or was just evicted.
+	handshakeBacklog = 128
+)
+
+var offeredSuites = []ciphersuite.ID{
+	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+	ciphersuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, ciphersuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+	ciphersuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256, ciphersuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+}
+
+// isLate reports whether a record's number is too high for a handshake. The number follows the 16 bits of the epoch.
+func isLate(record []byte) bool {
+	return binary.BigEndian.Uint64(record[3:])<<16>>16 >= maxHandshakeRecords
+}
+
+// handleHandshake passes a packet to the handshake with its sender, and starts that handshake if the packet can begin one.
+func (l *listener) handleHandshake(ctx context.Context, from *net.UDPAddr, b []byte) {
+	records := splitRecords(b)
+	if len(records) == 0 || slices.ContainsFunc(records, isLate) {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	packets := l.handshakes[from.AddrPort()]
+	if packets == nil {
+		if protocol.ContentType(b[0]) != protocol.ContentTypeHandshake || len(l.handshakes) >= l.cfg.MaxHalfOpen+handshakeBacklog {
+			return
+		}
+		packets = make(chan []byte, handshakeQueueSize)
+		l.handshakes[from.AddrPort()] = packets
+		l.handlers.Go(func() {
+			if s := l.handshake(ctx, from, packets); s != nil {
+				l.serveStream(ctx, s)
+			}
+		})
+	}
+	chans.TrySend(packets, bytes.Clone(b))
+}
+
+// handshake runs a DTLS handshake, subject to Config.Handshake and Config.MaxHalfOpen. It returns nil if the handshake fails.
+func (l *listener) handshake(ctx context.Context, from *net.UDPAddr, packets <-chan []byte) *Stream {
+	defer panics.RecoverAndClose(io.NopCloser(nil), l.deps.OnPanic)
+	defer func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		delete(l.handshakes, from.AddrPort())
+	}()
+	ctx, cancel := context.WithTimeout(ctx, l.cfg.Handshake)
+	defer cancel()
+	if evicted, ok := l.halfOpen.Add(&cancel, l.cfg.MaxHalfOpen); ok {
+		(*evicted)()
+		l.count.Evicted.Add(1)
+	}
+	defer l.halfOpen.Remove(&cancel)
+	s, err := l.establish(ctx, from, packets)
+	if err != nil {
+		l.count.Failed.Add(1)
+	}
+	return s
+}
+
+// establish lets the DTLS library negotiate, and then replaces the library's connection with a secureConn. The node's last flight
+// leaves only after that, so the client's first data finds the new connection.
+func (l *listener) establish(ctx context.Context, from *net.UDPAddr, packets <-chan []byte) (*Stream, error) {
+	began := time.Now()
+	server, err := dtls.DetachedServer(from, l.dtlsOptions()...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = server.Close() }()
+	lastFlight, err := l.negotiate(ctx, server, from, packets)
+	if err != nil {
+		return nil, err
+	}
+	_ = server.Close() // its close_notify is never sent, and the state counts that record's number as used
+	state, _ := server.ConnectionState()
+	n, err := readNegotiated(&state)
+	if err != nil {
+		return nil, err
+	}
+	c := &secureConn{l: l, addr: from, lastFlight: lastFlight}
+	if c.records, err = newRecordLayer(n); err != nil {
+		return nil, err
+	}
+	if len(n.LocalConnectionID) == idSize {
+		c.id, c.mayMove = binary.BigEndian.Uint64(n.LocalConnectionID), n.RRCNegotiated
+	}
+	c.stream = l.newStream(c)
+	if took := time.Since(began); took < time.Second { // a longer handshake may include retransmissions
+		c.stream.rtt = took / 2 // the handshake takes two round trips: the cookie exchange and the key exchange
+	}
+	if !l.register(c.stream, c.id, from.AddrPort()) {
+		return nil, errors.New("the port has stopped, or the connection ID is taken")
+	}
+	l.sendFlight(from, lastFlight)
+	return c.stream, nil
+}
+
+// negotiate drives server until its handshake is done, and returns the last flight without sending it.
+func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, from *net.UDPAddr, packets <-chan []byte) ([][]byte, error) {
+	err := server.Start(ctx)
+	for {
+		var flight [][]byte
+		for e := server.NextEvent(); e.Kind != dtls.DetachedNoEvent; e = server.NextEvent() {
+			if e.Kind == dtls.DetachedHandshakeDone {
+				return flight, nil
+			}
+			if e.Kind == dtls.DetachedClosed {
+				err = e.Err
+			} else if e.Kind == dtls.DetachedWriteDatagrams {
+				flight = append(flight, e.Datagrams...)
+			}
+		}
+		l.sendFlight(from, flight) // after an error, this is the alert
+		if err != nil {
+			return nil, err
+		}
+		select {
+		case b := <-packets:
+			err = server.HandleDatagram(b, from)
+		case <-server.EventReady(): // the library retransmits a flight
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (l *listener) sendFlight(to *net.UDPAddr, flight [][]byte) {
+	for _, packet := range flight {
+		l.out.add(to, packet)
+	}
+	l.out.flush()
+}
+
+func (l *listener) dtlsOptions() []dtls.ServerOption {
+	return []dtls.ServerOption{
+		dtls.WithGetCertificate(func(hello *dtls.ClientHelloInfo) (*tls.Certificate, error) {
+			return l.deps.Certificate(toTLSClientHello(hello, l.socket))
+		}),
+		dtls.WithMaxVersion(protocol.Version1_2), // recordLayer knows no other version
+		dtls.WithCipherSuites(offeredSuites...),
+		dtls.WithSupportedProtocols(Native),
+		dtls.WithConnectionID(dtls.RandomCIDGenerator(idSize), dtls.CIDPathMigrationRRC),
+		dtls.WithReceiveBufferSize(readBufferSize),
+		dtls.WithLoggerFactory(&logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}),
+	}
+}
+
+// toTLSClientHello converts a DTLS ClientHello, so that crypto/tls can select a certificate. The DTLS library hides the
+// client's signature schemes and curves, so the result lists common values. The library checks the real values itself.
+func toTLSClientHello(hello *dtls.ClientHelloInfo, socket net.PacketConn) *tls.ClientHelloInfo {
+	info := &tls.ClientHelloInfo{
+		ServerName: hello.ServerName, SupportedVersions: []uint16{tls.VersionTLS12}, SupportedPoints: []uint8{0},
+		SupportedCurves:  []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384},
+		SignatureSchemes: []tls.SignatureScheme{tls.ECDSAWithP256AndSHA256, tls.ECDSAWithP384AndSHA384, tls.PSSWithSHA256, tls.PKCS1WithSHA256},
+		Conn:             addrOnlyConn{addr: socket.LocalAddr()},
+	}
+	for _, suite := range hello.CipherSuites {
+		info.CipherSuites = append(info.CipherSuites, uint16(suite))
+	}
+	return info
+}
+
+// addrOnlyConn is a stub for tls.ClientHelloInfo.Conn. All methods except LocalAddr and RemoteAddr panic.
+type addrOnlyConn struct {
+	net.Conn
+	addr net.Addr
+}
+
+func (a addrOnlyConn) LocalAddr() net.Addr  { return a.addr }
+func (a addrOnlyConn) RemoteAddr() net.Addr { return a.addr }

@@ -1,0 +1,146 @@
+package udpport
+
+import (
+	"errors"
+	"net"
+	"runtime"
+	"sync"
+	"syscall"
+
+	"golang.org/x/net/ipv4"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+const (
+	// batchSize is the maximum number of packets in one system call.
+	batchSize = 64
+	// readBufferSize exceeds the size of any valid packet.
+	readBufferSize = 2048
+	// maxSharedPacket is the size up to which datagrams share a packet. It fits the smallest MTU of IPv6.
+	maxSharedPacket = 1200
+	// kernelBufferSize is the size that the port requests for the socket's buffers, which all its clients share.
+	kernelBufferSize = 4 << 20
+	// errOversized is WSAEMSGSIZE, with which Windows reports a packet that exceeds the read buffer.
+	errOversized = syscall.Errno(10040)
+)
+
+// batchConn transfers several packets in one call. Each message has one buffer.
+type batchConn interface {
+	ReadBatch(packets []ipv4.Message, flags int) (int, error)
+	WriteBatch(packets []ipv4.Message, flags int) (int, error)
+}
+
+// newBatchConn uses recvmmsg and sendmmsg where they exist. Despite its name, package ipv4 handles IPv6 addresses too.
+func newBatchConn(socket net.PacketConn) batchConn {
+	udp, ok := socket.(*net.UDPConn)
+	if ok {
+		_, _ = udp.SetReadBuffer(kernelBufferSize), udp.SetWriteBuffer(kernelBufferSize) // best effort
+	}
+	if ok && runtime.GOOS == "linux" {
+		return ipv4.NewPacketConn(udp)
+	}
+	return oneByOne{socket}
+}
+
+// oneByOne is a batchConn that transfers one packet in each call.
+type oneByOne struct{ net.PacketConn }
+
+func (c oneByOne) ReadBatch(packets []ipv4.Message, _ int) (n int, err error) {
+	p := &packets[0]
+	if p.N, p.Addr, err = c.ReadFrom(p.Buffers[0]); errors.Is(err, errOversized) {
+		return 0, nil
+	}
+	return 1, err
+}
+
+func (c oneByOne) WriteBatch(packets []ipv4.Message, _ int) (int, error) {
+	_, err := c.WriteTo(packets[0].Buffers[0], packets[0].Addr)
+	return 1, err
+}
+
+// newBatch returns batchSize messages, each with a buffer of the given size.
+func newBatch(size int) []ipv4.Message {
+	packets := make([]ipv4.Message, batchSize)
+	for i := range packets {
+		packets[i].Buffers = [][]byte{make([]byte, size)}
+	}
+	return packets
+}
+
+// outbox collects the outgoing packets of a socket, so that one system call sends them all. It has no timer and no goroutine:
+// whoever adds a packet must call flush. It is safe for concurrent use.
+type outbox struct {
+	conn batchConn
+
+	sendMu sync.Mutex // keeps the batches in order; it is locked before mu
+	spare  []ipv4.Message
+
+	mu      sync.Mutex
+	waiting []ipv4.Message // with pooled buffers
+}
+
+func newOutbox(conn batchConn) *outbox {
+	return &outbox{conn: conn, spare: newBatch(0)[:0], waiting: newBatch(0)[:0]}
+}
+
+// add queues a copy of b as a packet of its own.
+func (o *outbox) add(to *net.UDPAddr, b []byte) {
+	o.mu.Lock()
+	for len(o.waiting) == batchSize {
+		o.mu.Unlock()
+		o.flush()
+		o.mu.Lock()
+	}
+	o.waiting = o.waiting[:len(o.waiting)+1]
+	p := &o.waiting[len(o.waiting)-1]
+	p.Addr, p.Buffers[0] = to, append(pipe.TakeBuffer(len(b)), b...)
+	o.mu.Unlock()
+}
+
+// addRecord is like add, but appends a DTLS record to the last packet for the same client if it fits. A client is identified by the
+// pointer to its address.
+func (o *outbox) addRecord(to *net.UDPAddr, record []byte) {
+	if !o.extend(to, record) {
+		o.add(to, record)
+	}
+}
+
+func (o *outbox) extend(to *net.UDPAddr, record []byte) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for i := len(o.waiting) - 1; i >= 0; i-- {
+		if p := &o.waiting[i]; p.Addr == net.Addr(to) {
+			if len(p.Buffers[0])+len(record) > maxSharedPacket {
+				return false
+			}
+			p.Buffers[0] = append(pipe.Grow(p.Buffers[0], len(record)), record...)
+			return true
+		}
+	}
+	return false
+}
+
+// flush sends the waiting packets. It blocks only while the socket's buffer is full. A packet that the kernel refuses counts as lost.
+func (o *outbox) flush() {
+	o.mu.Lock()
+	empty := len(o.waiting) == 0
+	o.mu.Unlock()
+	if empty {
+		return
+	}
+	o.sendMu.Lock()
+	defer o.sendMu.Unlock()
+	o.mu.Lock()
+	batch := o.waiting
+	o.waiting, o.spare = o.spare, batch[:0]
+	o.mu.Unlock()
+	for rest := batch; len(rest) > 0; {
+		n, _ := o.conn.WriteBatch(rest, 0)
+		rest = rest[max(n, 1):]
+	}
+	for i := range batch {
+		pipe.ReturnBuffer(batch[i].Buffers[0])
+		batch[i].Addr, batch[i].Buffers[0] = nil, nil
+	}
+}
