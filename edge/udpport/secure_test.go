@@ -38,22 +38,32 @@ type rawClient struct {
 	unread [][]byte
 }
 
-// keptOpen is a socket that outlives the library's connection.
-type keptOpen struct{ net.PacketConn }
-
-func (keptOpen) Close() error { return nil }
+// handshake runs the library's side, and returns its final state.
+func (c *rawClient) handshake(more ...dtls.ClientOption) dtls.State {
+	c.t.Helper()
+	conn, err := dtls.DetachedClient(c.node.addr, append([]dtls.ClientOption{dtls.WithInsecureSkipVerify(true), idModes["to the node"]}, more...)...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer conn.Close()
+	for err = conn.Start(c.t.Context()); err == nil; {
+		e := conn.NextEvent()
+		if e.Kind == dtls.DetachedHandshakeDone {
+			state, _ := conn.ConnectionState()
+			return state
+		}
+		if c.send(c.socket, e.Datagrams...); e.Kind == dtls.DetachedNoEvent {
+			err = conn.HandleDatagram(readPacket(c.t, c.socket), nil)
+		}
+	}
+	c.t.Fatal(err)
+	return dtls.State{}
+}
 
 func dialRaw(t *testing.T, n *node, more ...dtls.ClientOption) *rawClient {
 	t.Helper()
 	c := &rawClient{t: t, node: n, socket: testnet.ListenUDP(t)}
-	conn, err := dial(t, keptOpen{c.socket}, n.addr, more...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	state, err := conn.(*dtls.Conn).ExportState()
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := c.handshake(more...)
 	keys, err := readNegotiated(&state)
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +146,7 @@ var idModes = map[string]dtls.ClientOption{
 
 func TestLibraryClientUnderstandsEverySuiteAndIDMode(t *testing.T) {
 	n := startNode(t, nil)
-	for _, suite := range []ciphersuite.ID{offeredSuites[0], offeredSuites[2], offeredSuites[4]} { // those for the test's ECDSA key
+	for _, suite := range []ciphersuite.ID{offeredSuites[1], offeredSuites[3], offeredSuites[5]} { // those for the test's RSA key
 		for _, mode := range idModes {
 			s, err := connect(t, n.addr, dtls.WithCipherSuites(suite), mode)
 			if err != nil {
