@@ -35,21 +35,23 @@ func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *
 	})
 }
 
-// serveQUICStream serves a QUIC or WebTransport client and forwards its datagrams until the connection closes.
+// serveQUICStream serves a QUIC or WebTransport client and starts to forward its datagrams until the connection closes.
 func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.Stream, info client.StreamInfo) {
 	receive := clients.ServeStream(ctx, s, info)
 	if receive == nil {
 		return
 	}
-	for {
-		b, err := s.ReceiveDatagram(ctx)
-		if err != nil {
-			return
+	s.Go(func() {
+		for {
+			b, err := s.ReceiveDatagram(context.Background()) // not ctx, which may end when the handler returns
+			if err != nil {
+				return
+			}
+			if backend := receive(b); backend != nil {
+				backend.Flush()
+			}
 		}
-		if backend := receive(b); backend != nil {
-			backend.Flush()
-		}
-	}
+	})
 }
 
 // newUDPPort returns a port that passes UDP clients to clients. It uses config unless plain is set.

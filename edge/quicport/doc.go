@@ -12,6 +12,6 @@
 // Address tokens are valid at every node. A restarted node replies to packets of its old connections with a stateless reset,
 // so clients need not wait for a timeout. A connection survives a change of the client's address.
 //
-// Serve owns one goroutine per connection and waits for them before it returns. A Stream runs one goroutine while it has
-// datagrams to send.
+// Serve owns one goroutine per connection and those of Stream.Go, and waits for them before it returns. A Stream runs one goroutine
+// while it has datagrams to send.
 package quicport

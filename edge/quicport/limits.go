@@ -83,10 +83,11 @@ func (p *Port) needsRetry(net.Addr) bool {
 
 // pendingConn tracks a connection until its client opens a stream. It is stored in the connection's context.
 type pendingConn struct {
-	release func()      // frees the connection's MaxHalfOpen slot
-	timeout *time.Timer // closes the connection if the client opens no stream in time
-	count   *metrics.QUIC
-	onPanic func(p any)
+	release  func()      // frees the connection's MaxHalfOpen slot
+	timeout  *time.Timer // closes the connection if the client opens no stream in time
+	count    *metrics.QUIC
+	onPanic  func(p any)
+	handlers *sync.WaitGroup // the goroutines that Serve waits for
 }
 
 type pendingConnKey struct{}

@@ -67,7 +67,7 @@ func Default() Config {
 type Deps struct {
 	// TLS is the server's TLS configuration. The port uses a copy with NextProtos replaced.
 	TLS *tls.Config
-	// ServeNative serves a native client until its session ends. It must close the stream.
+	// ServeNative serves a native client, and may return before the session ends. The session must close the stream.
 	ServeNative func(ctx context.Context, s *Stream)
 	// Handlers maps additional ALPN protocols to their handlers.
 	Handlers map[string]Handler
@@ -145,6 +145,7 @@ func (p *Port) Serve(ctx context.Context, socket net.PacketConn) error {
 		if err != nil {
 			return fmt.Errorf("accept QUIC clients: %w", err)
 		}
+		pendingConnOf(conn).handlers = &handlers
 		handlers.Go(func() { p.serveConn(ctx, conn) })
 	}
 }

@@ -4,15 +4,13 @@
 // The server rejects other HTTP requests, a second session on a connection, and additional bidirectional streams. Any origin
 // may connect, because the server never authenticates clients by cookie.
 //
-// webtransport-go runs about ten goroutines per idle session. Serve waits for the goroutines of its connection before it
-// returns.
+// webtransport-go runs about ten goroutines per idle session. The QUIC port waits for those that this package starts.
 package webtransport
 
 import (
 	"context"
 	"net/http"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/quic-go/quic-go"
@@ -37,7 +35,7 @@ type Server struct {
 	serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)
 }
 
-// New returns a Server that calls serve for each client. serve must block until the session ends, and then close the stream.
+// New returns a Server that calls serve for each client. serve may return before the session ends, which must close the stream.
 // window is the receive window per client, in bytes.
 func New(window int, serve func(ctx context.Context, s *quicport.Stream, app wire.AppID)) *Server {
 	s := &Server{serve: serve}
@@ -102,10 +100,8 @@ func (s *Server) handleConnect(w http.ResponseWriter, r *http.Request) {
 	if err != nil || !quicport.CompleteHandshake(conn.Conn) {
 		return
 	}
-	var others sync.WaitGroup
-	defer others.Wait()
-	others.Go(func() { rejectExtraStreams(session) })
 	client := quicport.NewStream(conn.Conn, stream, session)
+	client.Go(func() { rejectExtraStreams(session) })
 	client.Serve(func() { s.serve(r.Context(), client, app) })
 }
 
