@@ -50,7 +50,7 @@ type Channel interface {
 }
 
 // A Flusher writes queued frames to a connection without blocking.
-type Flusher interface{ Flush() }
+type Flusher = client.Flusher
 
 // Downlink is a room's queue of messages to the backend, on a tunnel or flow. Its fields never change.
 type Downlink struct {
@@ -244,17 +244,19 @@ func (s *Session) Flush() {
 // Datagram forwards an unreliable message to the backend without blocking. It drops the message if the channel is not ready
 // or the message is too big.
 func (s *Session) Datagram(payload []byte) {
-	var conn Flusher
-	func() {
-		s.room.Lock()
-		defer s.room.Unlock()
-		if s.agent == nil || s.agentMode() != 0 { // any other backend would mistake a control message for the client's
-			conn = s.room.SendUnreliable(s.channel, payload)
-		}
-	}()
-	if conn != nil {
+	if conn := s.QueueDatagram(payload); conn != nil {
 		conn.Flush()
 	}
+}
+
+// QueueDatagram is like Datagram, but returns the connection to flush. It returns nil if it dropped the message.
+func (s *Session) QueueDatagram(payload []byte) Flusher {
+	s.room.Lock()
+	defer s.room.Unlock()
+	if s.agent != nil && s.agentMode() != 0 { // any other backend would mistake a control message for the client's
+		return nil
+	}
+	return s.room.SendUnreliable(s.channel, payload)
 }
 
 // SendUnreliable queues an unreliable message and returns the connection to flush. It returns nil if it dropped the message.
