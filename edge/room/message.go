@@ -253,7 +253,7 @@ func (s *Session) Datagram(payload []byte) {
 func (s *Session) QueueDatagram(payload []byte) Flusher {
 	s.room.Lock()
 	defer s.room.Unlock()
-	if s.agent != nil && s.agentMode() != 0 { // any other backend would mistake a control message for the client's
+	if s.agent != nil && s.agentMode() == 0 { // any other backend would mistake a control message for the client's
 		return nil
 	}
 	return s.room.SendUnreliable(s.channel, payload)
