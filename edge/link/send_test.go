@@ -147,7 +147,8 @@ func BenchmarkRingWrite(b *testing.B) {
 
 // A link that only receives has no data for its acknowledgements to ride on. It must not leave the peer's ring to the timer.
 func TestReaderAcknowledgesLongInput(t *testing.T) {
-	_, _, out, in := connectedPair(t, newNetwork(t), func(c *Config) { c.AckDelay, c.Heartbeat, c.Silence = time.Hour, time.Hour, 2*time.Hour })
+	noTimers := func(c *Config) { c.AckDelay, c.Heartbeat, c.Silence = time.Hour, time.Hour, 2*time.Hour }
+	_, _, out, in := connectedPair(t, newNetwork(t), noTimers)
 	out.mu.Lock()
 	out.out.latency = nil // a sample would ask for an acknowledgement
 	out.mu.Unlock()
