@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -99,6 +100,9 @@ func (w *silenceWatch) startLocked() {
 
 // tick reports whether the node is silent.
 func (w *silenceWatch) tick() (silent bool) {
+	if !w.heard.Load() {
+		runtime.Gosched() // timers overtake the queue of an overloaded process, in which the writer or the reader may be waiting
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.stopped {

@@ -3,6 +3,7 @@ package sdk
 import (
 	"errors"
 	"net"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -118,6 +119,23 @@ func TestIdleClientSendsOnlyItsRegularHeartbeats(t *testing.T) {
 			t.Errorf("got %d heartbeats in four intervals", w.heartbeats.Load()-before)
 		}
 	})
+}
+
+// In a process with thousands of clients, an answer may wait for its reader while the timers run on time.
+func TestReaderThatWaitsForTheCPUIsNoSilence(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	gaveUp := 0
+	for range 100 {
+		w := &silenceWatch{patience: silenceTick, timer: time.NewTimer(time.Hour)}
+		w.reading.Store(true)
+		go w.heard.Store(true)
+		if w.tick() {
+			gaveUp++
+		}
+	}
+	if gaveUp > 50 { // the scheduler does not promise an order
+		t.Errorf("%d of 100 watches gave up before their reader had run", gaveUp)
+	}
 }
 
 func TestSlowCallbackIsNoSilence(t *testing.T) {
