@@ -26,7 +26,7 @@ type crowdCommand struct {
 	Binary   string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Conns    positiveInt   `default:"100000" help:"Number of clients. Each is its own user, and ten share a room."`
 	Nodes    int           `help:"Number of nodes, at least 3. Default: as many as the limit of open files requires after one has died."`
-	Interval time.Duration `default:"10s" help:"Time between two messages of a client, at least 100ms. Each phase lasts one interval."`
+	Interval time.Duration `default:"10s" help:"Time between two messages of a client, at least 500ms. Each phase lasts one interval."`
 	Store    string        `default:"/dev/shm" placeholder:"DIR" help:"Directory in memory for the backends' temporary store. Default: ${default}."`
 	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' CPU profiles before the faults. If omitted, profiling is disabled."`
 	JSON     bool          `help:"Whether to print JSON instead of text."`

@@ -21,7 +21,7 @@ import (
 
 const (
 	// paceTick is the step in which a process sends the messages that are due.
-	paceTick = 10 * time.Millisecond
+	paceTick = 50 * time.Millisecond
 	// recoveryTimeout limits the wait for a reply.
 	recoveryTimeout = 30 * time.Second
 )
@@ -143,7 +143,9 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	return r
 }
 
-// join starts a client, and waits until it is in its room. All clients have the same addresses, as those of a game do.
+// join starts a client, and waits until it is in its room. All clients have the same addresses, as those of a game do. They learn
+// no others, like clients behind a load balancer: a process that thousands share is slow to see that a dial has succeeded, and would
+// dial every learned node as well.
 func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player, error) {
 	token, err := sdk.IssueToken(sdk.Secret(share.Secret), sdk.UserToken{User: strconv.Itoa(user)})
 	if err != nil {
@@ -151,7 +153,8 @@ func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player,
 	}
 	p, joined, node := new(player), make(chan error, 1), ""
 	p.client, err = sdk.NewClient(sdk.ClientConfig{
-		Addrs: share.Addrs, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token, Log: slog.New(slog.DiscardHandler),
+		Addrs: share.Addrs, FixedAddrs: true, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token,
+		Log:       slog.New(slog.DiscardHandler),
 		Dial:      func(ctx context.Context, _, addr string) (net.Conn, error) { return new(target).dialStream(ctx, addr) },
 		OnMessage: func(data []byte) { c.receive(p, data) },
 		OnConnected: func(to sdk.Connected) {

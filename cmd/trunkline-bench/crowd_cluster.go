@@ -113,9 +113,12 @@ func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error)
 		return nil, err
 	}
 	rooms := make([]string, n)
-	return rooms, runParallel(ctx, n, func(ctx context.Context, i int) (err error) {
-		rooms[i], err = c.api(i).Create(ctx, token, nil)
-		return err
+	return rooms, runParallel(ctx, len(c.nodes), func(ctx context.Context, node int) error {
+		own := rooms[node*n/len(c.nodes) : (node+1)*n/len(c.nodes)]
+		return runParallel(ctx, len(own), func(ctx context.Context, i int) (err error) {
+			own[i], err = c.api(node).Create(ctx, token, nil)
+			return err
+		})
 	})
 }
 
