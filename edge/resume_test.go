@@ -194,6 +194,13 @@ func TestBackendLearnsWhatClientsHaveReceived(t *testing.T) {
 		if n := ann.heartbeats.Load(); n != 1 {
 			t.Errorf("the quiet SDK client was asked %d times, want once", n)
 		}
+		for range 8 {
+			owner.fromBackend(b, func(s tunnel.Sink) { broadcastText(owner, s, "rare") })
+			ann.session.Sweep()
+		}
+		if n := ann.heartbeats.Load() - 1; n != 2 {
+			t.Errorf("an SDK client with rare messages was asked %d times in eight sweeps, want twice", n)
+		}
 		ann.leave()
 		bob.leave()
 	})

@@ -46,9 +46,13 @@ func (s *Session) ChannelReady() {
 // Gap is called when the backend or the owner node reports that the client may have missed messages.
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
 
+// sweepsPerQuestion spaces the questions to an SDK client. Each costs as much as a message and its reply, and frees less than 32 KiB.
+const sweepsPerQuestion = 4
+
 // Sweep acknowledges the messages of a quiet session, so that the backend can free them.
 func (s *Session) Sweep() {
-	switch {
+	switch s.sweeps++; {
+	case s.usesSDK && s.sweeps%sweepsPerQuestion != 1:
 	case !s.toClient.Tick():
 	case s.usesSDK:
 		_ = s.out.Heartbeat()

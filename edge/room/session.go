@@ -25,7 +25,8 @@ type Session struct {
 	room    *Room
 	out     client.Out
 	output  Output
-	usesSDK bool // the client can resend messages and handle gaps
+	usesSDK bool  // the client can resend messages and handle gaps
+	sweeps  uint8 // calls of Sweep, which alone uses it
 
 	agent          *agentPeer // nil unless the transport is wire.AgentTransport
 	exchange       exchange   // unused unless Info.HasHead is set
