@@ -15,8 +15,12 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
-// crowdFill is the share of a process's file descriptors that the benchmark plans to use for clients.
-const crowdFill = 0.85
+const (
+	// crowdFill is the share of a process's file descriptors that the benchmark plans to use for clients.
+	crowdFill = 0.85
+	// maxClientsPerProcess keeps the clients on schedule, because a busy machine gives each process an equal share of its CPUs.
+	maxClientsPerProcess = 4000
+)
 
 // crowdCommand keeps a large number of SDK clients playing while it kills a backend, and then the leader's node.
 //
@@ -139,9 +143,10 @@ func (m *crowdMeasurement) setUp(ctx context.Context, store string) error {
 	if files == 0 {
 		return errors.New("cannot read the limit of open files; this benchmark needs Linux")
 	}
-	processes := int(math.Ceil(float64(m.Conns) / (crowdFill * files)))
+	needed := int(math.Ceil(float64(m.Conns) / (crowdFill * files)))
+	processes := max(needed, (int(m.Conns)+maxClientsPerProcess-1)/maxClientsPerProcess)
 	if m.Nodes == 0 {
-		m.Nodes = max(processes+1, 3)
+		m.Nodes = max(needed+1, 3)
 	}
 	if err := m.startNodes(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
 		return err
