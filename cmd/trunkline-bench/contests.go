@@ -118,7 +118,8 @@ func (c *peersCommand) echoEntries(l contestLoad) []entry {
 }
 
 func (c *peersCommand) residentEntries(l contestLoad) []entry {
-	measure := c.idle(l, c.Duration).measureResident
+	// By default all servers idle for 2 s, as in the benchmark `idle`. A node needs over a second to return the garbage of the logins.
+	measure := c.idle(l, 2*c.Duration).measureResident
 	return c.webSocketEntries(l, false, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
 }
 
