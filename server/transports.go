@@ -35,26 +35,30 @@ func newQUICPort(clients *client.Server, node string, keys *trust.Keys, config *
 	})
 }
 
-// serveQUICStream serves a QUIC or WebTransport client and forwards its datagrams until the connection closes.
+// serveQUICStream serves a QUIC or WebTransport client and starts to forward its datagrams until the connection closes.
 func serveQUICStream(ctx context.Context, clients *client.Server, s *quicport.Stream, info client.StreamInfo) {
 	receive := clients.ServeStream(ctx, s, info)
 	if receive == nil {
 		return
 	}
-	for {
-		b, err := s.ReceiveDatagram(ctx)
-		if err != nil {
-			return
+	s.Go(func() {
+		for {
+			b, err := s.ReceiveDatagram(context.Background()) // not ctx, which may end when the handler returns
+			if err != nil {
+				return
+			}
+			if backend := receive(b); backend != nil {
+				backend.Flush()
+			}
 		}
-		receive(b)
-	}
+	})
 }
 
 // newUDPPort returns a port that passes UDP clients to clients. It uses config unless plain is set.
 func newUDPPort(clients *client.Server, plain bool, config *tls.Config) (*udpport.Port, error) {
 	cfg := udpport.Default()
 	deps := udpport.Deps{OnPanic: clients.LogPanic, ServeNative: func(ctx context.Context, s *udpport.Stream) {
-		if receive := clients.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram}); receive != nil {
+		if receive := clients.ServeStream(ctx, s, client.StreamInfo{Transport: "udp", Send: s.SendDatagram, Flush: s.Flush}); receive != nil {
 			s.OnDatagram(receive)
 		}
 	}}
