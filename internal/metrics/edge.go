@@ -100,7 +100,7 @@ type Links struct {
 	Overflows   atomic.Uint64 `link_overflows_total:"Links closed because their send buffer overflowed."`
 	LateBatches atomic.Uint64 `link_late_batches_total:"Batches for flows that were already closed."`
 	Faults      atomic.Uint64 `link_faults_total:"Links closed because their peer sent invalid data."`
-	ForwardTime Histogram     `link_forward_seconds:"Time until a peer acknowledges a write, sampled once per 64 writes."`
+	ForwardTime Histogram     `link_forward_seconds:"Time until a peer acknowledges a write, sampled at most ten times a second."`
 }
 
 // LinkTotals has the sums over the links of one peer, or of all peers. The byte counts exclude TLS overhead.
