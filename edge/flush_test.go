@@ -305,3 +305,39 @@ func TestPeerDoesNotWaitForBackgroundFlushes(t *testing.T) {
 		}
 	})
 }
+
+// Each recipient gets a copy of a small broadcast, so more rooms must not let the reader get further ahead.
+func TestBroadcastsToManyRoomsShareOneLimit(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		b := w.attachBackend(tunnel.Native, secret, "s1")
+		const rooms, size, total = 8, 2 << 10, 3 * room.MaxReadAhead
+		var all []*player
+		for i := range rooms * (room.InlineFlushes + 2) {
+			all = append(all, w.join(secret, wire.RoomID(1+i%rooms), fmt.Sprint("user", i)))
+		}
+		w.acceptSessions(b, all)
+		gate := make(chan struct{})
+		all[len(all)-1].onFlush = func() { <-gate }
+		read := 0
+		w.fromBackend(b, func(s tunnel.Sink) {
+			for ; read < total; read += rooms * size {
+				for id := wire.RoomID(1); id <= rooms; id++ {
+					row, _ := w.r.env.Table.Lookup(wire.AppIDOf(secret), id)
+					s.ToAll(id, row.Epoch, 0, make([]byte, size), false)
+				}
+				s.Flush()
+			}
+		})
+		if read < room.MaxReadAhead/2 || read > 2*room.MaxReadAhead {
+			t.Errorf("%d bytes were read while a client was blocked", read)
+		}
+		close(gate)
+		synctest.Wait()
+		if read != total {
+			t.Errorf("%d bytes were read in the end", read)
+		}
+		for _, p := range all {
+			p.leave()
+		}
+	})
+}

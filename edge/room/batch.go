@@ -19,8 +19,10 @@ const (
 	longBatchMessages = 32
 	longBatchBytes    = 32 << 10
 	frameOverhead     = 48
-	// maxTotalReadAhead is like MaxReadAhead, for the messages to all clients together. A broadcast counts once.
-	maxTotalReadAhead = 8 * MaxReadAhead
+	// maxTotalReadAhead is like MaxReadAhead, for the messages to all clients together. A broadcast counts once per
+	// recipient, up to maxCountedCopies times, so large broadcasts share one MaxReadAhead however many rooms they go to.
+	maxTotalReadAhead = maxCountedCopies * MaxReadAhead
+	maxCountedCopies  = 8
 )
 
 // Output is a connection that a Batch flushes.
@@ -66,7 +68,7 @@ func (b *Batch) addMessage(o *Output, size int) {
 
 // RecordDelivery records that a message was queued for the given number of recipients.
 func (b *Batch) RecordDelivery(payload []byte, recipients int) {
-	b.readAhead += len(payload) + frameOverhead
+	b.readAhead += (len(payload) + frameOverhead) * min(max(recipients, 1), maxCountedCopies)
 	b.hasLargeBroadcast = b.hasLargeBroadcast || recipients > InlineFlushes
 	b.Env.Stats.FramesUp.Add(uint64(recipients))
 }
