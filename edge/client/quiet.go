@@ -9,8 +9,8 @@ import (
 )
 
 // This file frees the goroutine of a quiet client. Its reader parks the connection and exits, and input starts a new reader. A client
-// that sends often keeps its reader, until the sweep finds it silent. Where parking is unsupported, the sweep only replaces the
-// reader with a new goroutine, which has a small stack.
+// that sends often keeps its reader, and tries to park again after each sweep. Where parking is unsupported, the sweep only replaces
+// the reader with a new goroutine, which has a small stack.
 
 // frequentInput is the time between two inputs below which a client keeps its reader.
 const frequentInput = time.Second
@@ -48,7 +48,7 @@ func (c *client) replaceReader(exit readerExit) {
 	if exit == exitRestarts {
 		c.startReader()
 	} else if !c.rd.Park(&c.srv.parking, c.resumeReader) {
-		c.keepReader()
+		c.parks = false // stackGrown stays unset, because each restart counts as input and would hide a dead client
 		go c.readLoop()
 	}
 }
@@ -57,14 +57,9 @@ func (c *client) replaceReader(exit readerExit) {
 func (c *client) resumeReader() {
 	now := time.Since(c.srv.created)
 	if c.resumedAt != 0 && now-c.resumedAt < frequentInput {
-		c.keepReader()
+		c.parks = false
+		c.stackGrown.Store(true) // makes the sweep interrupt the reader once it is silent
 	}
 	c.resumedAt = now
 	c.readLoop()
-}
-
-// keepReader makes the reader wait for input itself, until the sweep interrupts it.
-func (c *client) keepReader() {
-	c.parks = false
-	c.stackGrown.Store(true)
 }

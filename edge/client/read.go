@@ -34,7 +34,9 @@ func (c *client) readLoop() {
 			c.exit = c.exitAfter(err)
 			return
 		}
-		c.readState.Store(readerBusy)
+		if c.readState.Swap(readerBusy) == readerSilent { // the first input since the sweep
+			c.parks = c.rd.CanPark()
+		}
 	}
 }
 
