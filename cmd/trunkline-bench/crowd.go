@@ -118,6 +118,7 @@ func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
 	defer e.close()
 	defer e.group.Kill() // nodes that stop together would each wait for the others
 	m := &crowdMeasurement{crowdCommand: c, crowdCluster: crowdCluster{env: e}, result: r}
+	defer m.printWarnings()
 	if err := m.setUp(ctx, store); err != nil {
 		return fmt.Errorf("set up: %w", errors.Join(err, m.checkRunning()))
 	}

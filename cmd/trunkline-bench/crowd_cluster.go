@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -191,6 +192,13 @@ func kill(p *process.Process) time.Time {
 	p.Kill()
 	<-p.Done()
 	return at
+}
+
+// printWarnings prints the end of each node's log, which explains most disconnects.
+func (c *crowdCluster) printWarnings() {
+	for _, n := range c.nodes {
+		fmt.Fprintln(os.Stderr, n.Tail())
+	}
 }
 
 func (c *crowdCluster) server() *server {
