@@ -131,11 +131,15 @@ func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
 	return s.acceptLoop(ctx, ln, (*handshake).serveTCP)
 }
 
+// acceptBatch is the number of connections that acceptLoop starts before it lets them and all other goroutines run. When the clients
+// of a failed node arrive at once, the rest then waits in the kernel. As goroutines, they would run ahead of Raft's heartbeats.
+const acceptBatch = 8
+
 func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
 	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
 	defer stop()
 	defer func() { _ = ln.Close() }()
-	for wait := time.Duration(0); ; {
+	for wait, accepted := time.Duration(0), 0; ; {
 		nc, err := ln.Accept()
 		switch {
 		case ctx.Err() != nil:
@@ -155,6 +159,9 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 		wait = 0
 		if hs := s.admit(nc); hs != nil {
 			go hs.run(ctx, serve)
+		}
+		if accepted++; accepted%acceptBatch == 0 {
+			pipe.Yield()
 		}
 	}
 }
