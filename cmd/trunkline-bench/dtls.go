@@ -34,7 +34,8 @@ func (t *target) dialDTLS(ctx context.Context) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	nc, err := dtls.Dial("udp", addr, dtls.WithRootCAs(t.tls.RootCAs), dtls.WithServerName(t.tls.ServerName), dtls.WithSupportedProtocols(nativeALPN))
+	protocols := dtls.WithSupportedProtocols(nativeALPN+"+shared", nativeALPN) // as the C example offers
+	nc, err := dtls.Dial("udp", addr, dtls.WithRootCAs(t.tls.RootCAs), dtls.WithServerName(t.tls.ServerName), protocols)
 	if err != nil {
 		return nil, err
 	}

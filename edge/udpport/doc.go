@@ -27,7 +27,8 @@
 // # DTLS
 //
 // The DTLS library runs the handshake. A secureConn then takes its keys, and handles records, alerts and address changes with the
-// library's cipher suites, framing and replay detector. Records that wait for the same client share a packet.
+// library's cipher suites, framing and replay detector. Records that wait for the same client share a packet if that client
+// has offered NativeShared.
 //
 // # Without DTLS
 //

@@ -106,7 +106,7 @@ func (l *listener) establish(ctx context.Context, from *net.UDPAddr, packets <-c
 	if err != nil {
 		return nil, err
 	}
-	c := &secureConn{l: l, addr: from, lastFlight: lastFlight}
+	c := &secureConn{l: l, addr: from, lastFlight: lastFlight, shares: n.NegotiatedProtocol == NativeShared}
 	if c.records, err = newRecordLayer(n); err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (l *listener) dtlsOptions() []dtls.ServerOption {
 		}),
 		dtls.WithMaxVersion(protocol.Version1_2), // recordLayer knows no other version
 		dtls.WithCipherSuites(offeredSuites...),
-		dtls.WithSupportedProtocols(Native),
+		dtls.WithSupportedProtocols(NativeShared, Native),
 		dtls.WithConnectionID(dtls.RandomCIDGenerator(idSize), dtls.CIDPathMigrationRRC),
 		dtls.WithReceiveBufferSize(readBufferSize),
 		dtls.WithLoggerFactory(&logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}),

@@ -38,6 +38,7 @@ type negotiated struct {
 	SequenceNumber, RemoteSequenceNumber  uint64 // the first unused numbers
 	LocalConnectionID, RemoteConnectionID []byte
 	RRCNegotiated                         bool
+	NegotiatedProtocol                    string
 }
 
 // readNegotiated extracts the result of a handshake. The connection that state came from must not send any more records.

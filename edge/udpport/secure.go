@@ -58,6 +58,7 @@ type secureConn struct {
 	stream     *Stream
 	id         uint64   // 0 unless the client uses connection IDs
 	mayMove    bool     // the client supports return routability checks
+	shares     bool     // the client accepts several records in one packet
 	lastFlight [][]byte // the packets that ended the handshake
 
 	mu         sync.Mutex // locked after the stream's lock, and before the listener's
@@ -181,8 +182,10 @@ func (c *secureConn) queueLocked(kind protocol.ContentType, content []byte) {
 	if c.closed {
 		return
 	}
-	if record, err := c.records.seal(kind, content); err == nil {
+	if record, err := c.records.seal(kind, content); err == nil && c.shares {
 		c.l.out.addRecord(c.addr, record)
+	} else if err == nil {
+		c.l.out.add(c.addr, record)
 	}
 }
 

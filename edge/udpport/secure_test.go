@@ -188,6 +188,25 @@ func TestReplayedAndForgedRecordsAreDropped(t *testing.T) {
 	c.expectEchoes("next", "intact", "last")
 }
 
+func TestRecordsShareAPacketOnlyIfTheClientAsks(t *testing.T) {
+	n := startNode(t, nil)
+	for name, tc := range map[string]struct {
+		options []dtls.ClientOption
+		records int
+	}{
+		"no ALPN":    {nil, 1},
+		Native:       {[]dtls.ClientOption{dtls.WithSupportedProtocols(Native)}, 1},
+		NativeShared: {[]dtls.ClientOption{dtls.WithSupportedProtocols(Native, NativeShared)}, 3},
+	} {
+		c := dialRaw(t, n, tc.options...)
+		c.send(c.socket, slices.Concat(c.message("one"), c.message("two"), c.message("three")))
+		if c.unread = splitRecords(readPacket(t, c.socket)); len(c.unread) != tc.records {
+			t.Errorf("%s: a packet has %d records, want %d", name, len(c.unread), tc.records)
+		}
+		c.expectEchoes("one", "two", "three")
+	}
+}
+
 func TestAlertsEndTheConnection(t *testing.T) {
 	n := startNode(t, nil)
 	closeNotify := []byte{byte(alert.Warning), byte(alert.CloseNotify)}

@@ -65,7 +65,8 @@ int main(int argc, char **argv) {
 	SSL_CTX_set_options(context, SSL_OP_NO_QUERY_MTU);
 	SSL_CTX_set_default_verify_paths(context);
 	SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
-	SSL_CTX_set_alpn_protos(context, (const unsigned char *)"\13trunkline/1", 12);
+	/* "+shared" lets a packet hold several records. It needs a receive that calls SSL_read even if the socket is not readable. */
+	SSL_CTX_set_alpn_protos(context, (const unsigned char *)"\22trunkline/1+shared\13trunkline/1", 31);
 	code = run(argc, argv, config);
 	if (ssl) SSL_shutdown(ssl);
 	SSL_free(ssl);
