@@ -313,7 +313,7 @@ func TestClientUsesTheConfiguredDial(t *testing.T) {
 		runClient(t, j, ClientConfig{
 			Addrs: []string{scheme + "://" + refusingAddr},
 			Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
-				j.record("dial " + addr)
+				j.record("dial %s", addr)
 				return new(net.Dialer).DialContext(ctx, network, listens)
 			},
 		})

@@ -9,7 +9,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/server"
-	"github.com/trunkline-edge/trunkline/test/harness"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -29,7 +28,9 @@ func TestRoutesLeadRequestsToRooms(t *testing.T) {
 			_, _ = fmt.Fprintf(w, "room %s at %s", r.Name(), req.URL.RequestURI())
 		},
 	})
-	harness.Check(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 	testenv.Go(t, b.Run)
 	testenv.Receive(t, attached, "the backend does not attach")
 	a.mustRun(t, "", "apps", "create", "chat")
@@ -46,10 +47,14 @@ func TestRoutesLeadRequestsToRooms(t *testing.T) {
 		{"GET", "chat.example.com", "/?id=a", "401 "},
 	} {
 		req, err := http.NewRequestWithContext(t.Context(), tc.method, "http://"+a.ports.Client[0]+tc.target, nil)
-		harness.Check(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		req.Host, req.Header, req.Close = tc.host, http.Header{"X-Room": {"notes"}}, true
 		resp, err := http.DefaultClient.Do(req)
-		harness.Check(t, err)
+		if err != nil {
+			t.Fatal(err)
+		}
 		body, _ := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
 		if got := fmt.Sprintf("%d %s %s", resp.StatusCode, resp.Header["Set-Cookie"], body); !strings.HasPrefix(got, tc.want) {

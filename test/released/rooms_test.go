@@ -5,6 +5,7 @@ package released
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -61,9 +62,11 @@ func (a agentApp) expectEcho(n *harness.Node) {
 		conn, err := a.dial(harness.Context(a.T), n, "/agent/lobby", offer)
 		harness.Check(a.T, err)
 		harness.Check(a.T, errors.Join(conn.SetDeadline(time.Now().Add(harness.Timeout)), wsutil.WriteClientText(conn, []byte("hello"))))
-		frame, err := ws.ReadFrame(conn.Reader)
-		if conn.Close(); err != nil || string(frame.Payload) != "hello" || conn.Protocol != "" {
-			a.Errorf("%s, offer %q: got %q and the subprotocol %q (error %v)", n.Name, offer, frame.Payload, conn.Protocol, err)
+		frames := wsutil.NewClientSideReader(conn.Reader)
+		_, err = frames.NextFrame()
+		echo, _ := io.ReadAll(frames)
+		if conn.Close(); err != nil || string(echo) != "hello" || conn.Protocol != "" {
+			a.Errorf("%s, offer %q: got %q and the subprotocol %q (error %v)", n.Name, offer, echo, conn.Protocol, err)
 		}
 	}
 }
