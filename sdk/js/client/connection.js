@@ -8,6 +8,10 @@ const SILENCE = 2000; // timeout for a heartbeat's acknowledgement
 const CHECK = 500; // interval between timeout checks
 const BATCH = 32, SMALL = 1024; // a write is due at this many frames, or after a larger frame. That keeps it below 64 KiB
 
+/** The functions that end the connections' bursts. `process.exit()` skips microtasks, so it calls them too. @type {Set<() => void>} */
+const bursts = new Set();
+/** @type {any} */ (globalThis).process?.on?.("exit", () => bursts.forEach((end) => end()));
+
 /** Returns a copy of the parts in one array. @param {Uint8Array[]} parts */
 function concat(parts) {
   let length = 0, at = 0;
@@ -83,6 +87,12 @@ export class Connection {
   #flush() {
     if (this.#output.length) this.#pipe.write(concat(this.#output.splice(0)));
   }
+
+  #endBurst = () => {
+    bursts.delete(this.#endBurst);
+    this.#arrived = 0;
+    this.#flush();
+  };
 
   /** Sends a message, or drops it if it would have to wait. @param {Uint8Array} payload */
   sendUnreliable(payload) {
@@ -164,10 +174,10 @@ export class Connection {
     }
     if (type === DATA) {
       this.#used = true;
-      if (!this.#arrived++) Promise.resolve().then(() => {
-        this.#arrived = 0;
-        this.#flush();
-      });
+      if (!this.#arrived++) {
+        bursts.add(this.#endBurst);
+        Promise.resolve().then(this.#endBurst);
+      }
       if (flags & UNRELIABLE) {
         if (seq <= this.#seen) return;
         this.#seen = seq;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { CLOSE, DATA, FRAGMENT, UNRELIABLE, decode, encode } from "../codec.js";
 import { join, text } from "./fake.js";
@@ -49,6 +50,23 @@ test("waiting replies and the Close frame are written before the socket closes",
   room.send("bye", { unreliable: true });
   room.close();
   assert.deepEqual([socket.closed, ...socket.frames.map((f) => f.type)], [true, DATA, CLOSE]);
+});
+
+test("waiting replies are written when a listener exits the process", () => {
+  const program = `
+    import { join, text } from "${new URL("fake.js", import.meta.url)}";
+    const { room, first } = join({ after() {} }), socket = await first;
+    await socket.join();
+    room.on("message", (message) => {
+      room.send(message);
+      if (String(message) === "c") process.exit();
+    });
+    process.on("exit", () => {
+      room.send("bye");
+      console.log(socket.frames.map((f) => text(f.payload)).join());
+    });
+    ["a", "b", "c"].forEach((word, i) => socket.message(i + 1, word));`;
+  assert.equal(execFileSync(process.execPath, ["--input-type=module", "--eval", program], { encoding: "utf8" }), "a,b,c,bye\n");
 });
 
 test("frames that share a block of memory keep their bytes", () => {

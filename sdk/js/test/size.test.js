@@ -9,5 +9,5 @@ test("the client is about 7 KB, minified and compressed", async (t) => {
   const { outputFiles } = await build({ entryPoints, bundle: true, minify: true, format: "esm", write: false });
   const size = gzipSync(outputFiles[0].contents, { level: 9 }).length;
   t.diagnostic(`${size} bytes`);
-  assert.ok(size < 7.25 * 1024, `${size} bytes`);
+  assert.ok(size < 7.35 * 1024, `${size} bytes`);
 });
