@@ -28,9 +28,7 @@ func TestRoutesLeadRequestsToRooms(t *testing.T) {
 			_, _ = fmt.Fprintf(w, "room %s at %s", r.Name(), req.URL.RequestURI())
 		},
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	testenv.Check(t, err)
 	testenv.Go(t, b.Run)
 	testenv.Receive(t, attached, "the backend does not attach")
 	a.mustRun(t, "", "apps", "create", "chat")
@@ -47,14 +45,10 @@ func TestRoutesLeadRequestsToRooms(t *testing.T) {
 		{"GET", "chat.example.com", "/?id=a", "401 "},
 	} {
 		req, err := http.NewRequestWithContext(t.Context(), tc.method, "http://"+a.ports.Client[0]+tc.target, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Check(t, err)
 		req.Host, req.Header, req.Close = tc.host, http.Header{"X-Room": {"notes"}}, true
 		resp, err := http.DefaultClient.Do(req)
-		if err != nil {
-			t.Fatal(err)
-		}
+		testenv.Check(t, err)
 		body, _ := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
 		if got := fmt.Sprintf("%d %s %s", resp.StatusCode, resp.Header["Set-Cookie"], body); !strings.HasPrefix(got, tc.want) {
