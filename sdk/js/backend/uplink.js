@@ -81,7 +81,7 @@ export class Uplink {
   /** @param {Outgoing} outgoing */
   #submit(outgoing) {
     if (this.#queue.length === 0 && this.tunnel.unsentBytes < HIGH_WATER && this.#canWrite(outgoing)) return this.#write(outgoing);
-    this.#queue.push(outgoing);
+    this.#queue.push({ ...outgoing, bytes: outgoing.bytes.slice() }); // a view would keep the whole block that frames share
     this.#queuedBytes += outgoing.bytes.length;
     this.tunnel.waiting.add(this);
   }
