@@ -155,7 +155,7 @@ func parseRecordHeader(b []byte) (kind byte, n int, err error) {
 }
 
 // fill waits until at least n bytes are buffered, and returns all buffered bytes. Before it blocks, it flushes the flows'
-// receivers, and sends an acknowledgement if much input has had none with the data.
+// receivers, and sends an acknowledgement if much input is still unacknowledged.
 func (s *stream) fill(c *connection, n int) ([]byte, error) {
 	if b := c.r.Buffered(); len(b) >= n {
 		return b, nil

@@ -46,7 +46,8 @@ func (s *Session) ChannelReady() {
 // Gap is called when the backend or the owner node reports that the client may have missed messages.
 func (s *Session) Gap() { s.applyToClient(s.toClient.Missed()) }
 
-// sweepsPerQuestion spaces the questions to an SDK client. Each costs as much as a message and its reply, and frees less than 32 KiB.
+// sweepsPerQuestion spaces the heartbeats that ask an SDK client for an acknowledgement. Each costs as much as a message and its
+// reply, and frees less than 32 KiB.
 const sweepsPerQuestion = 4
 
 // Sweep acknowledges the messages of a quiet session, so that the backend can free them.

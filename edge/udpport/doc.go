@@ -3,8 +3,8 @@
 //
 // # Datagrams
 //
-// Datagrams are normally encrypted with DTLS. ALPN is optional, and the protocol name is trunkline/1. The first byte of each
-// datagram identifies its kind. Numbers are big-endian.
+// Datagrams are normally encrypted with DTLS. ALPN is optional, with the names [Native] and [NativeShared]. The first byte of
+// each datagram identifies its kind. Numbers are big-endian.
 //
 //	 0      1
 //	┌──────┬──────────────────────────────────────────────────────┐
