@@ -269,10 +269,11 @@ type resources struct {
 	serving           int // goroutines of clients, rooms and tunnels
 }
 
-// checkReleased allows for the links and pooled connections between nodes, which stay open after their first use.
+// checkReleased allows for the links and pooled connections between nodes, which stay open after their first use. So do each node's
+// poller for parked clients, with its goroutine, and its pipe for yielding.
 func (now resources) checkReleased(before resources, nodes int) error {
 	pairs := nodes * (nodes - 1)
-	if now.serving > before.serving || now.goroutines > before.goroutines+30*pairs || now.files > before.files+15*pairs {
+	if now.serving > before.serving || now.goroutines > before.goroutines+30*pairs+nodes || now.files > before.files+15*pairs+3*nodes {
 		return fmt.Errorf("I7: the idle nodes had %+v before the load, and have %+v after it", before, now)
 	}
 	return nil
