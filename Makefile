@@ -65,15 +65,24 @@ test: ## run the tests of all Go and JavaScript packages; needs only Go and Node
 
 # Each argument of steps.sh is a stage. The gate comes last, because it checks the logs of all other steps.
 test-all: test ## also run lint, the race detector, browsers, faults, compatibility and real software (needs root)
-	@test/steps.sh --append '-j2 build npm csharp' '-j2 test-foreground test-background' 'cover race' \
-	  '-j2 node compat-clustered compat faults examples real released packages' gate
+	@test/steps.sh --append '-j2 build npm csharp' '-j2 cluster test-background' '-j2 test-clients test-race' \
+	  '-j2 test-nodes test-installs' gate
 
-# These suites check time limits and mostly wait. Steps without time limits use the idle processor time.
-test-foreground:
-	@MAKEFLAGS= $(MAKE) -k cluster browser transports
-
+# Each of these is one of two lanes. Suites with time limits mostly wait, so the other lane takes the idle processor time.
 test-background:
 	@MAKEFLAGS= nice -n 19 $(MAKE) -sk lint build-race compile-race tools
+
+test-clients:
+	@MAKEFLAGS= $(MAKE) -sk browser transports
+
+test-race:
+	@MAKEFLAGS= nice -n 5 $(MAKE) -sk cover race
+
+test-nodes:
+	@MAKEFLAGS= $(MAKE) -sk node compat-clustered compat faults released
+
+test-installs:
+	@MAKEFLAGS= $(MAKE) -sk packages real examples
 
 test-nightly: ## run the full simulation, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
 	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks mutants terraform-test helm-test soak-faults soak-messages soak'
