@@ -50,6 +50,7 @@ export async function startBinary(binary, ...flags) {
   });
   await until(() => existsSync(file));
   const ports = JSON.parse(readFileSync(file, "utf8"));
+  await until(async () => (await fetch(`http://${ports.admin[0]}/readyz`, { method: "HEAD" })).ok); // the ports are bound earlier
   return { pid: child.pid, client: ports.client[0], tunnel: ports.tunnel[0], admin: ports.admin[0], peer: ports.node[0], ca: readFileSync(ports.caFile) };
 }
 

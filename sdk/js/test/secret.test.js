@@ -32,6 +32,7 @@ test("a backend attaches with a saved secret, also if its app has the white spac
   for (const [saved, created] of [["one-%\n", "one-%"], ["two-% ", "two-% "], ["\ufeffthree-%\r\n", "\ufeffthree-%"]]) {
     const app = new App(t, node), secret = created.replace("%", SECRET);
     const response = await fetch(`http://${node.admin}/v1/apps`, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify({ secret }) });
+    assert.ok(response.ok);
     const { appId } = await response.json();
     await app.serve({}, { secret: saved.replace("%", SECRET) }).ready;
     await until(async () => (await (await fetch(`http://${node.admin}/v1/backends`)).text()).includes(appId));
