@@ -215,14 +215,13 @@ build-bench: build ## build the load generator, bin/trunkline-bench
 bench: build-bench ## run one benchmark: make bench BENCH="echo --conns 100"
 	bin/trunkline-bench $(BENCH)
 
-bench-docs: build-bench ## run the benchmarks of docs/reference/performance.md; needs an idle machine
+bench-docs: build-bench ## run further benchmarks of docs/reference/performance.md, beside bench-peers; needs an idle machine
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
-	bin/trunkline-bench transports
-	bin/trunkline-bench idle --native --transport ws,wss,tcp,tls,quic,webtransport,udp-datagrams --rounds 1
-	bin/trunkline-bench echo --native --window 8 --nodes 2
-	bin/trunkline-bench echo --native --window 8 --nodes 2 --size 1024
+	-bin/trunkline-bench crowd --conns 10000
+	-bin/trunkline-bench crowd --conns 20000
+	bin/trunkline-bench transports --duration 700ms --warmup 200ms
+	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench isolation --rounds 6
-	bin/trunkline-bench requests --rounds 5 --duration 1500ms
 
 bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare with HAProxy, nginx, NATS and Socket.IO (installs them): make bench-peers PEERS="--only game"
 	@missing=; for peer in haproxy nginx:nginx-light nats-server; do \
