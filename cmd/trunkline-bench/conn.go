@@ -123,12 +123,16 @@ func (c *conn) receive(handle func(message []byte) error) error {
 		case wire.Data:
 			err = handle(f.Payload)
 		case wire.Heartbeat:
-			err = c.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq}))
+			err = c.answerHeartbeat(&f)
 		}
 		if err != nil {
 			return err
 		}
 	}
+}
+
+func (c *conn) answerHeartbeat(f *wire.Frame) error {
+	return c.write(wire.AppendFrame(nil, &wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq}))
 }
 
 // discardMessages reads and discards messages until the connection fails. It still responds to heartbeats.
@@ -157,6 +161,17 @@ func (c *conn) nextFrame(f *wire.Frame) (bool, error) {
 	return true, nil
 }
 
+// readFrame is like nextFrame, but waits for the frame.
+func (c *conn) readFrame(f *wire.Frame) error {
+	for {
+		if ok, err := c.nextFrame(f); ok || err != nil {
+			return err
+		} else if err := c.fill(); err != nil {
+			return err
+		}
+	}
+}
+
 func closeError(code int, reason string) error {
 	return fmt.Errorf("node closed the connection with code %d: %q", code, reason)
 }
@@ -170,26 +185,31 @@ func (c *conn) join(room, token string) error {
 	}
 	body := wire.ConnectBody{Next: 1, Room: []byte(room), Token: []byte(token)}
 	rand.Read(body.Client[:])
+	_, err := c.joinNative(&body, false)
+	return err
+}
+
+func (c *conn) joinNative(body *wire.ConnectBody, resumed bool) (reply wire.ConnectedBody, _ error) {
 	f := wire.Frame{Type: wire.Connect, Payload: body.Append(nil)}
+	if resumed {
+		f.Flags = wire.Resumed
+	}
 	if err := c.write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &f)); err != nil {
-		return err
+		return reply, err
 	}
 	for len(c.unread) < wire.HelloSize {
 		if err := c.fill(); err != nil {
-			return err
+			return reply, err
 		}
 	}
 	c.unread = c.unread[wire.HelloSize:]
 	for f.Type != wire.Connected {
-		ok, err := c.nextFrame(&f)
-		if err == nil && !ok {
-			err = c.fill()
-		}
-		if err != nil {
-			return err
+		if err := c.readFrame(&f); err != nil {
+			return reply, err
 		}
 	}
-	return nil
+	err := reply.Decode(f.Payload)
+	return reply, err
 }
 
 // joinLegacy uses revision D of the Hathora protocol, in which an empty message confirms the join.

@@ -12,26 +12,27 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
 const (
 	// crowdFill is the share of a process's file descriptors that the benchmark plans to use for clients.
 	crowdFill = 0.85
-	// maxClientsPerProcess keeps the clients on schedule, because a busy machine gives each process an equal share of its CPUs.
-	maxClientsPerProcess = 4000
+	// sampledRooms is how many rooms have one client that uses the Go SDK. These clients measure the pauses, because their process
+	// is never busy with thousands of reconnects.
+	sampledRooms = 2000
 )
 
-// crowdCommand keeps a large number of SDK clients playing while it kills a backend, and then the leader's node.
+// crowdCommand keeps a large number of clients playing while it kills a backend, and then a node.
 //
-// Rooms are in a store, because only then do the guarantees promise that an acknowledged message outlives its backend. Each room
-// tallies the numbers of its users' messages, and every client asks for its tally again after the last fault.
+// The backends tally the numbers of each user's messages, and every client gets its tally again after the last fault.
 type crowdCommand struct {
 	Binary   string        `type:"existingfile" placeholder:"FILE" help:"Trunkline binary to measure. Default: 'trunkline' in the same directory as this program."`
 	Conns    positiveInt   `default:"100000" help:"Number of clients. Each is its own user, and ten share a room."`
 	Nodes    int           `help:"Number of nodes, at least 3. Default: as many as the limit of open files requires after one has died."`
 	Interval time.Duration `default:"10s" help:"Time between two messages of a client, at least 500ms. Each phase lasts one interval."`
-	Store    string        `default:"/dev/shm" placeholder:"DIR" help:"Directory in memory for the backends' temporary store. Default: ${default}."`
+	Leader   bool          `help:"Whether the killed node is the leader, whose backends can attach elsewhere only after an election."`
 	Profile  string        `type:"existingdir" placeholder:"DIR" help:"Existing directory for the nodes' CPU profiles before the faults. If omitted, profiling is disabled."`
 	JSON     bool          `help:"Whether to print JSON instead of text."`
 }
@@ -106,11 +107,6 @@ func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
 func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	store, err := os.MkdirTemp(c.Store, "trunkline-bench-")
-	if err != nil {
-		return fmt.Errorf("create the store: %w; check --store", err)
-	}
-	defer os.RemoveAll(store)
 	e, err := newEnvironment("crowd")
 	if err != nil {
 		return err
@@ -119,10 +115,10 @@ func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
 	defer e.group.Kill() // nodes that stop together would each wait for the others
 	m := &crowdMeasurement{crowdCommand: c, crowdCluster: crowdCluster{env: e}, result: r}
 	defer m.printWarnings()
-	if err := m.setUp(ctx, store); err != nil {
+	if err := m.setUp(ctx); err != nil {
 		return fmt.Errorf("set up: %w", errors.Join(err, m.checkRunning()))
 	}
-	for _, phase := range []func(context.Context) error{m.play, m.killBackend, m.killLeader, m.countMessages} {
+	for _, phase := range []func(context.Context) error{m.play, m.killBackend, m.killNode, m.countMessages} {
 		if err := phase(ctx); err != nil {
 			return err
 		}
@@ -138,21 +134,20 @@ type crowdMeasurement struct {
 	empty  usage // of the nodes before the first room
 }
 
-func (m *crowdMeasurement) setUp(ctx context.Context, store string) error {
+func (m *crowdMeasurement) setUp(ctx context.Context) error {
 	limits, _ := os.ReadFile("/proc/self/limits")
 	files := numberAfter(limits, "\nMax open files")
 	if files == 0 {
 		return errors.New("cannot read the limit of open files; this benchmark needs Linux")
 	}
 	needed := int(math.Ceil(float64(m.Conns) / (crowdFill * files)))
-	processes := max(needed, (int(m.Conns)+maxClientsPerProcess-1)/maxClientsPerProcess)
 	if m.Nodes == 0 {
 		m.Nodes = max(needed+1, 3)
 	}
 	if err := m.startNodes(ctx, binaryPath(m.Binary), m.Nodes); err != nil {
 		return err
 	}
-	if err := m.startBackends(ctx, store); err != nil {
+	if err := m.startBackends(ctx, int(m.Conns)); err != nil {
 		return err
 	}
 	m.result.add("nodes", float64(m.Nodes))
@@ -164,7 +159,7 @@ func (m *crowdMeasurement) setUp(ctx context.Context, store string) error {
 	}
 	m.result.add("set-up: create the rooms, s", time.Since(start).Seconds())
 	start = time.Now()
-	report, err := m.connectClients(ctx, processes, int(m.Conns), rooms)
+	report, err := m.connectClients(ctx, needed, int(m.Conns), rooms)
 	if err != nil {
 		return err
 	}
@@ -229,28 +224,33 @@ func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("kill a backend: %w", err)
 	}
-	m.result.add("backend killed: clients in its rooms", float64(len(report.Pauses)))
+	m.result.add("backend killed: its sampled rooms", float64(len(report.Pauses)))
 	m.result.addTimes("backend killed: their pause", report.Pauses)
 	m.result.addDisconnects("backend killed: clients disconnected", report)
 	return nil
 }
 
-// killLeader kills the node whose loss is hardest: its backends can attach elsewhere only after an election.
-func (m *crowdMeasurement) killLeader(ctx context.Context) error {
+// killNode kills the leader, or else a follower that still has all its backends.
+func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	if err := m.findLeader(ctx); err != nil {
 		return err
 	}
-	backends := m.backendsOf(m.leader)
-	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.leader.Process), Node: "ws://" + m.leader.Client, Backends: backends})
-	if err != nil {
-		return fmt.Errorf("kill the leader: %w", err)
+	victim := m.leader
+	if !m.Leader {
+		others := slices.DeleteFunc([]*process.Dev{m.nodes[2], m.nodes[0]}, func(n *process.Dev) bool { return n == m.leader })
+		victim = others[0]
 	}
-	m.result.add("leader killed: its clients", float64(len(report.Returns)))
-	m.result.addTimes("leader killed: until they have a reply", report.Returns)
-	m.result.add("leader killed: its tunnels", float64(len(backends)))
-	m.result.add("leader killed: other clients of those backends", float64(len(report.Pauses)))
-	m.result.addTimes("leader killed: their pause", report.Pauses)
-	m.result.addDisconnects("leader killed: other clients disconnected", report)
+	backends := m.backendsOf(victim)
+	report, err := m.recoverFrom(ctx, crowdFault{At: kill(victim.Process), Node: "ws://" + victim.Client, Backends: backends})
+	if err != nil {
+		return fmt.Errorf("kill a node: %w", err)
+	}
+	m.result.add("node killed: its clients", float64(len(report.Returns)))
+	m.result.addTimes("node killed: until they have a reply", report.Returns)
+	m.result.add("node killed: its tunnels", float64(len(backends)))
+	m.result.add("node killed: sampled rooms of those backends", float64(len(report.Pauses)))
+	m.result.addTimes("node killed: their pause", report.Pauses)
+	m.result.addDisconnects("node killed: other clients disconnected", report)
 	return nil
 }
 
@@ -262,6 +262,6 @@ func (m *crowdMeasurement) countMessages(context.Context) error {
 	m.result.addDisconnects("end: clients disconnected", report)
 	m.result.add("messages sent", float64(report.Sent))
 	m.result.expectNone("messages missing in their room", report.Lost)
-	m.result.expectNone("messages twice in their room", report.Repeated)
+	m.result.add("messages handled by both the killed backend and the next", float64(report.Repeated))
 	return nil
 }

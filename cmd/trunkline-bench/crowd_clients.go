@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -23,7 +22,7 @@ const (
 	// paceTick is the step in which a process sends the messages that are due.
 	paceTick = 50 * time.Millisecond
 	// recoveryTimeout limits the wait for a reply.
-	recoveryTimeout = 30 * time.Second
+	recoveryTimeout = 2 * time.Minute
 )
 
 // crowdOrder is the next step for a process of clients. An empty order only asks for a crowdReport.
@@ -39,7 +38,8 @@ type crowdShare struct {
 	Addrs       []string
 	App, Secret string
 	Rooms       []string
-	First, End  int // range of user IDs
+	Users       []int
+	UsesSDK     bool // whether the clients are sdk.Client instead of lightClient
 }
 
 // crowdFault describes a process that has just been killed.
@@ -54,13 +54,13 @@ type crowdReport struct {
 	Err         string
 	RoundTrips  []time.Duration
 	Disconnects map[string]int // by reason; without the connections to a killed node
-	// These run from a fault to the reply to the next message, for the clients of the killed node and for those of its backends.
+	// These run from a fault to the reply to the next message, for the clients of the killed node and for the SDK clients of its backends.
 	Returns, Pauses []time.Duration
 	// These are set after crowdOrder.Stop, and cover the whole run.
 	Sent, Lost, Repeated int
 }
 
-// crowdClientsCommand runs SDK clients. It prints an address, at which it answers each crowdOrder with a crowdReport.
+// crowdClientsCommand runs clients. It prints an address, at which it answers each crowdOrder with a crowdReport.
 type crowdClientsCommand struct{}
 
 func (*crowdClientsCommand) Run(ctx context.Context, out io.Writer) error {
@@ -97,8 +97,14 @@ type crowd struct {
 	disconnects map[[2]string]int // by node and reason
 }
 
+// crowdClient is an sdk.Client or a lightClient.
+type crowdClient interface {
+	Run(context.Context) error
+	Send([]byte) error
+}
+
 type player struct {
-	client *sdk.Client
+	client crowdClient
 	node   string       // URL of the first connection's node
 	sent   uint32       // number of the last message
 	reply  crowdMessage // the last reply
@@ -111,9 +117,9 @@ func (c *crowd) follow(ctx context.Context, order crowdOrder) (r crowdReport) {
 	var err error
 	switch {
 	case order.Join != nil:
-		c.players = make([]*player, order.Join.End-order.Join.First)
+		c.players = make([]*player, len(order.Join.Users))
 		err = runParallel(ctx, len(c.players), func(_ context.Context, i int) (err error) {
-			c.players[i], err = c.join(ctx, order.Join, order.Join.First+i)
+			c.players[i], err = c.join(ctx, order.Join, order.Join.Users[i])
 			return err
 		})
 		rand.Shuffle(len(c.players), func(i, j int) { c.players[i], c.players[j] = c.players[j], c.players[i] })
@@ -152,7 +158,11 @@ func (c *crowd) join(ctx context.Context, share *crowdShare, user int) (*player,
 		return nil, err
 	}
 	p, joined, node := new(player), make(chan error, 1), ""
-	p.client, err = sdk.NewClient(sdk.ClientConfig{
+	newClient := newLightClient
+	if share.UsesSDK {
+		newClient = func(cfg sdk.ClientConfig) (crowdClient, error) { return sdk.NewClient(cfg) }
+	}
+	p.client, err = newClient(sdk.ClientConfig{
 		Addrs: share.Addrs, FixedAddrs: true, App: share.App, Room: share.Rooms[user/crowdPerRoom], Token: token,
 		Log:       slog.New(slog.DiscardHandler),
 		Dial:      func(ctx context.Context, _, addr string) (net.Conn, error) { return new(target).dialStream(ctx, addr) },
@@ -204,14 +214,13 @@ func (c *crowd) pace(ctx context.Context, interval time.Duration) {
 // send ignores errors, because a message that was not sent counts as lost. The caller holds crowd.mu.
 func (p *player) send(at time.Time) {
 	p.sent++
-	data, _ := binary.Append(nil, binary.BigEndian, &crowdMessage{Number: p.sent, SentAt: at.UnixNano()})
-	_ = p.client.Send(data)
+	_ = p.client.Send(crowdMessage{Number: p.sent, SentAt: at.UnixNano()}.encode())
 }
 
 func (c *crowd) receive(p *player, data []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	_, _ = binary.Decode(data, binary.BigEndian, &p.reply)
+	p.reply = decodeCrowdMessage(data)
 	now := time.Now()
 	c.roundTrips = append(c.roundTrips, now.Sub(time.Unix(0, p.reply.SentAt)))
 	if p.answeredAt.IsZero() && p.reply.Number >= p.awaited {
@@ -219,14 +228,14 @@ func (c *crowd) receive(p *player, data []byte) {
 	}
 }
 
-// awaitRecovery makes each client that the fault has hit send a message at once, and waits for the replies. With the regular
-// messages alone, most clients would sleep through the pause.
+// awaitRecovery makes the clients of a killed node send a message at once, and the SDK clients whose room has lost its backend
+// or tunnel. It waits for the replies. With the regular messages alone, most clients would sleep through the pause.
 func (c *crowd) awaitRecovery(ctx context.Context, f *crowdFault, r *crowdReport) error {
 	c.deadNode = f.Node
 	var hit []*player
 	c.mu.Lock()
 	for _, p := range c.players {
-		if p.node == f.Node || slices.Contains(f.Backends, p.reply.Backend) {
+		if _, isSDK := p.client.(*sdk.Client); p.node == f.Node || isSDK && slices.Contains(f.Backends, p.reply.Backend) {
 			p.send(time.Now())
 			p.awaited, p.answeredAt, hit = p.sent, time.Time{}, append(hit, p)
 		}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	mathrand "math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -77,14 +78,18 @@ func (c *crowdCluster) startNodes(ctx context.Context, binary string, size int) 
 }
 
 // startBackends attaches the backends to the nodes in turn, starting with the leader.
-func (c *crowdCluster) startBackends(ctx context.Context, store string) error {
+func (c *crowdCluster) startBackends(ctx context.Context, users int) error {
+	tallies := filepath.Join(c.env.dir, "tallies")
+	if err := os.WriteFile(tallies, make([]byte, users*tallySize), 0o600); err != nil {
+		return err
+	}
 	if err := c.findLeader(ctx); err != nil {
 		return err
 	}
 	leader := slices.Index(c.nodes, c.leader)
 	c.nodes[0], c.nodes[leader] = c.leader, c.nodes[0]
 	for i := range crowdBackends {
-		args := []string{"crowd-backend", fmt.Sprint(i), store}
+		args := []string{"crowd-backend", fmt.Sprint(i), tallies}
 		for j := range c.nodes {
 			args = append(args, c.nodes[(i+j)%len(c.nodes)].Tunnel)
 		}
@@ -114,6 +119,7 @@ func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error)
 		return nil, err
 	}
 	rooms := make([]string, n)
+	defer mathrand.Shuffle(n, func(i, j int) { rooms[i], rooms[j] = rooms[j], rooms[i] }) // so that any part is a fair sample
 	return rooms, runParallel(ctx, len(c.nodes), func(ctx context.Context, node int) error {
 		own := rooms[node*n/len(c.nodes) : (node+1)*n/len(c.nodes)]
 		return runParallel(ctx, len(own), func(ctx context.Context, i int) (err error) {
@@ -123,13 +129,14 @@ func (c *crowdCluster) createRooms(ctx context.Context, n int) ([]string, error)
 	})
 }
 
-// connectClients starts the client processes, and waits until all users are in their rooms.
-func (c *crowdCluster) connectClients(ctx context.Context, processes, users int, rooms []string) (crowdReport, error) {
+// connectClients starts the client processes, and waits until all users are in their rooms. The first process has the SDK's
+// clients, and lightProcesses more share the rest.
+func (c *crowdCluster) connectClients(ctx context.Context, lightProcesses, users int, rooms []string) (crowdReport, error) {
 	share := crowdShare{App: c.api(0).App, Secret: c.secret, Rooms: rooms}
 	for _, n := range c.nodes {
 		share.Addrs = append(share.Addrs, "ws://"+n.Client)
 	}
-	for range processes {
+	for range 1 + lightProcesses {
 		p, err := c.env.startChild(ctx, []string{"crowd-clients"}, oneThread)
 		if err != nil {
 			return crowdReport{}, err
@@ -141,11 +148,16 @@ func (c *crowdCluster) connectClients(ctx context.Context, processes, users int,
 		context.AfterFunc(ctx, func() { orders.Close() })
 		c.clients = append(c.clients, clientProcess{p, orders})
 	}
-	return c.orderEach(func(i int) crowdOrder {
-		own := share
-		own.First, own.End = i*users/processes, (i+1)*users/processes
-		return crowdOrder{Join: &own}
-	})
+	shares := slices.Repeat([]crowdShare{share}, len(c.clients))
+	shares[0].UsesSDK = true
+	for user := range users {
+		own := &shares[1+user*lightProcesses/users]
+		if user%crowdPerRoom == 0 && user/crowdPerRoom < sampledRooms {
+			own = &shares[0]
+		}
+		own.Users = append(own.Users, user)
+	}
+	return c.orderEach(func(i int) crowdOrder { return crowdOrder{Join: &shares[i]} })
 }
 
 func (c *crowdCluster) order(o crowdOrder) (crowdReport, error) {

@@ -13,7 +13,7 @@ import (
 func smokeCrowd(t *testing.T, binary string) {
 	t.Parallel()
 	var progress bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--store", t.TempDir(), "--json")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "crowd", "--binary", binary, "--conns=300", "--interval=1s", "--leader", "--json")
 	cmd.Stderr = &progress
 	out, err := cmd.Output()
 	var result crowdResult
@@ -25,7 +25,7 @@ func smokeCrowd(t *testing.T, binary string) {
 		figures[f.Name] = f.Value
 	}
 	// No pause can be shorter than the backend's grace period.
-	if figures["backend killed: their pause, p50 ms"] < 1000 || figures["leader killed: its clients"] == 0 || figures["messages sent"] < 900 {
+	if figures["backend killed: their pause, p50 ms"] < 1000 || figures["node killed: its clients"] == 0 || figures["messages sent"] < 900 {
 		t.Errorf("the faults have not hit the clients:\n%s", &progress)
 	}
 }

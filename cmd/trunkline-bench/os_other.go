@@ -2,7 +2,10 @@
 
 package main
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // withTicker falls back to Go's timers on systems without timerfd.
 func withTicker(every time.Duration, f func(waitForTick func() error) error) error {
@@ -16,3 +19,5 @@ func withTicker(every time.Duration, f func(waitForTick func() error) error) err
 func lowerPriority() error { return nil }
 
 func cpuTime(int) time.Duration { return 0 }
+
+func mapFile(string) ([]byte, error) { return nil, errors.ErrUnsupported }
