@@ -40,7 +40,7 @@ type Config struct {
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
-		Links: 2, Ring: 8 << 20, AckDelay: 20 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
+		Links: 2, Ring: 8 << 20, AckDelay: 250 * time.Millisecond, Heartbeat: 2 * time.Second, Silence: 6 * time.Second,
 		Redial: 50 * time.Millisecond, MaxRedial: 2 * time.Second, Orphan: 2 * time.Minute,
 	}
 }
