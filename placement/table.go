@@ -95,6 +95,11 @@ func (t *Table) Index() uint64 { return t.index.Load() }
 // Changed returns a channel that is closed when the next entry has been applied. Call it before reading the table, to avoid
 // missing a change.
 func (t *Table) Changed() <-chan struct{} {
+	t.mu.RLock() // each join from another node calls Changed, and a writer would make all readers wait
+	changed := t.changed
+	if t.mu.RUnlock(); changed != nil {
+		return changed
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.changed == nil {
