@@ -59,7 +59,8 @@ type Conn struct {
 	onDrained  func()
 	err        error
 	linger     *time.Timer
-	parking    *Parking // nil unless the reader is parked
+	parking    *Parking // nil unless the socket is registered there
+	resume     func()   // nil unless the reader is parked
 	maxPending int32
 	stall      int32 // Stall in milliseconds
 	maxDelay   int32 // MaxDelay in milliseconds; constant while a Writer is in use
@@ -273,7 +274,7 @@ func (c *Conn) fail(cause error) error {
 	if linger != nil {
 		linger.Stop()
 	}
-	c.unpark()
+	c.leaveParking()
 	err := c.Conn.Close()
 	if drained != nil {
 		drained() // lets a paused Writer see the error

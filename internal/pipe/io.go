@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"sync"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
@@ -116,6 +117,10 @@ func (rd *Reader) finishRead(n int, err error) bool {
 		rd.Close()
 	}
 	if errors.Is(err, ErrWouldBlock) && !rd.noWait {
+		if rd.wasParked { // or each input would wake two pollers
+			rd.wasParked = false
+			rd.base.leaveParking()
+		}
 		return false
 	}
 	rd.err = err
@@ -208,35 +213,41 @@ func (w *Writer) flushAndUnlock() error {
 // FlushShared is like Flush but first calls runtime.Gosched, so that other goroutines can add to the batch. Under load, one
 // system call then carries many messages. If the batch did not grow, later calls skip Gosched with exponential backoff.
 //
-// Whoever fills the batch during that wait writes it at once, while it is still in the processor's cache.
+// Whoever fills the batch during that wait writes it at once, while it is still in the processor's cache. While the run queue is
+// long, a new goroutine waits and writes. The caller may be a link's reader, which would otherwise pass one join in each turn.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
-	if !w.flushing && !w.isEmptyLocked() && len(w.buf) < fullBatch {
-		if w.yielding {
-			return w.skipAndUnlock()
-		}
-		w.yieldLocked()
+	switch {
+	case w.flushing || w.isEmptyLocked() || len(w.buf) >= fullBatch:
+	case w.yielding:
+		return w.skipAndUnlock()
+	case w.yieldSkips > 0:
+		w.yieldSkips--
+	case w.slowYields:
+		w.yielding = true
+		go w.yieldAndFlush(len(w.buf))
+		return w.skipAndUnlock()
+	default:
+		w.yielding = true
+		own := len(w.buf)
+		w.mu.Unlock()
+		return w.yieldAndFlush(own)
 	}
 	return w.flushAndUnlock()
 }
 
-// yieldLocked unlocks w.mu while other goroutines run, unless that has recently added nothing to the batch.
-func (w *Writer) yieldLocked() {
-	if w.yieldSkips > 0 {
-		w.yieldSkips--
-		return
-	}
-	own := len(w.buf)
-	w.yielding = true
-	w.mu.Unlock()
+// yieldAndFlush lets other goroutines run, and then writes the batch, which had own bytes. The caller has set w.yielding.
+func (w *Writer) yieldAndFlush(own int) error {
+	start := time.Now()
 	runtime.Gosched()
 	w.mu.Lock()
-	w.yielding = false
+	w.yielding, w.slowYields = false, time.Since(start) > slowYield
 	w.yieldBackoff = min(2*w.yieldBackoff+1, maxYieldSkips)
 	if len(w.buf) != own {
 		w.yieldBackoff = 0
 	}
 	w.yieldSkips = w.yieldBackoff
+	return w.flushAndUnlock()
 }
 
 // destinationFull reports whether the destination signals backpressure through an optional Full method. The Writer then

@@ -2,22 +2,22 @@ package pipe
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Parking lets connections wait for input without a goroutine each. It only starts their readers, so a reader that blocks
 // cannot delay another one. The zero value is ready to use.
+//
+// A connection stays registered with the poller while its reader runs, so that parking it again takes no system call. An event
+// in that time ends the registration, and the next one reports whatever input is left.
 type Parking struct {
 	mu     sync.Mutex // taken after Conn.mu
 	poller *poller    // nil until the first connection parks
-	parked map[int32]parkedConn
-	closed bool
+	conns  map[int32]*Conn
+	closed atomic.Bool
+	parked atomic.Int64
 	done   sync.WaitGroup
-}
-
-type parkedConn struct {
-	conn   *Conn
-	resume func()
 }
 
 // CanPark reports whether the system and the connection support [Reader.TryFill] and [Reader.Park].
@@ -40,12 +40,15 @@ func (rd *Reader) Park(p *Parking, resume func()) (parked bool) {
 	c := rd.base
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.err != nil || c.hasDeadline {
+	if c.err != nil || c.hasDeadline || p.closed.Load() {
 		return false
 	}
-	_ = c.raw.Control(func(fd uintptr) { parked = p.add(int32(fd), parkedConn{c, resume}) })
-	if parked {
-		c.parking = p
+	if c.parking == nil {
+		_ = c.raw.Control(func(fd uintptr) { p.add(int32(fd), c) })
+	}
+	if parked = c.parking != nil; parked {
+		c.resume, rd.wasParked = resume, true
+		p.parked.Add(1)
 	}
 	return parked
 }
@@ -56,71 +59,86 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.hasDeadline = !t.IsZero()
 	c.mu.Unlock()
 	err := c.Conn.SetReadDeadline(t)
-	c.unpark()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.resumeLocked()
 	return err
 }
 
-// unpark resumes the reader if it is parked. It must run before the socket is closed.
-func (c *Conn) unpark() {
+// resumeLocked starts the reader, and reports whether it was parked.
+func (c *Conn) resumeLocked() (wasParked bool) {
+	if wasParked = c.resume != nil; wasParked {
+		c.parking.parked.Add(-1)
+		go c.resume()
+		c.resume = nil
+	}
+	return wasParked
+}
+
+// leaveParking resumes a parked reader, and ends the registration. It must run before the socket is closed.
+func (c *Conn) leaveParking() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.resumeLocked()
+	c.unregisterLocked()
+}
+
+func (c *Conn) unregisterLocked() {
 	if p := c.parking; p != nil {
 		c.parking = nil
-		_ = c.raw.Control(func(fd uintptr) { go p.remove(int32(fd))() })
+		_ = c.raw.Control(func(fd uintptr) { p.remove(int32(fd)) })
 	}
 }
 
-func (p *Parking) add(fd int32, entry parkedConn) bool {
+// add sets c.parking if it succeeds. The caller holds c.mu.
+func (p *Parking) add(fd int32, c *Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed {
-		return false
+	if p.closed.Load() {
+		return
 	}
 	if p.poller == nil {
 		opened, err := newPoller()
 		if err != nil {
-			return false
+			return
 		}
-		p.poller, p.parked = opened, make(map[int32]parkedConn)
+		p.poller, p.conns = opened, make(map[int32]*Conn)
 		p.done.Go(func() { opened.run(p.wake) })
 	}
-	if p.poller.add(fd) != nil {
-		return false
+	if p.poller.add(fd) == nil {
+		p.conns[fd], c.parking = c, p
 	}
-	p.parked[fd] = entry
-	return true
 }
 
-func (p *Parking) remove(fd int32) (resume func()) {
+func (p *Parking) remove(fd int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	resume = p.parked[fd].resume
-	delete(p.parked, fd)
+	delete(p.conns, fd)
 	p.poller.remove(fd)
-	return resume
 }
 
 // wake handles an event. The descriptor may by now belong to another connection, whose reader then finds nothing and parks again.
 func (p *Parking) wake(fd int32) {
 	p.mu.Lock()
-	c := p.parked[fd].conn
+	c := p.conns[fd]
 	p.mu.Unlock()
-	if c != nil {
-		c.unpark()
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.resumeLocked() { // the reader may have missed this input, and be about to park
+		c.unregisterLocked()
 	}
 }
 
 // Len returns the number of parked connections.
-func (p *Parking) Len() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.parked)
-}
+func (p *Parking) Len() int { return int(p.parked.Load()) }
 
 // Close ends the Parking's goroutine and waits for it. Call it after closing the connections. Later calls of Park return false.
 func (p *Parking) Close() {
 	p.mu.Lock()
-	p.closed = true
+	p.closed.Store(true)
 	opened := p.poller
 	p.mu.Unlock()
 	if opened != nil {

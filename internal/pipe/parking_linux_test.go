@@ -98,6 +98,31 @@ func TestParkingLosesNoInput(t *testing.T) {
 	}
 }
 
+// The socket stays registered while its reader runs, so the poller may take an event that the reader has not seen.
+func TestInputBetweenTwoParkingsResumesTheReader(t *testing.T) {
+	p, resumed := newParking(t), make(chan struct{}, 1)
+	c, peer := readerPair(t, false)
+	rd := NewReader(c, minBuffer)
+	isRegistered := func() bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return len(p.conns) == 1
+	}
+	rd.Park(p, func() { resumed <- struct{}{} })
+	_, _ = peer.Write([]byte("a"))
+	testenv.Receive(t, resumed, "the reader was not resumed")
+	if b, err := rd.TryFill(2); string(b) != "a" || !errors.Is(err, ErrWouldBlock) || !isRegistered() {
+		t.Fatalf("read %q, %v; registered: %v", b, err, isRegistered())
+	}
+	_, _ = peer.Write([]byte("b"))
+	testenv.WaitFor(t, "the poller has taken the event", func() bool { return !isRegistered() })
+	rd.Park(p, func() { resumed <- struct{}{} })
+	testenv.Receive(t, resumed, "the second input was lost")
+
+	go func() { _, _ = rd.Fill(3) }()
+	testenv.WaitFor(t, "a reader that waits has left the poller", func() bool { return !isRegistered() })
+}
+
 func TestBlockedReadersDelayNoOthers(t *testing.T) {
 	const n = 150 // more than one poll returns
 	p, resumed, release := newParking(t), make(chan struct{}, n), make(chan struct{})

@@ -2,6 +2,7 @@ package pipe
 
 import (
 	"os"
+	"runtime"
 	"syscall"
 	"time"
 	"unsafe"
@@ -11,7 +12,11 @@ import (
 
 const canPoll = true
 
-// poller is a level-triggered epoll instance. The runtime's own poller watches it, so waiting occupies no thread. Its calls never
+// wakeBatch is how many readers the poller starts before it lets them run. An overloaded node's backlog thus waits in the kernel.
+// As goroutines, it would run ahead of Raft's heartbeats and of the calls that show the node to be alive.
+const wakeBatch = 48
+
+// poller is an edge-triggered epoll instance. The runtime's own poller watches it, so waiting occupies no thread. Its calls never
 // block, and bypass the scheduler for the reason given in rawio.go.
 type poller struct {
 	file *os.File
@@ -41,7 +46,7 @@ func (p *poller) remove(fd int32) { _ = p.control(unix.EPOLL_CTL_DEL, fd) }
 
 func (p *poller) control(op int, fd int32) (err error) {
 	closed := p.raw.Control(func(epoll uintptr) {
-		err = unix.EpollCtl(int(epoll), op, int(fd), &unix.EpollEvent{Events: unix.EPOLLIN, Fd: fd})
+		err = unix.EpollCtl(int(epoll), op, int(fd), &unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLET, Fd: fd})
 	})
 	if closed != nil {
 		return closed
@@ -49,9 +54,9 @@ func (p *poller) control(op int, fd int32) (err error) {
 	return err
 }
 
-// run calls ready for each descriptor that is readable or has failed, until close is called. ready must remove the descriptor.
+// run calls ready for each descriptor that has become readable or has failed, until close is called.
 func (p *poller) run(ready func(fd int32)) {
-	events := make([]unix.EpollEvent, 128)
+	events := make([]unix.EpollEvent, wakeBatch)
 	// Each call of Read forgets earlier readiness, so all waiting happens within one call.
 	_ = p.raw.Read(func(epoll uintptr) bool {
 		for {
@@ -65,6 +70,7 @@ func (p *poller) run(ready func(fd int32)) {
 			if int(n) < len(events) {
 				return false
 			}
+			runtime.Gosched()
 		}
 	})
 }

@@ -25,6 +25,7 @@ type Reader struct {
 	charged    int // buffer bytes that currently count against the Budget
 	err        error
 	noWait     bool // Fill runs for TryFill
+	wasParked  bool // the socket may still be registered with a Parking
 }
 
 // NewReader returns a Reader on c with buffers of at least size bytes.

@@ -16,6 +16,7 @@ type Writer struct {
 	mu           sync.Mutex
 	flushing     bool // a flush is running or paused
 	yielding     bool // a call of FlushShared is waiting for the batch to grow, and will flush afterwards
+	slowYields   bool // the last such wait took longer than slowYield
 	inFlight     int  // size of the write in progress
 	yieldBackoff int  // starting value of yieldSkips; increases when a yield adds no data to the batch
 	yieldSkips   int  // number of upcoming FlushShared calls that will not yield
@@ -138,6 +139,7 @@ const (
 	fullBatch         = 96 << 10 // FlushShared writes a batch of this size without yielding
 	maxWritesPerFlush = 100      // a flush that needs more writes continues in a new goroutine
 	maxYieldSkips     = 63
+	slowYield         = 2 * time.Millisecond
 )
 
 // Queued returns the number of unsent bytes in the Writer and its Conn.

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -144,6 +145,28 @@ func TestFlushSharedBatchesRunnableGoroutines(t *testing.T) {
 	if c.wrote.Len() != 50 || c.n > 5 {
 		t.Errorf("%d bytes in %d writes, want 50 in a few", c.wrote.Len(), c.n)
 	}
+}
+
+// The caller stands for the reader of a link, which flushes once for each join that it passes.
+func TestFlushSharedDoesNotHoldItsCallerInALongRunQueue(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		c := &countingConn{}
+		w := NewWriter(c)
+		w.slowYields = true
+		for range 50 {
+			w.Release(append(w.Acquire(), "x"...))
+			if err := w.FlushShared(); err != nil {
+				t.Error(err)
+			}
+		}
+		if synctest.Wait(); c.wrote.Len() != 50 || c.n > 3 {
+			t.Errorf("%d bytes in %d writes, want 50 in one", c.wrote.Len(), c.n)
+		}
+		if w.slowYields {
+			t.Error("the next caller would not write by itself, although the run queue is short again")
+		}
+	})
 }
 
 func TestFlushSharedWritesALoneMessage(t *testing.T) {
