@@ -135,6 +135,7 @@ func (hs *handshake) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 			return false
 		}
 		if pipe.IsTLS(first) {
+			hs.srv.pacer.Wait()
 			tc := tls.Server(hs.pc, cfg)
 			if err := tc.Handshake(); err != nil {
 				hs.countFailure("tls")
@@ -214,6 +215,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 			c.closeWithLabel(wire.CodeGoingAway, "Timed out waiting for the first message", "silent")
 			break
 		}
+		hs.srv.pacer.Wait()
 		need, ok = c.handleBuffered()
 	}
 	hs.srv.halfOpen.Remove(hs)

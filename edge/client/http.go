@@ -80,6 +80,7 @@ func (hs *handshake) serveHead(ctx context.Context) {
 			hs.countFailure("not_found")
 			hs.rejectHTTP(http.StatusNotFound, "not_found", "")
 		default:
+			hs.srv.pacer.Wait()
 			hs.upgrade(ctx, &h, hs.rd.Buffered()[:n])
 		}
 		return

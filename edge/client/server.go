@@ -32,6 +32,7 @@ type Server struct {
 	handoff    *handoffListener
 	wheel      timingWheel
 	parking    pipe.Parking
+	pacer      pipe.Pacer // for each step of a handshake
 	created    time.Time
 	perHost    ratelimit.Quota[netip.Prefix]
 	perApp     ratelimit.Quota[wire.AppID]
@@ -62,7 +63,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
-	s := &Server{cfg: cfg, deps: d, created: time.Now(), handshakes: make(map[*handshake]struct{})}
+	s := &Server{cfg: cfg, deps: d, created: time.Now(), pacer: pipe.NewPacer(acceptBatch), handshakes: make(map[*handshake]struct{})}
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	if d.TLS != nil {

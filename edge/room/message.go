@@ -197,6 +197,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		}
 		select {
 		case <-heartbeat:
+			s.room.registry.pacer.Wait()
 			s.heartbeatDue = time.Now().Add(heartbeatInterval)
 			if s.out.Heartbeat() != nil && (s.usesSDK && a.Since.IsZero() || s.Info.IsRequest) { // a slow backend still gets a player's message
 				return false
@@ -213,6 +214,9 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		case <-a.wake:
 		case <-s.room.env.Done():
 			a.Refusal = Refusal(wire.CodeRestart)
+		}
+		if a.Since.IsZero() { // a hold ends for many clients at once
+			s.room.registry.pacer.Wait()
 		}
 		a.Space, a.isolation, a.timeout = nil, nil, 0
 		return true

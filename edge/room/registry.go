@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -17,9 +18,10 @@ const (
 	shardBits = 6
 	// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
 	// other apps.
-	maxPlacements = 64
-	maxDenied     = 100_000
-	burstSeconds  = 4
+	maxPlacements  = 64
+	waitersPerTurn = 32
+	maxDenied      = 100_000
+	burstSeconds   = 4
 )
 
 // Backends connects rooms to backends. Callers hold the room's lock.
@@ -50,6 +52,7 @@ type Registry struct {
 	agentModes env.Expiring[agentPath, wire.AgentMode]
 	lingering  sync.Map // maps each *Room that lingers to the time since when
 	rejections rejections
+	pacer      pipe.Pacer // for the work of waiting sessions
 
 	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
 
@@ -84,6 +87,7 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 	g := &Registry{
 		env:       e,
 		backends:  backends,
+		pacer:     pipe.NewPacer(waitersPerTurn),
 		perAddr:   ratelimit.NewBuckets[netip.Prefix](rate.PerAddr, int(burstSeconds*rate.PerAddr)),
 		perUser:   ratelimit.NewBuckets[appUser](rate.PerUser, int(burstSeconds*rate.PerUser)),
 		perApp:    ratelimit.NewBuckets[wire.AppID](rate.PerApp, int(burstSeconds*rate.PerApp)),
