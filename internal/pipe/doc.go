@@ -7,12 +7,13 @@
 //   - [Parking] waits for input without a goroutine per connection.
 //   - [Shared] is a message that many Writers send from a single copy.
 //   - [Budget] limits the buffer memory of many connections.
+//   - [Pacer] and [Yield] keep the work of many connections from delaying other goroutines.
 //
 // The package does not interpret the bytes and does not log. The code that runs for every message is in io.go.
 //
 // # Goroutines
 //
-// A Conn runs one goroutine while it has pending bytes. A Flush that needs many writes continues in a new goroutine. A
-// Budget starts a goroutine to close a connection. Each of these goroutines exits when its work is done or the connection
-// closes. A Parking runs one goroutine from its first use until Close.
+// A Conn runs one goroutine while it has pending bytes. A Flush that needs many writes continues in a new goroutine, as does
+// FlushShared while the run queue is long. A Budget starts a goroutine to close a connection. Each of these goroutines exits when
+// its work is done or the connection closes. A Parking runs one goroutine from its first use until Close.
 package pipe

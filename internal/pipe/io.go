@@ -101,7 +101,9 @@ func (rd *Reader) readTLS(fd uintptr) bool {
 		var n int
 		n, err = rd.c.Read(rd.buf[rd.w:])
 		rd.w += n
-		got += n
+		if got += n; got == 0 && rd.base.shortRead && errors.Is(err, ErrWouldBlock) {
+			rd.base.shortRead, err = false, nil // the end of the stream may have come with these bytes, and is no new event
+		}
 	}
 	rd.base.rawFD = -1
 	return rd.finishRead(got, err)
@@ -140,7 +142,7 @@ func (c *Conn) Read(p []byte) (int, error) {
 		return 0, ErrWouldBlock
 	}
 	n, err := readSocket(int(c.rawFD), p)
-	c.shortRead = n < len(p)
+	c.shortRead = n > 0 && n < len(p)
 	return n, err
 }
 

@@ -10,6 +10,7 @@ type Pacer chan struct{}
 func NewPacer(perTurn int) Pacer { return make(Pacer, perTurn) }
 
 // Wait lets the other runnable goroutines go first. Callers continue in the order of their calls. The wait depends on no peer.
+// Unlike Yield it does not poll the network, because the 10 ms between the runtime's own polls delay no heartbeat much.
 func (p Pacer) Wait() {
 	p <- struct{}{}
 	runtime.Gosched()

@@ -10,7 +10,7 @@ import (
 // cannot delay another one. The zero value is ready to use.
 //
 // A connection stays registered with the poller while its reader runs, so that parking it again takes no system call. An event
-// in that time ends the registration, and the next one reports whatever input is left.
+// in that time ends the registration, and the next Park reports whatever input is left.
 type Parking struct {
 	mu     sync.Mutex // taken after Conn.mu
 	poller *poller    // nil until the first connection parks

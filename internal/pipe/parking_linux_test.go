@@ -2,6 +2,7 @@ package pipe
 
 import (
 	"bytes"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -121,6 +122,18 @@ func TestInputBetweenTwoParkingsResumesTheReader(t *testing.T) {
 
 	go func() { _, _ = rd.Fill(3) }()
 	testenv.WaitFor(t, "a reader that waits has left the poller", func() bool { return !isRegistered() })
+}
+
+// Both arrive as one event, so a reader that parked now would never be resumed.
+func TestReaderSeesTheEndBehindAPartialTLSRecord(t *testing.T) {
+	c, peer := readerPair(t, true)
+	socket := peer.(*tls.Conn).NetConn()
+	_, _ = socket.Write([]byte{0x17, 3, 3, 0, 100, 1})
+	_ = socket.(*net.TCPConn).CloseWrite()
+	testenv.WaitFor(t, "the end has arrived", Base(c).PeerHasLeft)
+	if _, err := NewReader(c, minBuffer).TryFill(1); !errors.Is(err, io.ErrUnexpectedEOF) {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestBlockedReadersDelayNoOthers(t *testing.T) {
