@@ -262,6 +262,7 @@ func (m *crowdMeasurement) countMessages(context.Context) error {
 	m.result.addDisconnects("end: clients disconnected", report)
 	m.result.add("messages sent", float64(report.Sent))
 	m.result.expectNone("messages missing in their room", report.Lost)
-	m.result.add("messages handled by both the killed backend and the next", float64(report.Repeated))
+	m.result.expectNone("messages twice on one backend", report.Repeated)
+	m.result.add("messages handled again by another backend", float64(report.Retried))
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 const (
 	crowdPerRoom     = 10
 	crowdMessageSize = 64
-	tallySize        = 12
+	tallySize        = 20
 )
 
 // crowdMessage is what a client sends with the first two fields, and the backend returns with all of them. It is encoded by hand,
@@ -39,25 +39,39 @@ func decodeCrowdMessage(b []byte) crowdMessage {
 }
 
 // tally is what the game remembers of one user's messages.
-type tally struct{ Last, Missing, Repeated uint32 }
-
-func tallyAt(b []byte) tally {
-	return tally{binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), binary.BigEndian.Uint32(b[8:])}
+type tally struct {
+	Last, LastBackend uint32
+	Missing, Repeated uint32
+	Retried           uint32 // handled again by another backend, because the first had not acknowledged them
 }
 
-func (t tally) put(b []byte) {
-	binary.BigEndian.PutUint32(b, t.Last)
-	binary.BigEndian.PutUint32(b[4:], t.Missing)
-	binary.BigEndian.PutUint32(b[8:], t.Repeated)
+func (t *tally) fields() [tallySize / 4]*uint32 {
+	return [...]*uint32{&t.Last, &t.LastBackend, &t.Missing, &t.Repeated, &t.Retried}
 }
 
-func (t *tally) add(number uint32) {
-	if number <= t.Last {
-		t.Repeated++
-		return
+func tallyAt(b []byte) (t tally) {
+	for i, field := range t.fields() {
+		*field = binary.BigEndian.Uint32(b[4*i:])
 	}
-	t.Missing += number - t.Last - 1
-	t.Last = number
+	return t
+}
+
+func (t *tally) put(b []byte) {
+	for i, field := range t.fields() {
+		binary.BigEndian.PutUint32(b[4*i:], *field)
+	}
+}
+
+func (t *tally) add(number, backend uint32) {
+	switch {
+	case number > t.Last:
+		t.Missing += number - t.Last - 1
+		t.Last, t.LastBackend = number, backend
+	case backend == t.LastBackend:
+		t.Repeated++
+	default:
+		t.Retried++
+	}
 }
 
 // crowdBackendCommand runs a backend that answers each message with the tally of its sender. All backends map one file with the
@@ -84,7 +98,7 @@ func (c *crowdBackendCommand) Run(ctx context.Context, out io.Writer) error {
 			user, _ := strconv.Atoi(from.User())
 			m, own := decodeCrowdMessage(data), tallies[user*tallySize:]
 			m.Backend, m.Tally = c.Index, tallyAt(own)
-			m.Tally.add(m.Number)
+			m.Tally.add(m.Number, c.Index)
 			m.Tally.put(own)
 			_ = from.Send(m.encode()) // the clients detect a missing reply
 		},

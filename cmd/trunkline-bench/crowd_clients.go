@@ -57,7 +57,7 @@ type crowdReport struct {
 	// These run from a fault to the reply to the next message, for the clients of the killed node and for the SDK clients of its backends.
 	Returns, Pauses []time.Duration
 	// These are set after crowdOrder.Stop, and cover the whole run.
-	Sent, Lost, Repeated int
+	Sent, Lost, Repeated, Retried int
 }
 
 // crowdClientsCommand runs clients. It prints an address, at which it answers each crowdOrder with a crowdReport.
@@ -278,5 +278,6 @@ func (c *crowd) count(ctx context.Context, r *crowdReport) {
 		r.Sent += int(p.sent)
 		r.Lost += int(p.reply.Tally.Missing + p.sent - p.reply.Tally.Last)
 		r.Repeated += int(p.reply.Tally.Repeated)
+		r.Retried += int(p.reply.Tally.Retried)
 	}
 }

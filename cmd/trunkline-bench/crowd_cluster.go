@@ -190,6 +190,7 @@ func (r *crowdReport) add(other crowdReport) {
 	r.RoundTrips = append(r.RoundTrips, other.RoundTrips...)
 	r.Returns, r.Pauses = append(r.Returns, other.Returns...), append(r.Pauses, other.Pauses...)
 	r.Sent, r.Lost, r.Repeated = r.Sent+other.Sent, r.Lost+other.Lost, r.Repeated+other.Repeated
+	r.Retried += other.Retried
 	if r.Disconnects == nil {
 		r.Disconnects = map[string]int{}
 	}

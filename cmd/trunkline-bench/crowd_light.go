@@ -82,7 +82,11 @@ func (c *lightClient) connect(ctx context.Context, addr string, resumed bool) (*
 	nc.SetDeadline(time.Time{})
 	c.seen = max(reply.Down, 1) - 1
 	c.handleAck(reply.Next - 1)
-	return conn, c.resend(conn, reply.Next)
+	if err := c.resend(conn, reply.Next); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // serve handles frames until the connection ends, or the node asks the client to move.

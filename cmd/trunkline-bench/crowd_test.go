@@ -8,13 +8,14 @@ import (
 func TestCrowdCountsLostAndRepeatedMessages(t *testing.T) {
 	p := &player{sent: 7}
 	for _, number := range []uint32{1, 2, 2, 5, 6} { // 3 and 4 are lost, and 7 has no reply
-		p.reply.Tally.add(number)
+		p.reply.Tally.add(number, 1)
 	}
+	p.reply.Tally.add(6, 2)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	var report crowdReport
 	(&crowd{players: []*player{p}}).count(ctx, &report)
-	if report.Sent != 7 || report.Lost != 3 || report.Repeated != 1 {
+	if report.Sent != 7 || report.Lost != 3 || report.Repeated != 1 || report.Retried != 1 {
 		t.Errorf("got %+v", report)
 	}
 }

@@ -35,7 +35,7 @@ type commands struct {
 	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`
 	Isolation  isolationCommand `cmd:"" set:"conns=3000" set:"nodes=2" set:"duration=3s" help:"Measure the latency of four apps while a fifth app broadcasts."`
 	Cluster    clusterCommand   `cmd:"" help:"Measure how the cost of each node grows with the size of the cluster. Needs Linux, unshare and iproute2."`
-	Crowd      crowdCommand     `cmd:"" help:"Measure 100,000 clients while a backend and then the leader are killed. Needs Linux."`
+	Crowd      crowdCommand     `cmd:"" help:"Measure 100,000 clients while a backend and then a node are killed. Needs Linux."`
 
 	// The benchmarks run these commands as child processes.
 	Backend   backendCommand   `cmd:"" hidden:""`
