@@ -1,11 +1,13 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"net"
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // stampede is a listener whose backlog has many connections.
@@ -33,5 +35,22 @@ func TestStampedeWaitsInTheListenerAndNotInTheScheduler(t *testing.T) {
 	_ = w.srv.acceptLoop(t.Context(), ln, func(*handshake, context.Context) { ln.started.Add(1) })
 	if ln.accepted < ln.size || ln.longestQueue > 100 {
 		t.Errorf("%d of %d handshakes were waiting to run at once", ln.longestQueue, ln.accepted)
+	}
+}
+
+func TestHandshakeWaitsForItsTurn(t *testing.T) {
+	w := newFixture(t)
+	for range cap(w.srv.pacer) {
+		w.srv.pacer <- struct{}{}
+	}
+	var waited atomic.Bool
+	go func() {
+		for stacks := make([]byte, 1<<22); t.Context().Err() == nil && !waited.Load(); time.Sleep(time.Millisecond) {
+			waited.Store(bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("pipe.Pacer.Wait")))
+		}
+		<-w.srv.pacer
+	}()
+	if w.joinD(); !waited.Load() {
+		t.Error("the client has joined while the pacer was full")
 	}
 }

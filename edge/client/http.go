@@ -75,6 +75,7 @@ func (hs *handshake) serveHead(ctx context.Context) {
 		case !hs.admitUpgrade(&h):
 			hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
 		case forRoom:
+			hs.srv.pacer.Wait()
 			hs.upgradeForRoom(ctx, &h, n, site)
 		case h.Absolute: // the other WebSocket routes are plain paths
 			hs.countFailure("not_found")

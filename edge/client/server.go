@@ -63,7 +63,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
-	s := &Server{cfg: cfg, deps: d, created: time.Now(), pacer: pipe.NewPacer(acceptBatch), handshakes: make(map[*handshake]struct{})}
+	s := &Server{cfg: cfg, deps: d, created: time.Now(), pacer: pipe.NewPacer(handshakeStepsPerTurn), handshakes: make(map[*handshake]struct{})}
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	if d.TLS != nil {
@@ -135,6 +135,9 @@ func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
 // acceptBatch is the number of connections that acceptLoop starts before it lets them and all other goroutines run. When the clients
 // of a failed node arrive at once, the rest then waits in the kernel. As goroutines, they would run ahead of Raft's heartbeats.
 const acceptBatch = 8
+
+// handshakeStepsPerTurn lets the handshakes keep up with acceptLoop. Each has up to three steps: TLS, upgrade and join.
+const handshakeStepsPerTurn = 3 * acceptBatch
 
 func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
 	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })

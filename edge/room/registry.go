@@ -18,7 +18,8 @@ const (
 	shardBits = 6
 	// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
 	// other apps.
-	maxPlacements  = 64
+	maxPlacements = 64
+	// waitersPerTurn is how many held clients send a heartbeat, or continue, in one turn of the run queue.
 	waitersPerTurn = 32
 	maxDenied      = 100_000
 	burstSeconds   = 4
