@@ -215,7 +215,6 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 			c.closeWithLabel(wire.CodeGoingAway, "Timed out waiting for the first message", "silent")
 			break
 		}
-		hs.srv.pacer.Wait()
 		need, ok = c.handleBuffered()
 	}
 	hs.srv.halfOpen.Remove(hs)
@@ -280,6 +279,7 @@ func (hs *handshake) rejectAppFull() {
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
 func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
+	hs.srv.pacer.Wait()
 	start := time.Now()
 	claims, err := hs.srv.verifyToken(token)
 	hs.loginTime = time.Since(start)
