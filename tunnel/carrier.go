@@ -113,6 +113,9 @@ func NewNear(c Carrier, cfg Config) *Near {
 	return &Near{newCarrierMux(c, cfg)}
 }
 
+// FlushNow writes a batch that Flush has left to another goroutine. Call it before closing the Carrier.
+func (n *Near) FlushNow() { _ = n.w.Flush() }
+
 // Leave removes a room, notifies the peer and returns true. Call it when the room's last local session has ended. If the
 // room still has queued frames, Leave does nothing and returns false.
 func (n *Near) Leave(room wire.RoomID, epoch wire.Epoch) bool {

@@ -78,7 +78,7 @@ type Tunnel interface {
 	// Downlink returns the sender for a room. Calls with the same room and epoch return the same sender. A call with a newer
 	// epoch creates a new sender.
 	Downlink(room wire.RoomID, epoch wire.Epoch) Downlink
-	// Flush writes the queued frames. It does not block.
+	// Flush writes the queued frames, or leaves that to another goroutine. It does not block.
 	Flush()
 	// Queued returns the number of unsent bytes.
 	Queued() int

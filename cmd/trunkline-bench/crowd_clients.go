@@ -269,7 +269,7 @@ func (c *crowd) await(ctx context.Context, players []*player, done func(*player)
 	})
 }
 
-// count compares what the clients have sent with the tallies of their rooms. A message without a reply counts as lost too.
+// count compares what the clients have sent with the tallies of their rooms. A last message without a reply counts as lost too.
 func (c *crowd) count(ctx context.Context, r *crowdReport) {
 	_ = c.await(ctx, c.players, func(p *player) bool { return p.reply.Number == p.sent })
 	c.mu.Lock()

@@ -146,6 +146,7 @@ func (out *Outbound) Ended(err error) {
 // shutDown closes the flow. It closes the rooms' routes first, so that no client sends into a closed flow.
 func (out *Outbound) shutDown(err error) {
 	out.updateRooms()
+	out.near.FlushNow()
 	out.flow.Close()
 	out.near.Fail(err)
 	_ = out.flow.memory.Close()

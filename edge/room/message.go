@@ -215,7 +215,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		case <-s.room.env.Done():
 			a.Refusal = Refusal(wire.CodeRestart)
 		}
-		if a.Since.IsZero() { // a hold ends for many clients at once
+		if a.Since.IsZero() && a.isolation == nil { // a hold ends for many clients at once; an isolated message is timed
 			s.room.registry.pacer.Wait()
 		}
 		a.Space, a.isolation, a.timeout = nil, nil, 0
