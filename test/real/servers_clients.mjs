@@ -5,6 +5,7 @@
 //
 // HOSTS maps host names to lists of addresses, as JSON. TOKEN is a Trunkline token, if the URLs need one.
 import dns from "node:dns";
+import { setDefaultAutoSelectFamilyAttemptTimeout } from "node:net";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { libraries } from "./servers_libraries.mjs";
@@ -12,6 +13,8 @@ import { libraries } from "./servers_libraries.mjs";
 const [library, ...urls] = process.argv.slice(2);
 
 // Node, like a browser, tries the addresses of a name in turn. That is how these clients find another node.
+// By default it gives each one 250 ms, and so skips a live node if this process stalls. A killed node refuses at once.
+setDefaultAutoSelectFamilyAttemptTimeout(10_000);
 const hosts = JSON.parse(process.env.HOSTS);
 dns.lookup = (name, _options, done) => process.nextTick(done, null, (hosts[name] ?? [name]).map((address) => ({ address, family: 4 })));
 
