@@ -222,7 +222,7 @@ bench-docs: build-bench ## run further benchmarks of docs/reference/performance.
 	-bin/trunkline-bench crowd --conns 100000 --interval 30s
 	bin/trunkline-bench transports --duration 700ms --warmup 200ms
 	bin/trunkline-bench requests --rounds 5 --duration 1s
-	bin/trunkline-bench isolation --rounds 6
+	bin/trunkline-bench isolation --rounds 3
 
 bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare with HAProxy, nginx, NATS and Socket.IO (installs them): make bench-peers PEERS="--only game"
 	@missing=; for peer in haproxy nginx:nginx-light nats-server; do \
