@@ -230,7 +230,7 @@ func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	return nil
 }
 
-// killNode kills the leader, or else a follower that still has all its backends.
+// killNode kills the leader, or else a follower. It spares the second node, which has lost a backend in killBackend.
 func (m *crowdMeasurement) killNode(ctx context.Context) error {
 	if err := m.findLeader(ctx); err != nil {
 		return err

@@ -100,7 +100,7 @@ func (c *crowdBackendCommand) Run(ctx context.Context, out io.Writer) error {
 			m.Backend, m.Tally = c.Index, tallyAt(own)
 			m.Tally.add(m.Number, c.Index)
 			m.Tally.put(own)
-			_ = from.Send(m.encode()) // the clients detect a missing reply
+			_ = from.Send(m.encode()) // a client notices only if its last reply is missing
 		},
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ const (
 	joinTimeout            = 10 * time.Second
 )
 
-// lightClient stands in for an sdk.Client at a third of its CPU time. It resumes its session on a random node, and resends what
+// lightClient stands in for an sdk.Client with less CPU time. It resumes its session on a random node, and resends what
 // the backend has not acknowledged. It has no timers, so it does not notice a silent node.
 type lightClient struct {
 	cfg  sdk.ClientConfig // only the addresses, the app, the room, the token and the callbacks are used
