@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -85,12 +84,6 @@ func (c *wsConn) readClose() closeInfo {
 	}
 }
 
-// awaitJoined waits until the server's timing wheel holds exactly one client.
-func (w *fixture) awaitJoined() {
-	w.t.Helper()
-	testenv.WaitFor(w.t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })
-}
-
 func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 	byBackend := func(code wire.Code, reason string) func(*fixture) {
 		return func(w *fixture) { w.awaitSession().out.Close(code, reason) }
@@ -116,10 +109,10 @@ func TestEveryTransportEndsWithTheSameCodeAndReason(t *testing.T) {
 		"reason is not UTF-8": {end: byBackend(4100, "\xff"), want: closeInfo{4100, "\ufffd"}},
 		"code is not valid":   {end: byBackend(1006, ""), want: closeInfo{wire.CodeNormal, "Closed"}},
 		"drain": {
-			end:  func(w *fixture) { w.awaitJoined(); go func() { _ = w.srv.Drain(context.Background(), 0) }() },
+			end:  func(w *fixture) { w.awaitSession(); go func() { _ = w.srv.Drain(context.Background(), 0) }() },
 			want: closeInfo{wire.CodeGoingAway, "Going away"},
 		},
-		"stop": {end: func(w *fixture) { w.awaitJoined(); w.stop() }, want: closeInfo{wire.CodeGoingAway, "Going away"}},
+		"stop": {end: func(w *fixture) { w.awaitSession(); w.stop() }, want: closeInfo{wire.CodeGoingAway, "Going away"}},
 	} {
 		for transport, connect := range transports {
 			t.Run(name+"/"+transport, func(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -248,9 +249,20 @@ func (w *fixture) stopAndCheckLeaks() {
 	}
 }
 
+// awaitSession returns the next session once the server has registered its client, which happens after Router.Join has returned.
 func (w *fixture) awaitSession() *fakeSession {
 	w.t.Helper()
-	return testenv.Receive(w.t, w.router.sessions, "no client has joined")
+	s := testenv.Receive(w.t, w.router.sessions, "no client has joined")
+	if c, ok := s.out.(*client); ok { // the others are HTTP requests, and upgrades that the backend has yet to accept
+		testenv.WaitFor(w.t, "the server has registered the client", func() bool { return c.isRegistered() || chans.IsClosed(s.gone) })
+	}
+	return s
+}
+
+func (c *client) isRegistered() bool {
+	c.srv.wheel.mu.Lock()
+	defer c.srv.wheel.mu.Unlock()
+	return c.wheelIndex >= 0
 }
 
 func (w *fixture) metric(name string, labels ...string) float64 {

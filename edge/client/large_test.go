@@ -54,7 +54,6 @@ func TestCloseWaitsForASlowClient(t *testing.T) {
 func TestClientIsNotPingedBehindALargeMessage(t *testing.T) {
 	w := newFixture(t, withManualSweep)
 	c, s := w.joinD(origin)
-	w.awaitJoined()
 	s.out.Deliver(make([]byte, maxBackendMessage), false)
 	s.out.Flush()
 	for range 6 {

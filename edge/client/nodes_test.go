@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
-	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,7 +36,6 @@ func TestClientLearnsTheNodesAndTheirChanges(t *testing.T) {
 	}
 	expect("10.0.0.1:1")
 
-	testenv.WaitFor(t, "the client has joined", func() bool { return w.srv.wheel.len() == 1 })
 	c := w.srv.wheel.all()[0]
 	directory.Set([]nodelist.Node{self, node("10.0.0.2:1", false)})
 	w.srv.checkClient(c, time.Now())

@@ -58,7 +58,6 @@ func TestSilentClientIsPingedTwiceAndCut(t *testing.T) {
 func TestRevisionDWithoutOriginIsNotPinged(t *testing.T) {
 	w := newFixture(t, withManualSweep)
 	c, s := w.joinD()
-	w.awaitJoined()
 	for range 6 {
 		w.sweepAll(time.Now())
 	}
@@ -122,7 +121,6 @@ func TestNativeTokenExpires(t *testing.T) {
 		return n, c, w.awaitSession()
 	}
 	n, c, s := join()
-	w.awaitJoined()
 	next := func() wire.Frame {
 		for {
 			f := n.readFrame()
@@ -172,7 +170,6 @@ func TestDrain(t *testing.T) {
 	n.readHello()
 	n.readFrame()
 	ns := w.awaitSession()
-	testenv.WaitFor(t, "both have joined", func() bool { return w.srv.wheel.len() == 2 })
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	done := make(chan error, 1)
@@ -209,7 +206,6 @@ func TestRedirectIsPacedAndKeepsClientsWithoutSDK(t *testing.T) {
 			asked <- wire.Type(frame[4])
 		}()
 	}
-	testenv.WaitFor(t, "all have joined", func() bool { return w.srv.wheel.len() == 5 })
 	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	_ = w.srv.Redirect(canceled, 5, time.Hour, false) // the first batch has one client

@@ -1,10 +1,8 @@
 package client
 
 import (
-	"slices"
 	"testing"
 
-	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -50,7 +48,6 @@ func TestOnlyAClientThatKeepsItsConnectionIsAskedToLeave(t *testing.T) {
 		n.readHello()
 		n.readFrame()
 		out := w.awaitSession().r.Out
-		testenv.WaitFor(t, "the client has joined", func() bool { return slices.Contains(w.srv.wheel.all(), out.(*client)) })
 		w.srv.AskToLeave(func(wire.AppID, wire.RoomID) bool { return true })
 		out.Deliver([]byte("last"), false)
 		out.Flush()
