@@ -168,10 +168,17 @@ func TestCloseCodesRemain(t *testing.T) {
 }
 
 // listExports prints a line for each export of a package, and for each member of an exported class. It reads client.js in
-// place of an entry file that only `npm pack` creates.
+// place of an entry file that only `npm pack` creates. It skips the import of React, which a fresh clone lacks.
 const listExports = `
 import { existsSync, readFileSync } from "node:fs";
+import { register } from "node:module";
 import { pathToFileURL } from "node:url";
+
+async function load(url, context, next) {
+  const loaded = await next(url, context);
+  return loaded.source ? { ...loaded, source: String(loaded.source).replace(/^import [^;]* from "react";/m, "") } : loaded;
+}
+register("data:text/javascript," + encodeURIComponent("export " + load));
 
 for (const folder of process.argv.slice(1).filter((f) => existsSync(f))) {
   const { name, exports } = JSON.parse(readFileSync(folder + "/package.json", "utf8"));
