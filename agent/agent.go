@@ -82,7 +82,7 @@ func New(cfg Config) (*Agent, error) {
 		NewRoom: openRoom,
 		Join:    a.join,
 		Message: func(_ *sdk.Room, s *sdk.Session, data []byte) { s.Data.(*relay).enqueue(data) },
-		Leave:   func(_ *sdk.Room, s *sdk.Session) { s.Data.(*relay).leave() },
+		Leave:   func(_ *sdk.Room, s *sdk.Session) { s.Data.(*relay).leave(s.CloseStatus()) },
 		Request: a.request,
 		Moving:  a.prepareMove,
 		Gone:    closeRoom,

@@ -161,11 +161,16 @@ func (c *serverConn) handleControl(header ws.Header, body io.Reader) error {
 		}
 	case ws.OpClose:
 		_ = c.writeFrame(ws.OpClose, data)
-		if len(data) < 2 {
-			return &sdk.CloseError{Code: wire.CodeNoStatus}
-		}
-		status, reason := ws.ParseCloseFrameData(data)
-		return &sdk.CloseError{Code: wire.Code(status), Reason: reason}
+		code, reason := parseClose(data)
+		return &sdk.CloseError{Code: code, Reason: reason}
 	}
 	return nil
+}
+
+func parseClose(payload []byte) (wire.Code, string) {
+	if len(payload) < 2 {
+		return wire.CodeNoStatus, ""
+	}
+	status, reason := ws.ParseCloseFrameData(payload)
+	return wire.Code(status), reason
 }

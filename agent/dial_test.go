@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // A client at /room/ chooses the path, and many servers never answer an upgrade at a path that they do not know.
@@ -22,7 +23,7 @@ func TestOneClientsPathDoesNotMakeTheServerCountAsDown(t *testing.T) {
 			t.Parallel()
 			r := newTestRelay(t, Config{}, nil)
 			r.left = make(chan struct{})
-			r.leave() // some clients give up long before the agent does
+			r.leave(wire.CodeAbnormal, "") // some clients give up long before the agent does
 			server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 				switch {
 				case req.URL.Path == "/full":

@@ -63,7 +63,9 @@ type relay struct {
 	queue       *queue
 	namespaces  namespaces
 	conn        atomic.Pointer[serverConn] // nil while the server is disconnected
-	left        chan struct{}              // closed when the client has left
+	left        chan struct{}              // closed when the client has left, or has sent its close frame
+	ending      sdk.CloseError             // how it has done so; set before left is closed
+	awaitsReply atomic.Bool                // the client has sent its close frame, and its session is still open
 	responded   chan struct{}              // signaled when a dial has reached the server
 	keepAlives  chan message               // the client's latest ping or pong, which bypasses the queue
 
@@ -73,7 +75,13 @@ type relay struct {
 
 func (r *relay) enqueue(data []byte) {
 	var isBinary bool
-	if kind, payload := wire.CutAgentControl(data); kind != 0 && r.usesControl {
+	switch kind, payload := wire.CutAgentControl(data); {
+	case kind == 0 || !r.usesControl:
+	case kind == wire.AgentClose:
+		r.awaitsReply.Store(true)
+		r.leave(parseClose(payload))
+		return
+	default:
 		chans.TrySend(r.keepAlives, message{ws.OpCode(kind), slices.Clone(payload)})
 		return
 	}
@@ -93,7 +101,13 @@ func (r *relay) enqueue(data []byte) {
 	}
 }
 
-func (r *relay) leave() { close(r.left) }
+// leave ends the connection to the server after the queued messages. It runs in the room's handlers, and only its first call counts.
+func (r *relay) leave(code wire.Code, reason string) {
+	if !chans.IsClosed(r.left) {
+		r.ending = sdk.CloseError{Code: code, Reason: reason}
+		close(r.left)
+	}
+}
 
 // finished reports whether the client has left and all of its messages were written to the server.
 func (r *relay) finished() bool {
@@ -116,6 +130,9 @@ func (r *relay) run() {
 	}
 	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
 		ok = sleep.For(r.session.Room().Context(), maxRetryDelay)
+	}
+	if chans.IsClosed(r.left) && r.awaitsReply.Load() {
+		_ = r.session.Close(r.ending.Code, r.ending.Reason)
 	}
 }
 
@@ -272,7 +289,7 @@ func (r *relay) copyToServer(conn *serverConn, readDone <-chan struct{}) error {
 			return nil
 		}
 	}
-	return conn.writeEnd(r.session.CloseStatus())
+	return conn.writeEnd(r.ending.Code, r.ending.Reason)
 }
 
 func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {

@@ -85,6 +85,28 @@ func TestOnlyAnAgentThatSentItsHelloGetsPings(t *testing.T) {
 	})
 }
 
+func TestCloseFrameIsPassedOnlyToAnAgentThatCanTakeIt(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(joinAtAgentPath, "ann")
+		session := ann.session.(client.ClosePasser)
+		if session.PassClose(nil) {
+			t.Error("passed before the agent's hello")
+		}
+		m.greet(ann, wire.AgentKeeps)
+		if !session.PassClose(nil) {
+			t.Error("not passed")
+		}
+		ann.session.Flush()
+		synctest.Wait()
+		m.expect(0, `data 7 ann 2 "\b\xfe"`)
+		m.nodes[0].breakTunnel(m.backends[0])
+		synctest.Wait()
+		if session.PassClose(nil) {
+			t.Error("passed without a tunnel")
+		}
+	})
+}
+
 func TestClientThatMustShakeHandsAgainIsClosedWhenItsAgentEnds(t *testing.T) {
 	for name, stops := range map[string]bool{"crash": false, "stop": true} {
 		t.Run(name, func(t *testing.T) {

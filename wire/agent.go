@@ -28,9 +28,10 @@ const maxControlPayload = 125
 // kind and the byte 0xFE.
 type AgentControl uint8
 
-// The kinds of control messages. Pings and pongs have their WebSocket opcodes, and travel as unreliable messages.
+// The kinds of control messages. All but the hello have their WebSocket opcodes. Pings and pongs travel as unreliable messages.
 const (
 	AgentHello AgentControl = 1 // the payload is one AgentMode
+	AgentClose AgentControl = 8 // the payload is that of the client's close frame; the agent replies by closing the session
 	AgentPing  AgentControl = 9
 	AgentPong  AgentControl = 10
 )
@@ -55,7 +56,7 @@ func CutAgentControl(message []byte) (kind AgentControl, payload []byte) {
 	if n < 0 || n > maxControlPayload || message[n+1] != controlMarker {
 		return 0, nil
 	}
-	if kind = AgentControl(message[n]); kind == AgentPing || kind == AgentPong || kind == AgentHello && n == 1 {
+	if kind = AgentControl(message[n]); kind == AgentClose || kind == AgentPing || kind == AgentPong || kind == AgentHello && n == 1 {
 		return kind, message[:n]
 	}
 	return 0, nil

@@ -10,8 +10,8 @@ func TestAgentControlMessages(t *testing.T) {
 		t.Errorf("the hello is %q", got)
 	}
 	for message, want := range map[string]AgentControl{
-		"\x01\x01\xfe": AgentHello, "\x09\xfe": AgentPing, "beat\x0a\xfe": AgentPong,
-		"": 0, "\xfe": 0, "\x01\xfe": 0, "\x08\xfe": 0, "\x09\xfe\xff": 0, strings.Repeat("x", 126) + "\x09\xfe": 0,
+		"\x01\x01\xfe": AgentHello, "\x09\xfe": AgentPing, "beat\x0a\xfe": AgentPong, "\x03\xe8\x08\xfe": AgentClose,
+		"": 0, "\xfe": 0, "\x01\xfe": 0, "\x07\xfe": 0, "\x09\xfe\xff": 0, strings.Repeat("x", 126) + "\x09\xfe": 0,
 	} {
 		if kind, payload := CutAgentControl([]byte(message)); kind != want || kind != 0 && string(payload) != message[:len(message)-2] {
 			t.Errorf("%q has kind %d and payload %q, want kind %d", message, kind, payload, want)

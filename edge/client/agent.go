@@ -87,6 +87,10 @@ type agentOut struct {
 }
 
 func (o agentOut) Kick(code wire.Code, reason string) {
+	if o.t.closedByClient() {
+		o.finishLeaving()
+		return
+	}
 	o.t.keepExactClose(code, reason)
 	o.client.Kick(code, reason)
 }
@@ -122,10 +126,10 @@ type agentWS struct {
 func (t *agentWS) observeControl(in wsMessage) {
 	switch {
 	case in.op == ws.OpClose && len(in.payload) == 0:
-		t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.CodeNoStatus})
+		t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.CodeNoStatus, label: labelClient})
 	case in.op == ws.OpClose:
 		if status, reason := ws.ParseCloseFrameData(in.payload); wire.Code(status).Sendable() && utf8.ValidString(reason) {
-			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason})
+			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason, label: labelClient})
 		}
 	case t.unmarked:
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
@@ -158,6 +162,9 @@ func (t *agentWS) appendClose(b []byte, code wire.Code, reason string) []byte {
 }
 
 func (t *agentWS) read(b []byte) (used, need int, ok bool) {
+	if t.c.leaving { // nothing may follow a close frame
+		return len(b), 1, true
+	}
 	return t.readMessages(b, int(t.c.maxMessage), t.handleMessage)
 }
 

@@ -87,6 +87,13 @@ func (s *fakeSession) Flush() { s.rt.flushes.Add(1) }
 
 func (s *fakeSession) Received(seq uint64) { s.received.Store(seq) }
 
+func (s *fakeSession) PassClose(payload []byte) bool {
+	if s.rt.passesClose {
+		s.got <- "close " + string(payload)
+	}
+	return s.rt.passesClose
+}
+
 func (*fakeSession) Sweep() {}
 
 func (s *fakeSession) Leave(bool) {
@@ -106,6 +113,8 @@ type fakeRouter struct {
 	admit    func(context.Context, JoinRequest) *Refusal
 	created  chan CreateRequest
 	flushes  atomic.Int32
+
+	passesClose bool
 }
 
 func newFakeRouter() *fakeRouter {

@@ -33,3 +33,40 @@ func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 		})
 	}
 }
+
+func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
+	const payload = "\x0f\xa0bye"
+	for _, end := range []string{"server replies", "server falls silent", "connection drops"} {
+		t.Run(end, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.passesClose = true })
+				c := w.dial("/agent/a?token=" + goodToken)
+				s := w.awaitSession()
+				c.send(0x88, payload)
+				c.send(0x81, "too late")
+				if got := s.nextMessage(t); got != "close "+payload {
+					t.Fatalf("the session received %q", got)
+				}
+				wantEnd := time.Now()
+				s.out.Deliver([]byte("saved"), false)
+				s.out.Flush()
+				c.expect(0x81, "saved")
+				switch end {
+				case "server replies":
+					s.out.Kick(wire.CodeNormal, "")
+					c.expect(0x88, payload)
+				case "server falls silent":
+					c.expect(0x88, payload)
+					wantEnd = wantEnd.Add(closeWait)
+				}
+				_ = c.Close()
+				if got := w.awaitDisconnect(); got.Code != 4000 || got.ByBackend || !got.Time.Equal(wantEnd) || len(s.got) > 0 {
+					t.Errorf("recorded %+v with %d more messages, want the client's code at %v", got, len(s.got), wantEnd)
+				}
+				if code, reason := s.out.(Ender).Ending(); code != 4000 || reason != "bye" {
+					t.Errorf("the session ends with %d %q", code, reason)
+				}
+			})
+		})
+	}
+}

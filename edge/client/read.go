@@ -88,7 +88,9 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		used += n
 		if in.op.IsControl() {
 			if t, ok := s.c.transport.(*agentWS); ok {
-				t.observeControl(in)
+				if t.observeControl(in); in.op == ws.OpClose && t.passClose(in.payload) {
+					return len(b), 1, true
+				}
 			}
 		}
 		switch in.op {

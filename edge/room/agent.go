@@ -65,6 +65,11 @@ func (s *Session) consumeHello(message []byte) bool {
 	return true
 }
 
+// PassClose implements client.ClosePasser.
+func (s *Session) PassClose(payload []byte) bool {
+	return s.agentMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))
+}
+
 // leftAgentCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
 // room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
 func (s *Session) leftAgentCleanly(previous Row) bool {

@@ -26,13 +26,17 @@ func (f agentFixture) testUnchangedCloseFrames() {
 			server.send(ws.OpClose, body)
 			client.expect(ws.OpClose, body)
 
-			client = f.dial(room)
-			client.send(ws.OpText, "last")
+			client, server = f.dial(room), accept()
+			server.send(ws.OpText, "welcome") // follows the agent's hello
+			client.expect(ws.OpText, "welcome")
+			client.send(ws.OpText, "save")
 			client.send(ws.OpClose, body)
-			client.expect(ws.OpClose, body)
-			server = accept()
-			server.expect(ws.OpText, "last")
+			server.expect(ws.OpText, "save")
 			server.expect(ws.OpClose, body)
+			server.send(ws.OpText, "saved")
+			server.send(ws.OpClose, body)
+			client.expect(ws.OpText, "saved")
+			client.expect(ws.OpClose, body)
 		}
 		client, server := f.dial("lobby"), accept()
 		client.send(ws.OpText, "last")
