@@ -156,9 +156,6 @@ func (c *peersCommand) scriptEntries(l contestLoad) []entry {
 	peer := &row{Name: "socket.io", measure: func(ctx context.Context, e *environment) (sample, error) {
 		return c.runScript(ctx, e, l, "socket.io", binaryPath(c.Binary))
 	}}
-	for _, r := range append(ours.withAgainst(), peer) {
-		r.external = true
-	}
 	return []entry{{clients: nativeClients, ours: ours, peers: []*row{peer}}}
 }
 

@@ -19,7 +19,7 @@ type sample struct {
 	MemoryMiB  float64 `json:"memory_mib,omitempty"`
 	KiBPerConn float64 `json:"kib_per_connection,omitempty"`
 	Lost       float64 `json:"lost_datagrams,omitempty"`
-	// OtherLoad is the fraction of the machine's CPU time that unrelated programs used.
+	// OtherLoad is the fraction of the machine's CPU time that unrelated programs used, or that the hypervisor withheld.
 	OtherLoad float64 `json:"other_load"`
 }
 
@@ -174,7 +174,7 @@ func warnOfOtherLoad[R any](w io.Writer, results []R, loadOf func(R) float64) {
 		otherLoad = max(otherLoad, loadOf(r))
 	}
 	if otherLoad > maxOtherLoad {
-		fmt.Fprintf(w, "\nOther programs used up to %.0f%% of the CPUs. Repeat the run on an idle machine for reliable rates and latencies.\n", 100*otherLoad)
+		fmt.Fprintf(w, "\nOther programs or virtual machines used up to %.0f%% of the CPUs. Repeat the run on an idle machine for reliable rates and latencies.\n", 100*otherLoad)
 	}
 }
 

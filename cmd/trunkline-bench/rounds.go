@@ -19,8 +19,6 @@ type row struct {
 
 	measure func(context.Context, *environment) (sample, error)
 	against *row // the same configuration with the --against binary, or nil
-	// external is set if the measured processes exit by themselves. Their CPU time then cannot be told from that of other programs.
-	external bool
 }
 
 type measureFunc func(context.Context, *target) (sample, error)
@@ -148,8 +146,6 @@ func (r *row) measureOnce(ctx context.Context) (sample, error) {
 	defer e.close()
 	otherLoad := trackOtherLoad()
 	s, err := r.measure(ctx, e)
-	if !r.external {
-		s.OtherLoad = otherLoad()
-	}
+	s.OtherLoad = otherLoad()
 	return s, err
 }

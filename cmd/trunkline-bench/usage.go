@@ -56,14 +56,21 @@ func (u *usage) addProcess(pid string) {
 	}
 }
 
+// ownSeconds returns the CPU time of this process and its descendants, including the children that have exited.
+func ownSeconds() float64 {
+	var own usage
+	own.addProcess("self")
+	stat, _ := os.ReadFile("/proc/self/stat")
+	const exitedUser, exitedSystem = 13, 14 // cutime and cstime, counted from the end of the program's name
+	return own.cpuSeconds + sumFields(stat[bytes.LastIndexByte(stat, ')')+1:], exitedUser, exitedSystem)/ticksPerSecond
+}
+
 // trackOtherLoad returns a function that computes sample.OtherLoad for the time since this call.
 func trackOtherLoad() func() float64 {
 	otherSeconds := func() float64 {
-		var own usage
-		own.addProcess("self")
 		stat, _ := os.ReadFile("/proc/stat")
 		const user, nice, system, irq, softirq, steal = 1, 2, 3, 6, 7, 8
-		return sumFields(stat, user, nice, system, irq, softirq, steal)/ticksPerSecond - own.cpuSeconds
+		return sumFields(stat, user, nice, system, irq, softirq, steal)/ticksPerSecond - ownSeconds()
 	}
 	start, before := time.Now(), otherSeconds()
 	return func() float64 {
