@@ -1,7 +1,16 @@
 package room
 
 import (
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/internal/env"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestChannelNumbersWrapAround(t *testing.T) {
@@ -10,5 +19,47 @@ func TestChannelNumbersWrapAround(t *testing.T) {
 	c.last = 1<<32 - 1
 	if n := c.Add(&Session{}); n == 0 || n == used {
 		t.Errorf("got channel %d while %d is in use", n, used)
+	}
+}
+
+type tablelessPlacer struct{ env.Placer }
+
+func (tablelessPlacer) Table() *placement.Table { return nil }
+func (tablelessPlacer) LeaseID() wire.LeaseID   { return 1 }
+
+type heartbeatCounter struct {
+	client.Out
+	sent atomic.Int32
+}
+
+func (*heartbeatCounter) Waiting() {}
+
+func (c *heartbeatCounter) Heartbeat() error {
+	c.sent.Add(1)
+	return nil
+}
+
+// A failover wakes thousands of held clients at once. The test stands for those ahead by occupying the pacer.
+func TestHeldClientWaitsForItsTurn(t *testing.T) {
+	for name, wantHeartbeats := range map[string]int32{"to send a heartbeat": 1, "to retry its message": 0} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				pacer, out, wake := pipe.NewPacer(1), new(heartbeatCounter), make(chan struct{})
+				s := &Session{out: out, room: &Room{env: env.New(env.Config{}, tablelessPlacer{}, nil), registry: &Registry{pacer: pacer}}}
+				var retries atomic.Bool
+				pacer <- struct{}{}
+				go func() { retries.Store(s.waitToRetry(&Attempt{wake: wake}, true)) }()
+				time.Sleep(time.Duration(wantHeartbeats) * heartbeatInterval)
+				synctest.Wait()
+				close(wake)
+				if synctest.Wait(); retries.Load() || out.sent.Load() > 0 {
+					t.Error("the client has not waited")
+				}
+				<-pacer
+				if synctest.Wait(); !retries.Load() || out.sent.Load() != wantHeartbeats {
+					t.Errorf("after its turn, retries is %v with %d heartbeats", retries.Load(), out.sent.Load())
+				}
+			})
+		})
 	}
 }
