@@ -65,7 +65,7 @@ type relay struct {
 	conn        atomic.Pointer[serverConn] // nil while the server is disconnected
 	left        chan struct{}              // closed when the client has left, or has sent its close frame
 	ending      sdk.CloseError             // how it has done so; set before left is closed
-	awaitsReply atomic.Bool                // the client has sent its close frame, and its session is still open
+	awaitsReply atomic.Bool                // left was closed by the close frame, while the session was still open
 	responded   chan struct{}              // signaled when a dial has reached the server
 	keepAlives  chan message               // the client's latest ping or pong, which bypasses the queue
 
@@ -109,7 +109,7 @@ func (r *relay) leave(code wire.Code, reason string) {
 	}
 }
 
-// finished reports whether the client has left and all of its messages were written to the server.
+// finished reports whether the client can send no more, and all of its messages were written to the server.
 func (r *relay) finished() bool {
 	if !chans.IsClosed(r.left) {
 		return false
@@ -131,8 +131,8 @@ func (r *relay) run() {
 	for ok && !chans.IsClosed(r.left) && errors.Is(r.session.Close(cause.Code, cause.Reason), sdk.ErrDetached) {
 		ok = sleep.For(r.session.Room().Context(), maxRetryDelay)
 	}
-	if chans.IsClosed(r.left) && r.awaitsReply.Load() {
-		_ = r.session.Close(r.ending.Code, r.ending.Reason)
+	if chans.IsClosed(r.left) && r.awaitsReply.Load() { // after Leave, the session may already have another relay
+		_ = r.session.Close(wire.CodeCloseReply, "") // if the tunnel is down, the node replies after a timeout
 	}
 }
 

@@ -107,6 +107,35 @@ func TestCloseFrameIsPassedOnlyToAnAgentThatCanTakeIt(t *testing.T) {
 	})
 }
 
+func TestReplyToACloseFrameIsNoKick(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(joinAtAgentPath, "ann")
+		m.greet(ann, wire.AgentKeeps)
+		m.nodes[0].fromBackend(m.backends[0], func(s tunnel.Sink) { s.CloseSession(m.channel, wire.CodeCloseReply, nil) })
+		awaitTimers()
+		kicks := m.nodes[0].r.env.Stats.Kicks.Load() + m.clients.r.env.Stats.Kicks.Load()
+		if got := ann.takeFrames(); !strings.Contains(got, "997") || kicks != 0 {
+			t.Errorf("the client received %q, and the nodes counted %d kicks", got, kicks)
+		}
+	})
+}
+
+func TestCloseFrameIsNotResentToABackendWithoutAHello(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(joinAtAgentPath, "ann")
+		m.greet(ann, wire.AgentKeeps)
+		ann.send("save")
+		ann.session.(client.ClosePasser).PassClose(nil)
+		ann.session.Flush()
+		m.nodes[0].fromBackend(m.backends[0], tunnel.Sink.Leaving)
+		m.nodes[0].breakTunnel(m.backends[0])
+		awaitTimers()
+		if got := m.backends[1].takeFrames(); !strings.HasSuffix(got, `data 7 ann 2 "save"`) {
+			t.Errorf("the next backend received %s", got)
+		}
+	})
+}
+
 func TestClientThatMustShakeHandsAgainIsClosedWhenItsAgentEnds(t *testing.T) {
 	for name, stops := range map[string]bool{"crash": false, "stop": true} {
 		t.Run(name, func(t *testing.T) {

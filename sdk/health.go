@@ -45,8 +45,12 @@ type withheldMessage struct {
 
 // withhold keeps a reliable message without returning its credit, which makes the senders wait and limits the memory.
 func (s *Session) withhold(e *event, payload []byte) {
-	if e.kind == evData {
-		s.withheld = append(s.withheld, withheldMessage{*e, slices.Clone(payload)})
+	if e.kind != evData {
+		return
+	}
+	s.withheld = append(s.withheld, withheldMessage{*e, slices.Clone(payload)})
+	if kind, _ := wire.CutAgentControl(payload); kind == wire.AgentClose && s.room.b.cfg.ManualUpgrade && s.Info().Transport == wire.AgentTransport {
+		s.handleWithheld(e) // the node sends Close only after the agent's reply
 	}
 }
 

@@ -31,7 +31,7 @@ type AgentControl uint8
 // The kinds of control messages. All but the hello have their WebSocket opcodes. Pings and pongs travel as unreliable messages.
 const (
 	AgentHello AgentControl = 1 // the payload is one AgentMode
-	AgentClose AgentControl = 8 // the payload is that of the client's close frame; the agent replies by closing the session
+	AgentClose AgentControl = 8 // the payload is that of the client's close frame; see CodeCloseReply
 	AgentPing  AgentControl = 9
 	AgentPong  AgentControl = 10
 )
@@ -68,4 +68,6 @@ const (
 	CodeNoStatus Code = 1005
 	// CodeLost tells the agent that the connection ended without a close frame. Unlike CodeAbnormal, it ends the session at once.
 	CodeLost Code = 999
+	// CodeCloseReply is the agent's reply to AgentClose, once its server has closed too.
+	CodeCloseReply Code = 997
 )

@@ -269,7 +269,7 @@ func (out *Outbound) Sequence(number uint32, next, first uint64) {
 // CloseSession disconnects a client that the owner node has removed.
 func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
 	out.updateChannel(number, func(c *channel) {
-		if !c.session.Info.IsRequest {
+		if !c.session.Info.IsRequest && code != wire.CodeCloseReply {
 			out.env.Stats.Kicks.Add(1)
 		}
 		rt, rooms := c.route, out.bridge.rooms

@@ -86,8 +86,17 @@ type agentOut struct {
 	t *agentWS
 }
 
+// Close and Kick leave the client as the cause once it has sent its close frame.
+func (o agentOut) Close(code wire.Code, reason string) {
+	if o.t.awaitsClose.Load() {
+		o.finishLeaving()
+		return
+	}
+	o.client.Close(code, reason)
+}
+
 func (o agentOut) Kick(code wire.Code, reason string) {
-	if o.t.closedByClient() {
+	if o.t.awaitsClose.Load() {
 		o.finishLeaving()
 		return
 	}
@@ -114,22 +123,25 @@ func (o agentOut) Ending() (code wire.Code, reason string) {
 // [wire.AgentTransport].
 type agentWS struct {
 	legacyWS
-	exactClose atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame
-	unanswered atomic.Int32                 // pings to the client that await their pong
+	exactClose  atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame
+	unanswered  atomic.Int32                 // pings to the client that await their pong
+	awaitsClose atomic.Bool                  // the client has sent its close frame; set after client.leaveCode
 
 	// These fields change only before the client has joined, under the lock of its Writer.
 	unswitched bool // the client awaits the response to its upgrade
 	unmarked   bool // the backend uses neither markers nor control messages
 }
 
-// observeControl passes a client's control frame on. The reader replies to the frame afterwards.
-func (t *agentWS) observeControl(in wsMessage) {
+// observeControl passes a client's control frame on. The reader replies to the frame afterwards, unless the reply is postponed.
+func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 	switch {
 	case in.op == ws.OpClose && len(in.payload) == 0:
-		t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.CodeNoStatus, label: labelClient})
+		t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.CodeNoStatus})
+		return t.passClose(nil)
 	case in.op == ws.OpClose:
 		if status, reason := ws.ParseCloseFrameData(in.payload); wire.Code(status).Sendable() && utf8.ValidString(reason) {
-			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason, label: labelClient})
+			t.exactClose.CompareAndSwap(nil, &closeDetails{code: wire.Code(status), reason: reason})
+			return t.passClose(in.payload)
 		}
 	case t.unmarked:
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
@@ -139,6 +151,7 @@ func (t *agentWS) observeControl(in wsMessage) {
 		t.c.session.Datagram(message)
 		pipe.ReturnBuffer(message)
 	}
+	return false
 }
 
 func (t *agentWS) appendPing(b []byte) []byte {
@@ -162,7 +175,7 @@ func (t *agentWS) appendClose(b []byte, code wire.Code, reason string) []byte {
 }
 
 func (t *agentWS) read(b []byte) (used, need int, ok bool) {
-	if t.c.leaving { // nothing may follow a close frame
+	if t.c.leaveCode != 0 { // nothing may follow a close frame
 		return len(b), 1, true
 	}
 	return t.readMessages(b, int(t.c.maxMessage), t.handleMessage)

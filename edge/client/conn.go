@@ -52,10 +52,10 @@ type client struct {
 
 	// Owned by the reader.
 	exit              readerExit
-	parks             bool // the reader parks the connection instead of waiting for input
-	leaving           bool // the client has announced that it leaves
-	sessionNeedsFlush bool // messages to the backend are waiting for Session.Flush
-	repliesNeedFlush  bool // replies to the client are waiting for Flush
+	parks             bool      // the reader parks the connection instead of waiting for input
+	leaveCode         wire.Code // not 0 once the client has announced that it leaves; does not change afterwards
+	sessionNeedsFlush bool      // messages to the backend are waiting for Session.Flush
+	repliesNeedFlush  bool      // replies to the client are waiting for Flush
 
 	readState   atomic.Uint32
 	stackGrown  atomic.Bool                  // the reader has forwarded a message, so its stack may have grown
@@ -138,7 +138,7 @@ func (c *client) exitReader() {
 		c.replaceReader(exit)
 		return
 	}
-	if c.leaving {
+	if c.leaveCode != 0 {
 		c.finishLeaving()
 	}
 	c.readState.Store(readerBusy)

@@ -16,41 +16,33 @@ const (
 // handleGoAway notes that the client is about to leave. A page on WebTransport announces its end in this way, because its browser
 // sends no close code, and may not end the connection at all. The page's other listeners may still send a final message.
 func (c *client) handleGoAway(code wire.Code) {
-	if code == wire.CodeGoingAway && !c.leaving {
-		c.leaving = true
+	if code == wire.CodeGoingAway && c.leaveCode == 0 {
+		c.leaveCode = code
 		time.AfterFunc(leaveWait, c.finishLeaving)
 	}
 }
 
-// ClosePasser is a Session that can leave the reply to a close frame to the server behind an agent.
+// finishLeaving ends the session as a Close frame of the client would.
+func (c *client) finishLeaving() { c.closeWithLabel(c.leaveCode, "", labelClient) }
+
+// ClosePasser is a Session that can pass a client's close frame to the server behind an agent.
 type ClosePasser interface {
-	// PassClose queues a close frame's payload behind the client's messages, and reports whether it has. It does not block.
+	// PassClose queues the frame's payload behind the client's messages, and reports whether it has. It does not block. Only the
+	// client's reader may call it.
 	PassClose(payload []byte) bool
 }
 
-// passClose reports whether the server will answer the client's close frame. Its replies to the last messages then come first.
+// passClose handles a valid close frame. It reports whether the reply waits until the server has closed, so that the server's last
+// messages come first.
 func (t *agentWS) passClose(payload []byte) bool {
 	c := t.c
-	if session, ok := c.session.(ClosePasser); ok && t.closedByClient() && session.PassClose(payload) {
-		c.leaving, c.sessionNeedsFlush = true, true
-		time.AfterFunc(closeWait, c.finishLeaving)
+	c.leaveCode = closeReplyCode(payload)
+	t.awaitsClose.Store(true)
+	session, ok := c.session.(ClosePasser)
+	if !ok || !session.PassClose(payload) {
+		return false
 	}
-	return c.leaving
-}
-
-// closedByClient reports whether the first close frame was a valid one from the client.
-func (t *agentWS) closedByClient() bool {
-	exact := t.exactClose.Load()
-	return exact != nil && exact.label == labelClient
-}
-
-// finishLeaving ends the session with the code of the client's close frame, or as one with CodeGoingAway would.
-func (c *client) finishLeaving() {
-	code := wire.CodeGoingAway
-	if t, ok := c.transport.(*agentWS); ok {
-		if code = t.exactClose.Load().code; code == wire.CodeNoStatus {
-			code = wire.CodeNormal
-		}
-	}
-	c.closeWithLabel(code, "", labelClient)
+	c.sessionNeedsFlush = true
+	time.AfterFunc(closeWait, c.finishLeaving)
+	return true
 }

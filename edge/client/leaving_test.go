@@ -36,7 +36,7 @@ func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 
 func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
 	const payload = "\x0f\xa0bye"
-	for _, end := range []string{"server replies", "server falls silent", "connection drops"} {
+	for _, end := range []string{"server replies", "agent ends", "server falls silent", "connection drops"} {
 		t.Run(end, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) { r.passesClose = true })
@@ -53,7 +53,10 @@ func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
 				c.expect(0x81, "saved")
 				switch end {
 				case "server replies":
-					s.out.Kick(wire.CodeNormal, "")
+					s.out.Kick(wire.CodeCloseReply, "")
+					c.expect(0x88, payload)
+				case "agent ends":
+					s.out.Close(wire.CodeRestart, "")
 					c.expect(0x88, payload)
 				case "server falls silent":
 					c.expect(0x88, payload)

@@ -87,10 +87,8 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		}
 		used += n
 		if in.op.IsControl() {
-			if t, ok := s.c.transport.(*agentWS); ok {
-				if t.observeControl(in); in.op == ws.OpClose && t.passClose(in.payload) {
-					return len(b), 1, true
-				}
+			if t, ok := s.c.transport.(*agentWS); ok && t.observeControl(in) {
+				return len(b), 1, true // nothing may follow a close frame
 			}
 		}
 		switch in.op {

@@ -186,7 +186,7 @@ func (o *socketOut) Waiting() {
 
 func (o *socketOut) Close(code wire.Code, reason string) {
 	if x := o.pending.Load(); x == nil || x.close(code, reason, false) {
-		o.client.Close(code, reason)
+		o.agentOut.Close(code, reason)
 	}
 }
 

@@ -70,6 +70,13 @@ func (s *Session) PassClose(payload []byte) bool {
 	return s.agentMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))
 }
 
+// isCloseWithoutAgent reports whether message is from PassClose, and the room has since moved to a backend that has sent no hello.
+// That backend might take the message for the client's. It learns of the close from Leave instead.
+func (s *Session) isCloseWithoutAgent(message []byte) bool {
+	kind, _ := wire.CutAgentControl(message)
+	return kind == wire.AgentClose && s.agent != nil && !s.exchange.unmarked.Load() && s.agentMode() == 0
+}
+
 // leftAgentCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
 // room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
 func (s *Session) leftAgentCleanly(previous Row) bool {

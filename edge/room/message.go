@@ -96,8 +96,8 @@ func (s *Session) Down(payload []byte) error {
 	return nil
 }
 
-// trySend locks the room and makes one attempt to send the message. If it returns false, the caller must close the session
-// when a.Refusal is set, and otherwise wait and retry.
+// trySend locks the room and makes one attempt to send the message. If it returns false, a.Refusal tells whether the
+// message can never be sent. Otherwise a later attempt may succeed.
 func (s *Session) trySend(payload []byte, a *Attempt) bool {
 	r := s.room
 	r.Lock()

@@ -295,7 +295,7 @@ func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
 	s.room.Lock()
 	defer s.room.Unlock()
 	k := s.kept
-	if len(k.queue) == 0 || s.closeReason != nil {
+	if len(k.queue) == 0 || s.closeReason != nil || s.isCloseWithoutAgent(k.queue[0]) {
 		close(k.finished)
 		k.queue, k.finished = nil, nil
 		return nil, true

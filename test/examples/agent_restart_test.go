@@ -42,6 +42,24 @@ func (f agentFixture) testShutdown() {
 	harness.Check(f.T, agent.Wait())
 }
 
+// A stopping agent withholds messages for the next one, but a client that closes will not resend them.
+func (f agentFixture) testCloseDuringShutdown() {
+	agent, accept := f.startServerAndAgentAt("/rooms/{room}")
+	slow, slowServer := f.dial("slow"), accept()
+	client, server := f.dial("lobby"), accept()
+	server.send(ws.OpText, "welcome") // follows the agent's hello
+	client.expect(ws.OpText, "welcome")
+	slow.send(ws.OpText, "last")
+	slowServer.expect(ws.OpText, "last")
+	agent.Terminate()
+	_, err := ws.ReadHeader(slowServer.reader) // the agent's ping, which delays the shutdown while it has no reply
+	harness.Check(f.T, err)
+	client.send(ws.OpText, "save")
+	client.send(ws.OpClose, closeBody(1000, ""))
+	server.expect(ws.OpText, "save")
+	server.expectClose(1000, "")
+}
+
 // Waiting one second for each client's message would take longer than harness.Timeout.
 func (f agentFixture) testShutdownWithBacklog() {
 	agent, accept := f.startServerAndAgentAt("/rooms/{room}")

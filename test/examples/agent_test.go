@@ -44,6 +44,7 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 		"close codes":         agentFixture.testCloseCodes,
 		"shutdown":            agentFixture.testShutdown,
 		"shutdown backlog":    agentFixture.testShutdownWithBacklog,
+		"close at shutdown":   agentFixture.testCloseDuringShutdown,
 		"close frames":        agentFixture.testUnchangedCloseFrames,
 		"keep-alives":         agentFixture.testKeepAlives,
 		"reconnect":           agentFixture.testReconnect,
