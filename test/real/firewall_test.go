@@ -54,11 +54,15 @@ func TestBackendsPassAForwardProxyAndALoadBalancer(t *testing.T) {
 					harness.WaitFor(t, "an explanation", func() bool { return strings.Contains(backend.Log(), c.failure) })
 					return
 				}
-				harness.WaitFor(t, "the backend to attach", func() bool { return len(node.Backends(app)) > 0 })
-				for _, b := range node.Backends(app) {
-					if b.Remote != proxyIP+":0" {
-						t.Errorf("the node sees the backend at %s, want %s", b.Remote, proxyIP)
+				var remote string
+				harness.WaitFor(t, "the backend's tunnel", func() bool { // the table lists the backend first
+					for _, b := range node.Backends(app) {
+						remote = b.Remote
 					}
+					return remote != ""
+				})
+				if remote != proxyIP+":0" {
+					t.Errorf("the node sees the backend at %s, want %s", remote, proxyIP)
 				}
 				client := app.Connect(t, sdk.ClientConfig{Addrs: []string{"ws://" + node.Client}, Room: "hall", Token: app.IssueToken(t, node, "ann")})
 				large := strings.Repeat("0123456789", 50_000)
