@@ -156,6 +156,24 @@ func TestClientResumesAtAnotherNode(t *testing.T) {
 	}
 }
 
+// A client that is slow to follow GoAway is still connected when its node stops.
+func TestStoppingNodeLetsItsLastClientsResume(t *testing.T) {
+	for name, clientsAt := range map[string]int{"backend at the same node": 0, "backend at another node": 1} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+				b, ann, bob := joinNumbered(w[0], w[clientsAt])
+				w[clientsAt].r.Drain()
+				synctest.Wait()
+				if got := b.takeFrames(); !strings.Contains(got, "lost 7 ann") || !strings.Contains(got, "close 7 bob") {
+					t.Errorf("the backend received %q, want it to keep only the session of the SDK client", got)
+				}
+				ann.leave()
+				bob.leave()
+			})
+		})
+	}
+}
+
 func TestResumedClientGetsAGapFromABackendWithoutNumbers(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b, out := w.attachBackend(tunnel.Native, secret, "s1"), new(fakeOut)

@@ -259,7 +259,7 @@ func (s *Session) Leave(mayResume bool) {
 	}
 	s.room.Update(func() {
 		code := wire.CodeNormal
-		if mayResume && s.usesSDK && s.room.row.acks() {
+		if mayResume && s.canResume() {
 			code = wire.CodeAbnormal
 		}
 		if s.agent != nil {
@@ -269,6 +269,8 @@ func (s *Session) Leave(mayResume bool) {
 	})
 	s.room.env.Stats.Sessions.Add(-1)
 }
+
+func (s *Session) canResume() bool { return s.usesSDK && s.room.row.acks() }
 
 // Close ends the session and disconnects the client.
 func (s *Session) Close(code wire.Code, reason string) {
@@ -316,8 +318,12 @@ func (s *Session) remove(why *client.Refusal) {
 		r.report(Hold{Until: time.Now()}, s.out)
 	}
 	chans.Wake(s.wake)
+	code := why.Code
+	if s.canResume() && !why.ByBackend && code.Reconnect() != wire.ReconnectNever { // the backend takes any other code as final
+		code = wire.CodeAbnormal
+	}
 	if s.channel != nil { // the channel is nil if Route.Open panicked during the join
-		s.channel.Close(why.Code)
+		s.channel.Close(code)
 	}
 }
 
