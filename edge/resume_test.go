@@ -174,6 +174,44 @@ func TestStoppingNodeLetsItsLastClientsResume(t *testing.T) {
 	}
 }
 
+// During a move, the reopened session waits for its channel, so the old channel is the backend's only one.
+func TestSessionSurvivesAFlowThatBreaksDuringAFailedMove(t *testing.T) {
+	withMove(t, func(t *testing.T, m *moveFixture) {
+		if m.clients == m.nodes[0] {
+			return // a single node has no flow
+		}
+		ann, b, epoch := m.join(sdkJoin, "ann"), m.backends[0], m.row().Epoch
+		m.nodes[0].fromBackend(b, func(s tunnel.Sink) { startChannel(s, 1, 1, 1) })
+		b.takeFrames()
+		result := m.start(0)
+		m.nodes[0].r.bridge.Inbound()[0].Cut()
+		awaitTimers()
+		m.nodes[0].fromBackend(b, func(s tunnel.Sink) { s.SaveFailed(7, epoch) })
+		<-result
+		synctest.Wait()
+		checkReceived(t, "backend", b.takeFrames(), "store 7; lost 7 ann; open 7 ann")
+		ann.leave()
+	})
+}
+
+func TestResumedSessionSurvivesANodeThatDiesBeforeTheBackendsCount(t *testing.T) {
+	withCluster(t, 2, nil, func(c *testCluster, w []*testNode) {
+		w[0].placer.apply(&placement.RaiseLevel{Level: placement.ResumeLevel})
+		b, ann, bob := joinNumbered(w[0], w[0])
+		ann.session.Leave(true)
+		q := sdkJoin(secret, 7, "ann", new(fakeOut))
+		q.Resumed, q.Seen, q.Resumes = true, 1, true
+		session, _ := w[1].r.Join(w[1].ctx, q)
+		synctest.Wait()
+		b.takeFrames()
+		c.kill(1)
+		time.Sleep(5 * time.Second)
+		checkReceived(t, "backend", b.takeFrames(), "lost 7 ann")
+		session.Leave(false)
+		bob.leave()
+	})
+}
+
 func TestResumedClientGetsAGapFromABackendWithoutNumbers(t *testing.T) {
 	withNode(t, nil, func(w *testNode) {
 		b, out := w.attachBackend(tunnel.Native, secret, "s1"), new(fakeOut)

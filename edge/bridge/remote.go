@@ -224,7 +224,7 @@ func (rr *remoteRoom) close() {
 
 // lostCode returns the close code for a session that has lost its flow. If possible, the backend lets the client resume.
 func (s *remoteSession) lostCode() wire.Code {
-	if s.numbered {
+	if s.numbered || s.info.Resumed && s.mayBeNumbered() {
 		return wire.CodeAbnormal
 	}
 	return wire.CodeGoingAway

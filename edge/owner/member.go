@@ -101,6 +101,8 @@ func (h *Host) Add(m *Member) {
 func (m *Member) closeSuperseded() {
 	if m.state != memberOpen {
 		m.Discard()
+	} else if m.host.backend.Sessions && m.host.move != nil { // the newer member has no channel until the move has failed
+		m.Close(wire.CodeAbnormal)
 	}
 	m.Kick(wire.CodeGoingAway, wire.CodeGoingAway.Reason())
 }
