@@ -94,10 +94,10 @@ func TestSilentSessionGetsAFreshStack(t *testing.T) {
 	for range 3 {
 		c.send(0x82, "x")
 		s.nextMessage(t)
-		testenv.WaitFor(t, "the reader waits for input", func() bool { return s.out.(*client).readState.Load() == readerActive })
-		w.sweepAll(time.Now())
-		w.sweepAll(time.Now())
-		testenv.WaitFor(t, "the reader is renewed", func() bool { return !s.out.(*client).stackGrown.Load() })
+		testenv.WaitFor(t, "the reader is renewed", func() bool {
+			w.sweepAll(time.Now()) // a reader that starts or resumes meanwhile needs further sweeps
+			return !s.out.(*client).stackGrown.Load()
+		})
 	}
 	c.send(0x82, "y")
 	if m := s.nextMessage(t); m != "y" {
