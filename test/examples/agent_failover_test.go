@@ -26,6 +26,15 @@ func (f agentFixture) testUnchangedCloseFrames() {
 			server.send(ws.OpClose, body)
 			client.expect(ws.OpClose, body)
 
+			client = f.dial(room) // closes without waiting for the server
+			client.send(ws.OpText, "last")
+			client.send(ws.OpClose, body)
+			server = accept()
+			server.expect(ws.OpText, "last")
+			server.expect(ws.OpClose, body)
+			server.send(ws.OpClose, body)
+			client.expect(ws.OpClose, body)
+
 			client, server = f.dial(room), accept()
 			server.send(ws.OpText, "welcome") // follows the agent's hello
 			client.expect(ws.OpText, "welcome")
