@@ -40,7 +40,7 @@
 //	 3 Close          │ channel u32 │ seq u64 │ code u16 │ reason
 //	                  Any direction. Ends the sender's side of the channel, with its final seq. The peer replies with Close,
 //	                  which frees the channel number. On a tunnel or during the handshake, channel 0 ends the connection.
-//	                  An AgentTransport session also uses CodeNoStatus and CodeLost.
+//	                  An AgentTransport session also uses CodeNoStatus, CodeLost and CodeCloseReply.
 //	 4 Ack            │ channel u32 │ seq u64 │
 //	                  B to O to E to C. Confirms that all messages up to seq were handled.
 //	                  E to O to B, after Sequence. Confirms that the client has received all messages up to seq.
