@@ -52,7 +52,8 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 	if !ok {
 		return
 	}
-	hs.rd.Discard(len(raw))
+	isBrowser := h.Get("Origin") != nil
+	hs.rd.Discard(len(raw)) // recycles the buffer that h points into
 	c := hs.newClient("websocket", sessionBufferSize)
 	c.app, c.maxMessage = app, hathora.MaxConnect
 	t := &legacyWS{webSocket: webSocket{c: c}}
@@ -72,7 +73,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 	case r == routeConnect:
 		// Only browsers, which send an Origin header, are pinged. The WebSocket libraries of old game engines would pass
 		// pings to the application.
-		c.keepAliveOnly, t.joinAck = h.Get("Origin") == nil, revisionDJoinAck
+		c.keepAliveOnly, t.joinAck = !isBrowser, revisionDJoinAck
 		hs.onMessage = hs.handleRevisionD
 	case r == routeApp:
 		hs.onMessage = func(text bool, payload []byte) bool { return hs.handleRevisionABC(ctx, t, text, payload) }
