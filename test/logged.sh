@@ -15,6 +15,8 @@ grep -vE '^[[:space:]]*(=== (RUN|PAUSE|CONT|NAME)|--- (PASS|SKIP))' "$log" | tai
 awk 'NR == FNR { if ($1 == "---" && $2 == "FAIL:") failed[$3]; next }
 	$1 == "===" { test = $3; next }
 	/^    [^-]/ && test in failed && shown[test]++ < 30 { print "FAIL " test ":" $0 }' "$log" "$log"
+# A test that has raced names only the fact. The first report has the two accesses.
+sed -n '/^WARNING: DATA RACE/,/^Goroutine /{/^Goroutine /q;p}' "$log"
 grep -E '^(FAIL|not ok|--- FAIL)' "$log" | tail -n 40
 echo "The whole output is in $log."
 exit 1
