@@ -496,9 +496,18 @@ func TakeBuffer(n int) []byte {
 // array, and the caller must not use it afterwards.
 func ReturnBuffer(b []byte) {
 	if index, size := sizeClass(cap(b)); index < len(pools) && size == cap(b) {
+		if raceEnabled {
+			spoil(b[:size])
+		}
 		pools[index].Put(unsafe.SliceData(b))
 	}
 }
+
+// spoil makes each use of a recycled buffer fail a test. The race detector reports one only if another goroutine happens to reuse
+// the buffer in time. It would also take long to track these writes.
+//
+//go:norace
+func spoil(b []byte) { clear(b) }
 
 // Grow returns b with space for n more bytes. If b is too small, Grow copies it to a larger pooled buffer and recycles b.
 func Grow(b []byte, n int) []byte {
