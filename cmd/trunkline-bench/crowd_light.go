@@ -20,7 +20,7 @@ const (
 	joinTimeout            = 10 * time.Second
 )
 
-// lightClient stands in for an sdk.Client with less CPU time. It resumes its session on a random node, and resends what
+// lightClient stands in for an sdk.Client with less CPU time. It resumes its session on another node, and resends what
 // the backend has not acknowledged. It has no timers, so it does not notice a silent node.
 type lightClient struct {
 	cfg  sdk.ClientConfig // only the addresses, the app, the room, the token and the callbacks are used
@@ -49,18 +49,22 @@ func (c *lightClient) Send(data []byte) error {
 	return nil
 }
 
-// Run keeps the client connected until ctx ends.
+// Run keeps the client connected until ctx ends. Like the SDKs, it tries the nodes in a random order of its own, and waits only
+// between two rounds.
 func (c *lightClient) Run(ctx context.Context) error {
+	order, attempts := mathrand.Perm(len(c.cfg.Addrs)), 0
 	for resumed, delay := false, time.Duration(0); sleep.For(ctx, delay/2+mathrand.N(delay/2+1)); {
-		addr := c.cfg.Addrs[mathrand.N(len(c.cfg.Addrs))]
-		conn, err := c.connect(ctx, addr, resumed)
-		if err != nil {
-			delay = min(max(2*delay, firstRedial), maxRedial)
-			continue
+		delay = min(2*max(delay, firstRedial), maxRedial)
+		for range order {
+			addr := c.cfg.Addrs[order[attempts%len(order)]]
+			attempts++
+			if conn, err := c.connect(ctx, addr, resumed); err == nil {
+				c.cfg.OnConnected(sdk.Connected{Addr: addr, Resumed: resumed})
+				c.cfg.OnDisconnected(c.serve(conn))
+				resumed, delay = true, firstRedial
+				break
+			}
 		}
-		c.cfg.OnConnected(sdk.Connected{Addr: addr, Resumed: resumed})
-		c.cfg.OnDisconnected(c.serve(conn))
-		resumed, delay = true, firstRedial
 	}
 	return nil
 }

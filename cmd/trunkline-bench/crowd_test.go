@@ -2,7 +2,12 @@ package main
 
 import (
 	"context"
+	"net/http"
+	"net/http/httptest"
 	"testing"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
 func TestCrowdCountsLostAndRepeatedMessages(t *testing.T) {
@@ -26,5 +31,32 @@ func TestCrowdFailsOnlyForDisconnectsFromLivingNodes(t *testing.T) {
 		if result.addDisconnects("disconnected", c.follow(t.Context(), crowdOrder{})); len(result.failures) != wantFailures {
 			t.Errorf("the %s node causes the failures %v", node, result.failures)
 		}
+	}
+}
+
+// A client that drew each address anew could draw a dead node many times, and the benchmark would report its backoff as an outage.
+func TestLightClientTriesEachNodeOncePerRound(t *testing.T) {
+	const nodes = 8
+	cfg, dialed := sdk.ClientConfig{App: "app"}, make(chan int, nodes)
+	for i := range nodes {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			select {
+			case dialed <- i:
+			case <-t.Context().Done():
+			}
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}))
+		t.Cleanup(node.Close)
+		cfg.Addrs = append(cfg.Addrs, "ws://"+node.Listener.Addr().String())
+	}
+	client, err := newLightClient(cfg)
+	testenv.Check(t, err)
+	go func() { _ = client.Run(t.Context()) }()
+	tried := map[int]bool{}
+	for range nodes {
+		tried[testenv.Receive(t, dialed, "the client has stopped dialing")] = true
+	}
+	if len(tried) != nodes {
+		t.Errorf("the first %d attempts reached only the nodes %v", nodes, tried)
 	}
 }
