@@ -29,8 +29,8 @@ func (b *Backend) awaitReplacement(ctx context.Context, old *attachment, retry *
 			return nil
 		case <-old.goAway:
 		}
-		for range retry.addrs { // the current address comes last, and may lead to another node by now
-			addr := retry.rotate()
+		for range retry.Len() { // the current address comes last, and may lead to another node by now
+			addr := retry.Rotate()
 			next, keepOld, err := b.tryReplacement(ctx, old, addr, retry, old.tun.MustProbe())
 			if errors.Is(err, tunnel.ErrNoProbes) {
 				next, keepOld, err = b.tryReplacement(ctx, old, addr, retry, false)

@@ -158,7 +158,7 @@ func (b *Backend) Run(ctx context.Context) error {
 			return fmt.Errorf("attach to %s: %w", addr, b.addConfigHint(addr, err))
 		}
 		if attached {
-			retry.reset()
+			retry.Reset()
 			logged.Reset()
 		} else if logged.Allow("connect", addr) {
 			b.cfg.Log.Warn("cannot attach to "+addr+", retrying", "err", b.addConfigHint(addr, err))

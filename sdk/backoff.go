@@ -6,65 +6,45 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/quic-go/quic-go"
 
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const (
-	minBackoff = 100 * time.Millisecond
-	maxBackoff = 5 * time.Second
-	// maxUrgentBackoff replaces maxBackoff while a backend has rooms, because their clients are waiting.
-	maxUrgentBackoff = 500 * time.Millisecond
-)
+// maxUrgentBackoff replaces redial.MaxDelay while a backend has rooms, because their clients are waiting.
+const maxUrgentBackoff = 500 * time.Millisecond
 
-// backoff chooses the address and the delay of each connection attempt. A round tries each address once. The delay between
-// rounds doubles up to maxBackoff. Jitter keeps the clients of a failed node from reconnecting all at once.
+// backoff is a backend's schedule of connection attempts, and their timeout.
 type backoff struct {
-	addrs    []string
-	index    int
-	attempts int // addresses dialed in the current round
-	delay    time.Duration
-	// timeout is the backend's dial timeout. It doubles after each failed round, up to dialTimeout, in case the network or
-	// DNS is slow. Clients do not use it.
+	*redial.Schedule
+	// timeout doubles after each failed round, up to dialTimeout, in case the network or DNS is slow.
 	timeout time.Duration
 	urgent  bool // the backend has rooms
 	reached bool // a node has accepted a TCP connection in the current round
 }
 
 func newBackoff(addrs []string, inOrder bool) *backoff {
-	b := &backoff{addrs: addrs, timeout: initialDialTimeout}
-	if !inOrder { // with only a random start, all clients of a failed node would go to the same next one
-		b.addrs = slices.Clone(addrs)
-		rand.Shuffle(len(addrs), func(i, j int) { b.addrs[i], b.addrs[j] = b.addrs[j], b.addrs[i] })
-	}
-	return b
+	return &backoff{Schedule: redial.New(addrs, inOrder), timeout: initialDialTimeout}
 }
 
 // next returns the next address and the delay before dialing it.
 func (b *backoff) next() (addr string, wait time.Duration) {
-	if b.attempts == len(b.addrs) {
-		b.attempts = 0
-		b.delay = min(max(2*b.delay, minBackoff), maxBackoff)
+	if b.RoundOver() {
 		if !b.urgent || !b.reached { // otherwise the network is fine, and a dead address must not hold up each round for longer
 			b.timeout = min(2*b.timeout, dialTimeout)
 		}
 		b.reached = false
 	}
 	if b.urgent {
-		b.delay = min(b.delay, maxUrgentBackoff)
+		return b.Next(maxUrgentBackoff)
 	}
-	if b.attempts++; b.attempts == 1 && b.delay > 0 {
-		wait = b.delay/2 + rand.N(b.delay/2)
-	}
-	return b.rotate(), wait
+	return b.Next(redial.MaxDelay)
 }
 
 // recordDial records the result of a backend's dial. A node without a lease ends the TLS handshake at once.
@@ -74,38 +54,10 @@ func (b *backoff) recordDial(err error) {
 	b.reached = b.reached || err == nil || answered || errors.Is(err, io.EOF) || isNetwork && failed.Op != "dial" && !failed.Timeout()
 }
 
-// rotate returns the next address without counting an attempt.
-func (b *backoff) rotate() string {
-	addr := b.addrs[b.index]
-	b.index = (b.index + 1) % len(b.addrs)
-	return addr
-}
-
-// prefer makes addr the next address to dial, with others as fallbacks.
-func (b *backoff) prefer(addr string, others []string) {
-	b.addrs, b.index = append([]string{addr}, others...), 0
-}
-
 // adaptTimeout sets the dial timeout to twice the duration of a successful dial, clamped between initialDialTimeout and
 // dialTimeout. A backend on a slow network can then reconnect on its first attempt.
 func (b *backoff) adaptTimeout(took time.Duration) {
 	b.timeout = min(max(2*took, initialDialTimeout), dialTimeout)
-}
-
-// reset starts a new round with a short delay.
-func (b *backoff) reset() {
-	b.attempts, b.delay = 0, minBackoff/2
-}
-
-// applyPolicy adjusts the backoff for a close code's reconnect policy. ReconnectNow retries the same address, and
-// ReconnectLater increases the delay.
-func (b *backoff) applyPolicy(r wire.Reconnect) {
-	switch r {
-	case wire.ReconnectNow:
-		b.index = (b.index + len(b.addrs) - 1) % len(b.addrs)
-	case wire.ReconnectLater:
-		b.attempts = len(b.addrs)
-	}
 }
 
 // addCertHint adds a hint to err if an unknown CA signed the node's certificate.

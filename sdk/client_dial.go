@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -14,7 +15,7 @@ import (
 // nodeSearch finds a client's next connection. One goroutine uses it at a time.
 type nodeSearch struct {
 	c      *Client
-	retry  *backoff
+	retry  *redial.Schedule
 	logged loglimit.Limiter
 }
 
@@ -22,11 +23,11 @@ type nodeSearch struct {
 func (s *nodeSearch) run(ctx context.Context) (*connection, error) {
 	c := s.c
 	if c.nearest != "" {
-		s.retry.prefer(c.nearest, c.cfg.Addrs)
+		s.retry.Prefer(c.nearest, c.cfg.Addrs)
 		c.nearest = ""
 	}
 	for {
-		addr, wait := s.retry.next()
+		addr, wait := s.retry.Next(redial.MaxDelay)
 		if !sleep.For(ctx, wait) {
 			return nil, ctx.Err()
 		}
@@ -54,9 +55,9 @@ func (s *nodeSearch) isFinal(err error) bool {
 	policy := closed.Code.Reconnect()
 	if closed.Code.NewToken() && s.c.cfg.TokenSource != nil && !s.c.tokenRejected {
 		s.c.tokenRejected, policy = true, wire.ReconnectNow
-		s.retry.reset()
+		s.retry.Reset()
 	}
-	s.retry.applyPolicy(policy)
+	s.retry.Follow(policy)
 	return policy == wire.ReconnectNever
 }
 
@@ -74,7 +75,7 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 	err := c.serve(ctx, conn, sync.OnceFunc(func() {
 		stopMeasuring()
 		c.nodes.avoid(conn.remote)
-		search.retry.reset()
+		search.retry.Reset()
 		searching.Go(func() {
 			if next, _ = search.run(searchCtx); next != nil { // after a final refusal, conn stays in use
 				close(replaced)
@@ -98,8 +99,8 @@ func (c *Client) serveUntilReplaced(ctx context.Context, conn *connection, searc
 		cancelSearch()
 	}
 	searching.Wait()
-	if time.Since(start) > maxBackoff {
-		search.retry.reset()
+	if time.Since(start) > redial.MaxDelay {
+		search.retry.Reset()
 	}
 	if next != nil && searchCtx.Err() == nil {
 		c.cfg.Log.Info("moved from " + conn.addr + " to " + next.addr + " at the node's request")

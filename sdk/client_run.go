@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -38,7 +39,7 @@ func (c *Client) Run(ctx context.Context) error {
 		c.mu.Unlock()
 	}()
 	defer c.nodes.stop()
-	search := nodeSearch{c: c, retry: newBackoff(c.cfg.Addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
+	search := nodeSearch{c: c, retry: redial.New(c.cfg.Addrs, c.cfg.InOrder), logged: loglimit.Limiter{Interval: failureLogInterval}}
 	conn, err := search.run(ctx)
 	for err == nil {
 		if conn, err = c.serveUntilReplaced(ctx, conn, &search); conn == nil && err == nil {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
 
@@ -74,7 +75,7 @@ func TestDialerChoosesANode(t *testing.T) {
 		"another after GoAway":                 {b: 400 * ms, c: refuses, avoid: []netip.AddrPort{nodeA}, want: nodeB, within: 400 * ms},
 		"the second if the first is silent":    {a: dropsPackets, b: dropsPackets, want: nodeC, within: headStart + searchStagger},
 		"a distant one":                        {a: refuses, b: time.Second, c: time.Second, avoid: []netip.AddrPort{nodeA}, pause: 100 * ms, want: nodeB, within: 1100 * ms},
-		"another between long pauses":          {a: refuses, b: ms, c: ms, pause: maxBackoff, want: nodeB, within: maxBackoff + ms},
+		"another between long pauses":          {a: refuses, b: ms, c: ms, pause: redial.MaxDelay, want: nodeB, within: redial.MaxDelay + ms},
 		"the avoided one if it is alone":       {b: refuses, c: refuses, avoid: []netip.AddrPort{nodeA}, want: nodeA},
 		"the avoided one behind a firewall":    {b: dropsPackets, c: dropsPackets, avoid: []netip.AddrPort{nodeA}, want: nodeA, within: avoidWait},
 		"the one that has refused it earliest": {b: ms, c: ms, avoid: []netip.AddrPort{nodeB, nodeC, nodeA, nodeB}, want: nodeC, within: ms},

@@ -1,0 +1,81 @@
+// Package redial chooses the address and the delay of each attempt to reach a node.
+package redial
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// These limit the delay between two rounds.
+const (
+	MinDelay = 100 * time.Millisecond
+	MaxDelay = 5 * time.Second
+)
+
+// Schedule tries each address once per round. The delay between rounds doubles up to MaxDelay. Jitter keeps the clients of a
+// failed node from reconnecting all at once.
+type Schedule struct {
+	addrs    []string
+	index    int
+	attempts int // addresses dialed in the current round
+	delay    time.Duration
+}
+
+// New returns a schedule that shuffles addrs, unless inOrder is set.
+func New(addrs []string, inOrder bool) *Schedule {
+	s := &Schedule{addrs: addrs}
+	if !inOrder { // with only a random start, all clients of a failed node would go to the same next one
+		s.addrs = slices.Clone(addrs)
+		rand.Shuffle(len(addrs), func(i, j int) { s.addrs[i], s.addrs[j] = s.addrs[j], s.addrs[i] })
+	}
+	return s
+}
+
+// Len returns the number of addresses.
+func (s *Schedule) Len() int { return len(s.addrs) }
+
+// RoundOver reports whether the next attempt starts a new round because the current one has failed.
+func (s *Schedule) RoundOver() bool { return s.attempts == len(s.addrs) }
+
+// Next returns the next address and the delay before dialing it, which is at most limit.
+func (s *Schedule) Next(limit time.Duration) (addr string, wait time.Duration) {
+	if s.RoundOver() {
+		s.attempts, s.delay = 0, max(2*s.delay, MinDelay)
+	}
+	s.delay = min(s.delay, limit)
+	if s.attempts++; s.attempts == 1 && s.delay > 0 {
+		wait = s.delay/2 + rand.N(s.delay/2)
+	}
+	return s.Rotate(), wait
+}
+
+// Rotate returns the next address without counting an attempt.
+func (s *Schedule) Rotate() string {
+	addr := s.addrs[s.index]
+	s.index = (s.index + 1) % len(s.addrs)
+	return addr
+}
+
+// Prefer makes addr the next address to dial, with others as fallbacks.
+func (s *Schedule) Prefer(addr string, others []string) {
+	s.addrs, s.index = append([]string{addr}, others...), 0
+}
+
+// Reset starts a new round with a short delay.
+func (s *Schedule) Reset() {
+	s.attempts, s.delay = 0, MinDelay/2
+}
+
+// Follow adjusts the schedule for a close code's reconnect policy. ReconnectNow retries the same address, and ReconnectLater
+// ends the round.
+func (s *Schedule) Follow(policy wire.Reconnect) {
+	switch policy {
+	case wire.ReconnectNow:
+		s.index = (s.index + len(s.addrs) - 1) % len(s.addrs)
+	case wire.ReconnectLater:
+		s.attempts = len(s.addrs)
+	}
+}
