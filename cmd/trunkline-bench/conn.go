@@ -8,6 +8,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -173,7 +174,7 @@ func (c *conn) readFrame(f *wire.Frame) error {
 }
 
 func closeError(code int, reason string) error {
-	return fmt.Errorf("node closed the connection with code %d: %q", code, reason)
+	return &sdk.CloseError{Code: wire.Code(code), Reason: reason}
 }
 
 // join connects to a room and waits for the node's confirmation.

@@ -4,23 +4,22 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	mathrand "math/rand/v2"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These are the times of the Go SDK.
-const (
-	firstRedial, maxRedial = 50 * time.Millisecond, 5 * time.Second
-	joinTimeout            = 10 * time.Second
-)
+// joinTimeout is that of the Go SDK.
+const joinTimeout = 10 * time.Second
 
-// lightClient stands in for an sdk.Client with less CPU time. It resumes its session on another node, and resends what
+// lightClient stands in for an sdk.Client with less CPU time. It resumes its session after a disconnect, and resends what
 // the backend has not acknowledged. It has no timers, so it does not notice a silent node.
 type lightClient struct {
 	cfg  sdk.ClientConfig // only the addresses, the app, the room, the token and the callbacks are used
@@ -49,24 +48,37 @@ func (c *lightClient) Send(data []byte) error {
 	return nil
 }
 
-// Run keeps the client connected until ctx ends. Like the SDKs, it tries the nodes in a random order of its own, and waits only
-// between two rounds.
+// Run keeps the client connected until ctx ends, on the schedule of the Go SDK.
 func (c *lightClient) Run(ctx context.Context) error {
-	order, attempts := mathrand.Perm(len(c.cfg.Addrs)), 0
-	for resumed, delay := false, time.Duration(0); sleep.For(ctx, delay/2+mathrand.N(delay/2+1)); {
-		delay = min(2*max(delay, firstRedial), maxRedial)
-		for range order {
-			addr := c.cfg.Addrs[order[attempts%len(order)]]
-			attempts++
-			if conn, err := c.connect(ctx, addr, resumed); err == nil {
-				c.cfg.OnConnected(sdk.Connected{Addr: addr, Resumed: resumed})
-				c.cfg.OnDisconnected(c.serve(conn))
-				resumed, delay = true, firstRedial
-				break
+	retry := redial.New(c.cfg.Addrs, c.cfg.InOrder)
+	for resumed := false; ; {
+		addr, wait := retry.Next(redial.MaxDelay)
+		if !sleep.For(ctx, wait) {
+			return nil
+		}
+		conn, err := c.connect(ctx, addr, resumed)
+		if err == nil {
+			start := time.Now()
+			c.cfg.OnConnected(sdk.Connected{Addr: addr, Resumed: resumed})
+			err, resumed = c.serve(conn), true
+			c.cfg.OnDisconnected(err)
+			if time.Since(start) > redial.MaxDelay {
+				retry.Reset()
 			}
 		}
+		retry.Follow(policyOf(err))
 	}
-	return nil
+}
+
+// policyOf returns how the node wants a client to reconnect after err.
+func policyOf(err error) wire.Reconnect {
+	if status, ok := errors.AsType[ws.StatusError](err); ok {
+		return wire.CodeOfStatus(int(status)).Reconnect()
+	}
+	if closed, ok := errors.AsType[*sdk.CloseError](err); ok {
+		return closed.Code.Reconnect()
+	}
+	return wire.ReconnectElsewhere
 }
 
 func (c *lightClient) connect(ctx context.Context, addr string, resumed bool) (*conn, error) {

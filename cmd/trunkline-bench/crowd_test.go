@@ -6,8 +6,12 @@ import (
 	"net/http/httptest"
 	"testing"
 
+	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsutil"
+
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestCrowdCountsLostAndRepeatedMessages(t *testing.T) {
@@ -39,24 +43,53 @@ func TestLightClientTriesEachNodeOncePerRound(t *testing.T) {
 	const nodes = 8
 	cfg, dialed := sdk.ClientConfig{App: "app"}, make(chan int, nodes)
 	for i := range nodes {
-		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		node := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
 			select {
 			case dialed <- i:
 			case <-t.Context().Done():
 			}
-			w.WriteHeader(http.StatusServiceUnavailable)
+			panic(http.ErrAbortHandler) // drops the connection
 		}))
 		t.Cleanup(node.Close)
 		cfg.Addrs = append(cfg.Addrs, "ws://"+node.Listener.Addr().String())
 	}
 	client, err := newLightClient(cfg)
 	testenv.Check(t, err)
-	go func() { _ = client.Run(t.Context()) }()
+	testenv.Go(t, client.Run)
 	tried := map[int]bool{}
 	for range nodes {
 		tried[testenv.Receive(t, dialed, "the client has stopped dialing")] = true
 	}
 	if len(tried) != nodes {
 		t.Errorf("the first %d attempts reached only the nodes %v", nodes, tried)
+	}
+}
+
+// Clients that came straight back to a busy node would make a fault look worse than it is with an SDK.
+func TestLightClientWaitsWhenANodeIsBusy(t *testing.T) {
+	for name, c := range map[string]struct {
+		node http.HandlerFunc
+		want wire.Reconnect
+	}{
+		"dropped": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, wire.ReconnectElsewhere},
+		"status":  {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, wire.ReconnectLater},
+		"close code": {func(w http.ResponseWriter, r *http.Request) {
+			nc, _, _, err := ws.UpgradeHTTP(r, w)
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer nc.Close()
+			_, _ = wsutil.ReadClientBinary(nc)
+			_ = ws.WriteFrame(nc, ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusCode(wire.CodeTryLater), "")))
+		}, wire.ReconnectLater},
+	} {
+		node := httptest.NewServer(c.node)
+		t.Cleanup(node.Close)
+		client := lightClient{cfg: sdk.ClientConfig{Room: "5", Token: "a-token"}}
+		_, err := client.connect(t.Context(), "ws://"+node.Listener.Addr().String(), false)
+		if got := policyOf(err); err == nil || got != c.want {
+			t.Errorf("%s: %v after %v, want %v", name, got, err, c.want)
+		}
 	}
 }
