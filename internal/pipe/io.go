@@ -503,8 +503,8 @@ func ReturnBuffer(b []byte) {
 	}
 }
 
-// spoil makes each use of a recycled buffer fail a test. The race detector reports one only if another goroutine happens to reuse
-// the buffer in time. It would also take long to track these writes.
+// spoil makes a later read of a recycled buffer return zeros. The race detector reports such a read only if another goroutine
+// happens to reuse the buffer in time. These writes are hidden from it, because tracking them would be slow.
 //
 //go:norace
 func spoil(b []byte) { clear(b) }
