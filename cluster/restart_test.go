@@ -69,20 +69,24 @@ func TestRestartKeepsTheTable(t *testing.T) {
 	}
 }
 
+// nameServerHangs blocks all DNS lookups while it is locked.
+var nameServerHangs sync.RWMutex
+
+// The resolver is replaced before any test, because a dial that a stopped node has abandoned may still read it.
+func init() {
+	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		nameServerHangs.RLock()
+		defer nameServerHangs.RUnlock()
+		return nil, errors.New("the name server is off")
+	}}
+}
+
 // TestRestartWithoutANameServer checks that unresolvable join addresses do not block a restart.
 func TestRestartWithoutANameServer(t *testing.T) {
 	cfg := Config{DataDir: t.TempDir(), Keys: trust.NewKeys("test")}
 	startNode(t, cfg).mustStop()
-	over := make(chan struct{})
-	defer close(over) // unblocks the DNS lookups that the node has abandoned
-	defer func(before *net.Resolver) { net.DefaultResolver = before }(net.DefaultResolver)
-	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		select {
-		case <-over:
-		case <-ctx.Done():
-		}
-		return nil, errors.New("the name server is off")
-	}}
+	nameServerHangs.Lock()
+	defer nameServerHangs.Unlock() // unblocks the DNS lookups that the node has abandoned
 	cfg.Join = []string{"a.example", "b.example", "c.example"}
 	began := time.Now()
 	l := startNode(t, cfg)
