@@ -219,7 +219,7 @@ bench-docs: build-bench ## run further benchmarks of docs/reference/performance.
 	@sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | sort | uniq -c; uname -sr
 	-bin/trunkline-bench crowd --conns 10000
 	-bin/trunkline-bench crowd --conns 40000
-	-bin/trunkline-bench crowd --conns 100000 --interval 30s
+	-bin/trunkline-bench crowd --conns 100000
 	bin/trunkline-bench transports --duration 700ms --warmup 200ms
 	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench isolation --rounds 3
