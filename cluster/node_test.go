@@ -18,6 +18,7 @@ import (
 
 // TestMain checks for leaked goroutines. It ignores memberlist's probe goroutine, which can keep running after Shutdown.
 func TestMain(m *testing.M) {
+	replaceResolver()
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 

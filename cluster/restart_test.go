@@ -72,8 +72,8 @@ func TestRestartKeepsTheTable(t *testing.T) {
 // nameServerHangs blocks all DNS lookups while it is locked.
 var nameServerHangs sync.RWMutex
 
-// The resolver is replaced before any test, because a dial that a stopped node has abandoned may still read it.
-func init() {
+// replaceResolver must run before any test, because a dial that a stopped node has abandoned may still read the resolver.
+func replaceResolver() {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		nameServerHangs.RLock()
 		defer nameServerHangs.RUnlock()
