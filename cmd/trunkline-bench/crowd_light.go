@@ -22,7 +22,7 @@ const joinTimeout = 10 * time.Second
 // lightClient stands in for an sdk.Client with less CPU time. It resumes its session after a disconnect, and resends what
 // the backend has not acknowledged. It has no timers, so it does not notice a silent node.
 type lightClient struct {
-	cfg  sdk.ClientConfig // only the addresses, the app, the room, the token and the callbacks are used
+	cfg  sdk.ClientConfig // only the addresses and their order, the app, the room, the token and the callbacks are used
 	id   wire.ClientID
 	seen uint64 // number of the last received message
 
@@ -48,7 +48,8 @@ func (c *lightClient) Send(data []byte) error {
 	return nil
 }
 
-// Run keeps the client connected until ctx ends, on the schedule of the Go SDK.
+// Run keeps the client connected until ctx ends, on the schedule of the Go SDK. Unlike the SDK, it never gives up, and takes
+// GoAway for a broken connection.
 func (c *lightClient) Run(ctx context.Context) error {
 	retry := redial.New(c.cfg.Addrs, c.cfg.InOrder)
 	for resumed := false; ; {

@@ -5,10 +5,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -67,29 +69,34 @@ func TestLightClientTriesEachNodeOncePerRound(t *testing.T) {
 
 // Clients that came straight back to a busy node would make a fault look worse than it is with an SDK.
 func TestLightClientWaitsWhenANodeIsBusy(t *testing.T) {
-	for name, c := range map[string]struct {
-		node http.HandlerFunc
-		want wire.Reconnect
-	}{
-		"dropped": {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, wire.ReconnectElsewhere},
-		"status":  {func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }, wire.ReconnectLater},
-		"close code": {func(w http.ResponseWriter, r *http.Request) {
-			nc, _, _, err := ws.UpgradeHTTP(r, w)
-			if err != nil {
-				t.Error(err)
-				return
+	for name, refuse := range map[string]http.HandlerFunc{
+		"status": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) },
+		"close code": func(w http.ResponseWriter, r *http.Request) {
+			if nc, _, _, err := ws.UpgradeHTTP(r, w); err == nil {
+				defer nc.Close()
+				_, _ = wsutil.ReadClientBinary(nc)
+				_ = ws.WriteFrame(nc, ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusCode(wire.CodeTryLater), "")))
 			}
-			defer nc.Close()
-			_, _ = wsutil.ReadClientBinary(nc)
-			_ = ws.WriteFrame(nc, ws.NewCloseFrame(ws.NewCloseFrameBody(ws.StatusCode(wire.CodeTryLater), "")))
-		}, wire.ReconnectLater},
+		},
 	} {
-		node := httptest.NewServer(c.node)
-		t.Cleanup(node.Close)
-		client := lightClient{cfg: sdk.ClientConfig{Room: "5", Token: "a-token"}}
-		_, err := client.connect(t.Context(), "ws://"+node.Listener.Addr().String(), false)
-		if got := policyOf(err); err == nil || got != c.want {
-			t.Errorf("%s: %v after %v, want %v", name, got, err, c.want)
-		}
+		t.Run(name, func(t *testing.T) {
+			dialed := make(chan time.Time, 2)
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				select {
+				case dialed <- time.Now():
+				case <-t.Context().Done():
+				}
+				refuse(w, r)
+			}))
+			t.Cleanup(node.Close)
+			addr := "ws://" + node.Listener.Addr().String()
+			client, err := newLightClient(sdk.ClientConfig{Addrs: []string{addr, addr}, App: "app", Room: "5", Token: "a-token"})
+			testenv.Check(t, err)
+			testenv.Go(t, client.Run)
+			first := testenv.Receive(t, dialed, "the client does not dial")
+			if pause := testenv.Receive(t, dialed, "the client has stopped dialing").Sub(first); pause < redial.MinDelay/2 {
+				t.Errorf("the client dialed its second address after %v", pause)
+			}
+		})
 	}
 }
