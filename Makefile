@@ -136,7 +136,9 @@ build-race:
 compile-race:
 	CGO_ENABLED=1 go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
 
-RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
+# With more than one processor, Go's race detector crashes when two goroutines of a synctest bubble receive from due timers at
+# once (https://go.dev/issue/78156).
+RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
 
 race: ## run the tests of the data plane and the Go SDK with the race detector
 	@$(RACE_TEST) $(RACE_PACKAGES)
