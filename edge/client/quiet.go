@@ -61,5 +61,15 @@ func (c *client) resumeReader() {
 		c.stackGrown.Store(true) // makes the sweep interrupt the reader once it is silent
 	}
 	c.resumedAt = now
+	growStack(0)
 	c.readLoop()
+}
+
+// growStack gives a new goroutine the 8 KiB of stack that forwarding a message needs. The runtime would otherwise double the stack
+// twice, deep in the calls, and adjust every frame each time. The index keeps the compiler from removing the array.
+//
+//go:noinline
+func growStack(index int) byte {
+	var frame [5 << 10]byte
+	return frame[index]
 }
