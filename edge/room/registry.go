@@ -19,8 +19,9 @@ const (
 	// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
 	// other apps.
 	maxPlacements = 64
-	// waitersPerTurn is how many held clients send a heartbeat, or continue, in one turn of the run queue.
-	waitersPerTurn = 32
+	// waitersPerTurn is how many held clients send a heartbeat, or continue, in one turn of the run queue. It exceeds
+	// the number of readers that the poller starts, because each of those may become a held client.
+	waitersPerTurn = 256
 	maxDenied      = 100_000
 	burstSeconds   = 4
 )
