@@ -84,8 +84,7 @@ func (r *Room) drainInbox() {
 				r.b.lease.Wait(r.ctx.Done())
 			}
 			r.handleEvent(e, b.arena[e.from:e.to:e.to])
-			// An acknowledgement that directly follows its session's replies reaches the client in the same write.
-			if now = lease.Now(); now.Sub(last) > flushAfter || i+1 < len(b.events) && b.events[i+1].session != e.session {
+			if now = lease.Now(); now.Sub(last) > flushAfter {
 				last = now
 				r.sendAcks()
 			}

@@ -53,27 +53,6 @@ func TestBackendTracksClientSequenceNumbers(t *testing.T) {
 	j.expect(t, "join 2 u", "message u four")
 }
 
-// A node writes to a client after each read of the tunnel, so an acknowledgement far behind the replies costs a second write.
-func TestAcknowledgementDirectlyFollowsItsSessionsReplies(t *testing.T) {
-	c := newTunnelNode(t)
-	runBackend(t, BackendConfig{Addrs: []string{c.addr()}, Plain: true}, Handlers{
-		Load:    func(*Room) error { return nil },
-		Message: func(_ *Room, from *Session, data []byte) { _ = from.Send(data) },
-	})
-	a := c.nextTunnel(t)
-	l := a.Downlink(2, 1)
-	first := &tunnel.Session{Channel: 1, User: "u", Client: clientID(1), Next: 1}
-	second := &tunnel.Session{Channel: 2, User: "v", Client: clientID(2), Next: 1}
-	l.Open(first)
-	l.Open(second)
-	a.Flush()
-	c.expect(t, "accepted 2 1", "joined 1", "joined 2")
-	l.Data(first, 1, []byte("one"), false)
-	l.Data(second, 1, []byte("two"), false)
-	a.Flush()
-	c.expect(t, "session 1 1 one", "acked 1 1", "session 2 1 two", "acked 2 1")
-}
-
 // A client switches nodes during a partition. The old node then reopens the session before it notices that the client is
 // gone. The session must continue on the new node.
 func TestLateOpenFromTheOldNodeKeepsTheSession(t *testing.T) {
