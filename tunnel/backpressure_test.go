@@ -47,35 +47,37 @@ func (d *drainingCarrier) Pending() int {
 
 // The sender must be woken even if the carrier drains immediately after Admit finds it full.
 func TestMessageDoesNotWaitForACarrierThatHasSpace(t *testing.T) {
-	cfg := testConfig()
-	cfg.TunnelMark = cfg.RoomMark
-	c := &drainingCarrier{memoryCarrier: newMemoryCarrier()}
-	c.near = NewNear(c, cfg)
-	open := func(room wire.RoomID) (Downlink, *Session) {
-		s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
-		l := c.near.Downlink(room, 9)
-		l.Open(s)
-		return l, s
-	}
-	stuck, s := open(1)
-	for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
-		stuck.Data(s, seq, make([]byte, 30<<10), false)
+	withInlineFlushes(t, func(t *testing.T) {
+		cfg := testConfig()
+		cfg.TunnelMark = cfg.RoomMark
+		c := &drainingCarrier{memoryCarrier: newMemoryCarrier()}
+		c.near = NewNear(c, cfg)
+		open := func(room wire.RoomID) (Downlink, *Session) {
+			s := &Session{Channel: uint32(room), Room: room, Epoch: 9}
+			l := c.near.Downlink(room, 9)
+			l.Open(s)
+			return l, s
+		}
+		stuck, s := open(1)
+		for seq := uint64(1); seq <= 60; seq++ { // exhaust the room's credit
+			stuck.Data(s, seq, make([]byte, 30<<10), false)
+			c.near.Flush()
+			c.takeBatch(1 << 20)
+		}
+		l, _ := open(2)
 		c.near.Flush()
 		c.takeBatch(1 << 20)
-	}
-	l, _ := open(2)
-	c.near.Flush()
-	c.takeBatch(1 << 20)
-	c.fills.Store(true)
-	wait := l.Admit(10)
-	if wait == nil {
-		return
-	}
-	select {
-	case <-wait:
-	case <-time.After(testTimeout):
-		t.Error("the message waits although the carrier has space")
-	}
+		c.fills.Store(true)
+		wait := l.Admit(10)
+		if wait == nil {
+			return
+		}
+		select {
+		case <-wait:
+		case <-time.After(testTimeout):
+			t.Error("the message waits although the carrier has space")
+		}
+	})
 }
 
 // Rooms without credit have filled the tunnel's queues. Another room must resume sending as soon as the connection drains,
@@ -132,23 +134,25 @@ func roomWaitsForTheConnectionOnly(t *testing.T, cfg Config, p *pair) {
 
 // Many backends share a stalled link. Their frames must wait in their own queues instead of overflowing the link.
 func TestManyFlowsDoNotOverflowTheirLink(t *testing.T) {
-	down, chunk := newMemoryCarrier(), make([]byte, 30<<10)
-	s := &Session{Channel: 1, Room: 5, Epoch: 9}
-	var ends []*Near
-	for range 200 {
-		near := NewNear(down, testConfig())
-		near.Downlink(s.Room, s.Epoch).Open(s)
-		ends = append(ends, near)
-	}
-	for seq := range uint64(5) {
-		for _, near := range ends {
-			near.Downlink(s.Room, s.Epoch).Data(s, seq+1, chunk, false)
-			near.Flush()
+	withInlineFlushes(t, func(t *testing.T) {
+		down, chunk := newMemoryCarrier(), make([]byte, 30<<10)
+		s := &Session{Channel: 1, Room: 5, Epoch: 9}
+		var ends []*Near
+		for range 200 {
+			near := NewNear(down, testConfig())
+			near.Downlink(s.Room, s.Epoch).Open(s)
+			ends = append(ends, near)
 		}
-	}
-	if n := len(down.buf); n > 2*highWater {
-		t.Errorf("%d KiB are in the link", n>>10)
-	}
+		for seq := range uint64(5) {
+			for _, near := range ends {
+				near.Downlink(s.Room, s.Epoch).Data(s, seq+1, chunk, false)
+				near.Flush()
+			}
+		}
+		if n := len(down.buf); n > 2*highWater {
+			t.Errorf("%d KiB are in the link", n>>10)
+		}
+	})
 }
 
 // Many rooms fill their queues because their handlers hang. Another room on the same tunnel must still be able to exchange

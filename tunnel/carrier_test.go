@@ -9,11 +9,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// withInlineFlushes runs a test that inspects a carrier directly after Flush. On a busy machine, Flush may leave the write to another
+// goroutine, but in fake time no yield is slow.
+func withInlineFlushes(t *testing.T, f func(*testing.T)) { synctest.Test(t, f) }
 
 type memoryCarrier struct {
 	mu    sync.Mutex
@@ -200,77 +205,81 @@ func TestCloseFrameEndsFar(t *testing.T) {
 
 // Ending a tunnel wakes its blocked senders. Afterwards, the tunnel must not send or deliver any frames.
 func TestEndedNearSendsNothing(t *testing.T) {
-	down := newMemoryCarrier()
-	near := NewNear(down, testConfig())
-	l := near.Downlink(5, 9)
-	s := &Session{Channel: 1, Room: 5, Epoch: 9}
-	l.Open(s)
-	var wait <-chan struct{}
-	for wait = l.Admit(30 << 10); wait == nil; wait = l.Admit(30 << 10) {
-		l.Data(s, 1, make([]byte, 30<<10), false)
+	withInlineFlushes(t, func(t *testing.T) {
+		down := newMemoryCarrier()
+		near := NewNear(down, testConfig())
+		l := near.Downlink(5, 9)
+		s := &Session{Channel: 1, Room: 5, Epoch: 9}
+		l.Open(s)
+		var wait <-chan struct{}
+		for wait = l.Admit(30 << 10); wait == nil; wait = l.Admit(30 << 10) {
+			l.Data(s, 1, make([]byte, 30<<10), false)
+			near.Flush()
+		}
+		near.Fail(io.ErrUnexpectedEOF)
+		near.Fail(errors.New("again"))
+		testenv.Receive(t, wait, "a caller of Admit is still blocked")
+		sends := down.sends
+		l.Data(s, 2, []byte("more"), false)
 		near.Flush()
-	}
-	near.Fail(io.ErrUnexpectedEOF)
-	near.Fail(errors.New("again"))
-	testenv.Receive(t, wait, "a caller of Admit is still blocked")
-	sends := down.sends
-	l.Data(s, 2, []byte("more"), false)
-	near.Flush()
-	if down.sends != sends || l.Admit(1<<20) != nil {
-		t.Error("the ended tunnel sent a frame or blocked a sender")
-	}
-	err := near.Receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})
-	if !errors.Is(err, io.ErrUnexpectedEOF) || ReasonOf(err) != ReasonPeer {
-		t.Errorf("accepted after the end: %v", err)
-	}
+		if down.sends != sends || l.Admit(1<<20) != nil {
+			t.Error("the ended tunnel sent a frame or blocked a sender")
+		}
+		err := near.Receive(wire.AppendFrame(nil, &wire.Frame{Type: wire.Credit, Room: 5, Size: 1}), nearRecorder{newRecorder()})
+		if !errors.Is(err, io.ErrUnexpectedEOF) || ReasonOf(err) != ReasonPeer {
+			t.Errorf("accepted after the end: %v", err)
+		}
+	})
 }
 
 // On a congested carrier, one room's small message overtakes another room's large message.
 func TestRoomsShareACarrierFairly(t *testing.T) {
-	down := newMemoryCarrier()
-	near := NewNear(down, testConfig())
-	near.peerWindow = 16 << 20
-	big, small := near.Downlink(1, 1), near.Downlink(2, 1)
-	a, b := &Session{Channel: 1, Room: 1, Epoch: 1}, &Session{Channel: 2, Room: 2, Epoch: 1}
-	big.Open(a)
-	small.Open(b)
-	big.Data(a, 1, make([]byte, 4<<20), false)
-	near.Flush()
-	small.Data(b, 1, []byte("small"), false)
-	near.sendControl(&wire.Frame{Type: wire.Ack, Channel: 9, Seq: 1})
-	near.Flush()
-	if n := len(down.buf); n > highWater+2*wire.MaxFrame {
-		t.Fatalf("%d bytes are in a carrier that does not move", n)
-	}
-	ahead, ack := 0, -1
-	for {
-		batch, drained := down.takeBatch(16 << 10)
-		if len(batch) == 0 {
-			t.Fatal("the small message never comes")
+	withInlineFlushes(t, func(t *testing.T) {
+		down := newMemoryCarrier()
+		near := NewNear(down, testConfig())
+		near.peerWindow = 16 << 20
+		big, small := near.Downlink(1, 1), near.Downlink(2, 1)
+		a, b := &Session{Channel: 1, Room: 1, Epoch: 1}, &Session{Channel: 2, Room: 2, Epoch: 1}
+		big.Open(a)
+		small.Open(b)
+		big.Data(a, 1, make([]byte, 4<<20), false)
+		near.Flush()
+		small.Data(b, 1, []byte("small"), false)
+		near.sendControl(&wire.Frame{Type: wire.Ack, Channel: 9, Seq: 1})
+		near.Flush()
+		if n := len(down.buf); n > highWater+2*wire.MaxFrame {
+			t.Fatalf("%d bytes are in a carrier that does not move", n)
 		}
-		for len(batch) > 0 {
-			var f wire.Frame
-			n, err := f.DecodeFirst(batch)
-			if err != nil {
-				t.Fatal(err)
+		ahead, ack := 0, -1
+		for {
+			batch, drained := down.takeBatch(16 << 10)
+			if len(batch) == 0 {
+				t.Fatal("the small message never comes")
 			}
-			switch {
-			case f.Type == wire.Ack:
-				ack = ahead
-			case f.Channel == 1:
-				ahead += len(f.Payload)
-			case f.Type == wire.Data:
-				if ahead > 512<<10 || ack < 0 {
-					t.Fatalf("the small message arrived after %d bytes, the acknowledgement after %d", ahead, ack)
+			for len(batch) > 0 {
+				var f wire.Frame
+				n, err := f.DecodeFirst(batch)
+				if err != nil {
+					t.Fatal(err)
 				}
-				return
+				switch {
+				case f.Type == wire.Ack:
+					ack = ahead
+				case f.Channel == 1:
+					ahead += len(f.Payload)
+				case f.Type == wire.Data:
+					if ahead > 512<<10 || ack < 0 {
+						t.Fatalf("the small message arrived after %d bytes, the acknowledgement after %d", ahead, ack)
+					}
+					return
+				}
+				batch = batch[n:]
 			}
-			batch = batch[n:]
+			if drained {
+				near.Flush()
+			}
 		}
-		if drained {
-			near.Flush()
-		}
-	}
+	})
 }
 
 // FuzzCarried feeds arbitrary bytes to both ends as one batch.
@@ -307,36 +316,38 @@ func FuzzCarried(f *testing.F) {
 }
 
 func TestFlushUrgentDelaysLoneAcks(t *testing.T) {
-	m := newMemoryCarrier()
-	f := NewFar(m, Default())
-	if f.FlushUrgent() {
-		t.Error("FlushUrgent requested a later flush for an empty batch")
-	}
-	up := f.Uplink(1, 9)
-	up.AckSoon(3, 7)
-	if !f.FlushUrgent() || m.Pending() != 0 {
-		t.Errorf("a lone acknowledgement was flushed: %d bytes", m.Pending())
-	}
-	f.Flush()
-	if b, _ := m.takeBatch(1 << 10); len(b) == 0 || f.FlushUrgent() {
-		t.Errorf("after Flush %d bytes are out, and more waits", len(b))
-	}
-	for name, emit := range map[string]func(){
-		"an answer":    func() { up.ToAll(0, []byte("x"), false) },
-		"what is next": func() { up.Repeat(3, 8) },
-		"credit":       func() { up.Consumed(window) },
-		"an Ack":       func() { up.Ack(3, 8) },
-	} {
+	withInlineFlushes(t, func(t *testing.T) {
+		m := newMemoryCarrier()
+		f := NewFar(m, Default())
+		if f.FlushUrgent() {
+			t.Error("FlushUrgent requested a later flush for an empty batch")
+		}
+		up := f.Uplink(1, 9)
 		up.AckSoon(3, 7)
-		emit()
-		if f.FlushUrgent() {
-			t.Errorf("%s waits", name)
+		if !f.FlushUrgent() || m.Pending() != 0 {
+			t.Errorf("a lone acknowledgement was flushed: %d bytes", m.Pending())
 		}
-		if b, _ := m.takeBatch(1 << 10); len(b) == 0 {
-			t.Errorf("%s and an acknowledgement have not left", name)
+		f.Flush()
+		if b, _ := m.takeBatch(1 << 10); len(b) == 0 || f.FlushUrgent() {
+			t.Errorf("after Flush %d bytes are out, and more waits", len(b))
 		}
-		if f.FlushUrgent() {
-			t.Errorf("something waits after %s", name)
+		for name, emit := range map[string]func(){
+			"an answer":    func() { up.ToAll(0, []byte("x"), false) },
+			"what is next": func() { up.Repeat(3, 8) },
+			"credit":       func() { up.Consumed(window) },
+			"an Ack":       func() { up.Ack(3, 8) },
+		} {
+			up.AckSoon(3, 7)
+			emit()
+			if f.FlushUrgent() {
+				t.Errorf("%s waits", name)
+			}
+			if b, _ := m.takeBatch(1 << 10); len(b) == 0 {
+				t.Errorf("%s and an acknowledgement have not left", name)
+			}
+			if f.FlushUrgent() {
+				t.Errorf("something waits after %s", name)
+			}
 		}
-	}
+	})
 }

@@ -61,34 +61,38 @@ func (c byteCounter) ToSession(channel uint32, _ uint64, payload []byte, _ bool)
 }
 
 func TestFinishedResponseOutlivesItsRoom(t *testing.T) {
-	p := newRequestPair(t)
-	p.open(1)
-	p.open(2)
-	uplink, chunk := p.far.Uplink(5, 9), bytes.Repeat([]byte("x"), 100<<10) // fragmented, and mostly queued
-	for seq := range uint64(4) {
-		uplink.ToSession(1, 2*seq+1, chunk, false)
-		uplink.ToSession(2, 2*seq+2, chunk, false)
-	}
-	uplink.CloseSession(1, 9, wire.CodeNormal, "")
-	p.far.Downlink(5, 9).NotOwner()
-	if got := p.respond(); got[1] != 4*len(chunk) || got[2] != 0 {
-		t.Errorf("the finished response has %d of %d bytes, and the unfinished one %d", got[1], 4*len(chunk), got[2])
-	}
+	withInlineFlushes(t, func(t *testing.T) {
+		p := newRequestPair(t)
+		p.open(1)
+		p.open(2)
+		uplink, chunk := p.far.Uplink(5, 9), bytes.Repeat([]byte("x"), 100<<10) // fragmented, and mostly queued
+		for seq := range uint64(4) {
+			uplink.ToSession(1, 2*seq+1, chunk, false)
+			uplink.ToSession(2, 2*seq+2, chunk, false)
+		}
+		uplink.CloseSession(1, 9, wire.CodeNormal, "")
+		p.far.Downlink(5, 9).NotOwner()
+		if got := p.respond(); got[1] != 4*len(chunk) || got[2] != 0 {
+			t.Errorf("the finished response has %d of %d bytes, and the unfinished one %d", got[1], 4*len(chunk), got[2])
+		}
+	})
 }
 
 func TestReplyToAResponsesCloseSharesTheNextWrite(t *testing.T) {
-	p := newRequestPair(t)
-	first := p.open(1)
-	p.far.Uplink(5, 9).CloseSession(1, 1, wire.CodeNormal, "")
-	p.respond()
-	p.near.Downlink(5, 9).Close(first, 1, wire.CodeNormal)
-	p.near.Flush()
-	second := p.open(2)
-	if p.down.sends != 2 || len(p.far.chans.m) != 1 {
-		t.Errorf("two requests took %d writes, and left %d channels", p.down.sends, len(p.far.chans.m))
-	}
-	p.near.Downlink(5, 9).Close(second, 1, wire.CodeGoingAway)
-	if p.near.Flush(); p.down.sends != 3 {
-		t.Error("a cancellation was not written at once")
-	}
+	withInlineFlushes(t, func(t *testing.T) {
+		p := newRequestPair(t)
+		first := p.open(1)
+		p.far.Uplink(5, 9).CloseSession(1, 1, wire.CodeNormal, "")
+		p.respond()
+		p.near.Downlink(5, 9).Close(first, 1, wire.CodeNormal)
+		p.near.Flush()
+		second := p.open(2)
+		if p.down.sends != 2 || len(p.far.chans.m) != 1 {
+			t.Errorf("two requests took %d writes, and left %d channels", p.down.sends, len(p.far.chans.m))
+		}
+		p.near.Downlink(5, 9).Close(second, 1, wire.CodeGoingAway)
+		if p.near.Flush(); p.down.sends != 3 {
+			t.Error("a cancellation was not written at once")
+		}
+	})
 }
