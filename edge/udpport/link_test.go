@@ -7,7 +7,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -60,13 +59,6 @@ func (e *lossyConn) Read(p []byte) (int, error) {
 	case <-e.closed:
 		return 0, io.EOF
 	}
-}
-
-// inFakeTime runs f in a synctest bubble with GOMAXPROCS set to 1. The race detector crashes if a bubble's timers run in
-// parallel (golang/go#78156).
-func inFakeTime(t *testing.T, f func(t *testing.T)) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, f)
 }
 
 // dropOutOfOrder returns a filter that simulates a client without a reordering buffer. The filter replaces out-of-order
@@ -165,7 +157,7 @@ func exchange(t *testing.T, a, b *Stream, size int) {
 }
 
 func TestLossDelaysNoLaterUnreliableMessage(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(1)
 		near.lossRate, far.lossRate = .05, .05
 		a, b := startNodeStream(near), startClientStream(far)
@@ -214,7 +206,7 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := range uint64(5) {
-				inFakeTime(t, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
 					near, far := newLossyPath(seed)
 					near.lossRate, far.lossRate, near.jitter, far.jitter = c.lossy, c.lossy, c.jitter, c.jitter
 					if c.forgets {
@@ -238,7 +230,7 @@ func TestStreamIsCompleteAndInOrder(t *testing.T) {
 }
 
 func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(1)
 		s := startNodeStream(near)
 		go func() { // the peer sends datagrams but never acknowledges the stream
@@ -259,7 +251,7 @@ func TestPeerThatAcknowledgesNothingIsClosed(t *testing.T) {
 }
 
 func TestWriterWaitsForASlowReader(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(1)
 		a, b := startNodeStream(near), startClientStream(far)
 		defer a.Close()
@@ -279,7 +271,7 @@ func TestWriterWaitsForASlowReader(t *testing.T) {
 }
 
 func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(3)
 		near.lossRate = .3
 		a, b := startNodeStream(near), startClientStream(far)
@@ -300,7 +292,7 @@ func TestLastBytesArriveBeforeTheEnd(t *testing.T) {
 
 // pipe.Conn.CloseAfterFlush must keep the stream open until the peer has received all bytes.
 func TestCloseWaitsForBytesOnTheWay(t *testing.T) {
-	inFakeTime(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		near, far := newLossyPath(1)
 		a, b := startNodeStream(near), startClientStream(far)
 		defer b.Close()
