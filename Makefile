@@ -137,7 +137,7 @@ compile-race:
 	CGO_ENABLED=1 go list $(RACE) -tags e2e -test -export $(RACE_PACKAGES) >/dev/null
 
 # With more than one processor, Go's race detector crashes when two goroutines of a synctest bubble receive from due timers at
-# once (https://go.dev/issue/78156).
+# once (https://go.dev/issue/78156). Drop -cpu when Go has fixed that.
 RACE_TEST = $(LOGGED) env CGO_ENABLED=1 $(GO_TEST) -p 3 -cpu 1 $(RACE) -exec 'env CGO_ENABLED=0 $(RACE_ENV)'
 
 race: ## run the tests of the data plane and the Go SDK with the race detector

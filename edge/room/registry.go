@@ -20,7 +20,7 @@ const (
 	// other apps.
 	maxPlacements = 64
 	// waitersPerTurn is how many held clients send a heartbeat, or continue, in one turn of the run queue. It exceeds
-	// the number of readers that the poller starts, because each of those may become a held client.
+	// wakeBatch of package pipe, because each reader that the poller starts may become a held client.
 	waitersPerTurn = 256
 	maxDenied      = 100_000
 	burstSeconds   = 4

@@ -14,7 +14,8 @@ const canPoll = true
 
 // wakeBatch is how many readers the poller starts before it lets them run. An overloaded node's backlog thus waits in the kernel.
 // As goroutines, it would run ahead of Raft's heartbeats and of the calls that show the node to be alive. With too few, the
-// clients' heartbeats wait for seconds behind the links and tunnels, whose readers have no such limit.
+// clients' heartbeats wait for seconds behind the links and tunnels, whose readers have no such limit. Keep it below waitersPerTurn
+// of package room.
 const wakeBatch = 192
 
 // poller is an edge-triggered epoll instance. The runtime's own poller watches it, so waiting occupies no thread. Its calls never
