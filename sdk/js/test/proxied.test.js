@@ -35,7 +35,9 @@ async function useProxy(t, variable, port, status = 200) {
   const proxy = await listen(t, http.createServer().on("connect", (request, socket) => {
     asked.push(request.url);
     socket.on("error", () => {}).write(`HTTP/1.1 ${status} Status\r\n\r\n`);
-    if (status === 200) socket.pipe(net.connect(port, "127.0.0.1").on("error", () => {})).pipe(socket);
+    if (status !== 200) return;
+    const target = net.connect(port, "127.0.0.1").on("error", () => {});
+    socket.on("close", () => target.destroy()).pipe(target).pipe(socket);
   }));
   setVariables(t, { [variable]: `127.0.0.1:${proxy}`, no_proxy: "other.test" });
   return asked;
