@@ -27,6 +27,8 @@ type State struct {
 	Requests []Request
 	// Alarm is the room's alarm. SDKs of version 0.2.0 cannot open a state that has one.
 	Alarm Alarm
+	// Connected lists the players who were connected at the commit. It is nil if they are unknown, or more than [MaxConnected].
+	Connected []Player
 }
 
 // Message identifies one message of a client.
@@ -68,7 +70,7 @@ func (s State) check() error {
 		return errors.New("the alarm has an invalid time")
 	}
 	size := headerSize + 2*4 + s.sectionsSize() + len(s.Content) + sha256.Size
-	for _, m := range slices.Concat(s.Handled, s.Failed) {
+	for _, m := range slices.Concat(s.Handled, s.failedWithConnected(0)) {
 		if size += messageSize + len(m.User); len(m.User) > math.MaxUint16 {
 			return errors.New("a user ID exceeds 65,535 bytes")
 		}
@@ -88,7 +90,7 @@ func (r record) encode() []byte {
 	b = append(append(b, version...), r.kind)
 	b = binary.BigEndian.AppendUint64(b, uint64(r.epoch))
 	b = binary.BigEndian.AppendUint64(b, r.base)
-	for _, list := range [][]Message{r.state.Handled, r.state.Failed} {
+	for _, list := range [][]Message{r.state.Handled, r.state.failedWithConnected(r.epoch)} {
 		b = binary.BigEndian.AppendUint32(b, uint32(len(list)))
 		for _, m := range list {
 			b = binary.BigEndian.AppendUint64(append(b, m.Client[:]...), m.Seq)
@@ -119,6 +121,7 @@ func decodeRecord(data []byte) (r record, err error) {
 			*list = append(*list, Message{Client: wire.ClientID(in.Fixed(16)), Seq: in.U64(), User: string(in.Field16())})
 		}
 	}
+	r.state.cutConnected(r.epoch)
 	if version == magicSections {
 		err = r.state.readSections(&in)
 	}

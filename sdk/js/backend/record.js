@@ -14,6 +14,26 @@ const MAGIC = "TRS1";
 /** The magic of a record with sections, and their tags. */
 const MAGIC_SECTIONS = "TRS2", REQUESTS = 1, ALARM = 2;
 const HEADER_SIZE = 21, MESSAGE_SIZE = 26, ALARM_SIZE = 9, CHECKSUM_SIZE = 32;
+/**
+ * The connected players are an extra entry of the failed messages, where it matches no message. An SDK of version 0.3.0 copies that
+ * entry into its own commits, so the entry names the epoch for which it holds.
+ */
+const CONNECTED_CLIENT = Buffer.from("connected player").toString("hex"), MAX_CONNECTED = 4000;
+
+/** @param {bigint} epoch */
+const connectedPrefix = (epoch) => CONNECTED_CLIENT + epoch.toString(16).padStart(16, "0");
+
+/** @param {string[] | undefined} connected @param {bigint} epoch @returns {Message[]} */
+function encodeConnected(connected, epoch) {
+  return connected && connected.length <= MAX_CONNECTED ? [{ client: connectedPrefix(epoch) + connected.join(""), seq: 0 }] : [];
+}
+
+/** Removes the extra entry from the list, and returns its players unless it belongs to another epoch. @param {Message[]} failed @param {bigint} epoch */
+function cutConnected(failed, epoch) {
+  const at = failed.findIndex(({ client, seq }) => !seq && client.startsWith(CONNECTED_CLIENT)), prefix = connectedPrefix(epoch);
+  const entry = at < 0 ? "" : failed.splice(at, 1)[0].client;
+  return entry.startsWith(prefix) ? [...entry.slice(prefix.length).match(/.{16}/g) ?? []] : undefined;
+}
 
 /** @param {Uint8Array} bytes */
 const checksum = (bytes) => createHash("sha256").update(bytes).digest();
@@ -44,7 +64,7 @@ function encodeSection(tag, bytes) {
 }
 
 /** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-export function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [], requests, alarm }) {
+export function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), handled = [], failed = [], requests, alarm, connected }) {
   const sections = [...encodeSection(REQUESTS, requests), ...encodeSection(ALARM, alarm && encodeAlarm(alarm))];
   const header = Buffer.alloc(HEADER_SIZE, sections.length ? MAGIC_SECTIONS : MAGIC);
   /** @type {Buffer[]} */
@@ -52,7 +72,7 @@ export function encodeRecord(kind, epoch, base, { content = Buffer.alloc(0), han
   header[4] = kind;
   header.writeBigUInt64BE(epoch, 5);
   header.writeBigUInt64BE(BigInt(base), 13);
-  for (const list of [handled, failed]) {
+  for (const list of [handled, [...failed, ...encodeConnected(connected, epoch)]]) {
     const count = Buffer.alloc(4);
     count.writeUInt32BE(list.length);
     parts.push(count);
@@ -101,6 +121,7 @@ export function decodeRecord(data, folder) {
     else if (!(alarm = decodeAlarm(section))) return;
   }
   if (at > body.length || kind !== SEAL && kind !== STATE) return;
-  const state = { content: body.subarray(at), handled: lists[0], failed: lists[1], ...requests && { requests }, ...alarm && { alarm } };
-  return { kind, epoch: body.readBigUInt64BE(5), base: Number(body.readBigUInt64BE(13)), state };
+  const epoch = body.readBigUInt64BE(5), [handled, failed] = lists, connected = cutConnected(failed, epoch);
+  const state = { content: body.subarray(at), handled, failed, ...requests && { requests }, ...alarm && { alarm }, ...connected && { connected } };
+  return { kind, epoch, base: Number(body.readBigUInt64BE(13)), state };
 }

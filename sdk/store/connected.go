@@ -1,0 +1,51 @@
+package store
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/wire"
+	"github.com/trunkline-edge/trunkline/wire/unpack"
+)
+
+// This file encodes State.Connected as an extra entry of the failed messages, where it matches no message. An SDK of version 0.3.0
+// copies that entry into its own commits, so the entry names the epoch for which it holds.
+
+// Player is a hash that identifies a user, or a client without a user.
+type Player [8]byte
+
+// MaxConnected is the limit for State.Connected.
+const MaxConnected = 4000
+
+// connectedClient is the client ID of the extra entry.
+var connectedClient = wire.ClientID([]byte("connected player"))
+
+func (s State) failedWithConnected(epoch wire.Epoch) []Message {
+	if s.Connected == nil || len(s.Connected) > MaxConnected {
+		return s.Failed
+	}
+	list := binary.BigEndian.AppendUint64(nil, uint64(epoch))
+	for _, player := range s.Connected {
+		list = append(list, player[:]...)
+	}
+	return append(slices.Clip(s.Failed), Message{Client: connectedClient, User: hex.EncodeToString(list)})
+}
+
+// cutConnected moves the extra entry of a decoded state to its own field, or drops it if it belongs to another epoch.
+func (s *State) cutConnected(epoch wire.Epoch) {
+	i := slices.IndexFunc(s.Failed, func(m Message) bool { return m.Client == connectedClient && m.Seq == 0 })
+	if i < 0 {
+		return
+	}
+	list, err := hex.DecodeString(s.Failed[i].User)
+	s.Failed = slices.Delete(s.Failed, i, i+1)
+	in := unpack.Reader{Rest: list}
+	if err != nil || wire.Epoch(in.U64()) != epoch || in.Failed {
+		return
+	}
+	s.Connected = []Player{}
+	for len(in.Rest) >= len(Player{}) {
+		s.Connected = append(s.Connected, Player(in.Fixed(uint64(len(Player{})))))
+	}
+}
