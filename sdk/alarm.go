@@ -79,6 +79,8 @@ type roomAlarm struct {
 	frozen  bool        // the room's last commit has begun
 	posted  bool        // an evAlarm is in the inbox
 	timer   *time.Timer
+
+	ranAt uint64 // the number of the change that the handler has last made; owned by the room's worker
 }
 
 func (a *roomAlarm) get() store.Alarm {
@@ -133,8 +135,8 @@ func (a *roomAlarm) countCrashes(crashes uint8) {
 	}
 	r.mu.Unlock()
 	if isStored {
-		r.stored.dirty = true
-		r.stored.saveWithRetries()
+		r.stored.markChanged()
+		r.commits.saveWithRetries()
 		a.logFailure(crashed, crashes, errCrashed)
 	}
 }
@@ -155,9 +157,9 @@ func retryPause(retries int) time.Duration { return firstAlarmRetry << (retries 
 func (a *roomAlarm) logFailure(failed store.Alarm, runs uint8, cause error) {
 	st, retries := a.room.stored, int(failed.Retries)+int(runs)
 	if retries > maxAlarmRetries {
-		st.log.Error("dropping an alarm whose handler keeps failing", "room", st.id, "runs", retries, "err", cause)
+		st.log.Error("dropping an alarm whose handler keeps failing", "room", a.room.id, "runs", retries, "err", cause)
 	} else {
-		st.log.Warn("an alarm's handler has failed, retrying", "room", st.id, "in", retryPause(retries), "err", cause)
+		st.log.Warn("an alarm's handler has failed, retrying", "room", a.room.id, "in", retryPause(retries), "err", cause)
 	}
 }
 
@@ -168,8 +170,8 @@ func (a *roomAlarm) committed(alarm store.Alarm) {
 	if alarm != a.saved {
 		a.saved = alarm
 		a.reminder.report(alarm.Time)
-		a.schedule()
 	}
+	a.schedule() // an alarm that is due may have waited for this commit
 }
 
 // freeze rejects further changes, so that the room's last commit has the final alarm. It runs on the room's worker.
@@ -177,8 +179,8 @@ func (a *roomAlarm) freeze() {
 	a.room.mu.Lock()
 	defer a.room.mu.Unlock()
 	a.frozen = true
-	if st := a.room.stored; st != nil && (a.current != a.saved || a.room.deleting.Load()) {
-		st.dirty = true
+	if st := a.room.stored; st != nil && (a.current != st.latest.state.Alarm || a.room.deleting.Load()) {
+		st.markChanged()
 	}
 }
 
@@ -228,40 +230,44 @@ func (a *roomAlarm) schedule() {
 
 // update runs on the room's worker after the alarm has changed or become due.
 func (a *roomAlarm) update() {
-	r := a.room
+	r, st := a.room, a.room.stored
 	r.mu.Lock()
 	a.posted = false
-	changed, due := a.current != a.saved, a.canRun() && a.left() <= 0
+	changed, due, ready := a.current != st.latest.state.Alarm, a.canRun() && a.left() <= 0, a.isReady()
 	// A backend that stops cannot get a reminder any more, so the first alarm does not wait for a scheduled commit.
 	first := changed && a.canRun() && a.reminder.state == reminderNone
+	stored := a.saved.Time
 	if !due {
 		a.schedule()
 	}
 	r.mu.Unlock()
 	if changed {
-		r.stored.dirty = true
+		st.markChanged()
 	}
-	if due || first { // a handler that fails must not take earlier changes with it
-		r.stored.saveWithRetries()
-		r.requests.commit()
-		r.sendAcks()
+	if due || first {
+		r.commits.hurry()
 	}
-	if !due || r.stored.isAbandoned() {
+	if !ready || st.secure() == nil { // a handler that fails must not take earlier changes with it
 		return
 	}
-	r.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(a.get().Time))
-	if r.b.lease.Wait(r.ctx.Done()) {
+	r.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
+	if r.awaitLease() == phaseActive {
 		a.run()
 	}
 }
 
-// take unsets a committed alarm that is due. Any other alarm is scheduled again, at the latest by its commit.
+// isReady reports whether the alarm is due, and whether the store knows that, so that a crash counts as a failed run. The next run
+// also waits for the commit of the last one. The caller is the room's worker, and holds room.mu.
+func (a *roomAlarm) isReady() bool {
+	isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()
+	return a.canRun() && a.left() <= 0 && isStored && a.ranAt <= a.room.stored.saved
+}
+
+// take unsets an alarm that is ready. Any other alarm is scheduled again, at the latest by its commit.
 func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
 	a.room.mu.Lock()
 	defer a.room.mu.Unlock()
-	if !a.canRun() || a.current != a.saved {
-		return alarm, false
-	} else if a.left() > 0 {
+	if !a.isReady() {
 		a.schedule()
 		return alarm, false
 	}
@@ -269,36 +275,26 @@ func (a *roomAlarm) take() (alarm store.Alarm, ok bool) {
 	return alarm, true
 }
 
-// run calls the handler, and commits its changes together with the end of the alarm.
+// run calls the handler. One checkpoint holds its changes and the end of the alarm.
 func (a *roomAlarm) run() {
 	r, st := a.room, a.room.stored
 	alarm, ok := a.take()
 	if !ok {
 		return
 	}
-	err := r.callHandler("Alarm", func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
-	if err == nil {
-		st.differs = true // the handler may have set the same time again
-		if st.saveWithRetries(); !st.abandoned {
+	err := r.callHandler("Alarm", nil, func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
+	if err == nil || errors.Is(err, errSurvived) || !errors.Is(err, errPanic) && r.goesOnAfter(Failure{Handler: "Alarm", Err: err}) {
+		st.requireWrite() // the handler may have set the same time again
+		a.ranAt = st.changes
+		if r.deleting.Load() {
 			return
 		}
-		err = errAbandoned // Save has panicked, and would do so after every run
+		if err = st.takeCheckpoint(); !st.abandoned { // after a panic, Save would fail every run
+			return
+		}
 	}
-	st.abandoned = true
-	a.putOff(alarm, err)
+	st.abandon()
+	st.amend().Alarm = nextTry(alarm, 1)
+	a.logFailure(alarm, 1, err)
 	r.releaseAfterPanic()
-}
-
-// putOff commits the content from before a failed run, with the alarm's next try.
-func (a *roomAlarm) putOff(failed store.Alarm, cause error) {
-	st := a.room.stored
-	state := st.committed
-	state.Alarm = nextTry(failed, 1)
-	switch err := st.commit(state); {
-	case errors.Is(err, store.ErrFenced): // the room's next backend has the alarm
-	case err != nil:
-		st.log.Warn("cannot record a failed alarm", "room", st.id, "cause", cause, "err", err)
-	default:
-		a.logFailure(failed, 1, cause)
-	}
 }

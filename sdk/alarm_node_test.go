@@ -81,8 +81,9 @@ type alarmFixture struct {
 	stored     string      // the last commit in the log
 	silent     atomic.Bool // the node does not answer AlarmHold
 	savePanics atomic.Bool
-	failing    atomic.Bool // Create fails
-	unknown    atomic.Bool // Create fails after it has written the file
+	failing    atomic.Bool  // Create fails
+	commitTime atomic.Int64 // how long the store takes to create a file
+	unknown    atomic.Bool  // Create fails after it has written the file
 
 	// Set while the backend is idle, and no timer is about to call them.
 	onLoad, onSave func(*Room)
@@ -118,6 +119,7 @@ func (f *alarmFixture) Write(line []byte) (int, error) {
 
 // Create logs what the store's next opener would find, if that changes.
 func (f *alarmFixture) Create(ctx context.Context, folder, name string, data []byte) error {
+	time.Sleep(time.Duration(f.commitTime.Load()))
 	if f.failing.Load() {
 		return errors.New("disk full")
 	} else if err := f.memoryBucket.Create(ctx, folder, name, data); err != nil || folder == "store" {

@@ -37,7 +37,7 @@ func TestAlarmIsCommittedOnlyAfterItsHold(t *testing.T) {
 func TestWaitForTheHoldEndsWithTheRoom(t *testing.T) {
 	for name, end := range map[string]func(f *alarmFixture){
 		"eviction": func(f *alarmFixture) { f.tun.Downlink(2, 1).NotOwner(); f.tun.Flush() },
-		"shutdown": func(f *alarmFixture) { _ = f.stop(); f.expect(t, "leaving") },
+		"shutdown": func(f *alarmFixture) { _ = f.stop(); f.expect(t, "leaving", "hold") },
 	} {
 		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
 			f.silent.Store(true)
@@ -105,10 +105,10 @@ func TestAlarmsInThePastLetMessagesThrough(t *testing.T) {
 			}
 			return r.SetAlarm(time.Unix(-5, 0))
 		}
+		f.commitTime.Store(int64(10 * msec))
 		testenv.Check(t, f.room.Load().SetAlarm(time.Unix(-5, 0)))
-		f.until(2*sec, `commit "" 1970`, "alarm at 1s, retries 0, unset true", `commit "!" 1970`,
-			"alarm at 1.001s, retries 0, unset true", `commit "!!" 1970`, `commit "!!a" 1970`,
-			"alarm at 1.001s, retries 0, unset true", `commit "!!a!" none`, "acked 1 2")
+		f.until(2*sec, `commit "" 1970`, "alarm at 1.01s, retries 0, unset true", `commit "!" 1970`,
+			"alarm at 1.021s, retries 0, unset true", `commit "!a" 1970`, "acked 1 2", `commit "!a!" none`)
 	})
 }
 
@@ -181,6 +181,7 @@ func TestRoomDoesNotRestAfterAnUnknownCommit(t *testing.T) {
 		say("1h")
 		f.until(1500*msec, `commit "" 1h0m0s`)
 		f.savePanics.Store(true)
+		say("x")
 		f.until(time.Minute, "released")
 	})
 }

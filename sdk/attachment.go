@@ -75,10 +75,12 @@ func (att *attachment) serve(ctx context.Context) error {
 	return err
 }
 
-// controlLoop handles flush requests, shutdown and the RejoinWait timeout.
+// controlLoop handles flush requests, shutdown, and the timeouts for sessions to resume.
 func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 	rejoin := time.NewTimer(att.b.cfg.RejoinWait)
 	defer rejoin.Stop()
+	resume := time.NewTimer(resumeTime)
+	defer resume.Stop()
 	done := ctx.Done()
 	for {
 		select {
@@ -90,23 +92,27 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			att.tun.IgnoreGrants(true)
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
+			awaitCommits := att.b.commitRooms()
 			att.finishRequests(finishTimeout, true)
+			awaitCommits()
 			att.b.restRooms()
 			att.tun.Close("going_away")
 		case <-att.flushRequests:
 			// Yield first, so that other rooms can buffer their output and share this write.
 			runtime.Gosched()
 			att.tun.Flush()
+		case <-resume.C:
+			att.postToAll((*Room).disconnectMissing)
 		case <-rejoin.C:
-			att.expireSessions()
+			att.postToAll((*Room).expireSessions)
 		}
 	}
 }
 
-// expireSessions tells each room to end the sessions that have not resumed on this tunnel.
-func (att *attachment) expireSessions() {
+// postToAll lets the worker of each room call f.
+func (att *attachment) postToAll(f func(*Room, *attachment)) {
 	for _, r := range att.b.allRooms() {
-		r.post(event{kind: evExpireSessions, att: att})
+		r.post(event{kind: evTask, do: func() { f(r, att) }})
 	}
 }
 

@@ -95,11 +95,8 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Keep < 0 || cfg.Keep > maxKeep {
 		return nil, fmt.Errorf("sdk: BackendConfig.Keep must be between 0 and 32 MiB, got %d bytes", cfg.Keep)
 	}
-	if cfg.Store != nil && h.Save == nil {
-		return nil, errors.New("sdk: BackendConfig.Store is set without Handlers.Save; add the handler")
-	}
-	if cfg.ReleaseAfter < 0 || cfg.ReleaseAfter > 0 && cfg.Store == nil {
-		return nil, fmt.Errorf("sdk: BackendConfig.ReleaseAfter needs a Store and must not be negative, got %v", cfg.ReleaseAfter)
+	if err := cfg.checkStoreOptions(&h); err != nil {
+		return nil, err
 	}
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)

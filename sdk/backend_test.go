@@ -193,7 +193,7 @@ func TestTunnelBreakStopsEverythingAndKeepsRooms(t *testing.T) {
 	l.Data(u2, 2, []byte("handled now"), false)
 	again.Flush()
 	j.expect(t, "message u handled now")
-	b.findRoom(2, 1).attachment().expireSessions() // simulates the end of RejoinWait
+	b.findRoom(2, 1).attachment().postToAll((*Room).expireSessions) // simulates the end of RejoinWait
 	j.expect(t, "leave 2 v")
 	c.awaitLine(t, "gap 1")
 	c.awaitLine(t, "acked 1 2")

@@ -5,24 +5,24 @@ import "slices"
 type eventKind uint8
 
 const (
-	evNew            eventKind = iota // a user created the room
-	evLoad                            // the room must be loaded
-	evOpen                            // a session joins or resumes
-	evData                            // a reliable message arrived
-	evUnreliable                      // an unreliable message arrived
-	evClose                           // a session ends
-	evExpireSessions                  // RejoinWait has expired
-	evExpireSession                   // a client that lost its connection was closed, or its RejoinWait has expired
-	evRepeat                          // a client lacks messages
-	evDo                              // Do was called
-	evMove                            // the node asks the backend to save and release the room
-	evSave                            // a scheduled commit is due
-	evRelease                         // Release was called for a stored room
-	evCommit                          // a detached response waits for a commit
-	evRequest                         // an HTTP request has arrived with its body
-	evUnused                          // the room may have no use any more
-	evAlarm                           // the alarm has changed or is due
-	evGone                            // the room was evicted
+	evNew           eventKind = iota // a user created the room
+	evLoad                           // the room must be loaded
+	evOpen                           // a session joins or resumes
+	evData                           // a reliable message arrived
+	evUnreliable                     // an unreliable message arrived
+	evClose                          // a session ends
+	evExpireSession                  // a client that lost its connection was closed, or its RejoinWait has expired
+	evRepeat                         // a client lacks messages
+	evDo                             // Do was called
+	evMove                           // the node asks the backend to save and release the room
+	evTask                           // a timer of the SDK has work for the room
+	evSave                           // a commit is due or has ended
+	evRelease                        // Release was called for a stored room
+	evCommit                         // a detached response waits for a commit
+	evRequest                        // an HTTP request has arrived with its body
+	evUnused                         // the room may have no use any more
+	evAlarm                          // the alarm has changed or is due
+	evGone                           // the room was evicted
 )
 
 // event is one entry of a room's inbox. Its payload is batch.arena[from:to].
@@ -37,7 +37,7 @@ type event struct {
 	seq         uint64
 	from, to    int
 	user        string
-	do          func()     // evDo: the function to run
+	do          func()     // evDo, evTask: the function to run
 	done        chan error // evDo: receives the result
 }
 

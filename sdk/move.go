@@ -81,7 +81,7 @@ func (r *Room) reportUnsaved() {
 // saveForMove commits a stored room. Without a store it only calls Handlers.Save, which then stores the content itself.
 func (r *Room) saveForMove() (err error) {
 	if r.stored != nil {
-		return r.stored.save()
+		return r.commits.save()
 	}
 	if r.b.handlers.Save != nil {
 		_, err = r.callSave()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"runtime/debug"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -94,7 +95,7 @@ func (q *request) run() {
 	case r.stored == nil && q.has(wire.RequestRepeated):
 		q.response.fail(http.StatusBadGateway, "the room's backend has failed, and has no store to tell whether it handled the request")
 	case !q.handleOnce():
-		q.response.fail(http.StatusInternalServerError, "the room's handler has failed")
+		q.response.fail(http.StatusInternalServerError, handlerFailed)
 		if r.stored != nil {
 			q.respond()
 			r.stored.skipDelay = true // no one repeats the request
@@ -105,7 +106,10 @@ func (q *request) run() {
 	r.requests.respondAfterCommit(q)
 }
 
-// handleOnce calls the handler, or replays the response to an earlier request with the same key. It returns false after a panic.
+const handlerFailed = "the room's handler has failed"
+
+// handleOnce calls the handler, or replays the response to an earlier request with the same key. It returns false after a panic
+// that Handlers.Error has not excused.
 func (q *request) handleOnce() bool {
 	r, w := q.room, &q.response
 	entry, keyed := q.keyEntry()
@@ -117,19 +121,23 @@ func (q *request) handleOnce() bool {
 		}
 	}
 	q.mayDetach.Store(true)
-	err := r.callHandler("Request", q.callHandler)
+	err := r.callHandler("Request", nil, q.callHandler)
 	q.mayDetach.Store(false)
-	if err != nil {
+	switch {
+	case errors.Is(err, errPanic):
 		q.detached = nil
 		return false
-	}
-	if q.aborted {
+	case err != nil:
+		q.detached = nil
+		w.fail(http.StatusInternalServerError, handlerFailed)
+	case q.aborted:
 		q.detached = nil
 		w.fail(http.StatusInternalServerError, "the room's handler has aborted the request")
-	} else if q.detached == nil {
+	case q.detached == nil:
 		w.complete()
 	}
 	switch undecided := w.status == 0; {
+	case q.has(wire.RequestAnonymous) && err != nil: // the room keeps the changes, so it must keep the key
 	case q.has(wire.RequestAnonymous) && w.status >= http.StatusBadRequest:
 		return true
 	case q.has(wire.RequestAnonymous) && undecided:
@@ -141,7 +149,7 @@ func (q *request) handleOnce() bool {
 	if keyed {
 		q.remember(entry)
 	} else if r.stored != nil && !q.readOnly && w.status != 0 && w.status < http.StatusBadRequest {
-		r.stored.differs = true // only a commit shows that no later backend has changed the room
+		r.stored.requireWrite() // only a commit shows that no later backend has changed the room
 	}
 	return true
 }
@@ -192,8 +200,8 @@ func (q *request) respondDetached() {
 		case p == nil, p == ErrUnhandled, p == http.ErrAbortHandler:
 			q.end(wire.CodeInternal)
 		default:
-			logPanic(q.room, "a detached request", p)
-			w.fail(http.StatusInternalServerError, "the room's handler has failed")
+			(&caughtPanic{p, debug.Stack()}).log(q.room, "a detached request")
+			w.fail(http.StatusInternalServerError, handlerFailed)
 			w.finish()
 		}
 	}()
@@ -237,5 +245,23 @@ func (q *request) awaitCommit() bool {
 		return err == nil
 	case <-q.ctx.Done():
 		return false
+	}
+}
+
+// commitDetached runs on the worker for awaitCommit. It sends an error to done if the room can never commit again.
+func (r *Room) commitDetached(done chan<- error) {
+	if r.stored.unsavedDo.Load() || r.deleting.Load() {
+		r.stored.requireWrite()
+	}
+	r.commits.hurry()
+	r.commits.after(func(saved bool) {
+		if saved {
+			done <- nil
+		} else {
+			done <- errAbandoned
+		}
+	})
+	if !r.inPhase(phaseActive) { // no further commit is scheduled
+		r.commits.saveWithRetries()
 	}
 }

@@ -90,7 +90,7 @@ func (w *responseWriter) replay(earlier *store.Request, fingerprint [16]byte) {
 
 // findKey returns the entry of a key, committed or not, or nil.
 func (st *storedRoom) findKey(key [16]byte) *store.Request {
-	for _, list := range [][]store.Request{st.newKeys, st.committed.Requests} {
+	for _, list := range [][]store.Request{st.newKeys, st.keys} {
 		for i := range list {
 			if list[i].Key == key {
 				return &list[i]
@@ -101,20 +101,13 @@ func (st *storedRoom) findKey(key [16]byte) *store.Request {
 }
 
 func (st *storedRoom) addKey(entry store.Request) {
-	st.newKeys, st.differs = append(st.newKeys, entry), true
-}
-
-// keysToCommit returns the keys and responses that fit into the room's list.
-func (st *storedRoom) keysToCommit() []store.Request {
-	if len(st.newKeys) == 0 {
-		return st.committed.Requests
-	}
-	return addKeys(st.committed.Requests, st.newKeys)
+	st.newKeys, st.checkpointDue = append(st.newKeys, entry), true
+	st.requireWrite()
 }
 
 // recentKeys returns the keys that outlive the room's deletion. Their responses are the room's data, and go with it.
 func (st *storedRoom) recentKeys() (recent []store.Request) {
-	for _, entry := range st.keysToCommit() {
+	for _, entry := range addKeys(st.keys, st.newKeys) {
 		if isRecent(&entry) {
 			entry.Response = nil
 			recent = append(recent, entry)
@@ -143,8 +136,8 @@ func (q *request) forgetKey() {
 	st := q.room.stored
 	_ = q.room.Do(func() { // a room that has left keeps the key
 		if st.isUnchangedSince(q.before) {
-			st.committed.Requests = slices.DeleteFunc(slices.Clone(st.committed.Requests), func(r store.Request) bool { return r.Key == entry.Key })
-			st.differs = true
+			st.keys = slices.DeleteFunc(slices.Clone(st.keys), func(r store.Request) bool { return r.Key == entry.Key })
+			st.requireWrite()
 		}
 	})
 }

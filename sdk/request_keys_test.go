@@ -43,15 +43,15 @@ func TestFullListForgetsTheRightKeys(t *testing.T) {
 		"a full crowd loses its most": {slices.Concat(keysOf(ann, ann, 1, 0), keysOf(crowd, crowd+1022, 16, 0)), keysOf(bob, bob, 16, 0), 4 * maxKeys, testKey(ann, 0), testKey(crowd, 0)},
 		"a grown list shrinks slowly": {slices.Concat(old, keysOf(bob, bob, 9, 0)), keysOf(ann, ann, 1, 0), maxKeys + 8, testKey(bob, 0), old[1].Key},
 	} {
-		st := storedRoom{committed: store.State{Requests: addKeys(c.listed, c.added)}}
-		if size := len(st.committed.Requests); size != c.size || st.findKey(c.kept) == nil || st.findKey(c.dropped) != nil {
+		st := storedRoom{keys: addKeys(c.listed, c.added)}
+		if size := len(st.keys); size != c.size || st.findKey(c.kept) == nil || st.findKey(c.dropped) != nil {
 			t.Errorf("%s: the list has %d keys, with %v and %v", name, size, st.findKey(c.kept), st.findKey(c.dropped))
 		}
 	}
 }
 
 func TestOnlyRecentKeysOutliveTheirRoom(t *testing.T) {
-	st := storedRoom{committed: store.State{Requests: keysOf(1, 1, 1, promptRetry)}, newKeys: keysOf(2, 2, 1, 0)}
+	st := storedRoom{keys: keysOf(1, 1, 1, promptRetry), newKeys: keysOf(2, 2, 1, 0)}
 	st.newKeys[0].Response = []byte("\x00\x00secret")
 	if got := st.recentKeys(); len(got) != 1 || got[0].Key != testKey(2, 0) || got[0].Response != nil {
 		t.Errorf("got %+v", got)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -12,10 +13,8 @@ import (
 )
 
 const (
-	// maxWaitingRequests limits the requests that wait for a room's handler. Further ones get status 503.
+	// maxWaitingRequests limits the requests that wait for a room's handler or for its commit. Further ones get status 503.
 	maxWaitingRequests = 1024
-	// maxCommitDelay is how long a response waits for further handlers to share its commit.
-	maxCommitDelay = 100 * time.Millisecond
 	// finishTimeout is how long a release or a shutdown waits for the responses that have begun.
 	finishTimeout = 3 * time.Second
 	finishPoll    = 5 * time.Millisecond
@@ -31,10 +30,7 @@ type requestSet struct {
 	open    map[*exchange]*request // the requests that have not ended
 	waiting int                    // number of requests in exchangeWaiting
 
-	// Owned by the room's worker.
-	answered   []*request // their responses wait for the commit
-	answeredAt time.Time  // when the first of them was added
-	checkpoint roomCheckpoint
+	uncommitted atomic.Int32 // number of responses that wait for a commit
 }
 
 // openRequest registers a request on the tunnel's reader. Its body follows.
@@ -78,7 +74,7 @@ func (q *request) receiveBody(body []byte) {
 	r := q.room
 	r.mu.Lock()
 	expected := q.state == exchangeOpened
-	queued := expected && r.requests.waiting < maxWaitingRequests
+	queued := expected && r.requests.waiting+int(r.requests.uncommitted.Load()) < maxWaitingRequests
 	if queued {
 		q.state, q.body = exchangeWaiting, bytes.Clone(body)
 		r.requests.waiting++
@@ -143,35 +139,18 @@ func (rs *requestSet) dropAll() {
 	}
 }
 
-// respondAfterCommit lets the response wait for the commit at the end of the inbox's batch.
+// respondAfterCommit sends the response when the room's changes so far are committed. If they never are, the request fails.
 func (rs *requestSet) respondAfterCommit(q *request) {
-	if !rs.room.stored.uncommitted() && len(rs.answered) == 0 {
-		q.respond()
-		return
-	}
-	if rs.answered = append(rs.answered, q); len(rs.answered) == 1 {
-		rs.answeredAt = time.Now()
-	} else if time.Since(rs.answeredAt) > maxCommitDelay {
-		rs.commit()
-	}
-}
-
-// commit saves the room if responses wait for that, and sends them. If the room cannot be saved any more, their requests fail.
-func (rs *requestSet) commit() {
-	if len(rs.answered) == 0 {
-		return
-	}
-	rs.room.stored.saveWithRetries()
-	rescued := rs.checkpoint.finish(rs.room.stored)
-	for i, q := range rs.answered {
-		if rs.room.stored.uncommitted() && i >= rescued {
-			q.end(wire.CodeUndelivered)
-		} else {
+	rs.uncommitted.Add(1)
+	rs.room.commits.hurry()
+	rs.room.commits.after(func(saved bool) {
+		rs.uncommitted.Add(-1)
+		if saved {
 			q.respond()
+		} else {
+			q.end(wire.CodeUndelivered)
 		}
-	}
-	clear(rs.answered)
-	rs.answered = rs.answered[:0]
+	})
 }
 
 // interrupt ends the requests that need no time to finish, or all requests, and reports whether none remains. The node repeats

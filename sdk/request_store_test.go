@@ -149,7 +149,7 @@ func TestKeysAndTheirResponsesAreBounded(t *testing.T) {
 	for i := range maxKeys + 1 {
 		st.addKey(store.Request{Key: key(i), Response: make([]byte, 1024)})
 	}
-	st.committed.Requests, st.newKeys = st.keysToCommit(), nil
+	st.keys, st.newKeys = addKeys(nil, st.newKeys), nil
 	oldestKept := maxKeys + 1 - maxKeptResponses/1024
 	if st.findKey(key(0)) != nil || st.findKey(key(1)) == nil ||
 		st.findKey(key(oldestKept-1)).Response != nil || st.findKey(key(oldestKept)).Response == nil {

@@ -56,15 +56,17 @@ type Room struct {
 	requests requestSet
 	use      roomUse
 	alarm    roomAlarm
+	rejoins  rejoins
 	trace    *roomTrace
 	deleting atomic.Bool // Delete was called
 
 	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 
 	// Owned by the worker that runs the room's handlers.
-	pendingAcks []*Session
+	pendingAcks []pendingAck
 	moving      bool        // the room is released for a move, so it does not rest
 	stored      *storedRoom // nil without a store; the pointer never changes
+	commits     *committer  // the same
 }
 
 func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Room {
@@ -74,12 +76,10 @@ func newRoom(b *Backend, att *attachment, id wire.RoomID, epoch wire.Epoch) *Roo
 	}
 	r.trace.room = r
 	if b.cfg.Store != nil {
-		r.stored = &storedRoom{
-			room: r, unwanted: &r.use.unwanted, bucket: b.store, id: id, epoch: epoch, log: b.cfg.Log,
-			alarm: &r.alarm, deleting: &r.deleting, handled: make(map[clientKey]handledMessage),
-		}
+		r.stored = newStoredRoom(r)
+		r.commits = newCommitter(r.stored, &b.cfg)
 	}
-	r.requests.room, r.use.room, r.alarm.room, r.alarm.reminder.room = r, r, r, r
+	r.requests.room, r.use.room, r.alarm.room, r.alarm.reminder.room, r.rejoins.room = r, r, r, r, r
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if b.cfg.ReleaseAfter > 0 {
 		r.use.start()
@@ -124,7 +124,7 @@ func (r *Room) Context() context.Context { return r.ctx }
 // Do blocks while the backend has no lease, for example while its tunnel is down.
 //
 // If the room has left this backend, Do returns [ErrGone] without running f. If f panics, Do releases the room and returns
-// [ErrGone].
+// [ErrGone], or another error if Handlers.Error lets the room go on.
 func (r *Room) Do(f func()) error {
 	done := make(chan error, 1)
 	if !r.post(event{kind: evDo, do: f, done: done}) {

@@ -1,7 +1,6 @@
 package sdk
 
 import (
-	"context"
 	"errors"
 	"time"
 
@@ -50,18 +49,23 @@ func (r *Room) closeDeleted() {
 	r.att.scheduleFlush()
 }
 
-// delete removes the room from the store, and fences its earlier backends. It does nothing after its first success.
-func (st *storedRoom) delete() error {
-	if st.deleted {
-		st.dirty = false
-		return nil
+// delete removes the room from the store, and fences its earlier backends. No commit may be in flight.
+func (c *committer) delete() error {
+	st := c.st
+	if !st.deleted {
+		if err := st.writer.delete(st.recentKeys()); err != nil {
+			if errors.Is(err, store.ErrFenced) {
+				st.abandon()
+			}
+			return err
+		}
 	}
-	if err := st.write(func(ctx context.Context) error { return st.writer.DeleteKeeping(ctx, st.recentKeys()) }); err != nil {
-		return err
+	st.committed = store.State{}
+	c.succeed(&commit{change: st.changes})
+	if !st.deleted {
+		st.deleted = true
+		st.room.closeDeleted()
 	}
-	st.deleted, st.dirty, st.committed = true, false, store.State{}
-	st.alarm.committed(store.Alarm{})
-	st.room.closeDeleted()
 	return nil
 }
 
@@ -69,16 +73,20 @@ func (st *storedRoom) delete() error {
 const discardAttempts = 3
 
 // discard deletes a room whose creation has failed. Even a commit that has returned an error may have stored it.
-func (st *storedRoom) discard() {
-	if st == nil || st.writer == nil {
+func (c *committer) discard() {
+	if c == nil {
 		return
 	}
-	err := st.delete()
+	_ = c.awaitFlight()
+	if !c.st.writer.opened() {
+		return
+	}
+	err := c.delete()
 	for attempt := 1; attempt < discardAttempts && err != nil && !errors.Is(err, store.ErrFenced); attempt++ {
 		time.Sleep(saveInterval)
-		err = st.delete()
+		err = c.delete()
 	}
 	if err != nil {
-		st.log.Warn("cannot delete a room whose creation has failed", "room", st.id, "err", err)
+		c.st.log.Warn("cannot delete a room whose creation has failed", "room", c.st.room.id, "err", err)
 	}
 }

@@ -2,12 +2,7 @@ package sdk
 
 import (
 	"cmp"
-	"context"
 	"errors"
-	"fmt"
-	"log/slog"
-	"runtime/debug"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -64,7 +59,6 @@ func (r *Room) drainInbox() {
 		<-r.previousFinished
 		r.previousFinished = nil
 	}
-	var last time.Time
 	var att *attachment // outlives r.att, so that output is still flushed after the room detaches
 	for {
 		r.mu.Lock()
@@ -74,24 +68,7 @@ func (r *Room) drainInbox() {
 		if !ok {
 			break
 		}
-		now := lease.Now()
-		last = cmp.Or(last, now)
-		for i := range b.events {
-			e := &b.events[i]
-			if !r.b.lease.HeldAt(now) {
-				r.awaitLease()
-			}
-			r.requests.prepare(e)
-			r.handleEvent(e, b.arena[e.from:e.to:e.to])
-			r.trace.end()
-			if now = lease.Now(); now.Sub(last) > flushAfter {
-				last = now
-				r.sendAcks()
-			}
-		}
-		r.requests.commit()
-		r.stored.saveBatch(len(r.pendingAcks) > 0)
-		r.sendAcks()
+		r.handleBatch(b)
 		r.inbox.recycle(b)
 	}
 	r.trace.expire()
@@ -100,13 +77,57 @@ func (r *Room) drainInbox() {
 	}
 }
 
+// handleBatch runs the handlers of some events, which then share their acknowledgements and their commit.
+func (r *Room) handleBatch(b batch) {
+	now := lease.Now()
+	ackedAt, advancedAt := now, now
+	for i := range b.events {
+		e := &b.events[i]
+		if r.commits.pauseIfStalled(now) || !r.b.lease.HeldAt(now) {
+			r.awaitLease()
+		}
+		r.prepare(e)
+		r.handleEvent(e, b.arena[e.from:e.to:e.to])
+		r.trace.end()
+		if now = lease.Now(); now.Sub(ackedAt) > flushAfter {
+			ackedAt = now
+			r.sendAcks()
+		}
+		if now.Sub(advancedAt) > maxCommitDelay {
+			r.commits.advance()
+			now = lease.Now()
+			advancedAt = now
+		}
+	}
+	r.sendAcks()
+	r.commits.advance()
+}
+
+// prepare takes a checkpoint if the next event follows a keyed request, which no failed handler may undo, or is one.
+func (r *Room) prepare(next *event) {
+	switch {
+	case r.stored == nil:
+		return
+	case next.kind == evRequest && next.request.hasKey():
+		next.request.before = r.stored.secure()
+	case r.stored.checkpointDue:
+		r.stored.secure()
+	default:
+		return
+	}
+	r.awaitLease()
+}
+
 // awaitLease blocks the room's worker until the backend has a lease or the room is leaving, and returns the room's phase. Any wait
 // may outlast the lease or the room, so a call must separate each wait from the next handler.
 func (r *Room) awaitLease() phase {
-	if !r.b.lease.Held() {
-		r.requests.commit()
+	for extended := r.b.lease.Expired(); extended != nil && r.ctx.Err() == nil; extended = r.b.lease.Expired() {
 		r.sendAcks()
-		r.b.lease.Wait(r.ctx.Done())
+		select {
+		case <-extended:
+		case <-r.commits.advancePaused():
+		case <-r.ctx.Done():
+		}
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,8 +150,6 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		}
 	case evClose:
 		e.session.handleClose(e)
-	case evExpireSessions:
-		r.expireSessions(e.att)
 	case evExpireSession:
 		e.session.remove(func() bool { return e.session.binds != e.seq })
 	case evRepeat:
@@ -145,12 +164,13 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 		e.done <- r.handleDo(e.do)
 	case evMove:
 		r.handleMove(e.att)
-	case evSave:
-		r.stored.saveScheduled()
+	case evTask:
+		e.do()
+	case evSave: // the batch ends with a call of committer.advance
 	case evRelease:
 		r.handleRelease(e.att)
 	case evCommit:
-		e.done <- r.stored.confirm()
+		r.commitDetached(e.done)
 	case evGone:
 		r.handleGone(e.initialized)
 	}
@@ -159,8 +179,7 @@ func (r *Room) handleEvent(e *event, payload []byte) {
 // handleRelease notifies the node after the last commit and response, because the node repeats every request that is still open.
 func (r *Room) handleRelease(att *attachment) {
 	r.alarm.freeze()
-	r.stored.saveWithRetries()
-	r.requests.commit()
+	r.commits.saveWithRetries()
 	r.sendAcks()
 	if r.stored == nil && r.deleting.Load() {
 		r.closeDeleted()
@@ -198,6 +217,7 @@ func (r *Room) initialize(e *event, data []byte) {
 		})
 		if accepted {
 			r.use.unborn = false
+			r.rejoins.start(e.kind == evLoad)
 			r.alarm.start()
 		} else { // the tunnel has closed, or the room was evicted meanwhile
 			r.callGone()
@@ -243,7 +263,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		return errLeft
 	}
 	r.use.unborn = !loading && r.stored.content() == nil
-	err := r.callHandler(handlerName, func() error {
+	err := r.callVital(handlerName, func() error {
 		switch {
 		case loading && h.Load != nil:
 			return h.Load(r)
@@ -259,7 +279,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		r.callGone()
 		return errLeft
 	}
-	if err := r.stored.save(); err != nil {
+	if err := r.commits.save(); err != nil {
 		r.callGone()
 		return r.stored.failStart(err)
 	}
@@ -280,14 +300,15 @@ func (r *Room) restore(loading bool) error {
 		return err
 	}
 	if r.use.byWake && st.content() == nil {
-		if err := st.delete(); err != nil { // a paused backend may be about to commit the room's first alarm
+		if err := r.commits.delete(); err != nil { // a paused backend may be about to commit the room's first alarm
 			return st.failStart(err)
 		}
 		return errNotStored
 	}
 	if st.content() == nil { // only a prompt retry is meant for the deleted room, and not for its successor
-		st.committed.Requests = st.recentKeys()
+		st.keys = st.recentKeys()
 	}
+	r.rejoins.expect(st.committed)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.name = cmp.Or(st.committed.Name, r.name)
@@ -301,14 +322,13 @@ func (r *Room) handleDo(f func()) error {
 	if !r.inPhase(phaseActive) {
 		return ErrGone
 	}
-	if r.stored != nil {
-		r.stored.unsavedDo.Store(true)
-	}
-	if err := r.callHandler("Do", func() error { f(); return nil }); err != nil {
+	r.stored.beginDo()
+	err := r.callHandler("Do", nil, func() error { f(); return nil })
+	if errors.Is(err, errPanic) {
 		r.releaseAfterPanic()
 		return ErrGone
 	}
-	return nil
+	return err
 }
 
 // returnCredit returns the flow control credit for an n-byte message to the node, even if the room has ended.
@@ -322,60 +342,16 @@ func (r *Room) returnCredit(att *attachment, n int) {
 	}
 }
 
-// sendAcks sends one cumulative acknowledgement to each session in r.pendingAcks. A stored room must commit first.
-func (r *Room) sendAcks() {
-	if len(r.pendingAcks) == 0 || r.stored.uncommitted() {
-		return
-	}
-	r.mu.Lock()
-	for i, s := range r.pendingAcks {
-		if s.unacked = false; s.att == r.att && r.att != nil && !s.left {
-			s.sendLost()
-			s.lastAcked.Store(s.lastHandled)     // store first, so that a duplicate never gets an older acknowledgement
-			for _, channel := range s.channels { // any of them may belong to a dead connection
-				r.up.Ack(channel, s.lastHandled)
-			}
-			r.att.scheduleFlush()
-		}
-		r.pendingAcks[i] = nil
-	}
-	r.mu.Unlock()
-	r.pendingAcks = r.pendingAcks[:0]
-}
-
-// expireSessions ends the sessions that have not resumed on att. It does nothing if att is no longer the room's tunnel.
-func (r *Room) expireSessions(att *attachment) {
-	r.mu.Lock()
-	var missing []*Session
-	if r.att == att {
-		for _, s := range r.sessions {
-			if s.att != att && s.att != nil {
-				missing = append(missing, s)
-			}
-		}
-	}
-	r.mu.Unlock()
-	for _, s := range missing {
-		s.remove(func() bool { return r.att != att || s.att == att })
-	}
-}
-
-// releaseAfterPanic releases the room, because its state may be inconsistent.
-func (r *Room) releaseAfterPanic() {
-	if r.Release() != nil && !r.inPhase(phaseSaving) {
-		r.b.removeRoom(r)
-		r.evict()
-	}
-}
-
 // handleGone stops the room, and calls Gone if the room was initialized. It then unblocks any new room with the same ID.
 func (r *Room) handleGone(initialized bool) {
 	r.alarm.freeze()
 	if r.use.unborn || r.use.createCanceled.Load() {
-		r.stored.discard()
+		r.commits.discard()
 	} else if initialized {
-		r.stored.saveLast()
+		r.commits.saveLast()
 	}
+	r.commits.close()
+	r.rejoins.stop()
 	if initialized {
 		r.callGone()
 	}
@@ -388,42 +364,16 @@ func (r *Room) handleGone(initialized bool) {
 func (r *Room) callGone() {
 	if r.b.handlers.Gone != nil {
 		r.trace.begin(wire.HandlerRelease, clientKey{}, 0)
-		_ = r.callHandler("Gone", func() error { r.b.handlers.Gone(r); return nil })
+		if p := r.catch("Gone", func() { r.b.handlers.Gone(r) }); p != nil {
+			p.log(r, "Gone")
+		}
 	}
 }
 
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
-	err = r.callHandler("Save", func() (err error) { content, err = r.b.handlers.Save(r); return err })
+	err = r.callVital("Save", func() (err error) { content, err = r.b.handlers.Save(r); return err })
 	return content, err
 }
 
-// callHandler runs one of the application's handlers and returns its error. If the handler panics, callHandler logs the
-// stack trace and returns errPanic.
-func (r *Room) callHandler(name string, handler func() error) (err error) {
-	defer func() {
-		p := recover()
-		r.trace.end()
-		r.stored.handlerRan(p != nil)
-		if p != nil {
-			logPanic(r, name, p)
-			r.requests.checkpoint.panicked = true
-			err = errPanic
-		}
-	}()
-	return handler()
-}
-
-func logPanic(r *Room, handlerName string, p any) {
-	log := r.b.cfg.Log
-	if !log.Enabled(context.Background(), slog.LevelError) {
-		log = slog.Default() // report the panic even if the configured logger discards errors
-	}
-	// The default log handler preserves line breaks in the message, but escapes them in attributes.
-	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handlerName, r.id, p, debug.Stack()))
-}
-
-var (
-	errPanic = errors.New("handler panicked")
-	errLeft  = errors.New("the room has left the backend before it was ready")
-)
+var errLeft = errors.New("the room has left the backend before it was ready")

@@ -2,12 +2,10 @@ package sdk
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,11 +15,6 @@ import (
 )
 
 const (
-	// saveInterval is the delay of a commit that no message waits for, and the pause after a failed commit.
-	saveInterval = time.Second
-	storeTimeout = 10 * time.Second
-	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.
-	maxRejections = 4
 	// maxFailedMessages limits store.State.Failed.
 	maxFailedMessages = 64
 	// maxReleaseDelay limits the backoff of a room that fails before it commits. It is below the node's timeout for a move.
@@ -31,67 +24,64 @@ const (
 	maxEpochGap = 1 << 16
 )
 
-// liveRoom is what a storedRoom needs from its Room.
-type liveRoom interface {
-	callSave() ([]byte, error)
-	closeDeleted()
-	givenName() string
-	copySessions() map[clientKey]*Session
-	inPhase(phase) bool
-	post(event) bool
-	releaseAfterPanic()
-	reportUnsaved()
-}
-
-// storedRoom commits a room to BackendConfig.Store. The worker that runs the room's handlers owns it. Without a store it is nil,
-// and then admits every message and has nothing to commit.
-type storedRoom struct {
-	room   liveRoom
-	alarm  *roomAlarm
-	bucket *storeMonitor
-	id     wire.RoomID
-	epoch  wire.Epoch
-	log    *slog.Logger
-
-	unwanted *atomic.Bool // the room has admitted no one, so the store gets no first commit
-	required bool         // overrides unwanted
-
-	deleting *atomic.Bool // Room.Delete was called
-	deleted  bool
-
-	unsavedDo atomic.Bool // Room.Do has run since the last commit; detached handlers read it
-
-	writer    *store.Writer // nil until the first commit of a room that the store does not have
-	committed store.State
-	handled   map[clientKey]handledMessage
-	clock     int  // counts the updates of handled
-	restored  int  // size of handled after the room was opened
-	dirty     bool // a handler has run since the last commit
-	abandoned bool // a handler panicked or the room was fenced, so the content must never be saved again
-	timerSet  bool // an evSave event is scheduled
-
-	newKeys   []store.Request // keyed requests since the last commit
-	differs   bool            // the store needs a commit even if the content is the same
-	writtenAt time.Time       // time of the last commit
-	skipDelay bool            // the room's next backend will not fail in the same way
-}
-
-type handledMessage struct {
-	seq uint64
-	at  int // value of storedRoom.clock
-}
-
 var (
 	errAbandoned   = errors.New("the room's content may be inconsistent")
 	errEpochBehind = errors.New("the room needs a higher epoch")
 )
 
-func (st *storedRoom) uncommitted() bool { return st != nil && st.dirty }
+// storedRoom is the part of a room that exists only with BackendConfig.Store. It numbers the room's changes and copies them into
+// checkpoints, which a committer writes. The room's worker owns it. Without a store it is nil, and then admits every message
+// and has nothing to commit.
+type storedRoom struct {
+	room   *Room
+	log    *slog.Logger
+	writer roomWriter
+
+	// Each of these is the number of a change.
+	changes    uint64 // the last one
+	saved      uint64 // the last one that is committed
+	requiredAt uint64 // the last one that needs a write even if the content is the same
+	doAt       uint64 // the last call of Room.Do
+	usedAt     uint64 // the last handler that counts as a use of the room
+
+	latest        roomCheckpoint // the newest one
+	checkpointDue bool           // a handler that fails must not undo the changes so far
+	committed     store.State    // what the store has
+	hasState      bool           // the store has a state, even if its content is empty
+	handled       handledMessages
+	keys          []store.Request // the keyed requests up to the last commit that has started
+	newKeys       []store.Request // the later ones
+
+	required  bool // the store gets a first commit even if the room has admitted no one
+	abandoned bool // a handler has failed or the room was fenced, so the content must never be saved again
+	amended   bool // latest records the failure of a handler
+	deleted   bool
+	skipDelay bool      // the room's next backend will not fail in the same way
+	writtenAt time.Time // time of the last commit that counts as a use of the room
+
+	unsavedDo atomic.Bool // Room.Do has run since the last write; detached handlers read it
+}
+
+// roomCheckpoint is a copy of a stored room between two handlers. If a later handler fails, the room goes back to here.
+type roomCheckpoint struct {
+	state   store.State // without Requests
+	change  uint64      // the last change that state includes
+	newKeys int         // how many of storedRoom.newKeys it includes
+}
+
+func newStoredRoom(r *Room) *storedRoom {
+	b := r.b
+	st := &storedRoom{room: r, log: b.cfg.Log}
+	st.writer = roomWriter{bucket: b.store, cleaner: cleaner{Bucket: b.store, wg: &b.wg}, id: r.id, epoch: r.epoch}
+	return st
+}
+
+func (st *storedRoom) uncommitted() bool { return st != nil && st.changes > st.saved }
 func (st *storedRoom) isAbandoned() bool { return st != nil && st.abandoned }
 
-// knowsAlarm reports whether the store certainly has the alarm of the last commit. Without a writer, an earlier backend is not
+// knowsAlarm reports whether the store certainly has the alarm of the last commit. Without a folder, an earlier backend is not
 // fenced, and may still commit one.
-func (st *storedRoom) knowsAlarm() bool { return st != nil && st.writer != nil && !st.dirty }
+func (st *storedRoom) knowsAlarm() bool { return st != nil && !st.uncommitted() && st.writer.opened() }
 
 func (st *storedRoom) content() []byte {
 	if st == nil {
@@ -100,191 +90,172 @@ func (st *storedRoom) content() []byte {
 	return st.committed.Content
 }
 
-func (st *storedRoom) handlerRan(panicked bool) {
+// markChanged records that the room may differ from its last checkpoint.
+func (st *storedRoom) markChanged() {
 	if st != nil {
-		st.dirty, st.abandoned = true, st.abandoned || panicked
+		st.changes++
 	}
 }
 
-// require makes the next save write the room, even if the room has admitted no one.
+// requireWrite makes the next commit write even the same content.
+func (st *storedRoom) requireWrite() {
+	st.changes++
+	st.requiredAt = st.changes
+}
+
+func (st *storedRoom) handlerRan(name string) {
+	if st == nil {
+		return
+	}
+	if st.changes++; name != "Every" && name != "Save" {
+		st.usedAt = st.changes
+	}
+}
+
+func (st *storedRoom) beginDo() {
+	if st != nil {
+		st.changes++
+		st.doAt = st.changes
+		st.unsavedDo.Store(true)
+	}
+}
+
+// abandon drops the changes since the last checkpoint.
+func (st *storedRoom) abandon() {
+	if st != nil {
+		st.changes++
+		st.abandoned = true
+	}
+}
+
+// require makes the next commit write the room, even if the room has admitted no one.
 func (st *storedRoom) require() {
 	if st != nil {
 		st.required = true
 	}
 }
 
-// open fences the earlier backends of a room that the store has, and returns the stored name. Any client can make up a room,
-// so the store gets a folder only at the first commit.
+// open reads the room from the store.
 func (st *storedRoom) open(ctx context.Context, loading bool) error {
 	if st == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	exists, err := store.Exists(ctx, st.bucket, st.id)
-	if exists {
-		st.writer, st.committed, err = store.Open(ctx, store.Checked{Bucket: st.bucket}, st.id, st.epoch)
-	} else if err == nil {
-		err = st.bucket.confirmID(ctx)
-	}
-	if ahead, ok := errors.AsType[*store.EpochError](err); ok && loading && ahead.Stored-st.epoch <= maxEpochGap {
+	state, err := st.writer.open(ctx)
+	if ahead, ok := errors.AsType[*store.EpochError](err); ok && loading && ahead.Stored-st.room.epoch <= maxEpochGap {
 		return errEpochBehind
 	} else if err != nil {
 		return st.failStart(err)
 	}
-	for _, m := range st.committed.Handled {
-		st.markHandled(clientKey{m.User, m.Client}, m.Seq)
-	}
-	st.restored, st.differs = len(st.handled), st.committed.Content == nil
+	st.committed, st.latest.state, st.keys, st.hasState = state, state, state.Requests, state.Content != nil
+	st.handled.restore(state.Handled)
 	return nil
 }
 
 // failStart logs err, and returns the error for the room's clients.
 func (st *storedRoom) failStart(err error) error {
-	st.log.Error("cannot start a stored room", "room", st.id, "err", err)
+	st.log.Error("cannot start a stored room", "room", st.room.id, "err", err)
 	return &CloseError{Code: wire.CodeInternal, Reason: "the backend cannot use its store; try again"}
 }
 
-// save calls Handlers.Save, and commits the content together with the handled messages and keys. It skips a commit that would
-// change nothing.
-func (st *storedRoom) save() error {
-	if !st.uncommitted() {
-		return nil
-	} else if st.abandoned {
-		return errAbandoned
-	} else if st.deleting.Load() {
-		return st.delete()
-	} else if st.committed.Content == nil && st.writtenAt.IsZero() && st.unwanted.Load() && !st.required { // Save may return nil
-		st.dirty = false
+// takeCheckpoint calls Handlers.Save, unless the last checkpoint is current.
+func (st *storedRoom) takeCheckpoint() error {
+	r := st.room
+	st.checkpointDue = false
+	r.sendAcks() // numbers them, so that this checkpoint confirms them
+	if st.latest.change == st.changes {
 		return nil
 	}
-	content, err := st.room.callSave()
+	content, err := r.callSave()
 	if err != nil {
 		return fmt.Errorf("call Save: %w", err)
 	}
-	alarm := st.alarm.get()
-	if st.differs || !bytes.Equal(content, st.committed.Content) || st.committed.Name != st.room.givenName() || alarm != st.committed.Alarm {
-		err = st.commit(store.State{
-			Content: bytes.Clone(content), Handled: st.handledMessages(), Failed: st.committed.Failed, Requests: st.keysToCommit(),
-			Alarm: alarm,
-		})
-		if err == nil { // a skipped commit does not show that the backend still has the room
-			st.unsavedDo.Store(false)
-		}
+	before := st.latest.state
+	if bytes.Equal(content, before.Content) {
+		content = before.Content
+	} else {
+		content = bytes.Clone(content) // the room goes on changing its bytes
 	}
-	if st.dirty, st.differs = err != nil, err != nil; err == nil { // a failed commit may have reached the store
-		st.newKeys, st.skipDelay = nil, true
-	}
-	return err
+	st.latest = roomCheckpoint{change: st.changes, newKeys: len(st.newKeys), state: store.State{
+		Content: content, Name: r.givenName(), Alarm: r.alarm.get(), Failed: before.Failed,
+		Handled: st.handled.list(r.copySessions), Connected: r.rejoins.connected(before.Connected),
+	}}
+	return nil
 }
 
-// confirm commits the room for a detached response. It fails if the room can never commit again.
-func (st *storedRoom) confirm() error {
-	if st.unsavedDo.Load() || st.deleting.Load() {
-		st.dirty, st.differs = true, true
+// secure takes a checkpoint ahead of a handler, and returns it. It returns nil if that fails, and the next commit reports why.
+func (st *storedRoom) secure() *store.State {
+	if st.abandoned || !st.room.inPhase(phaseActive) {
+		return nil
 	}
-	if st.saveWithRetries(); st.dirty {
-		return errAbandoned
+	if st.takeCheckpoint() == nil {
+		return new(st.latest.state)
+	}
+	if st.abandoned {
+		st.room.releaseAfterPanic()
 	}
 	return nil
 }
 
-func (st *storedRoom) commit(state store.State) error {
-	if state.Alarm.Time != 0 && state.Alarm != st.committed.Alarm { // nothing would load the room for an alarm without a reminder
-		if err := st.alarm.reminder.await(); err != nil {
-			return fmt.Errorf("wait for the alarm's reminder: %w", err)
-		}
+// isUnchangedSince compares the room with a result of secure. It returns false if it cannot tell.
+func (st *storedRoom) isUnchangedSince(before *store.State) bool {
+	r := st.room
+	if before == nil || r.deleting.Load() {
+		return false
 	}
-	state.Name = st.room.givenName()
-	err := st.write(func(ctx context.Context) error { return st.writer.Commit(ctx, state) })
-	if err == nil {
-		st.committed, st.writtenAt = state, time.Now()
-		st.alarm.committed(state.Alarm)
+	content, err := r.callSave()
+	if st.abandoned {
+		r.releaseAfterPanic()
 	}
-	return err
+	return err == nil && r.alarm.get() == before.Alarm && bytes.Equal(content, before.Content)
 }
 
-// write calls f once the room has a writer, and abandons a room that is fenced.
-func (st *storedRoom) write(f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
-	defer cancel()
-	if st.writer == nil {
-		writer, found, err := store.Open(ctx, store.Checked{Bucket: st.bucket}, st.id, st.epoch)
-		if err != nil {
-			return err
-		} else if found.Content != nil {
-			st.abandoned = true
-			return errors.New("another backend has stored the room while this one loaded it")
-		}
-		st.writer = writer
+// nextCommit returns the commit of the newest checkpoint. After a failure, the store may have any earlier one.
+func (st *storedRoom) nextCommit(afterFailure bool) *commit {
+	if n := st.latest.newKeys; n > 0 {
+		st.keys, st.newKeys, st.latest.newKeys = addKeys(st.keys, st.newKeys[:n]), st.newKeys[n:], 0
 	}
-	err := f(ctx)
-	if errors.Is(err, store.ErrFenced) {
-		st.abandoned = true
+	c := &commit{state: st.latest.state, change: st.latest.change}
+	c.state.Requests = st.keys
+	c.needsReminder = c.state.Alarm.Time != 0 && c.state.Alarm != st.committed.Alarm
+	if st.hasState {
+		c.writes = afterFailure || st.requiredAt > st.saved || !sameRoom(&c.state, &st.committed)
+	} else {
+		c.writes = st.required || !st.room.use.unwanted.Load()
 	}
-	return err
+	return c
 }
 
-// saveWithRetries blocks the room until its changes are committed, or until the room must end.
-func (st *storedRoom) saveWithRetries() {
-	rejections := 0
-	for st.uncommitted() && !st.abandoned && !st.room.inPhase(phaseGone) {
-		err := st.save()
-		if err == nil || st.room.inPhase(phaseGone) { // saveLast tries again
-			return
-		}
-		if st.abandoned {
-			st.log.Warn("cannot save a room, releasing it", "room", st.id, "err", err)
-			st.room.releaseAfterPanic()
-			return
-		}
-		st.log.Warn("cannot save a room, retrying", "room", st.id, "err", err)
-		if _, rejected := errors.AsType[bucketError](err); !rejected || st.bucket.Health() != Healthy {
-			rejections = 0
-		} else {
-			rejections++
-		}
-		if rejections >= maxRejections { // the checks miss this failure, so only this room gives way
-			st.room.reportUnsaved()
-		}
-		time.Sleep(saveInterval)
-	}
+func sameRoom(a, b *store.State) bool {
+	return bytes.Equal(a.Content, b.Content) && a.Name == b.Name && a.Alarm == b.Alarm &&
+		slices.Equal(a.Connected, b.Connected) && (a.Connected == nil) == (b.Connected == nil)
 }
 
-// saveBatch commits immediately if a message awaits its acknowledgement. Otherwise it schedules a commit.
-func (st *storedRoom) saveBatch(awaited bool) {
-	switch {
-	case !st.uncommitted() || st.abandoned:
-	case awaited:
-		st.saveWithRetries()
-	case !st.timerSet && st.room.inPhase(phaseActive):
-		st.timerSet = true
-		time.AfterFunc(saveInterval, func() { st.room.post(event{kind: evSave}) })
+// recordCommit is called when a commit has succeeded.
+func (st *storedRoom) recordCommit(c *commit) {
+	if c.writes {
+		st.committed, st.hasState = c.state, true
+		if st.usedAt > st.saved {
+			st.writtenAt = time.Now()
+		}
+		if st.doAt <= c.change { // a commit without a write does not show that the backend still has the room
+			st.unsavedDo.Store(false)
+		}
 	}
-}
-
-func (st *storedRoom) saveScheduled() {
-	st.timerSet = false
-	st.saveWithRetries()
+	st.saved = c.change
+	st.skipDelay = st.skipDelay || !st.abandoned
+	st.room.alarm.committed(st.committed.Alarm)
 }
 
 // delayRelease backs off if the room has failed on several backends without a commit. Its next backend gets the same messages,
 // and would fail at once.
 func (st *storedRoom) delayRelease() {
-	if st == nil || st.writer == nil || st.skipDelay {
+	if st == nil || !st.writer.opened() || st.skipDelay {
 		return
 	}
-	if opens := st.writer.OpensSinceCommit(); st.abandoned && opens > 1 {
+	if opens := st.writer.writer.OpensSinceCommit(); st.abandoned && opens > 1 {
 		for left := min(saveInterval<<min(opens-2, 8), maxReleaseDelay); left > 0 && !st.room.inPhase(phaseGone); left -= saveInterval {
 			time.Sleep(saveInterval)
 		}
-	}
-}
-
-// saveLast tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room.
-func (st *storedRoom) saveLast() {
-	if err := st.save(); err != nil && !errors.Is(err, errAbandoned) {
-		st.log.Warn("cannot save the last changes of a room", "room", st.id, "err", err)
 	}
 }
 
@@ -293,16 +264,19 @@ func (st *storedRoom) saveLast() {
 func (st *storedRoom) admit(client clientKey, seq uint64) bool {
 	if st == nil || seq == 0 {
 		return true
-	} else if seq <= st.handled[client].seq {
+	} else if st.handled.has(client, seq) {
 		return false
 	}
-	st.markHandled(client, seq)
-	st.dirty = true
-	failed := slices.Contains(st.committed.Failed, client.message(seq))
-	if failed {
-		st.saveWithRetries() // otherwise further panics could push the message out of the list, and repeat forever
-	}
+	st.handled.add(client, seq)
+	st.requireWrite()
+	failed := st.hasFailed(client, seq)
+	st.checkpointDue = st.checkpointDue || failed // otherwise further panics could push the message out of the list, and repeat forever
 	return !failed
+}
+
+// hasFailed reports whether the room's record lists a message whose handler has panicked.
+func (st *storedRoom) hasFailed(client clientKey, seq uint64) bool {
+	return st != nil && slices.Contains(st.latest.state.Failed, client.message(seq))
 }
 
 // recordFailure makes the next backend skip a reliable message when it repeats the uncommitted ones.
@@ -310,66 +284,13 @@ func (st *storedRoom) recordFailure(client clientKey, seq uint64) {
 	if st == nil || seq == 0 {
 		return
 	}
-	state := st.committed
-	state.Failed = append(slices.Clone(state.Failed[max(0, len(state.Failed)+1-maxFailedMessages):]), client.message(seq))
-	if err := st.commit(state); err != nil {
-		st.log.Warn("cannot record a failed message", "room", st.id, "err", err)
-	}
+	failed := st.latest.state.Failed
+	st.amend().Failed = append(slices.Clone(failed[max(0, len(failed)+1-maxFailedMessages):]), client.message(seq))
 }
 
-func (c clientKey) message(seq uint64) store.Message {
-	return store.Message{User: c.user, Client: c.id, Seq: seq}
-}
-
-func (st *storedRoom) markHandled(client clientKey, seq uint64) {
-	st.clock++
-	st.differs = true
-	st.handled[client] = handledMessage{seq, st.clock}
-}
-
-// handledMessages returns the last handled message of each client, oldest first. It drops the oldest clients without a session
-// if there are too many. The limit leaves space for all restored clients, because they may still be reconnecting.
-func (st *storedRoom) handledMessages() []store.Message {
-	clients := slices.SortedFunc(maps.Keys(st.handled), func(a, b clientKey) int { return cmp.Compare(st.handled[a].at, st.handled[b].at) })
-	limit := max(st.restored, maxEndedSessions)
-	var sessions map[clientKey]*Session // stays nil if no client can be dropped
-	if len(clients) > limit {
-		sessions = st.room.copySessions()
-		limit = max(limit, maxEndedSessions+len(sessions))
-	}
-	list := make([]store.Message, 0, len(clients))
-	for _, client := range clients {
-		if len(st.handled) > limit && sessions != nil && sessions[client] == nil {
-			delete(st.handled, client)
-		} else {
-			list = append(list, client.message(st.handled[client].seq))
-		}
-	}
-	return list
-}
-
-// checkStore fails if the backend's store is unusable. Otherwise it adds the store's ID to the registration.
-func (b *Backend) checkStore(ctx context.Context) error {
-	if b.cfg.Store == nil {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	var id wire.StoreID
-	checked := make(chan error, 1)
-	go func() { // a directory on a hung mount ignores ctx
-		var err error
-		id, err = store.Check(ctx, b.cfg.Store)
-		if err == nil {
-			warnIfVersioned(ctx, b.cfg.Store, b.cfg.Log)
-		}
-		checked <- err
-	}()
-	select {
-	case err := <-checked:
-		b.reg.Store, b.store.id = id, id
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("check the store: %w; make sure that its mount or server responds", ctx.Err())
-	}
+// amend returns the state that an abandoned room leaves to its next backend, for a change.
+func (st *storedRoom) amend() *store.State {
+	st.requireWrite()
+	st.amended = true
+	return &st.latest.state
 }

@@ -279,12 +279,13 @@ func TestGameLoopCommitsOnceASecond(t *testing.T) {
 
 func TestHandledListKeepsLiveClientsAndIsBounded(t *testing.T) {
 	live := clientKey{user: "live"}
-	st := &storedRoom{handled: map[clientKey]handledMessage{}, room: &Room{sessions: map[clientKey]*Session{live: {}}}}
-	st.markHandled(live, 1)
+	var handled handledMessages
+	room := &Room{sessions: map[clientKey]*Session{live: {}}}
+	handled.add(live, 1)
 	for i := range 2 * maxEndedSessions {
-		st.markHandled(clientKey{user: fmt.Sprint(i)}, 1)
+		handled.add(clientKey{user: fmt.Sprint(i)}, 1)
 	}
-	list := st.handledMessages()
+	list := handled.list(room.copySessions)
 	users := []string{list[0].User, list[1].User}
 	if len(list) != maxEndedSessions+1 || !slices.Equal(users, []string{"live", "4096"}) {
 		t.Errorf("the list has %d clients, and begins with %s", len(list), strings.Join(users, ", "))

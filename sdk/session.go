@@ -33,6 +33,7 @@ type Session struct {
 	left     bool
 	ending   tunnel.Ending // from the node's last Close frame
 	resumed  bool          // the client was reconnecting when it opened this session
+	lost     lostMessages
 
 	// Owned by the tunnel's reader.
 	newestChannel *inboundChannel // head of the list of open channels, linked by prev
@@ -42,8 +43,8 @@ type Session struct {
 	lastHandled uint64 // sequence number of the last handled message
 	unacked     bool
 	withheld    []withheldMessage
-	lost        lostMessages
 
+	connected atomic.Bool
 	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
 }
 

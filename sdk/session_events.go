@@ -53,16 +53,20 @@ func (s *Session) handleOpen(e *event) {
 		}
 		r.setJoining(s)
 		defer r.setJoining(nil)
-		err := r.callHandler("Join", func() error {
+		s.setConnected(true)
+		err := r.callHandler("Join", s, func() error {
 			if r.b.handlers.Join == nil {
 				return nil
 			}
 			return r.b.handlers.Join(r, s)
 		})
+		r.rejoins.joined(s.client)
 		if err != nil {
 			s.reject(err)
 			return
 		}
+	} else {
+		s.reconnect()
 	}
 	r.withUplink(e.att, func(up tunnel.Uplink) {
 		if s.joined || !s.isCurrent(e.att) {
@@ -78,7 +82,7 @@ func (s *Session) handleOpen(e *event) {
 		}
 	})
 	r.mu.Lock()
-	aborted := !s.joined && r.phase == phaseActive
+	aborted := !joined && !s.joined && r.phase == phaseActive
 	r.mu.Unlock()
 	if aborted { // the session or the tunnel closed during Join, so a returning client must join again
 		r.setJoining(nil)
@@ -94,12 +98,16 @@ func (r *Room) setJoining(s *Session) {
 
 // reject closes a session whose Join has failed.
 func (s *Session) reject(err error) {
-	if errors.Is(err, errPanic) {
+	s.setConnected(false)
+	switch {
+	case errors.Is(err, errPanic):
 		_ = s.Close(wire.CodeInternal, "") // keep this client from triggering the same panic on the next backend
 		s.room.releaseAfterPanic()
-		return
+	case errors.Is(err, errSurvived):
+		_ = s.Close(wire.CodeInternal, "")
+	default:
+		_ = s.Close(closeStatus(err, wire.CodePolicy, err.Error()))
 	}
-	_ = s.Close(closeStatus(err, wire.CodePolicy, err.Error()))
 }
 
 // handleMessage calls the Message handler, unless the message is a duplicate or its session is no longer active. For a
@@ -117,36 +125,44 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	current := s.isCurrent(e.att) && s.joined
 	r.mu.Unlock()
 	reliable := e.kind == evData
-	var err error
+	failed := false
 	if current && (e.seq > s.lastHandled || !reliable) {
 		if r.stored.admit(s.client, e.seq) && !skipped {
-			err = r.callHandler("Message", func() error {
-				if r.b.handlers.Message != nil {
-					r.b.handlers.Message(r, s, payload)
-				}
-				return nil
-			})
+			failed = errors.Is(s.callMessage(payload), errPanic)
 		}
 		// Mark the message as handled even after a panic, because a resend would panic again.
 		s.lastHandled = max(s.lastHandled, e.seq)
 	}
-	if err != nil {
+	if failed {
 		r.stored.recordFailure(s.client, e.seq)
 	}
-	if reliable {
-		if current && (err != nil || skipped || r.stored.hasFailed(s.client, e.seq)) {
+	if reliable && current {
+		if failed || skipped || r.stored.hasFailed(s.client, e.seq) {
 			s.reportLost(e.seq)
 		}
-		if current && !s.unacked {
+		if !s.unacked {
 			s.unacked = true
-			r.pendingAcks = append(r.pendingAcks, s)
+			r.pendingAcks = append(r.pendingAcks, pendingAck{session: s})
 		}
+		r.commits.received(s.client, len(payload))
+	}
+	if reliable {
 		r.returnCredit(e.att, len(payload))
 	}
-	if err != nil {
+	if failed {
 		r.sendAcks()
 		r.releaseAfterPanic()
 	}
+}
+
+func (s *Session) callMessage(payload []byte) error {
+	r := s.room
+	return r.callHandler("Message", s, func() error {
+		if r.b.handlers.Message != nil {
+			r.b.handlers.Message(r, s, payload)
+		}
+		return nil
+	})
 }
 
 // handleClose closes the event's channel. It also ends the session, unless the client has resumed or may still resume.
@@ -159,13 +175,17 @@ func (s *Session) handleClose(e *event) {
 	} else {
 		e.att.tun.CloseChannel(e.channel)
 	}
+	dropped := s.att == e.att && e.mayResume && s.channel == e.channel && s.joined && !s.kicked
 	if s.att == e.att {
 		s.channels = slices.DeleteFunc(s.channels, func(channel uint32) bool { return channel == e.channel })
-		if e.mayResume && s.channel == e.channel && s.joined && !s.kicked {
-			s.awaitResume()
-		}
+	}
+	if dropped {
+		s.awaitResume()
 	}
 	r.mu.Unlock()
+	if dropped {
+		s.disconnect()
+	}
 	s.remove(func() bool { return !s.kicked && (s.att != e.att || s.channel != e.channel) })
 }
 
@@ -194,19 +214,5 @@ func (s *Session) remove(resumed func() bool) {
 		s.callLeave()
 	} else {
 		r.use.releaseIfUnused()
-	}
-}
-
-func (s *Session) callLeave() {
-	r := s.room
-	if r.b.handlers.Leave == nil {
-		return
-	}
-	r.trace.begin(wire.HandlerLeave, s.client, 0)
-	if r.awaitLease() != phaseActive { // a room that leaves calls Gone instead
-		return
-	}
-	if err := r.callHandler("Leave", func() error { r.b.handlers.Leave(r, s); return nil }); err != nil {
-		r.releaseAfterPanic()
 	}
 }

@@ -2,7 +2,7 @@ package sdk
 
 import "slices"
 
-// lostMessages lists the last messages of a session that the room has given up. The room's worker owns it.
+// lostMessages lists the last messages of a session that the room has given up. Room.mu guards it.
 type lostMessages struct {
 	seqs     []uint64
 	reported int    // how many of them the session's channels know
@@ -11,6 +11,8 @@ type lostMessages struct {
 
 // reportLost makes the acknowledgement of message seq tell the sender that the message has had no effect.
 func (s *Session) reportLost(seq uint64) {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
 	l := &s.lost
 	if seq == 0 || slices.Contains(l.seqs, seq) {
 		return
@@ -21,26 +23,20 @@ func (s *Session) reportLost(seq uint64) {
 	l.seqs = append(l.seqs, seq)
 }
 
-// sendLost must precede each acknowledgement. A new channel gets all notices again, because the previous connection may have lost
-// them. The caller holds s.room.mu.
-func (s *Session) sendLost() {
+// sendLost must precede the acknowledgement of message acked. A new channel gets all notices again, because the previous connection
+// may have lost them. The caller holds s.room.mu.
+func (s *Session) sendLost(acked uint64) {
 	l := &s.lost
 	if len(l.seqs) == 0 || !s.att.tun.SupportsOutcomes() {
 		l.reported = len(l.seqs)
 		return
 	}
 	if l.binds != s.binds {
-		l.reported = 0
+		l.reported, l.binds = 0, s.binds
 	}
-	for _, seq := range l.seqs[l.reported:] {
+	for ; l.reported < len(l.seqs) && l.seqs[l.reported] <= acked; l.reported++ {
 		for _, channel := range s.channels {
-			s.room.up.Lost(channel, seq)
+			s.room.up.Lost(channel, l.seqs[l.reported])
 		}
 	}
-	l.reported, l.binds = len(l.seqs), s.binds
-}
-
-// hasFailed reports whether the room's record lists a message whose handler has panicked.
-func (st *storedRoom) hasFailed(client clientKey, seq uint64) bool {
-	return st != nil && slices.Contains(st.committed.Failed, client.message(seq))
 }

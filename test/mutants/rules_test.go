@@ -11,15 +11,15 @@ var storeMutants = []mutant{
 	{"a later room has its own name file", "sdk/store/store.go", "if w.current > 0 { // otherwise", "if true { //", "sdk/store", "NeitherRevive"},
 	{"a directory creates only absent files", "sdk/store/dir.go", "os.Link(", "os.Rename(", "sdk/store", "InADirectory"},
 	{"a bucket that overwrites is rejected", "sdk/store/store.go", "case again == nil:", "case false:", "sdk/store", "Overwrites"},
-	{"an acknowledgement waits for the commit", "sdk/room_events.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
-	{"a backend skips committed messages", "sdk/room_store.go", "seq <= st.handled[client].seq", "false", "sdk", "SkipsCommitted"},
-	{"a response leaves after the commit", "sdk/request_set.go", "!rs.room.stored.uncommitted() &&", "", "sdk", "ResponseLeavesOnlyAfter"},
-	{"a failed commit gives no response", "sdk/request_set.go", "if rs.room.stored.uncommitted() && i >= rescued {", "if false && i >= rescued {", "sdk", "ResponseLeavesOnlyAfter"},
+	{"an acknowledgement waits for the commit", "sdk/room_acks.go", "r.stored.uncommitted()", "false", "sdk", "OnlyAfterItsCommit"},
+	{"a backend skips committed messages", "sdk/room_handled.go", "seq <= h.last[client].seq", "false", "sdk", "SkipsCommitted"},
+	{"a response leaves after the commit", "sdk/room_commits.go", "c == nil || !c.st.uncommitted()", "true", "sdk", "ResponseLeavesOnlyAfter"},
+	{"a failed commit gives no response", "sdk/request_set.go", "if saved {", "if true {", "sdk", "ResponseLeavesOnlyAfter"},
 	{"a duplicate key runs no handler", "sdk/request.go", "earlier != nil", "false", "sdk", "DuplicateKey"},
-	{"a key is committed with its effect", "sdk/room_store.go", "st.keysToCommit()", "nil", "sdk", "DuplicateKey"},
-	{"no commit of an alarm before its hold", "sdk/room_store.go", "st.alarm.reminder.await()", "error(nil)", "sdk", "OnlyAfterItsHold"},
-	{"no rest after an unknown commit", "sdk/room_store.go", "st.writer != nil && !st.dirty", "st.writer != nil", "sdk", "AfterAnUnknownCommit"},
-	{"a wake fences a room that has no state", "sdk/room_events.go", "st.delete()", "error(nil)", "sdk", "WakeOfAnUnknownRoom"},
+	{"a key is committed with its effect", "sdk/room_store.go", "c.state.Requests = st.keys", "", "sdk", "DuplicateKey"},
+	{"no commit of an alarm before its hold", "sdk/room_commits.go", "c.st.room.alarm.reminder.await()", "error(nil)", "sdk", "OnlyAfterItsHold"},
+	{"no rest after an unknown commit", "sdk/room_store.go", "!st.uncommitted() && st.writer.opened()", "st.writer.opened()", "sdk", "AfterAnUnknownCommit"},
+	{"a wake fences a room that has no state", "sdk/room_events.go", "r.commits.delete()", "error(nil)", "sdk", "WakeOfAnUnknownRoom"},
 }
 
 var moveMutants = []mutant{

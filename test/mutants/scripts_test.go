@@ -14,12 +14,12 @@ import (
 
 var scriptMutants = []mutant{
 	{"load waits for the lease after the store's open", "room.js", `if (await this.awaitLease() !== "loading") return;`, "", "", "start/load.*open"},
-	{"leave waits for the lease", "room.js", `await this.awaitLease() !== "active"`, `this.phase !== "active"`, "", "sessions/leave_waits"},
-	{"a failed creation is deleted", "discard.js", "await stored.delete()", "undefined", "", "start/create_is_canceled"},
+	{"leave waits for the lease", "members.js", `await room.awaitLease() !== "active"`, `room.phase !== "active"`, "", "sessions/leave_waits"},
+	{"a failed creation is deleted", "discard.js", "await commits.delete()", "undefined", "", "start/create_is_canceled"},
 	{"the caller with the most loses first", "key-budget.js", "this.#shares.get(entry.caller) === largest", "true", "", "keys/anonymous"},
-	{"an exception undoes no keyed request", "checkpoint.js", "!this.#hasUncommittedKeys", "true", "", "keys/.*shares_its_commit"},
-	{"a key outlives its room", "stored.js", "this.keyed.encodeRecent()", "", "", "keys/.*deletion"},
-	{"a 503 that changes the room is remembered", "requests.js", "await this.checkpoint.matchesRoom()", "true", "", "keys/.*503"},
+	{"an exception undoes no keyed request", "room.js", "this.stored?.checkpointDue ||", "", "", "keys/.*shares_its_commit"},
+	{"a key outlives its room", "commits.js", "stored.keyed.encodeRecent()", "", "", "keys/.*deletion"},
+	{"a 503 that changes the room is remembered", "requests.js", "await stored?.isUnchangedSince(this.before)", "true", "", "keys/.*503"},
 	{"the sender of a failed message is told", "session.js", "this.lost.push(seq);", "", "", "sessions/.*told_without"},
 }
 

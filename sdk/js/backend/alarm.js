@@ -1,7 +1,9 @@
 import { MAX_ALARM_TIME } from "./record.js";
+import { sameAlarm } from "./stored.js";
 /** @import { Alarm } from "./record.js" */
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
+/** @import { StoredRoom } from "./stored.js" */
 
 /** An earlier time, before March 1973, is a duration or a number of seconds by mistake. */
 const MIN_TIME = 1e11;
@@ -28,6 +30,8 @@ export class RoomAlarm {
   /** @type {NodeJS.Timeout | undefined} */
   #timer;
   #queued = false;
+  /** The number of the change that the handler has last made. */
+  #ranAt = 0;
 
   /** @param {RoomState} room @param {Router} router */
   constructor(room, router) {
@@ -44,6 +48,15 @@ export class RoomAlarm {
     return (this.current?.time ?? Infinity) - Date.now();
   }
 
+  /**
+   * Whether the alarm is due, and the store knows that, so that a crash counts as a failed run. The next run also waits for the commit of
+   * the last one.
+   */
+  get #ready() {
+    const { stored, runsHandlers } = this.#room, isStored = (stored?.committed.alarm?.time ?? Infinity) <= Date.now();
+    return runsHandlers && this.#left <= 0 && isStored && this.#ranAt <= (stored?.saved ?? 0);
+  }
+
   /** @param {number | Date | null} when */
   set(when) {
     const { stored, uplink, api } = this.#room, time = when === null ? undefined : checkTime(when);
@@ -54,7 +67,7 @@ export class RoomAlarm {
     // An exception would end the process if it came from a timer that has lost a race with the release.
     if (stored.closed) return this.#router.log.warn(`trunkline: room ${api.id} has left, so setAlarm has no effect; call it in a handler or in room.do`);
     this.current = time ? { time, retries: 0 } : undefined;
-    stored.markDirty();
+    stored.markChanged();
     this.schedule();
   }
 
@@ -62,55 +75,66 @@ export class RoomAlarm {
   schedule() {
     clearTimeout(this.#timer);
     if (!this.current || !this.#room.canSend || this.#queued || !this.#router.handlers.alarm) return;
-    this.#timer = setTimeout(() => {
-      if (this.#left > 0) return this.schedule();
-      this.#queued = true;
-      this.#room.enqueue(() => {
-        this.#queued = false;
-        return this.fire();
-      });
-    }, Math.min(Math.max(this.#left, 0), MAX_SLEEP_MS)).unref();
+    if (this.#left > 0) {
+      this.#timer = setTimeout(() => this.schedule(), Math.min(this.#left, MAX_SLEEP_MS)).unref();
+      return;
+    }
+    this.#queued = true;
+    this.#room.enqueue(() => {
+      this.#queued = false;
+      return this.fire();
+    });
   }
 
   /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */
   async start() {
     const { stored, trace, api } = this.#room, alarm = this.current;
-    const crashes = alarm && stored?.hasAlarm(alarm) ? trace.crashesOf(alarm.time) : 0;
+    const crashes = alarm && sameAlarm(alarm, stored?.committed.alarm) ? trace.crashesOf(alarm.time) : 0;
     if (alarm && stored && crashes) {
       this.#router.log.warn(`trunkline: the alarm of room ${api.id} has crashed or blocked its backend, which counts as a failed run`);
       this.current = this.#putOff(alarm, crashes);
-      stored.markDirty();
-      await stored.saveWithRetries();
+      stored.markChanged();
+      await this.#room.commits?.saveWithRetries();
     }
     await this.fire();
   }
 
-  /** Runs the handler if the alarm is due, and commits its changes. Only a task of the room may call it. */
+  /** Runs the handler if the alarm is due. Only a task of the room may call it. */
   async fire() {
-    const room = this.#room, { stored } = room, { handlers, lease } = this.#router;
-    if (!handlers.alarm) { // the alarm stays for a backend that has the handler
+    const room = this.#room, { stored } = room;
+    if (!this.#router.handlers.alarm) { // the alarm stays for a backend that has the handler
       if (this.current) this.#router.log.error(`trunkline: room ${room.api.id} has an alarm, but the backend has no handler alarm; add it`);
       return;
     }
     if (!stored || this.#left > 0) return this.schedule();
-    await stored.saveWithRetries(); // a failure of the handler must not lose earlier changes
-    await room.trace.begin("alarm", { index: this.current?.time });
-    while (room.paused) await lease.renewed(room.lifetime.signal);
-    const alarm = this.current;
-    if (!alarm || this.#left > 0) return this.schedule();
-    if (room.phase !== "active" || this.#router.stopping || !stored.hasAlarm(alarm)) return; // the alarm's commit restarts the timer
+    room.commits?.hurry(); // each commit restarts the timer
+    if (!this.#ready || !await stored.secure()) return; // a failure of the handler must not lose earlier changes
+    await room.trace.begin("alarm", { index: stored.committed.alarm?.time });
+    await room.awaitLease();
+    if (this.#left > 0) return this.schedule();
+    if (this.current && this.#ready) await this.#run(this.current, stored);
+  }
+
+  /** Calls the handler. One checkpoint holds its changes and the end of the alarm. @param {Alarm} alarm @param {StoredRoom} stored */
+  async #run(alarm, stored) {
+    const room = this.#room;
     this.current = undefined;
-    stored.markDirty();
-    let content;
+    stored.markChanged();
     try {
-      await handlers.alarm(room.api, { retries: alarm.retries });
+      try {
+        await this.#router.handlers.alarm?.(room.api, { retries: alarm.retries });
+      } catch (error) {
+        if (!await room.failures.report("alarm", error)) throw error;
+      }
       room.trace.end();
-      if (!room.deletion) content = await stored.content(); // changes that `save` rejects make a failed run too
+      stored.requireWrite(); // the handler may have set the same time again
+      this.#ranAt = stored.changes;
+      room.commits?.hurry();
+      if (!room.deletion) await stored.takeCheckpoint(); // changes that `save` rejects make a failed run too
     } catch (error) {
-      room.fail("alarm", error);
-      return stored.recordAlarmFailure(this.#putOff(alarm, 1));
+      room.failures.giveUp("alarm", error);
+      stored.amend({ alarm: this.#putOff(alarm, 1) });
     }
-    await stored.saveWithRetries(content);
   }
 
   /** Returns the alarm that follows some more failed runs, if any. @param {Alarm} alarm @param {number} runs */

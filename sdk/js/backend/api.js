@@ -1,6 +1,7 @@
 // The objects that handlers receive.
 
 import { CloseError, warnUnknownKeys } from "./checks.js";
+import { Ticker } from "./ticker.js";
 /** @import { Info } from "./bodies.js" */
 /** @import { Data } from "./checks.js" */
 /** @import { RoomState } from "./room.js" */
@@ -33,14 +34,14 @@ export class Room {
     this.signal = state.lifetime.signal;
   }
 
-  /** Whether the room waits for the backend's lease. Handlers and `do` continue after a renewal. */
+  /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
   get paused() {
-    return this.#state.paused;
+    return this.#state.paused || Boolean(this.#state.commits?.stalled);
   }
 
   /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
   get sessions() {
-    return [...this.#state.present.keys()];
+    return [...this.#state.members.present.keys()];
   }
 
   /** The time of the room's alarm in Unix milliseconds, or null. It is null inside the handler `alarm`, until that sets the next. */
@@ -66,7 +67,7 @@ export class Room {
     const { except, unreliable = false } = options;
     warnUnknownKeys("broadcast", options, BROADCAST_OPTIONS);
     if (except && !(except instanceof Session)) throw new TypeError("except must be one session, such as the argument of a handler");
-    return this.#state.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
+    return this.#state.members.broadcast(this.#state.checkSend(data, unreliable), except, unreliable);
   }
 
   /**
@@ -76,6 +77,18 @@ export class Room {
    */
   do(action) {
     return this.#state.do(action);
+  }
+
+  /**
+   * Runs a function between two handlers at a fixed rate, until the room leaves this backend. Call it in `load` for a game loop. The rate
+   * does not drift. Ticks that are missed, because the room is busy or paused, are skipped.
+   * @param {number} ms the interval, such as `1000 / 60`
+   * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
+   * @returns {() => void} a function that stops the ticks
+   */
+  every(ms, action) {
+    const ticker = new Ticker(this.#state, ms, action);
+    return () => ticker.stop();
   }
 
   /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
@@ -118,6 +131,11 @@ export class Session {
     this.info = info;
   }
 
+  /** Whether the client has a connection. It is true from `join` or `reconnect` until `disconnect` or `leave`. */
+  get connected() {
+    return this.#state.connected;
+  }
+
   /**
    * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
    * @param {Data} data
@@ -132,6 +150,6 @@ export class Session {
 
   /** Disconnects the client after the messages sent so far. See `CloseError` for the codes. */
   close(code = 1000, reason = "") {
-    this.#state.room.closeSession(this.#state, new CloseError(code, reason));
+    this.#state.room.members.closeSession(this.#state, new CloseError(code, reason));
   }
 }

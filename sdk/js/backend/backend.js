@@ -32,6 +32,12 @@ export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
 /** @typedef {import("./requests.js").Caller} Caller */
+/** @template [SessionData=any] @typedef {import("./failures.js").Failure<SessionData>} Failure */
+/**
+ * What a room does after an exception. "continue" keeps the handler's changes, and counts its event as handled. "reload", or no result,
+ * logs the exception, drops the uncommitted changes and releases the room.
+ * @typedef {"continue" | "reload" | void} Recovery
+ */
 /** @typedef {{ retries: number }} AlarmInfo `retries` counts the failed runs of the handler for this alarm */
 
 /**
@@ -52,6 +58,8 @@ export { issueToken } from "./token.js";
  * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
+ * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
+ * @property {number} [pauseAfter] the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
  * @property {number} [releaseAfter] the milliseconds without a session or request after which a room is released. It requires `store`
  * @property {Log} [log] the logger for connection events and exceptions, `console` by default
  */
@@ -65,6 +73,10 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>) => unknown} [load] initializes any other room, for example after a crash. The default is `create`
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [join] admits a session, or throws a CloseError
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an admitted session ends
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection, and may still resume
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [reconnect] runs when a session resumes after `disconnect`
+ * @property {(room: Room<R, S>) => unknown} [rejoined] runs once after `load`, when all users who were connected at the room's last commit have
+ *   joined again, and at the latest after `rejoinWait`
  * @property {(room: Room<R, S>, session: Session<S>, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
  * @property {(room: Room<R, S>, request: Request, caller: Caller) => Response | Promise<Response>} [request] answers an HTTP request. The
  *   response leaves after the commit, and a streamed body is read while the room continues
@@ -72,14 +84,18 @@ export { issueToken } from "./token.js";
  *   committed once. If it throws, they are dropped, and it runs again up to six times
  * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
  *   move on command, and must store the content itself. If it throws, the room does not move
+ * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
+ *   `room.every` has thrown. Exceptions of `create`, `load` and `save` are only reported
  * @property {(room: Room<R, S>) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
-  "rejoinWait", "store", "releaseAfter", "log",
+  "rejoinWait", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
 ];
-const HANDLER_NAMES = ["create", "load", "join", "leave", "message", "request", "alarm", "save", "release"];
+const HANDLER_NAMES = [
+  "create", "load", "join", "leave", "disconnect", "reconnect", "rejoined", "message", "request", "alarm", "save", "error", "release",
+];
 const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 /** The longest backoff of a backend with rooms, whose clients are waiting. */
 const MAX_URGENT_BACKOFF_MS = 500;
@@ -130,7 +146,6 @@ export function serve(options, handlers) {
   checkKeys("handler", handlers, HANDLER_NAMES);
   if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path) or s3Bucket(options)");
   if (options.store && !handlers.save) throw new TypeError("the option store is set without the handler save: add the handler");
-  if (options.releaseAfter !== undefined && !options.store) throw new TypeError("the option releaseAfter is set without the option store: add a store");
   return new Backend(options, handlers);
 }
 
@@ -159,7 +174,7 @@ export class Backend {
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
-    const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, releaseAfter, log = console } = options;
+    const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map((node) => trim(String(node))).filter(Boolean).map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
@@ -171,7 +186,9 @@ export class Backend {
       maxMessage: this.#registration.maxMessage,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
-      releaseAfter: releaseAfter === undefined ? undefined : checkInteger("releaseAfter", releaseAfter, 1, 2 ** 31 - 1),
+      saveEvery: checkStoreTime(options, "saveEvery", 0),
+      pauseAfter: checkStoreTime(options, "pauseAfter", 1),
+      releaseAfter: checkStoreTime(options, "releaseAfter", 1),
     }, options.store);
     const running = this.#run(targets, options.store).finally(() => {
       this.#nodes.stop();
@@ -336,7 +353,7 @@ export class Backend {
         if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
         else this.#nodes.learn(target, []);
         router.resume(tunnel);
-        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.expireSessions()), router.limits.rejoinWait);
+        rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.members.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
         this.#onAttached();
       },
@@ -356,6 +373,14 @@ export class Backend {
     this.#newest = tunnel;
     return { tunnel, address, dialed };
   }
+}
+
+/** @param {Options} options @param {"saveEvery" | "pauseAfter" | "releaseAfter"} name @param {number} min */
+function checkStoreTime(options, name, min) {
+  const ms = options[name];
+  if (ms === undefined) return undefined;
+  if (!options.store) throw new TypeError(`the option ${name} is set without the option store: add a store`);
+  return checkInteger(name, ms, min, 2 ** 31 - 1);
 }
 
 /** @param {Options} options */

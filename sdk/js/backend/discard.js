@@ -1,20 +1,21 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { FencedError } from "./store.js";
 /** @import { Log } from "./backend.js" */
-/** @import { StoredRoom } from "./stored.js" */
+/** @import { RoomState } from "./room.js" */
 
 /** They limit how long a room that is gone waits for its store. */
 const ATTEMPTS = 3, PAUSE_MS = 1000;
 
 /**
  * Deletes a room whose creation has failed. Even a commit that has thrown may have stored it.
- * @param {StoredRoom} stored @param {string} id @param {Log} log
+ * @param {RoomState} room @param {Log} log
  */
-export async function discard(stored, id, log) {
+export async function discard({ stored, commits, api: { id } }, log) {
+  if (!stored || !commits) return;
   stored.closed = true;
-  for (let attempt = 1; stored.opened; attempt++) {
+  for (let attempt = 1; stored.writer.opened; attempt++) {
     try {
-      return await stored.delete();
+      return await commits.delete();
     } catch (error) {
       if (attempt === ATTEMPTS || error instanceof FencedError) return log.warn(`trunkline: cannot delete room ${id}, whose creation has failed: ${error}`);
       await sleep(PAUSE_MS);

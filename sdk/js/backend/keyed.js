@@ -20,7 +20,7 @@ const DROPS_PER_KEY = 2;
 const REPLAYED = encodeHeaders([["idempotent-replayed", "true"]]);
 
 /** @param {(Buffer | string)[]} parts strings are Latin-1 */
-function hash(...parts) {
+export function hash(...parts) {
   const sum = createHash("sha256"), length = Buffer.alloc(4);
   for (const part of parts) {
     length.writeUInt32BE(part.length);

@@ -45,7 +45,7 @@ export class Reminder {
     return this.#time > 0 && this.#state !== "held";
   }
 
-  /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only a task of the room may call it. */
+  /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only the commit in flight may call it. */
   async hold() {
     this.#start();
     while (this.#state === "asked") {

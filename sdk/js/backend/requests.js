@@ -1,4 +1,3 @@
-import { Checkpoint } from "./checkpoint.js";
 import { CloseError } from "./checks.js";
 import { Exchange, UNDELIVERED, UNHANDLED } from "./exchange.js";
 import { isParseError } from "./heads.js";
@@ -11,6 +10,7 @@ import { Reply } from "./reply.js";
 /** @import { RequestHead } from "./heads.js" */
 /** @import { RoomState, Task } from "./room.js" */
 /** @import { Router } from "./router.js" */
+/** @import { State } from "./store.js" */
 
 /**
  * The sender of an HTTP request.
@@ -22,27 +22,26 @@ import { Reply } from "./reply.js";
  * @property {Info} info
  */
 
-/** The number of a room's requests that can wait for their handler. */
+/** The number of a room's requests that can wait for their handler or for their commit. */
 const MAX_WAITING = 1024;
-/** The time after which a response no longer waits for further handlers to share its commit. */
-const MAX_BATCH_MS = 100;
 /** The time that begun requests get before their room leaves or their backend stops. */
 const FINISH_MS = 3000;
 const TRY_LATER = [429, 503];
 
+const failedReply = () => Reply.text(500, "the room's handler has failed; see the backend's log");
+
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export class RoomRequests {
+  /** The room before the handler of a keyed request, unless that is unknown. @type {State | undefined} */
+  before;
   #room;
   #router;
   /** The requests that no handler has seen. @type {Map<Exchange, Task>} */
   #waiting = new Map();
   /** The other open requests. @type {Set<Exchange>} */
   #begun = new Set();
-  /** The requests whose responses wait for the next commit. @type {Exchange[]} */
-  #uncommitted = [];
-  #batchStart = 0;
-  /** The commit that is queued behind the waiting requests. @type {Task | undefined} */
-  #commitTask;
+  /** The number of responses that wait for a commit. */
+  #uncommitted = 0;
   /** The tasks of the requests that have an Idempotency-Key. @type {WeakSet<Task>} */
   #keyedTasks = new WeakSet();
   #ended = false;
@@ -55,8 +54,6 @@ export class RoomRequests {
   constructor(room, router) {
     this.#room = room;
     this.#router = router;
-    /** @type {Checkpoint} */
-    this.checkpoint = new Checkpoint(room, router.log);
     this.#events = {
       maxBody: router.limits.maxMessage,
       arrived: (exchange) => room.enqueue(/** @type {Task} */ (this.#waiting.get(exchange))),
@@ -79,34 +76,18 @@ export class RoomRequests {
     if (head.wake) return this.#wake(exchange);
     const task = () => this.#run(exchange, caller);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
-    if (this.#waiting.size < MAX_WAITING) return void this.#waiting.set(exchange, task);
+    if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
     exchange.prepare(Reply.text(503, "too many requests wait for this room; try later", ["retry-after", "1"])).send();
   }
 
-  /** Sends the responses that have waited for a commit, or the first of them. */
-  committed(count = this.#uncommitted.length) {
-    this.checkpoint.clear();
-    for (const exchange of this.#uncommitted.splice(0, count)) exchange.send();
-    this.#notify();
-  }
-
-  /** Reports whether the room's next task follows a keyed request that is not committed, or is a keyed request. @param {Task} task */
-  needsCheckpoint(task) {
-    return this.checkpoint.due && task !== this.#commitTask || this.#waiting.size > 0 && this.#keyedTasks.has(task);
-  }
-
-  takeCheckpoint() {
-    return this.checkpoint.take(this.#uncommitted.length);
-  }
-
-  /** Commits the keyed requests that a failed handler would otherwise undo, and sends their responses. */
-  async commitCheckpoint() {
-    this.committed(await this.checkpoint.commit());
+  /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */
+  isKeyed(task) {
+    return this.#waiting.size > 0 && this.#keyedTasks.has(task);
   }
 
   /** Waits a short time for the requests that have begun, except for event streams. */
   async settle(ms = FINISH_MS) {
-    const isSettled = () => !this.#uncommitted.length && [...this.#begun].every((exchange) => exchange.reply?.endless);
+    const isSettled = () => !this.#uncommitted && [...this.#begun].every((exchange) => exchange.reply?.endless);
     if (isSettled()) return;
     let watcher = () => {};
     await waitAtMost(ms, new Promise((resolve) => this.#watchers.add(watcher = () => isSettled() && resolve(null))));
@@ -159,7 +140,7 @@ export class RoomRequests {
 
   /** @param {Exchange} exchange @param {Caller} caller */
   async #run(exchange, caller) {
-    const room = this.#room, { stored } = room;
+    const room = this.#room;
     if (room.trace.on) await room.trace.begin("request", { index: exchange.id });
     // A request stays until the room has left, because the node would otherwise repeat it to this backend at once.
     if (exchange.ended || room.phase !== "active" || this.#router.intake !== "open") return;
@@ -167,15 +148,24 @@ export class RoomRequests {
     this.#begun.add(exchange);
     const refusal = this.#refusal(exchange.head);
     if (refusal) return exchange.prepare(refusal).send();
-    this.#queueCommit();
-    try {
-      exchange.prepare(await this.#respond(exchange, caller));
-    } catch (error) {
-      return this.#fail(exchange, error);
-    }
-    if (this.#uncommitted.push(exchange) === 1) this.#batchStart = performance.now();
-    if (!stored) this.committed();
-    else if (performance.now() - this.#batchStart > MAX_BATCH_MS) await stored.saveWithRetries();
+    const reply = await this.#respond(exchange, caller);
+    if (reply) this.#sendAfterCommit(exchange.prepare(reply));
+    else exchange.prepare(failedReply()).send();
+  }
+
+  /** Sends a response when the room's changes so far are committed. If they never are, the request fails. @param {Exchange} exchange */
+  #sendAfterCommit(exchange) {
+    const { commits } = this.#room;
+    const finish = (/** @type {boolean} */ saved) => {
+      this.#uncommitted--;
+      if (saved) exchange.send();
+      else exchange.close(UNDELIVERED);
+      this.#notify();
+    };
+    this.#uncommitted++;
+    commits?.hurry();
+    if (commits) commits.after(finish);
+    else finish(true);
   }
 
   /** Returns the response to a request that must not reach the handler. @param {RequestHead} head */
@@ -186,35 +176,35 @@ export class RoomRequests {
     return Reply.text(502, "the room's backend has failed, and may have handled the request; an Idempotency-Key needs a store");
   }
 
-  /** Queues a commit behind the requests that have arrived, so that they share it. */
-  #queueCommit() {
-    const { stored } = this.#room;
-    if (!stored || this.#commitTask) return;
-    this.#commitTask = () => {
-      this.#commitTask = undefined;
-      return stored.saveWithRetries();
-    };
-    this.#room.enqueue(this.#commitTask);
-  }
-
-  /** Calls the handler, except for a duplicate. @param {Exchange} exchange @param {Caller} caller */
+  /**
+   * Calls the handler, except for a duplicate. It returns undefined after an exception that the handler `error` has not excused.
+   * @param {Exchange} exchange @param {Caller} caller
+   */
   async #respond(exchange, caller) {
     const { stored, expiry } = this.#room, { head } = exchange, body = exchange.takeBody();
     const identity = stored && identify(head, caller, body), replayed = identity && stored.keyed.replay(identity);
-    if (!replayed) stored?.markDirty();
-    const reply = replayed ?? await this.#call(exchange.request = head.toRequest(body, exchange.signal), caller);
+    if (!replayed) stored?.markChanged();
+    let reply;
+    try {
+      reply = replayed ?? await this.#call(exchange.request = head.toRequest(body, exchange.signal), caller);
+    } catch (error) {
+      if (!await this.#recover(exchange, error)) return undefined;
+      if (!head.anonymous) expiry.admitRequest();
+      if (identity) stored.addKeyed(identity, failedReply()); // the room keeps the changes, so it must keep the key
+      return failedReply();
+    }
     if (head.anonymous && reply.status >= 400) return reply;
     expiry.admitRequest();
     if (identity && !replayed) await this.#remember(identity, reply);
-    else if (!replayed && !head.onlyReads && reply.status < 400) stored?.requireCommit();
+    else if (!replayed && !head.onlyReads && reply.status < 400) stored?.requireWrite(); // only a write shows that no later backend has changed the room
     return reply;
   }
 
   /** Adds a keyed request to the next commit, unless its response asks for a retry that can do no harm. @param {Buffer} identity @param {Reply} reply */
   async #remember(identity, reply) {
-    if (TRY_LATER.includes(reply.status) && await this.checkpoint.matchesRoom()) return;
-    this.#room.stored?.addKeyed(identity, reply);
-    this.checkpoint.expire();
+    const { stored } = this.#room;
+    if (TRY_LATER.includes(reply.status) && await stored?.isUnchangedSince(this.before)) return;
+    stored?.addKeyed(identity, reply);
   }
 
   /** @param {Request} request @param {Caller} caller */
@@ -229,15 +219,17 @@ export class RoomRequests {
     }
   }
 
-  /** @param {Exchange} exchange @param {unknown} error */
-  #fail(exchange, error) {
-    const room = this.#room;
-    if (room.stored) {
-      room.stored.skipsBackoff = true;
-      room.fail("request", error); // the handler may have stopped between two changes
-    } else if (!exchange.signal.aborted || error !== exchange.signal.reason) {
-      this.#router.log.error(`trunkline: exception in request of room ${room.api.id}:`, error);
+  /** Reports whether the handler `error` excuses an exception. @param {Exchange} exchange @param {unknown} error */
+  async #recover(exchange, error) {
+    const { stored, failures } = this.#room;
+    if (stored) { // the handler may have stopped between two changes
+      const goesOn = await failures.recover("request", error);
+      stored.skipsBackoff ||= !goesOn;
+      return goesOn;
     }
-    exchange.prepare(Reply.text(500, "the room's handler has failed; see the backend's log")).send();
+    const clientLeft = exchange.signal.aborted && error === exchange.signal.reason;
+    if (clientLeft || await failures.report("request", error)) return true;
+    failures.log("request", error);
+    return false;
   }
 }

@@ -11,7 +11,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, releaseAfter?: number }} Limits */
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
 
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
@@ -42,7 +42,7 @@ export class Router {
 
   get sessionCount() {
     let count = 0;
-    for (const room of this.rooms.values()) count += room.sessions.size;
+    for (const room of this.rooms.values()) count += room.members.sessions.size;
     return count;
   }
 
@@ -52,17 +52,17 @@ export class Router {
     if (channel instanceof Exchange) return channel.handle(frame);
     switch (frame.type) {
       case DATA:
-        return channel?.session.room.receive(channel, frame);
+        return channel?.session.room.members.receive(channel, frame);
       case OPEN:
         return this.#open(tunnel, frame);
       case HANDLED:
-        return this.#findOrLoad(tunnel, frame).recordHandled(frame);
+        return this.#findOrLoad(tunnel, frame).members.recordHandled(frame);
       case ROOM_STORE:
         return this.#move(tunnel, frame);
       case NEW_ROOM:
         return this.#create(tunnel, frame);
       case CLOSE:
-        if (channel) return channel.session.room.channelClosed(channel, frame.code === ABNORMAL);
+        if (channel) return channel.session.room.members.channelClosed(channel, frame.code === ABNORMAL);
         return tunnel.send({ type: CLOSE, channel: frame.channel, code: 1000 }); // the channel's room has ended
       case CREDIT:
         return this.rooms.get(frame.room)?.uplink.addCredit(frame.size);
@@ -91,6 +91,7 @@ export class Router {
     for (const room of this.rooms.values()) {
       room.uplink = new Uplink(tunnel, room.id);
       room.reminder.resume();
+      room.members.resume();
     }
   }
 
@@ -122,9 +123,10 @@ export class Router {
     this.#finishing.set(room.id, finished);
   }
 
-  /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
+  /** Waits until the tasks queued so far have finished, their changes are committed, and their output has left the rooms' queues. */
   async flush() {
     await Promise.all([...this.rooms.values()].map((room) => {
+      room.enqueue(() => room.phase === "active" && room.commits?.saveWithRetries());
       room.enqueue(() => room.uplink.drained());
       return room.idle();
     }));
@@ -141,7 +143,7 @@ export class Router {
     const join = decodeJoin(frame.payload), room = this.#findOrLoad(tunnel, frame, join.head?.wake);
     if (join.roomName && !room.name) room.setName(join.roomName);
     if (join.head && join.info.transport === "http") room.requests.open(frame, join, join.head);
-    else room.open(frame, join);
+    else room.members.open(frame, join);
   }
 
   /** @param {Tunnel} tunnel @param {Required<Frame>} frame */

@@ -28,7 +28,12 @@ export class SessionState {
   lost = [];
   hasMessages = false;
   joined = false;
+  connected = false;
+  /** Whether a message has thrown a CloseError, and the close waits for a commit. */
+  refused = false;
   closed = false;
+  /** The session's entry in the list of connected players, once that is needed. @type {string | undefined} */
+  player;
   /** The response to a WebSocket upgrade, until it is sent as the session's first message. @type {Buffer | undefined} */
   upgrade;
   /** Ends the session unless the client reconnects first. @type {NodeJS.Timeout | undefined} */

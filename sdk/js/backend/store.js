@@ -27,6 +27,7 @@ import { SEAL, STATE, decodeRecord, encodeRecord } from "./record.js";
  * @property {Message[]} [failed] messages that made a handler throw
  * @property {Buffer} [requests] the encoded list of the requests with an Idempotency-Key that `content` includes
  * @property {Alarm} [alarm] the room's alarm
+ * @property {string[]} [connected] the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
  * @property {string} [name] the room's name, if it is known. The room keeps the first name that was committed
  */
 
@@ -41,6 +42,8 @@ export const TEMP_PREFIX = "tmp-";
 
 /** The buckets that have passed `checkStore`. `openStore` omits its own test of them, which can take a second on Cloudflare R2. */
 const checked = new WeakSet();
+/** Marks a wrapper of a bucket that has passed `checkStore`. @param {Bucket} bucket */
+export const assumeChecked = (bucket) => void checked.add(bucket);
 
 /** The room has a later writer. The caller must give up the room. */
 export class FencedError extends Error {

@@ -24,7 +24,7 @@ for (const stored of [false, true]) {
     const client = app.connect("lobby");
     client.on("lost", (range) => lost.push(range));
     for (const message of ["1", "not json", "3"]) client.send(message);
-    await until(() => client.received.includes("3"));
+    await until(() => client.received.includes("3") && !client.buffered);
     assert.deepEqual(lost, [{ from: 2, to: 2 }]);
   });
 }

@@ -16,6 +16,6 @@ export declare class RoomAlarm {
     schedule(): void;
     /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */
     start(): Promise<void>;
-    /** Runs the handler if the alarm is due, and commits its changes. Only a task of the room may call it. */
+    /** Runs the handler if the alarm is due. Only a task of the room may call it. */
     fire(): Promise<void>;
 }

@@ -23,7 +23,7 @@ export declare class Room<RoomData = any, SessionData = any> {
     saved: Buffer | undefined;
     /** @param {RoomState} state */
     constructor(state: RoomState);
-    /** Whether the room waits for the backend's lease. Handlers and `do` continue after a renewal. */
+    /** Whether the room waits for the backend's lease or for a stalled store. Handlers, `do` and `every` continue afterwards. */
     get paused(): boolean;
     /** The room's sessions. During `join`, the list includes the joining session. @returns {Session<SessionData>[]} */
     get sessions(): Session<SessionData>[];
@@ -50,6 +50,14 @@ export declare class Room<RoomData = any, SessionData = any> {
      * @returns {Promise<boolean>} false if the room has left this backend or the function threw
      */
     do(action: () => unknown): Promise<boolean>;
+    /**
+     * Runs a function between two handlers at a fixed rate, until the room leaves this backend. Call it in `load` for a game loop. The rate
+     * does not drift. Ticks that are missed, because the room is busy or paused, are skipped.
+     * @param {number} ms the interval, such as `1000 / 60`
+     * @param {(elapsed: number) => unknown} action gets the milliseconds since its last call, or since the call of `every`
+     * @returns {() => void} a function that stops the ticks
+     */
+    every(ms: number, action: (elapsed: number) => unknown): () => void;
     /** Removes the room from this backend once the current handler has finished. Without the option `store`, save the room's data first. */
     release(): void;
     /**
@@ -80,6 +88,8 @@ export declare class Session<SessionData = any> {
     request: Request | undefined;
     /** @param {SessionState} state @param {string} user @param {Info} info */
     constructor(state: SessionState, user: string, info: Info);
+    /** Whether the client has a connection. It is true from `join` or `reconnect` until `disconnect` or `leave`. */
+    get connected(): boolean;
     /**
      * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
      * @param {Data} data

@@ -9,6 +9,8 @@ export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
 export type Caller = import("./requests.js").Caller;
+export type Failure<SessionData = any> = import("./failures.js").Failure<SessionData>;
+export type Recovery = "continue" | "reload" | void;
 export type AlarmInfo = {
     retries: number;
 };
@@ -75,6 +77,14 @@ export type Options = {
      */
     store?: import("./store.js").Bucket;
     /**
+     * the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
+     */
+    saveEvery?: number;
+    /**
+     * the milliseconds for which a room goes on while its commit hangs or fails, 5,000 by default. It requires `store`
+     */
+    pauseAfter?: number;
+    /**
      * the milliseconds without a session or request after which a room is released. It requires `store`
      */
     releaseAfter?: number;
@@ -101,6 +111,19 @@ export type Handlers<R = any, S = any> = {
      */
     leave?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
+     * runs when a client has lost its connection, and may still resume
+     */
+    disconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
+    /**
+     * runs when a session resumes after `disconnect`
+     */
+    reconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
+    /**
+     * runs once after `load`, when all users who were connected at the room's last commit have
+     * joined again, and at the latest after `rejoinWait`
+     */
+    rejoined?: (room: Room<R, S>) => unknown;
+    /**
      * handles a message, which is then acknowledged
      */
     message?: (room: Room<R, S>, session: Session<S>, message: Buffer) => unknown;
@@ -119,6 +142,11 @@ export type Handlers<R = any, S = any> = {
      * move on command, and must store the content itself. If it throws, the room does not move
      */
     save?: (room: Room<R, S>) => unknown;
+    /**
+     * gets what another handler, `room.do` or
+     * `room.every` has thrown. Exceptions of `create`, `load` and `save` are only reported
+     */
+    error?: (room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>;
     /**
      * frees the room's resources. Another backend may already have the room
      */

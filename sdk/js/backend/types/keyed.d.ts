@@ -1,6 +1,8 @@
 import { Reply } from "./reply.js";
 import type { RequestHead } from "./heads.js";
 import type { Caller } from "./requests.js";
+/** @param {(Buffer | string)[]} parts strings are Latin-1 */
+export declare function hash(...parts: (Buffer | string)[]): Buffer;
 /** @param {RequestHead} head */
 export declare const hasKey: (head: RequestHead) => boolean;
 /**

@@ -11,7 +11,7 @@ export declare const MAX_ALARM_TIME = 253402300799999;
 /** The kinds of records. */
 export declare const SEAL = 1, STATE = 2;
 /** @param {number} kind @param {bigint} epoch @param {number} base the number of the newest state before this record @param {State} state */
-export declare function encodeRecord(kind: number, epoch: bigint, base: number, { content, handled, failed, requests, alarm }: State): Buffer;
+export declare function encodeRecord(kind: number, epoch: bigint, base: number, { content, handled, failed, requests, alarm, connected }: State): Buffer;
 /** Returns undefined for a damaged record, and throws for one that a commit would strip of unknown parts. @param {Buffer} data @param {string} folder */
 export declare function decodeRecord(data: Buffer, folder: string): {
     kind: number;
@@ -26,5 +26,6 @@ export declare function decodeRecord(data: Buffer, folder: string): {
             time: number;
             retries: number;
         } | undefined;
+        connected?: string[] | undefined;
     };
 } | undefined;

@@ -20,7 +20,7 @@ export declare class Reminder {
     get exists(): boolean;
     /** Whether the store has an alarm for which the cluster may never load the room again. */
     get missing(): boolean;
-    /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only a task of the room may call it. */
+    /** Resolves when the room may commit a new alarm, and rejects if the room is evicted first. Only the commit in flight may call it. */
     hold(): Promise<void>;
     /** Records the alarm that the store has, after a load or a commit. */
     stored(time?: number): void;

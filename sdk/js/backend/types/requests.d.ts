@@ -1,9 +1,9 @@
-import { Checkpoint } from "./checkpoint.js";
 import type { Frame } from "./codec.js";
 import type { Info, Join } from "./bodies.js";
 import type { RequestHead } from "./heads.js";
 import type { RoomState, Task } from "./room.js";
 import type { Router } from "./router.js";
+import type { State } from "./store.js";
 export type Caller = {
     /**
      * the user's ID from the token. It is "" on a route with `--login server`, where the node checks no token
@@ -26,21 +26,16 @@ export type Caller = {
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export declare class RoomRequests {
     #private;
-    /** @type {Checkpoint} */
-    checkpoint: Checkpoint;
+    /** The room before the handler of a keyed request, unless that is unknown. @type {State | undefined} */
+    before: State | undefined;
     /** @param {RoomState} room @param {Router} router */
     constructor(room: RoomState, router: Router);
     /** The number of open requests. */
     get size(): number;
     /** Starts a request. Its handler is queued when the body has arrived. @param {Required<Frame>} frame @param {Join} join @param {RequestHead} head */
     open(frame: Required<Frame>, { roomName, userName, info }: Join, head: RequestHead): void;
-    /** Sends the responses that have waited for a commit, or the first of them. */
-    committed(count?: number): void;
-    /** Reports whether the room's next task follows a keyed request that is not committed, or is a keyed request. @param {Task} task */
-    needsCheckpoint(task: Task): boolean;
-    takeCheckpoint(): Promise<void>;
-    /** Commits the keyed requests that a failed handler would otherwise undo, and sends their responses. */
-    commitCheckpoint(): Promise<void>;
+    /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */
+    isKeyed(task: Task): boolean;
     /** Waits a short time for the requests that have begun, except for event streams. */
     settle(ms?: number): Promise<void>;
     /** Tells the node that the room has loaded. */

@@ -10,6 +10,8 @@ export type Limits = {
     keep: number;
     rejoinWait: number;
     releaseAfter?: number;
+    saveEvery?: number;
+    pauseAfter?: number;
 };
 /** Holds the backend's rooms, and passes each frame to its room. */
 export declare class Router {
@@ -42,7 +44,7 @@ export declare class Router {
     settleRequests(ms?: number): Promise<void>;
     /** @param {RoomState} room */
     remove(room: RoomState): void;
-    /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
+    /** Waits until the tasks queued so far have finished, their changes are committed, and their output has left the rooms' queues. */
     flush(): Promise<void>;
     /** Evicts all rooms and waits for their handlers. */
     evictAll(): Promise<void>;

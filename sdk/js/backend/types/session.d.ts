@@ -24,7 +24,12 @@ export declare class SessionState {
     lost: number[];
     hasMessages: boolean;
     joined: boolean;
+    connected: boolean;
+    /** Whether a message has thrown a CloseError, and the close waits for a commit. */
+    refused: boolean;
     closed: boolean;
+    /** The session's entry in the list of connected players, once that is needed. @type {string | undefined} */
+    player: string | undefined;
     /** The response to a WebSocket upgrade, until it is sent as the session's first message. @type {Buffer | undefined} */
     upgrade: Buffer | undefined;
     /** Ends the session unless the client reconnects first. @type {NodeJS.Timeout | undefined} */

@@ -47,12 +47,18 @@ export type State = {
      */
     alarm?: Alarm;
     /**
+     * the players who were connected, each as 16 hexadecimal digits. It is absent if they are unknown
+     */
+    connected?: string[];
+    /**
      * the room's name, if it is known. The room keeps the first name that was committed
      */
     name?: string;
 };
 /** The start of the name of a temporary file, which a crash can leave behind. */
 export declare const TEMP_PREFIX = "tmp-";
+/** Marks a wrapper of a bucket that has passed `checkStore`. @param {Bucket} bucket */
+export declare const assumeChecked: (bucket: Bucket) => undefined;
 /** The room has a later writer. The caller must give up the room. */
 export declare class FencedError extends Error {
     /** The higher epoch that `openStore` has found. */

@@ -1,0 +1,80 @@
+package sdk
+
+import "time"
+
+// sdk/js/backend/schedule.js has the same rules and times.
+const (
+	// saveInterval is the delay of a commit that nothing waits for, and the pause after a failed commit.
+	saveInterval      = time.Second
+	defaultPauseAfter = 5 * time.Second
+	// maxUnsaved is the size of a client's messages at which BackendConfig.SaveEvery yields. Each counts messageCost bytes more. The
+	// smallest send buffers of the clients hold four times as much.
+	maxUnsaved  = 16 << 10
+	messageCost = 64
+)
+
+// commitSchedule decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O.
+type commitSchedule struct {
+	saveEvery, pauseAfter time.Duration
+
+	// These describe the changes since the last commit started.
+	urgent    bool
+	changedAt time.Time
+	unsaved   map[clientKey]int // bytes of reliable messages, if saveEvery is set
+
+	startedAt time.Time
+	retryAt   time.Time // zero unless the last commit has failed
+	stalledAt time.Time // the start of the first commit since the last success, or zero
+}
+
+// due returns the time of the next commit for a room that has uncommitted changes.
+func (s *commitSchedule) due(now time.Time) time.Time {
+	if s.changedAt.IsZero() {
+		s.changedAt = now
+	}
+	switch {
+	case !s.retryAt.IsZero():
+		return s.retryAt
+	case s.urgent:
+		return now
+	case s.saveEvery > 0:
+		return s.startedAt.Add(s.saveEvery)
+	}
+	return s.changedAt.Add(saveInterval)
+}
+
+// received records a reliable message, whose acknowledgement waits for a commit.
+func (s *commitSchedule) received(client clientKey, size int) {
+	if s.saveEvery == 0 {
+		s.urgent = true
+		return
+	}
+	if s.unsaved == nil {
+		s.unsaved = make(map[clientKey]int)
+	}
+	s.unsaved[client] += size + messageCost
+	s.urgent = s.urgent || s.unsaved[client] >= maxUnsaved
+}
+
+// left records the end of a session. Nobody would resend its messages after a crash.
+func (s *commitSchedule) left(client clientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
+
+func (s *commitSchedule) started(now time.Time) {
+	s.clear()
+	s.startedAt = now
+	if s.stalledAt.IsZero() {
+		s.stalledAt = now
+	}
+}
+
+// clear forgets the reasons for a commit.
+func (s *commitSchedule) clear() { s.urgent, s.changedAt, s.unsaved = false, time.Time{}, nil }
+
+func (s *commitSchedule) failed(now time.Time) { s.retryAt = now.Add(saveInterval) }
+
+func (s *commitSchedule) succeeded() { s.retryAt, s.stalledAt = time.Time{}, time.Time{} }
+
+// mustPause reports whether the room has run ahead of its store for too long.
+func (s *commitSchedule) mustPause(now time.Time) bool {
+	return !s.stalledAt.IsZero() && now.Sub(s.stalledAt) >= s.pauseAfter
+}

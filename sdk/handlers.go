@@ -1,0 +1,77 @@
+package sdk
+
+import "net/http"
+
+// Handlers are a backend's callbacks. The handlers of one room run one at a time and in order. Different rooms run
+// concurrently, so a handler that blocks only delays its own room. All handlers are optional.
+//
+// Messages that a handler sends are buffered for up to a millisecond. Call [Room.Flush] to write them immediately.
+//
+// If a handler panics, the backend logs the stack trace and gives up the room, unless Error lets it go on. Other rooms
+// are unaffected.
+type Handlers struct {
+	// NewRoom initializes a new room. It receives the creator's user ID and the data of the create request. data is only
+	// valid during the call. If NewRoom returns an error, the room is offered to another backend.
+	NewRoom func(r *Room, user string, data []byte) error
+	// Load initializes a room that has moved to this backend, for example after a crash. It also runs when a client connects
+	// to a room that was never created, such as "lobby". If Load returns an error, the room's clients are disconnected, by
+	// default with code 4000. After a panic, a timeout, or an error of the network or the system, another backend tries the room
+	// first, and the code is 1011. Return a *CloseError with that code for any other failure that may pass. If Load is nil,
+	// NewRoom is called with an empty user and no data.
+	Load func(r *Room) error
+	// Join is called when a session joins the room. The session is already in r.Sessions and receives broadcasts sent during
+	// Join. Returning an error closes the session. Return a *CloseError to choose the code and reason. After a node failure,
+	// a user may rejoin a few seconds before Leave is called for the old session.
+	Join func(r *Room, session *Session) error
+	// Leave is called when a session ends, once for each Join that returned nil. If the whole room leaves this backend, Gone
+	// is called instead. An SDK client that loses its connection has BackendConfig.RejoinWait to resume the session.
+	Leave func(r *Room, session *Session)
+	// Disconnect is called when a session's client has lost its connection, and may still resume. Reconnect or Leave follows.
+	Disconnect func(r *Room, session *Session)
+	// Reconnect is called when a session resumes after Disconnect.
+	Reconnect func(r *Room, session *Session)
+	// Rejoined is called once after Load, when all users who were connected at the room's last commit have joined again, and at the
+	// latest after BackendConfig.RejoinWait. Without a Store, it always waits that long. Use it to free the seats of all others.
+	Rejoined func(r *Room)
+	// Message handles a message from a session. data is only valid during the call.
+	Message func(r *Room, from *Session, data []byte)
+	// Request handles an HTTP request to the room, whose whole body has arrived. The path is what follows the room's name, so an
+	// http.ServeMux can route it. The response is buffered, and leaves after the room's changes are committed to
+	// BackendConfig.Store. Call [Detach] to stream a response or to wait for something. A request is no session: it causes
+	// neither Join nor Leave. If Request is nil, the status is 501.
+	//
+	// With a Store, a request with an Idempotency-Key runs the handler once, and a duplicate gets the first response. A panic
+	// gives status 500, and the backend gives up the room only if it has a Store.
+	Request func(r *Room, w http.ResponseWriter, req *http.Request, caller Caller)
+	// Alarm is called at the time of [Room.SetAlarm], and never earlier. An alarm that is overdue runs directly after Load. The
+	// handler's changes are committed at once, together with the end of the alarm, so they are stored exactly once.
+	//
+	// If Alarm returns an error or panics, the backend drops its changes and gives up the room. The alarm runs again after 2
+	// seconds, a pause that doubles each time. It is dropped after the seventh failure.
+	Alarm func(r *Room, info AlarmInfo) error
+	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
+	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.
+	// Load reads the content with Room.Saved.
+	//
+	// Without a Store, Save runs only before a move on command, after the room's last message. It then writes the room to the
+	// backend's own storage and returns nil. With or without a Store, an error cancels the move, unless it has the flag
+	// --discard-state. If Save is nil, a move needs that flag.
+	Save func(r *Room) ([]byte, error)
+	// Moving is called when a node asks the backend to give up the room, after the room's last message has arrived. The move
+	// waits for it. Unlike the other handlers, it may run while a handler of the room is blocked, so that it can interrupt
+	// that handler. It must use [Room.Do] to access the room's state. The backend does not recover its panics.
+	Moving func(r *Room)
+	// Error is called after a panic in a handler, in [Room.Do] or in [Room.Every], and after an error of Alarm. Its result decides
+	// whether the room goes on. It may close the failure's session. Panics and errors of NewRoom, Load and Save are only reported,
+	// except for a *CloseError, which is no failure.
+	Error func(r *Room, failure Failure) Recovery
+	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
+	// last handler to run for the room.
+	Gone func(r *Room)
+
+	// NewState is like NewRoom, but never replaces a nil Load. If it is set, a session enters Room.Sessions and receives
+	// broadcasts only after Join has returned.
+	//
+	// Deprecated: Use NewRoom.
+	NewState func(r *Room, user string, data []byte) error
+}

@@ -1,0 +1,257 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { ROOM_STORE } from "./bodies.js";
+import { Queue } from "./queue.js";
+import { CommitSchedule, SAVE_INTERVAL_MS } from "./schedule.js";
+import { sameAlarm } from "./stored.js";
+/** @import { RoomState, Task } from "./room.js" */
+/** @import { Router } from "./router.js" */
+/** @import { Commit, StoredRoom } from "./stored.js" */
+
+/** How many commits in a row the bucket may reject before the room asks for another backend. */
+const MAX_REJECTIONS = 4;
+/** How long a commit that is due waits for further handlers to share it. */
+const MAX_COMMIT_DELAY_MS = 100;
+/** The longest backoff of a room that fails before it commits. It is below the node's timeout for a move. */
+const MAX_RELEASE_DELAY_MS = 8000;
+
+const ignore = () => {};
+
+/**
+ * Writes a stored room's checkpoints in the background, one at a time. Its async methods block the room, and must run in its tasks.
+ * sdk/room_commits.go is its twin.
+ */
+export class Committer {
+  #room;
+  #stored;
+  #router;
+  #schedule;
+  /** The commit in flight. @type {Promise<void> | undefined} */
+  #flight;
+  /** The acknowledgements and responses that must not leave before a change is committed. @type {Queue<{ change: number, finish: (saved: boolean) => void }>} */
+  #waiters = new Queue();
+  /** The start of the next commit, while it waits in the room's inbox. @type {{ task: Task, since: number } | undefined} */
+  #queued;
+  /** @type {{ handle: NodeJS.Timeout, due: number } | undefined} */
+  #timer;
+  #rejections = 0;
+  /** Whether the room is abandoned, and has had its last commit. */
+  #rescued = false;
+
+  /** @param {RoomState} room @param {StoredRoom} stored @param {Router} router */
+  constructor(room, stored, router) {
+    this.#room = room;
+    this.#stored = stored;
+    this.#router = router;
+    this.#schedule = new CommitSchedule(router.limits);
+  }
+
+  /** Calls `finish` when the room's changes so far are committed, or when they never will be. @param {(saved: boolean) => void} finish */
+  after(finish) {
+    if (this.#stored.uncommitted) this.#waiters.push({ change: this.#stored.changes, finish });
+    else finish(true);
+  }
+
+  /** Lets the next commit start as soon as none is in flight. */
+  hurry() {
+    this.#schedule.urgent = true;
+    this.plan();
+  }
+
+  /** Records a reliable message. @param {string} client @param {number} size */
+  received(client, size) {
+    this.#schedule.received(client, size);
+    this.plan();
+  }
+
+  /** Records the end of a session. @param {string} client */
+  left(client) {
+    this.#schedule.left(client);
+    this.plan();
+  }
+
+  /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
+  plan() {
+    if (!this.#stored.uncommitted) return this.#schedule.clear();
+    if (this.#queued || !this.#mayStart) return;
+    const now = performance.now(), due = this.#schedule.due(now);
+    if (due === this.#timer?.due) return;
+    this.#stopTimer();
+    if (due <= now) {
+      this.#queued = { task: () => this.#startQueued(), since: now };
+      return this.#room.enqueue(this.#queued.task);
+    }
+    const handle = setTimeout(() => {
+      this.#timer = undefined;
+      this.plan();
+    }, due - now).unref();
+    this.#timer = { handle, due };
+  }
+
+  /** Whether the room's commits have hung or failed for too long. */
+  get stalled() {
+    return this.#schedule.pauseAt < Infinity && performance.now() >= this.#schedule.pauseAt && this.#running;
+  }
+
+  /** Whether the room must call `catchUp` before its next task. */
+  get behind() {
+    return this.stalled || this.#queued !== undefined && performance.now() - this.#queued.since > MAX_COMMIT_DELAY_MS && !this.#room.paused;
+  }
+
+  /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
+  async catchUp() {
+    if (!this.stalled) return this.#startQueued();
+    this.#router.log.warn(`trunkline: pausing room ${this.#room.api.id} until the store has taken its commit`);
+    await this.#flight?.catch(ignore);
+    while (this.#schedule.retryAt !== undefined && this.#running) {
+      await sleep(Math.max(this.#schedule.retryAt - performance.now(), 0));
+      await this.save().catch((error) => this.#report(error));
+    }
+  }
+
+  /** Makes one attempt to commit the room's changes or its deletion. */
+  async save() {
+    await this.#flight?.catch(ignore);
+    if (this.#stored.abandoned) throw new Error("the room's content may be inconsistent");
+    if (!this.#stored.uncommitted) return;
+    if (this.#room.deletion) return this.delete();
+    await this.#takeCheckpoint();
+    await this.#launch();
+  }
+
+  /** Resolves when the room's changes are committed, or when the room must end. */
+  async saveWithRetries() {
+    const mayCommit = () => !this.#stored.abandoned && this.#room.phase !== "gone";
+    while (mayCommit()) {
+      try {
+        return await this.save();
+      } catch (error) {
+        this.#report(error);
+        if (mayCommit()) await sleep(SAVE_INTERVAL_MS);
+      }
+    }
+  }
+
+  /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+  async saveForRelease() {
+    const stored = this.#stored;
+    await this.saveWithRetries();
+    stored.closed = true;
+    await this.saveWithRetries(); // commits only if a timer has changed the alarm or deleted the room meanwhile
+    if (!stored.abandoned) return;
+    await this.#rescue();
+    const opens = stored.writer.opensSinceCommit;
+    const delay = !stored.skipsBackoff && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
+    const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
+    for (let waited = 0; waited < delay && mustWait(); waited += SAVE_INTERVAL_MS) await sleep(SAVE_INTERVAL_MS);
+  }
+
+  /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+  async saveLast() {
+    this.#stored.closed = true;
+    this.#stopTimer();
+    await this.#flight?.catch(ignore);
+    if (this.#stored.abandoned) await this.#rescue();
+    else await this.save().catch((error) => this.#warn("cannot save the last changes of", error));
+    if (this.#router.stopping) await this.#stored.writer.cleaner.drain().catch(ignore); // the process may be about to exit
+  }
+
+  /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+  async delete() {
+    await this.#flight?.catch(ignore);
+    const stored = this.#stored, change = stored.changes;
+    await stored.writer.delete(stored.keyed.encodeRecent()).catch((error) => this.#fail(error));
+    this.#succeed({ state: {}, change, writes: true });
+  }
+
+  get #running() {
+    return this.#room.phase === "active" && !this.#stored.abandoned;
+  }
+
+  get #mayStart() {
+    return !this.#flight && this.#stored.uncommitted && this.#running;
+  }
+
+  #stopTimer() {
+    clearTimeout(this.#timer?.handle);
+    this.#timer = undefined;
+  }
+
+  async #startQueued() {
+    const queued = this.#queued, now = performance.now();
+    if (!queued) return;
+    this.#room.dequeue(queued.task);
+    try {
+      if (!this.#mayStart || this.#schedule.due(now) > now) return;
+      await this.#takeCheckpoint();
+      this.#launch()?.catch((error) => this.#report(error));
+    } catch (error) {
+      this.#report(error);
+    } finally {
+      this.#queued = undefined;
+      this.plan();
+    }
+  }
+
+  async #takeCheckpoint() {
+    this.#schedule.started(performance.now());
+    await this.#stored.takeCheckpoint().catch((error) => this.#fail(error));
+  }
+
+  /** Begins to commit the newest checkpoint. It returns the commit in flight, unless the store needs no change. */
+  #launch() {
+    const commit = this.#stored.nextCommit(this.#schedule.retryAt !== undefined);
+    if (!commit.writes) return void this.#succeed(commit);
+    return this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
+      this.#flight = undefined;
+      this.plan();
+    });
+  }
+
+  /** @param {Commit} commit */
+  async #write({ state }) {
+    if (state.alarm && !sameAlarm(state.alarm, this.#stored.committed.alarm)) await this.#room.reminder.hold();
+    await this.#stored.writer.commit(state);
+  }
+
+  /** @param {Commit} commit */
+  #succeed(commit) {
+    this.#schedule.succeeded();
+    this.#rejections = 0;
+    this.#stored.recordCommit(commit);
+    while ((this.#waiters.peek()?.change ?? Infinity) <= commit.change) this.#waiters.shift()?.finish(true);
+  }
+
+  /** Records a failed commit, and throws its error. @param {unknown} error */
+  #fail(error) {
+    this.#schedule.failed(performance.now());
+    if (this.#stored.writer.fenced) this.#stored.abandon();
+    this.plan();
+    throw error;
+  }
+
+  /** Logs the error of a commit that no caller waits for, and releases a room that can never commit again. @param {unknown} error */
+  #report(error) {
+    const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
+    if (phase === "gone") return; // `saveLast` follows
+    this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
+    if (this.#stored.abandoned) return this.#room.release();
+    this.#rejections = store?.hasThrown(error) && !store.health ? this.#rejections + 1 : 0;
+    // The checks miss this failure, so the node takes only this room, if another backend can try it.
+    if (this.#rejections >= MAX_REJECTIONS) uplink.send({ type: ROOM_STORE, room, epoch });
+  }
+
+  /** Tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails. */
+  async #rescue() {
+    await this.#flight?.catch(ignore); // the checkpoint includes that commit's changes
+    if (!this.#rescued && !this.#stored.writer.fenced && this.#stored.checkpointUnsaved) {
+      await this.#launch()?.catch((error) => this.#warn("cannot save the state before a failed handler of", error));
+    }
+    this.#rescued = true;
+    while (this.#waiters.length) this.#waiters.shift()?.finish(false);
+  }
+
+  /** @param {string} action @param {unknown} error */
+  #warn(action, error) {
+    this.#router.log.warn(`trunkline: ${action} room ${this.#room.api.id}: ${error}`);
+  }
+}

@@ -1,0 +1,339 @@
+import { BROADCAST, EXCEPT, RESUMED, UNRELIABLE } from "./codec.js";
+import { HANDLED, SEQUENCE } from "./bodies.js";
+import { CloseError } from "./checks.js";
+import { Channel, SessionState } from "./session.js";
+/** @import { Frame } from "./codec.js" */
+/** @import { Session } from "./api.js" */
+/** @import { Join } from "./bodies.js" */
+/** @import { RoomState } from "./room.js" */
+/** @import { Router } from "./router.js" */
+
+/** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining. */
+const BACKLOG = 1024;
+const MAX_UNRELIABLE_BYTES = 64 << 10;
+const MAX_ENDED_SESSIONS = 4096;
+/** How long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected. */
+const RESUME_MS = 1000;
+
+/** Adds an entry for an ended session, and drops the oldest entry of a full map. @template T @param {Map<string, T>} map @param {string} key @param {T} value */
+function remember(map, key, value) {
+  map.delete(key);
+  map.set(key, value);
+  if (map.size > MAX_ENDED_SESSIONS) map.delete(map.keys().next().value ?? "");
+}
+
+/**
+ * Client IDs are not secret, so the key includes the user. Otherwise one user could take over another user's session.
+ * @param {Required<Frame>} frame
+ */
+const sessionKey = ({ client, user }) => Buffer.from(client).toString("hex") + user;
+/** Reverses `sessionKey`. @param {string} key */
+const splitSessionKey = (key) => ({ client: Buffer.from(key.slice(0, 32), "hex"), user: Buffer.from(key.slice(32)) });
+
+/** The sessions of one room. It turns their frames into tasks of the room. */
+export class RoomMembers {
+  /** The newest session of each client. @type {Map<string, SessionState>} */
+  sessions = new Map();
+  /** The sessions between the calls of `join` and `leave`. @type {Map<Session, SessionState>} */
+  present = new Map();
+
+  #room;
+  #router;
+  #unreliableBytes = 0;
+  #lastBroadcast = 0;
+  /** @type {SessionState | undefined} */
+  #joining;
+  /** Sessions that have not resumed since the tunnel broke. @type {Set<SessionState>} */
+  #suspended = new Set();
+  /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
+  #pendingCloses = new Map();
+  /** The messages of the sessions in `#pendingCloses`, for `rejoinWait`. @type {Map<string, SessionState["sent"]>} */
+  #lastMessages = new Map();
+  /** Past sessions, oldest first. A returning client may resend handled messages. @type {Map<string, { connection: string, lastHandled: number }>} */
+  #ended = new Map();
+
+  /** @param {RoomState} room @param {Router} router */
+  constructor(room, router) {
+    this.#room = room;
+    this.#router = router;
+  }
+
+  /** Starts or resumes a session. @param {Required<Frame>} frame @param {Join} join */
+  open(frame, { roomName, userName, info, head }) {
+    const user = String(frame.user), key = sessionKey(frame), resumed = Boolean(frame.flags & RESUMED);
+    let session = this.sessions.get(key);
+    if (!session || session.closed) {
+      this.sessions.set(key, session = new SessionState(this.#room, key, user, info));
+      session.api.joinedByID = !roomName;
+      session.api.request = head?.toRequest();
+      if (resumed) session.sent.renumber();
+      else session.upgrade = head?.acceptUpgrade();
+    }
+    Object.assign(session.api, { name: userName, info });
+    if (!head?.anonymous) this.#room.expiry.cancel();
+
+    const channel = new Channel(this.#room.uplink, session, frame), pendingClose = this.#pendingCloses.get(key);
+    session.addChannel(channel);
+    this.#suspended.delete(session);
+    this.#pendingCloses.delete(key);
+    if (pendingClose) {
+      const sent = this.#lastMessages.get(key);
+      if (sent) {
+        session.sent = sent;
+        channel.start();
+      }
+      return this.closeSession(session, pendingClose);
+    }
+    channel.start();
+    if (!session.joined) return this.#room.enqueue(channel.joinTask = () => this.#join(channel, resumed));
+    channel.accept();
+    this.#room.enqueue(() => this.#isCurrent(channel) && this.#setConnected(channel.session, true));
+  }
+
+  /** Reports whether a channel's queued events should still reach the handlers. @param {Channel} channel */
+  #isCurrent({ uplink, session }) {
+    return this.#room.runsHandlers && !uplink.ended && !session.closed && !session.refused;
+  }
+
+  /** @param {Channel} channel @param {boolean} resumed */
+  async #join(channel, resumed) {
+    const { session } = channel, previous = this.#ended.get(session.key);
+    channel.joinTask = undefined;
+    if (this.#room.trace.on && !session.joined) await this.#room.trace.begin("join", splitSessionKey(session.key));
+    if (!this.#isCurrent(channel) || session.joined) return;
+    session.lastHandled = previous?.lastHandled ?? 0;
+    // A client that stayed connected after its previous session ended has missed the broadcasts in between.
+    // A node that resumes sessions detects the new session by its numbers.
+    const stayedConnected = previous?.connection === session.connection;
+    const mayBeForgotten = !previous && resumed && this.#ended.size >= MAX_ENDED_SESSIONS;
+    if ((stayedConnected || mayBeForgotten) && !channel.uplink.tunnel.resumes) channel.reportGap();
+    this.#room.stored?.markChanged();
+    if (session.upgrade) session.send(session.upgrade, false);
+    session.upgrade = undefined;
+    this.#joining = session;
+    this.present.set(session.api, session);
+    session.connected = true;
+    try {
+      await this.#router.handlers.join?.(this.#room.api, session.api);
+    } catch (error) {
+      this.present.delete(session.api);
+      session.connected = false;
+      if (error instanceof CloseError) return this.closeSession(session, error);
+      this.closeSession(session, new CloseError(1011));
+      return await this.#room.failures.recover("join", error, session.api);
+    } finally {
+      this.#joining = undefined;
+      this.#room.rejoins.joined(session);
+    }
+    if (!session.closed) this.#room.expiry.cancel();
+    if (!this.#isCurrent(channel)) return this.#leave(session); // a returning client joins again
+    session.joined = true;
+    for (const each of session.channels) each.accept();
+  }
+
+  /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
+  receive(channel, frame) {
+    const { seq, flags } = frame, message = channel.uplink.assemble(frame, this.#router.limits.maxMessage);
+    if (!message) return;
+    const size = message.length;
+    if (!(flags & UNRELIABLE)) {
+      if (channel.closeSent || !channel.checkSequence(seq)) return channel.uplink.consume(size);
+      return this.#room.enqueue(() => this.#handleMessage(channel, message, seq).then(() => channel.uplink.consume(size)));
+    }
+    if (this.#room.backlog >= BACKLOG || this.#unreliableBytes + size > MAX_UNRELIABLE_BYTES) return;
+    this.#unreliableBytes += size;
+    this.#room.enqueue(() => {
+      this.#unreliableBytes -= size;
+      return this.#handleMessage(channel, message);
+    });
+  }
+
+  /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
+  async #handleMessage(channel, message, seq) {
+    const { session } = channel, { trace, stored, failures } = this.#room;
+    const skipped = trace.skips(session.key, seq);
+    if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq });
+    if (!this.#isCurrent(channel) || !session.joined) return;
+    const isNew = (stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled) && !skipped;
+    if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
+    let closeError;
+    try {
+      if (isNew) await this.#router.handlers.message?.(this.#room.api, session.api, message);
+    } catch (error) {
+      if (error instanceof CloseError) closeError = error;
+      else if (!await failures.recover("message", error, session.api) && seq) {
+        session.reportLost(seq);
+        stored?.recordFailure(session, seq);
+      }
+    }
+    if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
+    if (closeError) this.#refuse(session, closeError);
+  }
+
+  /** Counts a message as handled. A stored room acknowledges it after its commit. @param {SessionState} session @param {number} seq @param {number} size */
+  #acknowledge(session, seq, size) {
+    const { commits } = this.#room, last = session.lastHandled = Math.max(session.lastHandled, seq);
+    if (!commits) return session.scheduleAck();
+    commits.received(session.key, size);
+    commits.after((saved) => {
+      if (!saved) return;
+      session.lastSaved = last;
+      session.scheduleAck();
+    });
+  }
+
+  /** Closes a session after the acknowledgement of its handled messages. @param {SessionState} session @param {CloseError} error */
+  #refuse(session, error) {
+    const { commits } = this.#room;
+    if (!commits || session.lastSaved >= session.lastHandled) return this.closeSession(session, error);
+    session.refused = true;
+    commits.hurry();
+    commits.after(() => this.closeSession(session, error));
+  }
+
+  /**
+   * Ends a session after its queued messages, unless it has resumed on another channel by then.
+   * @param {Channel} channel @param {boolean} mayResume whether the client has lost its connection
+   */
+  channelClosed(channel, mayResume) {
+    const { session, joinTask } = channel;
+    const finish = () => {
+      channel.close();
+      if (session.channel !== channel) return;
+      if (!mayResume || !session.joined || session.closed) return this.#endSession(session);
+      session.channel = undefined;
+      const timer = session.resumeTimer = setTimeout(() => {
+        this.#room.enqueue(() => session.resumeTimer === timer && this.#endSession(session));
+      }, this.#router.limits.rejoinWait).unref();
+      return this.#setConnected(session, false);
+    };
+    const missedClose = mayResume && this.#pendingCloses.get(session.key)?.code !== 1006; // the node's reply repeats the code
+    if (channel.closeSent && !missedClose) this.#pendingCloses.delete(session.key);
+    channel.unregister();
+    session.removeChannel(channel);
+    // Skipping unused sessions bounds the room's memory while a handler hangs.
+    if (!joinTask || session.hasMessages || this.present.has(session.api) || this.#room.backlog < BACKLOG) return this.#room.enqueue(finish);
+    this.#room.dequeue(joinTask);
+    finish();
+  }
+
+  /** @param {SessionState} session @param {CloseError} error */
+  closeSession(session, error) {
+    if (session.closed || this.#room.phase === "gone") return;
+    session.closed = true;
+    if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
+    for (const channel of session.channels) {
+      channel.resendUnconfirmed();
+      channel.close(error.code, error.message);
+    }
+    this.#room.enqueue(() => this.#endSession(session));
+  }
+
+  /** @param {SessionState} session @param {CloseError} error */
+  #rememberClose({ key, sent }, error) {
+    remember(this.#pendingCloses, key, error);
+    this.#lastMessages.set(key, sent);
+    setTimeout(() => this.#lastMessages.get(key) === sent && this.#lastMessages.delete(key), this.#router.limits.rejoinWait).unref();
+  }
+
+  /** @param {SessionState} session */
+  #endSession(session) {
+    const { key, connection, lastHandled } = session;
+    if (this.sessions.get(key) === session) this.sessions.delete(key);
+    this.#suspended.delete(session);
+    if (session.joined) remember(this.#ended, key, { connection, lastHandled });
+    session.closed = true;
+    session.joined = false;
+    this.#room.expiry.check();
+    return this.#leave(session);
+  }
+
+  /** @param {SessionState} session */
+  async #leave(session) {
+    if (!this.present.delete(session.api)) return;
+    session.connected = false;
+    this.#room.rejoins.changed();
+    this.#room.commits?.left(session.key);
+    await this.#call("leave", session);
+  }
+
+  /** @param {SessionState} session @param {boolean} connected */
+  async #setConnected(session, connected) {
+    if (!session.joined || session.connected === connected) return;
+    session.connected = connected;
+    this.#room.rejoins.changed();
+    await this.#call(connected ? "reconnect" : "disconnect", session);
+  }
+
+  /** @param {"leave" | "disconnect" | "reconnect"} handler @param {SessionState} session */
+  async #call(handler, session) {
+    const room = this.#room, { handlers } = this.#router;
+    if (!handlers[handler]) return;
+    if (room.trace.on) await (handler === "reconnect" ? room.trace.begin("join", splitSessionKey(session.key)) : room.trace.begin("leave"));
+    if (await room.awaitLease() !== "active") return;
+    await room.failures.run(handler, () => handlers[handler]?.(room.api, session.api), session.api);
+  }
+
+  /** @param {Uint8Array} payload @param {Session | undefined} except @param {boolean} unreliable */
+  broadcast(payload, except, unreliable) {
+    if (!this.#room.canSend) return false;
+    const excluded = except && this.present.get(except), channel = excluded?.channels.at(-1)?.id ?? 0;
+    if (unreliable && this.#joining?.api !== except) this.#joining?.send(payload, true);
+    if (!unreliable) {
+      for (const [api, session] of this.present) {
+        if (api === except || session.closed) continue;
+        if (session.joined) session.sent.add(payload, this.#room.keepLimit); // the node broadcasts only to accepted sessions
+        else session.send(payload, false);
+      }
+    }
+    if (this.#room.uplink.ended) return !unreliable;
+    const flags = (channel ? EXCEPT : 0) | (unreliable ? UNRELIABLE : 0), seq = unreliable ? 0 : ++this.#lastBroadcast;
+    // A frame can exclude one channel, so the session's other channels leave the room's broadcasts for that frame.
+    const older = !unreliable && excluded?.joined && this.#room.uplink.tunnel.resumes ? excluded.channels.slice(0, -1) : [];
+    for (const each of older) this.#room.uplink.send({ type: SEQUENCE, channel: each.id, seq: 0, index: 0 });
+    const sent = this.#room.uplink.sendMessage({ type: BROADCAST, flags, channel, seq, room: this.#room.id, epoch: this.#room.epoch, payload });
+    for (const each of older) each.accept();
+    return sent;
+  }
+
+  /** Records a client's last message that the room's previous backend handled. @param {Required<Frame>} frame */
+  recordHandled(frame) {
+    this.#room.expiry.cancel();
+    remember(this.#ended, sessionKey(frame), { connection: "", lastHandled: frame.index });
+  }
+
+  /** Tells the node each client's last handled message, for the room's next backend. */
+  reportHandled() {
+    const { uplink, id: room, epoch } = this.#room;
+    /** @type {Map<string, { lastHandled: number }>} */
+    const clients = new Map(this.#ended); // oldest first, because the node keeps the end of a long list
+    for (const [key, session] of this.sessions) if (session.joined) remember(clients, key, session);
+    for (const [key, { lastHandled: index }] of clients) if (index) uplink.send({ type: HANDLED, room, epoch, index, ...splitSessionKey(key) });
+  }
+
+  /** Call it when the room's tunnel has closed. */
+  suspend() {
+    for (const session of this.sessions.values()) {
+      if (!session.resumeTimer) this.#suspended.add(session);
+      session.channel = undefined;
+      session.channels = [];
+    }
+  }
+
+  /** Call it when the room has a new tunnel. */
+  resume() {
+    const { uplink } = this.#room;
+    if (this.#suspended.size) setTimeout(() => uplink.ended || this.#forEachMissing((session) => this.#setConnected(session, false)), RESUME_MS).unref();
+  }
+
+  /** Ends the sessions that have not resumed on the current tunnel. */
+  expire() {
+    this.#forEachMissing((session) => this.#endSession(session));
+  }
+
+  /** Queues a task for each session that has not resumed on the current tunnel. @param {(session: SessionState) => unknown} task */
+  #forEachMissing(task) {
+    const { uplink } = this.#room;
+    for (const session of this.#suspended) this.#room.enqueue(() => !uplink.ended && !session.channel && task(session));
+  }
+}

@@ -1,0 +1,76 @@
+import { Cleaner } from "./cleaner.js";
+import { FencedError, assumeChecked, isStored, openStore } from "./store.js";
+/** @import { StoreMonitor } from "./monitor.js" */
+/** @import { State, Writer } from "./store.js" */
+
+/** Makes a room's calls to the store, one write at a time. */
+export class RoomWriter {
+  /** Whether no write can succeed any more. */
+  fenced = false;
+  #bucket;
+  #id;
+  #epoch;
+  /** It is undefined until the first commit of a room that the store does not have. @type {Writer | undefined} */
+  #writer;
+
+  /** @param {StoreMonitor} bucket @param {string} id @param {bigint} epoch */
+  constructor(bucket, id, epoch) {
+    this.#bucket = bucket;
+    this.#id = id;
+    this.#epoch = epoch;
+    this.cleaner = new Cleaner(bucket);
+    assumeChecked(this.cleaner);
+  }
+
+  /** Whether the room has a folder in the store. */
+  get opened() {
+    return Boolean(this.#writer);
+  }
+
+  get opensSinceCommit() {
+    return this.#writer?.opensSinceCommit ?? 0;
+  }
+
+  /**
+   * Fences the room's earlier backends, and returns its state. Any client can make up a room, so the store gets a folder only at the
+   * first commit.
+   * @returns {Promise<State>}
+   */
+  async open() {
+    if (!await isStored(this.#bucket, this.#id)) {
+      await this.#bucket.confirmID();
+      return {};
+    }
+    const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
+    this.#writer = writer;
+    return state;
+  }
+
+  /** @param {State} state */
+  commit(state) {
+    return this.#write((writer) => writer.commit(state));
+  }
+
+  /** Resolves when the room's files are gone, because they hold its data. @param {Buffer} keys */
+  async delete(keys) {
+    await this.#write((writer) => writer.delete(keys));
+    await this.cleaner.drain();
+  }
+
+  /** @param {(writer: Writer) => Promise<void>} change */
+  async #write(change) {
+    try {
+      await change(this.#writer ??= await this.#createFolder());
+    } catch (error) {
+      this.fenced ||= error instanceof FencedError;
+      throw error;
+    }
+  }
+
+  async #createFolder() {
+    const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
+    if (!state.content) return writer;
+    this.fenced = true; // the next load finds that content
+    throw new Error("another backend has stored the room while this one loaded it");
+  }
+}

@@ -1,0 +1,77 @@
+// sdk/commit_schedule.go has the same rules and times.
+
+/** The delay of a commit that nothing waits for, and the pause after a failed commit. */
+export const SAVE_INTERVAL_MS = 1000;
+/**
+ * The size of a client's messages at which the option `saveEvery` yields. Each counts MESSAGE_COST bytes more. The smallest send buffers
+ * of the clients hold four times as much.
+ */
+const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
+
+/** Decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O. */
+export class CommitSchedule {
+  /** Whether a change since the start of the last commit needs the next one at once. */
+  urgent = false;
+  /** It is undefined unless the last commit has failed. @type {number | undefined} */
+  retryAt;
+  /** The time from which the room has run ahead of its store for too long. */
+  pauseAt = Infinity;
+
+  #saveEvery;
+  #pauseAfter;
+  #startedAt = -Infinity;
+  /** @type {number | undefined} */
+  #changedAt;
+  /** The bytes of each client's reliable messages since the start of the last commit. @type {Map<string, number>} */
+  #unsaved = new Map();
+
+  /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
+  constructor({ saveEvery, pauseAfter = 5000 }) {
+    this.#saveEvery = saveEvery;
+    this.#pauseAfter = pauseAfter;
+  }
+
+  /** Returns the time of the next commit for a room that has uncommitted changes. @param {number} now */
+  due(now) {
+    this.#changedAt ??= now;
+    if (this.retryAt !== undefined) return this.retryAt;
+    if (this.urgent) return now;
+    return this.#saveEvery ? this.#startedAt + this.#saveEvery : this.#changedAt + SAVE_INTERVAL_MS;
+  }
+
+  /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
+  received(client, size) {
+    const unsaved = (this.#unsaved.get(client) ?? 0) + size + MESSAGE_COST;
+    this.#unsaved.set(client, unsaved);
+    this.urgent ||= !this.#saveEvery || unsaved >= MAX_UNSAVED;
+  }
+
+  /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
+  left(client) {
+    this.urgent ||= this.#unsaved.has(client);
+  }
+
+  /** @param {number} now */
+  started(now) {
+    this.clear();
+    this.#startedAt = now;
+    this.pauseAt = Math.min(this.pauseAt, now + this.#pauseAfter);
+  }
+
+  /** Forgets the reasons for a commit. */
+  clear() {
+    this.urgent = false;
+    this.#changedAt = undefined;
+    this.#unsaved.clear();
+  }
+
+  /** @param {number} now */
+  failed(now) {
+    this.retryAt = now + SAVE_INTERVAL_MS;
+  }
+
+  succeeded() {
+    this.retryAt = undefined;
+    this.pauseAt = Infinity;
+  }
+}

@@ -1,0 +1,38 @@
+import type { RoomState } from "./room.js";
+import type { Router } from "./router.js";
+import type { StoredRoom } from "./stored.js";
+/**
+ * Writes a stored room's checkpoints in the background, one at a time. Its async methods block the room, and must run in its tasks.
+ * sdk/room_commits.go is its twin.
+ */
+export declare class Committer {
+    #private;
+    /** @param {RoomState} room @param {StoredRoom} stored @param {Router} router */
+    constructor(room: RoomState, stored: StoredRoom, router: Router);
+    /** Calls `finish` when the room's changes so far are committed, or when they never will be. @param {(saved: boolean) => void} finish */
+    after(finish: (saved: boolean) => void): void;
+    /** Lets the next commit start as soon as none is in flight. */
+    hurry(): void;
+    /** Records a reliable message. @param {string} client @param {number} size */
+    received(client: string, size: number): void;
+    /** Records the end of a session. @param {string} client */
+    left(client: string): void;
+    /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */
+    plan(): void;
+    /** Whether the room's commits have hung or failed for too long. */
+    get stalled(): boolean;
+    /** Whether the room must call `catchUp` before its next task. */
+    get behind(): boolean;
+    /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
+    catchUp(): Promise<void>;
+    /** Makes one attempt to commit the room's changes or its deletion. */
+    save(): Promise<void>;
+    /** Resolves when the room's changes are committed, or when the room must end. */
+    saveWithRetries(): Promise<void>;
+    /** Commits a room that is being released. If the room has failed on several backends without a commit, it waits with backoff. */
+    saveForRelease(): Promise<void>;
+    /** Tries once to commit the changes of an evicted room. The commit fails if the next backend has opened the room. */
+    saveLast(): Promise<void>;
+    /** Removes the room and its alarm from the store. It also fences a backend that has yet to make the room's first commit. */
+    delete(): Promise<void>;
+}

@@ -1,0 +1,45 @@
+import type { Session } from "./api.js";
+import type { RoomState, Task } from "./room.js";
+import type { Router } from "./router.js";
+export type Failure<SessionData = any> = {
+    handler: "create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every";
+    /**
+     * the session for which the handler ran
+     */
+    session?: Session<SessionData>;
+};
+/** @import { Session } from "./api.js" */
+/** @import { RoomState, Task } from "./room.js" */
+/** @import { Router } from "./router.js" */
+/**
+ * Describes an exception for the handler `error`.
+ * @template [SessionData=any]
+ * @typedef {object} Failure
+ * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"} handler
+ * @property {Session<SessionData>} [session] the session for which the handler ran
+ */
+/** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
+export declare class Failures {
+    #private;
+    /** @param {RoomState} room @param {Router} router */
+    constructor(room: RoomState, router: Router);
+    /**
+     * Runs a handler of an active room, and reports whether it succeeded.
+     * @param {Failure["handler"]} handler @param {Task} call @param {Session} [session]
+     */
+    run(handler: Failure["handler"], call: Task, session?: Session): Promise<boolean>;
+    /**
+     * Reports whether the room goes on after an exception. Otherwise the room is released.
+     * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
+     */
+    recover(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
+    /**
+     * Passes an exception to the handler `error`, and reports whether that wants the room to go on.
+     * @param {Failure["handler"]} handler @param {unknown} error @param {Session} [session]
+     */
+    report(handler: Failure["handler"], error: unknown, session?: Session): Promise<boolean>;
+    /** Logs an exception and releases the room, because its state may be inconsistent. @param {string} handler @param {unknown} error */
+    giveUp(handler: string, error: unknown): void;
+    /** @param {string} handler @param {unknown} error */
+    log(handler: string, error: unknown): void;
+}

@@ -1,0 +1,27 @@
+import { Cleaner } from "./cleaner.js";
+import type { StoreMonitor } from "./monitor.js";
+import type { State } from "./store.js";
+/** @import { StoreMonitor } from "./monitor.js" */
+/** @import { State, Writer } from "./store.js" */
+/** Makes a room's calls to the store, one write at a time. */
+export declare class RoomWriter {
+    #private;
+    cleaner: Cleaner;
+    /** Whether no write can succeed any more. */
+    fenced: boolean;
+    /** @param {StoreMonitor} bucket @param {string} id @param {bigint} epoch */
+    constructor(bucket: StoreMonitor, id: string, epoch: bigint);
+    /** Whether the room has a folder in the store. */
+    get opened(): boolean;
+    get opensSinceCommit(): number;
+    /**
+     * Fences the room's earlier backends, and returns its state. Any client can make up a room, so the store gets a folder only at the
+     * first commit.
+     * @returns {Promise<State>}
+     */
+    open(): Promise<State>;
+    /** @param {State} state */
+    commit(state: State): Promise<void>;
+    /** Resolves when the room's files are gone, because they hold its data. @param {Buffer} keys */
+    delete(keys: Buffer): Promise<void>;
+}

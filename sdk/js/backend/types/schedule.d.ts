@@ -1,0 +1,30 @@
+/** The delay of a commit that nothing waits for, and the pause after a failed commit. */
+export declare const SAVE_INTERVAL_MS = 1000;
+/** Decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O. */
+export declare class CommitSchedule {
+    #private;
+    /** Whether a change since the start of the last commit needs the next one at once. */
+    urgent: boolean;
+    /** It is undefined unless the last commit has failed. @type {number | undefined} */
+    retryAt: number | undefined;
+    /** The time from which the room has run ahead of its store for too long. */
+    pauseAt: number;
+    /** @param {{ saveEvery?: number, pauseAfter?: number }} options */
+    constructor({ saveEvery, pauseAfter }: {
+        saveEvery?: number;
+        pauseAfter?: number;
+    });
+    /** Returns the time of the next commit for a room that has uncommitted changes. @param {number} now */
+    due(now: number): number;
+    /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
+    received(client: string, size: number): void;
+    /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
+    left(client: string): void;
+    /** @param {number} now */
+    started(now: number): void;
+    /** Forgets the reasons for a commit. */
+    clear(): void;
+    /** @param {number} now */
+    failed(now: number): void;
+    succeeded(): void;
+}

@@ -1,0 +1,129 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+)
+
+// Failure describes a handler that has failed, for Handlers.Error.
+type Failure struct {
+	// Handler is the name of a field of [Handlers], such as "Message", or else "Do" or "Every".
+	Handler string
+	// Session is the session for which the handler ran, or nil.
+	Session *Session
+	// Err is the handler's error, or the value of its panic.
+	Err error
+	// Stack is the stack trace of a panic, or nil.
+	Stack []byte
+}
+
+// Recovery is what a room does after a [Failure].
+type Recovery int
+
+const (
+	// Reload has the same effect as a nil Handlers.Error: the backend logs the failure, drops the uncommitted changes, and gives up the room.
+	Reload Recovery = iota
+	// Continue keeps what the handler has changed, and counts its event as handled. A message is acknowledged, a request gets 500
+	// and its key is remembered, an alarm is spent, and a session whose Join has failed is closed. The backend logs nothing.
+	Continue
+)
+
+var (
+	errPanic    = errors.New("handler panicked")
+	errSurvived = errors.New("the function has panicked, and the room goes on")
+)
+
+// caughtPanic is the value and the stack trace of a panic.
+type caughtPanic struct {
+	value any
+	stack []byte
+}
+
+// catch runs one of the application's handlers.
+func (r *Room) catch(name string, handler func()) (p *caughtPanic) {
+	defer func() {
+		if value := recover(); value != nil {
+			p = &caughtPanic{value, debug.Stack()}
+		}
+		r.trace.end()
+		r.stored.handlerRan(name)
+	}()
+	handler()
+	return nil
+}
+
+// callHandler runs a handler and returns its error. After a panic, it returns errSurvived if the room goes on. Otherwise it returns
+// errPanic, and the caller must give up the room.
+func (r *Room) callHandler(name string, s *Session, handler func() error) (err error) {
+	p := r.catch(name, func() { err = handler() })
+	switch {
+	case p == nil:
+		return err
+	case r.goesOnAfter(p.failure(name, s)):
+		return errSurvived
+	}
+	p.log(r, name)
+	r.stored.abandon()
+	return errPanic
+}
+
+// callVital is callHandler for a handler whose failure Handlers.Error cannot excuse.
+func (r *Room) callVital(name string, handler func() error) (err error) {
+	if p := r.catch(name, func() { err = handler() }); p != nil {
+		p.log(r, name)
+		r.stored.abandon()
+		r.goesOnAfter(p.failure(name, nil))
+		return errPanic
+	}
+	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
+		r.goesOnAfter(Failure{Handler: name, Err: err})
+	}
+	return err
+}
+
+// notify runs a handler that has no result, and gives up the room if it must.
+func (r *Room) notify(name string, s *Session, handler func()) {
+	if err := r.callHandler(name, s, func() error { handler(); return nil }); errors.Is(err, errPanic) {
+		r.releaseAfterPanic()
+	}
+}
+
+// goesOnAfter asks Handlers.Error. It waits for the lease without Room.awaitLease, which could commit what the handler has left.
+func (r *Room) goesOnAfter(f Failure) bool {
+	if r.b.handlers.Error == nil || !r.b.lease.Wait(r.ctx.Done()) || r.inPhase(phaseGone) {
+		return false
+	}
+	recovery := Reload
+	if p := r.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) }); p != nil {
+		p.log(r, "Error")
+	}
+	return recovery == Continue
+}
+
+// releaseAfterPanic releases the room, because its state may be inconsistent.
+func (r *Room) releaseAfterPanic() {
+	if r.Release() != nil && !r.inPhase(phaseSaving) {
+		r.b.removeRoom(r)
+		r.evict()
+	}
+}
+
+func (p *caughtPanic) failure(handler string, s *Session) Failure {
+	err, isError := p.value.(error)
+	if !isError {
+		err = fmt.Errorf("%v", p.value)
+	}
+	return Failure{Handler: handler, Session: s, Err: err, Stack: p.stack}
+}
+
+func (p *caughtPanic) log(r *Room, handler string) {
+	log := r.b.cfg.Log
+	if !log.Enabled(context.Background(), slog.LevelError) {
+		log = slog.Default() // report the panic even if the configured logger discards errors
+	}
+	// The default log handler preserves line breaks in the message, but escapes them in attributes.
+	log.Error(fmt.Sprintf("panic in %s of room %v: %v\n\n%s", handler, r.id, p.value, p.stack))
+}

@@ -1,0 +1,82 @@
+package sdk
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const storeTimeout = 10 * time.Second
+
+var errStoredMeanwhile = fmt.Errorf("another backend has stored the room while this one loaded it: %w", store.ErrFenced)
+
+// roomWriter makes a room's calls to the store. The commit in flight owns it, and otherwise the room's worker.
+type roomWriter struct {
+	bucket  *storeMonitor
+	cleaner cleaner
+	id      wire.RoomID
+	epoch   wire.Epoch
+	writer  *store.Writer // nil until the first commit of a room that the store does not have
+	fenced  error         // set once no write can succeed any more
+}
+
+// open fences the earlier backends of a room that the store has. Any client can make up a room, so the store gets a folder only
+// at the first commit.
+func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	exists, err := store.Exists(ctx, w.bucket, w.id)
+	if exists {
+		w.writer, state, err = store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
+	} else if err == nil {
+		err = w.bucket.confirmID(ctx)
+	}
+	return state, err
+}
+
+// opened reports whether the room has a folder in the store.
+func (w *roomWriter) opened() bool { return w.writer != nil }
+
+func (w *roomWriter) commit(state store.State) error {
+	return w.write(func(ctx context.Context) error { return w.writer.Commit(ctx, state) })
+}
+
+// delete returns when the room's files are gone, because they hold its data.
+func (w *roomWriter) delete(keys []store.Request) error {
+	if err := w.write(func(ctx context.Context) error { return w.writer.DeleteKeeping(ctx, keys) }); err != nil {
+		return err
+	}
+	return w.cleaner.await(0)
+}
+
+// write calls f once the room has a writer.
+func (w *roomWriter) write(f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
+	defer cancel()
+	err := w.fenced
+	if err == nil && w.writer == nil {
+		err = w.createFolder(ctx)
+	}
+	if err == nil {
+		err = f(ctx)
+	}
+	if errors.Is(err, store.ErrFenced) {
+		w.fenced = err
+	}
+	return err
+}
+
+func (w *roomWriter) createFolder(ctx context.Context) error {
+	writer, found, err := store.Open(ctx, store.Checked{Bucket: &w.cleaner}, w.id, w.epoch)
+	if err != nil {
+		return err
+	} else if found.Content != nil {
+		return errStoredMeanwhile
+	}
+	w.writer = writer
+	return nil
+}

@@ -1,0 +1,80 @@
+package sdk
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// resumeTime is how long a node gets to reopen a session on the backend's new tunnel before the session counts as disconnected.
+const resumeTime = time.Second
+
+// Connected reports whether the session's client has a connection. It is true from Handlers.Join or Handlers.Reconnect until
+// Handlers.Disconnect or Handlers.Leave. Reliable messages to a disconnected session wait for its return.
+func (s *Session) Connected() bool { return s.connected.Load() }
+
+// setConnected reports whether the value has changed.
+func (s *Session) setConnected(connected bool) bool {
+	changed := s.connected.Swap(connected) != connected
+	if changed {
+		s.room.rejoins.changed()
+	}
+	return changed
+}
+
+// disconnect and reconnect run on the room's worker, for a session that has joined.
+func (s *Session) disconnect() {
+	if s.setConnected(false) {
+		s.call("Disconnect", wire.HandlerLeave, s.room.b.handlers.Disconnect)
+	}
+}
+
+func (s *Session) reconnect() {
+	if s.setConnected(true) {
+		s.call("Reconnect", wire.HandlerJoin, s.room.b.handlers.Reconnect)
+	}
+}
+
+func (s *Session) callLeave() {
+	s.setConnected(false)
+	s.room.commits.left(s.client)
+	s.call("Leave", wire.HandlerLeave, s.room.b.handlers.Leave)
+}
+
+// call runs an optional handler, which a trace reports as the given one.
+func (s *Session) call(name string, traced wire.Handler, handler func(*Room, *Session)) {
+	if handler == nil {
+		return
+	}
+	r := s.room
+	r.trace.begin(traced, s.client, 0)
+	if r.awaitLease() != phaseActive { // a room that leaves calls Gone instead
+		return
+	}
+	r.notify(name, s, func() { handler(r, s) })
+}
+
+// missingSessions returns the sessions that have not resumed on att, or none if att is no longer the room's tunnel.
+func (r *Room) missingSessions(att *attachment) (missing []*Session) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, s := range r.sessions {
+		if r.att == att && s.att != att && s.att != nil {
+			missing = append(missing, s)
+		}
+	}
+	return missing
+}
+
+func (r *Room) disconnectMissing(att *attachment) {
+	for _, s := range r.missingSessions(att) {
+		s.disconnect()
+	}
+}
+
+// expireSessions ends the sessions that have not resumed on att.
+func (r *Room) expireSessions(att *attachment) {
+	for _, s := range r.missingSessions(att) {
+		s.remove(func() bool { return r.att != att || s.att == att })
+	}
+}

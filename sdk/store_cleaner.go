@@ -1,0 +1,83 @@
+package sdk
+
+import (
+	"context"
+	"sync"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// maxObsoleteFiles is how many of a room's files may wait for their deletion before its commits wait too.
+const maxObsoleteFiles = 256
+
+// cleaner is a room's store.Bucket that deletes in the background, so that no acknowledgement waits for that. Fencing depends on
+// the order of a room's deletions but not on their time, so a failed deletion holds up the later ones until it is repeated.
+type cleaner struct {
+	store.Bucket
+	wg *sync.WaitGroup
+
+	mu      sync.Mutex
+	files   []obsoleteFile // oldest first
+	running bool
+	err     error // why the last run has stopped
+	changed chans.Signal
+}
+
+type obsoleteFile struct{ folder, name string }
+
+func (c *cleaner) Delete(_ context.Context, folder, name string) error {
+	if err := c.await(maxObsoleteFiles - 1); err != nil {
+		return err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.files = append(c.files, obsoleteFile{folder, name})
+	c.start()
+	return nil
+}
+
+// await blocks until at most n files are left, or a deletion fails.
+func (c *cleaner) await(n int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.start(); len(c.files) > n; {
+		if !c.running {
+			return c.err
+		}
+		changed := c.changed.Next()
+		c.mu.Unlock()
+		<-changed
+		c.mu.Lock()
+	}
+	return nil
+}
+
+// start is called with c.mu held.
+func (c *cleaner) start() {
+	if !c.running && len(c.files) > 0 {
+		c.running = true
+		c.wg.Go(c.run)
+	}
+}
+
+func (c *cleaner) run() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.err = nil; c.err == nil && len(c.files) > 0; c.changed.Broadcast() {
+		file := c.files[0]
+		c.mu.Unlock()
+		err := c.deleteNow(file)
+		c.mu.Lock()
+		if c.err = err; err == nil {
+			c.files = c.files[1:]
+		}
+	}
+	c.running = false
+}
+
+func (c *cleaner) deleteNow(file obsoleteFile) error {
+	ctx, cancel := context.WithTimeout(context.Background(), storeTimeout)
+	defer cancel()
+	return c.Bucket.Delete(ctx, file.folder, file.name)
+}
