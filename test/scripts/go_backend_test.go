@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -36,15 +37,27 @@ type reply struct {
 // asker answers a backend's calls. It is also the store and the log of a Go backend.
 type asker func(call) reply
 
-// launcher starts a backend of one SDK.
-type launcher func(t *testing.T, node string, hasStore bool, ask asker) (stop func())
+// setup describes a backend. Its times are in milliseconds, and 0 stands for the default.
+type setup struct {
+	Storeless                         bool
+	Handlers                          []string // the optional ones
+	SaveEvery, PauseAfter, RejoinWait int
+}
 
-func startGoBackend(t *testing.T, node string, hasStore bool, ask asker) (stop func()) {
-	cfg := sdk.BackendConfig{Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil))}
-	if hasStore {
+// launcher starts a backend of one SDK. stop returns when the backend can make no more calls.
+type launcher func(t *testing.T, node string, with setup, ask asker) (shutDown, stop func())
+
+func milliseconds(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+
+func startGoBackend(t *testing.T, node string, with setup, ask asker) (shutDown, stop func()) {
+	cfg := sdk.BackendConfig{
+		Addrs: []string{node}, Secret: "s", Plain: true, Log: slog.New(slog.NewTextHandler(ask, nil)),
+		SaveEvery: milliseconds(with.SaveEvery), PauseAfter: milliseconds(with.PauseAfter), RejoinWait: milliseconds(with.RejoinWait),
+	}
+	if !with.Storeless {
 		cfg.Store = ask
 	}
-	backend, err := sdk.NewBackend(cfg, ask.handlers())
+	backend, err := sdk.NewBackend(cfg, ask.withOptional(ask.handlers(), with.Handlers))
 	testenv.Check(t, err)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -53,20 +66,48 @@ func startGoBackend(t *testing.T, node string, hasStore bool, ask asker) (stop f
 			t.Errorf("run the backend: %v", err)
 		}
 	})
-	return func() {
+	return cancel, func() {
 		cancel()
 		running.Wait()
 	}
 }
 
-func (ask asker) handlers() sdk.Handlers {
-	must := func(r *sdk.Room, name string) (outcome, error) {
-		o, err := ask.obey(r, name)
-		if errors.Is(err, errFail) {
-			panic(err)
-		}
-		return o, err
+// must is obey for a handler that cannot return its failure.
+func (ask asker) must(r *sdk.Room, name string) (outcome, error) {
+	o, err := ask.obey(r, name)
+	if errors.Is(err, errFail) {
+		panic(err)
 	}
+	return o, err
+}
+
+func (ask asker) withOptional(h sdk.Handlers, names []string) sdk.Handlers {
+	if slices.Contains(names, "disconnect") {
+		h.Disconnect = func(r *sdk.Room, s *sdk.Session) {
+			_, _ = ask.must(r, fmt.Sprint("disconnect ", s.User(), " ", s.Connected()))
+		}
+		h.Reconnect = func(r *sdk.Room, s *sdk.Session) {
+			_, _ = ask.must(r, fmt.Sprint("reconnect ", s.User(), " ", s.Connected()))
+		}
+	}
+	if slices.Contains(names, "rejoined") {
+		h.Rejoined = func(r *sdk.Room) { _, _ = ask.must(r, "rejoined") }
+	}
+	if slices.Contains(names, "error") {
+		h.Error = func(r *sdk.Room, f sdk.Failure) sdk.Recovery {
+			name := "error in " + strings.Replace(strings.ToLower(f.Handler), "newroom", "create", 1)
+			if f.Session != nil {
+				name += " " + f.Session.User()
+			}
+			o, _ := ask.must(r, name)
+			return o.recovery
+		}
+	}
+	return h
+}
+
+func (ask asker) handlers() sdk.Handlers {
+	must := ask.must
 	start := func(r *sdk.Room, name string) error {
 		r.Data = string(r.Saved())
 		_, err := must(r, name)
@@ -100,8 +141,12 @@ func (ask asker) handlers() sdk.Handlers {
 
 var errFail = errors.New("the script fails the handler")
 
-// outcome describes the response of a handler for requests.
-type outcome struct{ status, padding int }
+// outcome describes the result of a handler for requests or errors.
+type outcome struct {
+	status, padding int
+	recovery        sdk.Recovery
+	stops           bool // a tick is the last one
+}
 
 // obey reports the start of a handler, and carries out the script's actions.
 func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
@@ -114,7 +159,7 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		case "add":
 			r.Data = r.Data.(string) + argument
 		case "alarm":
-			err = r.SetAlarm(time.Now().Add(time.Duration(number) * time.Millisecond))
+			err = r.SetAlarm(time.Now().Add(milliseconds(number)))
 		case "release":
 			err = r.Release()
 		case "delete":
@@ -123,6 +168,15 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 			o.status = number
 		case "padding":
 			o.padding = number
+		case "every":
+			ask.startTicks(r, milliseconds(number))
+		case "stop":
+			o.stops = true
+		case "continue":
+			o.recovery = sdk.Continue
+		case "close":
+			sessions := r.Sessions()
+			err = sessions[slices.IndexFunc(sessions, func(s *sdk.Session) bool { return s.User() == argument })].Close(4600, "")
 		case "refuse":
 			return o, &sdk.CloseError{Code: wire.Code(number)}
 		default:
@@ -133,6 +187,15 @@ func (ask asker) obey(r *sdk.Room, name string) (o outcome, err error) {
 		}
 	}
 	return o, nil
+}
+
+func (ask asker) startTicks(r *sdk.Room, interval time.Duration) {
+	var stop func()
+	stop = r.Every(interval, func(time.Duration) {
+		if o, _ := ask.must(r, "tick"); o.stops {
+			stop()
+		}
+	})
 }
 
 func (r reply) err() error {

@@ -26,15 +26,16 @@ func startNodeProcess(t *testing.T) launcher {
 		stdin.Close()
 		testenv.Check(t, cmd.Wait())
 	})
-	return func(t *testing.T, node string, hasStore bool, ask asker) (stop func()) {
+	return func(t *testing.T, node string, with setup, ask asker) (shutDown, stop func()) {
 		control := testnet.Listen(t)
 		defer control.Close()
-		config := map[string]any{"Control": control.Addr().(*net.TCPAddr).Port, "Node": node, "Store": hasStore}
+		config := map[string]any{"Control": control.Addr().(*net.TCPAddr).Port, "Node": node, "Setup": with}
 		testenv.Check(t, json.NewEncoder(stdin).Encode(config))
 		conn := accept(t, control)
 		var calls sync.WaitGroup
 		calls.Go(func() { serveCalls(conn, ask, &calls) })
-		return func() {
+		shutDown = func() { testenv.Check(t, json.NewEncoder(conn).Encode(reply{Text: "shut down"})) }
+		return shutDown, func() {
 			conn.Close()
 			calls.Wait()
 		}

@@ -35,10 +35,12 @@ func (s *scenario) runNode(words []string) {
 		s.clients[name] = n.addChannel(&channel{name: name})
 		n.send(s.open(s.clients[name], name, max(number, 1), wire.JoinBody{Transport: []byte("tcp")}))
 	case "send":
-		n.send(wire.Frame{Type: wire.Data, Channel: s.clients[name], Seq: number, Payload: []byte(words[2])})
+		size, _ := strconv.Atoi(options(words)["size"])
+		n.send(wire.Frame{Type: wire.Data, Channel: s.clients[name], Seq: number, Payload: fmt.Appendf(nil, "%-*d", size, number)})
 	case "leave":
-		n.update(func() { n.channels[s.clients[name]].closed = true })
-		n.send(wire.Frame{Type: wire.Close, Channel: s.clients[name], Code: wire.CodeNormal})
+		s.closeClient(name, wire.CodeNormal)
+	case "lose":
+		s.closeClient(name, wire.CodeAbnormal)
 	case "post", "get", "wake":
 		n.send(s.request(verb, name, options(words))...)
 		s.roundTrip()
@@ -55,6 +57,12 @@ func (s *scenario) runNode(words []string) {
 	default:
 		s.fail("unknown step; see README.md")
 	}
+}
+
+func (s *scenario) closeClient(name string, code wire.Code) {
+	n := s.tunnel
+	n.update(func() { n.channels[s.clients[name]].closed = true })
+	n.send(wire.Frame{Type: wire.Close, Channel: s.clients[name], Code: code})
 }
 
 // roundTrip returns when the backend has read all frames so far.

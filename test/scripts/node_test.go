@@ -183,13 +183,15 @@ func (n *fakeTunnel) handleChannel(c *channel, f *wire.Frame) {
 func (c *channel) ending(code wire.Code) string {
 	var head wire.ResponseHead
 	body, err := head.Cut(c.response)
-	switch {
-	case !c.isRequest || code != wire.CodeNormal || err != nil:
+	if !c.isRequest || code != wire.CodeNormal || err != nil {
 		return fmt.Sprintf("close %d", code)
-	case len(head.Headers.Get("Idempotent-Replayed")) > 0:
-		return fmt.Sprintf("%d %q replayed", head.Status, body)
-	case strings.HasSuffix(string(body), "\n"): // the SDKs word their own errors differently
-		return fmt.Sprint(head.Status)
 	}
-	return fmt.Sprintf("%d %q", head.Status, strings.TrimRight(string(body), " "))
+	text := fmt.Sprint(head.Status)
+	if !strings.HasSuffix(string(body), "\n") { // the SDKs word their own errors differently
+		text += fmt.Sprintf(" %q", strings.TrimRight(string(body), " "))
+	}
+	if len(head.Headers.Get("Idempotent-Replayed")) > 0 {
+		text += " replayed"
+	}
+	return text
 }

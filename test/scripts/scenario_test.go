@@ -2,6 +2,8 @@ package scripts
 
 import (
 	"net"
+	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -31,6 +33,7 @@ type scenario struct {
 	epoch    wire.Epoch
 	clients  map[string]uint32 // the newest channel of each
 	crash    func()
+	shutDown func()
 
 	actions      chan string // for the handler that has started
 	watchesSave  atomic.Bool
@@ -43,7 +46,7 @@ func runScenario(t *testing.T, launchers [2]launcher, steps []step) {
 		clients: map[string]uint32{}, actions: make(chan string), crash: func() {},
 	}
 	defer func() { s.crash() }()
-	s.replaceBackend(true)
+	s.replaceBackend(setup{})
 	for _, next := range append(steps[:len(steps):len(steps)], step{"quiet", "at the end"}) {
 		s.step = next
 		s.run(next.text)
@@ -60,13 +63,14 @@ func (s *scenario) compare(got, want string) {
 	}
 }
 
-func (s *scenario) replaceBackend(hasStore bool) {
+func (s *scenario) replaceBackend(with setup) {
 	s.crash()
 	s.crash = func() {}
 	s.epoch++
 	s.listener = testnet.Listen(s.t)
 	crashed := make(chan struct{})
-	stop := s.launchers[0](s.t, s.listener.Addr().String(), hasStore, func(c call) reply { return s.answer(c, crashed) })
+	shutDown, stop := s.launchers[0](s.t, s.listener.Addr().String(), with, func(c call) reply { return s.answer(c, crashed) })
+	s.shutDown = shutDown
 	s.crash = func() {
 		close(crashed)
 		s.listener.Close()
@@ -93,7 +97,7 @@ func (s *scenario) answer(c call, crashed chan struct{}) reply {
 	case c.Name == "request flood":
 		return reply{Text: *s.floodActions.Load()}
 	}
-	s.events.add("handler", c.Name)
+	s.events.add("handler", strings.TrimSpace(c.Name))
 	select {
 	case actions := <-s.actions:
 		return reply{Text: actions}
@@ -109,10 +113,7 @@ func (s *scenario) run(text string) {
 	case "store":
 		s.runStore(rest)
 	case "backend":
-		if rest == "other" {
-			s.launchers[0], s.launchers[1] = s.launchers[1], s.launchers[0]
-		}
-		s.replaceBackend(rest != "storeless")
+		s.runBackend(strings.Fields(rest))
 	case "watch":
 		s.watchesSave.Store(true)
 	case "run":
@@ -131,12 +132,32 @@ func (s *scenario) run(text string) {
 		s.expectFrame(rest)
 	case "stored":
 		s.compare(s.store.describe(s.t), rest)
+	case "wait":
+		n, _ := strconv.Atoi(rest)
+		time.Sleep(milliseconds(n))
 	case "quiet":
 		time.Sleep(quietTime)
 		s.compare(s.events.unchecked(), "")
 	default:
 		s.fail("unknown step; see README.md")
 	}
+}
+
+func (s *scenario) runBackend(words []string) {
+	if words[0] == "stop" {
+		s.shutDown()
+		return
+	} else if words[0] == "other" {
+		s.launchers[0], s.launchers[1] = s.launchers[1], s.launchers[0]
+	}
+	number := func(option string) int {
+		n, _ := strconv.Atoi(options(words)[option])
+		return n
+	}
+	s.replaceBackend(setup{
+		Storeless: slices.Contains(words, "storeless"), Handlers: words,
+		SaveEvery: number("saveEvery"), PauseAfter: number("pauseAfter"), RejoinWait: number("rejoinWait"),
+	})
 }
 
 func (s *scenario) expectFrame(text string) {
@@ -163,9 +184,11 @@ func (s *scenario) runStore(text string) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		s.run("stored " + kind)
+	case verb == "has":
+		s.compare(strconv.Itoa(len(s.store.apply(call{Op: "list", Folder: "room-" + roomID.String()}).Names)), kind)
 	case verb == "fence":
 		s.store.fence(s.t)
-	case (verb == "hold" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit"):
+	case (verb == "hold" || verb == "fail" || verb == "lose") && (kind == "open" || kind == "commit" || kind == "delete"):
 		s.store.inject(verb, kind)
 	default:
 		s.fail("unknown step; see README.md")

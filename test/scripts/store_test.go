@@ -16,7 +16,7 @@ import (
 type fakeStore struct {
 	mu     sync.Mutex
 	files  map[string][]byte // by "folder/name"
-	faults map[string]string // "hold", "fail" or "lose", for the next "open" or "commit"
+	faults map[string]string // "hold", "fail" or "lose", for the next "open", "commit" or "delete"
 
 	waits, resume chan struct{}
 }
@@ -38,6 +38,8 @@ func (s *fakeStore) takeFault(c call) string {
 	case !strings.HasPrefix(c.Folder, "room-"):
 	case c.Op == "list":
 		kind = "open"
+	case c.Op == "delete":
+		kind = "delete"
 	case c.Op == "create" && bytes.HasPrefix(c.Data, []byte("TRS")) && c.Data[kindOffset] == kindState:
 		kind = "commit"
 	}

@@ -6,6 +6,7 @@ import { CloseError, serve } from "../../../sdk/js/backend/backend.js";
 
 /** @typedef {{ Op: string, Folder?: string, Name?: string, Data?: string }} Call `Data` is in base 64 */
 /** @typedef {{ Text?: string, Data?: string, Names?: string[], Found?: boolean, Error?: string }} Reply */
+/** @typedef {{ Storeless: boolean, Handlers: string[] | null, SaveEvery: number, PauseAfter: number, RejoinWait: number }} Setup */
 /** @typedef {(call: Call) => Promise<Reply>} Ask */
 
 /** @param {Ask} ask */
@@ -16,10 +17,13 @@ const bucketOf = (ask) => ({
   delete: async (Folder, Name) => void await ask({ Op: "delete", Folder, Name }),
 });
 
-/** @param {Ask} ask */
-function handlersOf(ask) {
+/** @param {Ask} ask @param {string[]} optional the names of further handlers */
+function handlersOf(ask, optional) {
+  function startTicks(room, ms) {
+    const stop = room.every(ms, async () => (await obey(room, "tick")).stop && stop());
+  }
   async function obey(room, Name) {
-    const response = { status: 200, padding: 0 };
+    const response = { status: 200, padding: 0, stop: false, continue: false };
     for (const action of (await ask({ Op: "handler", Name })).Text.split(", ")) {
       const [verb, argument] = action.split(" ");
       if (verb === "add") room.data += argument;
@@ -27,6 +31,9 @@ function handlersOf(ask) {
       else if (verb === "release") room.release();
       else if (verb === "delete") room.delete();
       else if (verb === "status" || verb === "padding") response[verb] = Number(argument);
+      else if (verb === "every") startTicks(room, Number(argument));
+      else if (verb === "stop" || verb === "continue") response[verb] = true;
+      else if (verb === "close") room.sessions.find(({ user }) => user === argument).close(4600);
       else if (verb === "refuse") throw new CloseError(Number(argument));
       else if (verb) throw new Error(action);
     }
@@ -45,6 +52,17 @@ function handlersOf(ask) {
     alarm: (room, { retries }) => obey(room, `alarm ${retries}`),
     save: (room) => obey(room, "save").then(() => room.data),
     release: (room) => obey(room, "gone"),
+    ...optional.includes("disconnect") && {
+      disconnect: (room, { user, connected }) => obey(room, `disconnect ${user} ${connected}`),
+      reconnect: (room, { user, connected }) => obey(room, `reconnect ${user} ${connected}`),
+    },
+    ...optional.includes("rejoined") && { rejoined: (room) => obey(room, "rejoined") },
+    ...optional.includes("error") && {
+      async error(room, _error, { handler, session }) {
+        const answer = await obey(room, `error in ${handler} ${session?.user ?? ""}`.trim());
+        return answer.continue ? "continue" : "reload";
+      },
+    },
     async request(room, request) {
       const { status, padding } = await obey(room, `request ${request.headers.get("name")}`);
       return new Response(room.data + " ".repeat(padding), { status });
@@ -52,8 +70,8 @@ function handlersOf(ask) {
   };
 }
 
-/** @param {{ Control: number, Node: string, Store: boolean }} config */
-function startBackend({ Control, Node, Store }) {
+/** @param {{ Control: number, Node: string, Setup: Setup }} config */
+function startBackend({ Control, Node, Setup }) {
   const socket = connect({ port: Control, host: "127.0.0.1", noDelay: true }).on("error", () => {}), waiting = new Map();
   let lastID = 0;
   /** @type {Ask} */
@@ -64,12 +82,15 @@ function startBackend({ Control, Node, Store }) {
   });
   createInterface({ input: socket }).on("error", () => {}).on("line", (line) => {
     const reply = JSON.parse(line);
+    if (!reply.ID) return void backend.close(); // the script shuts the backend down
     waiting.get(reply.ID)(reply);
     waiting.delete(reply.ID);
   });
   const print = (...parts) => ask({ Op: "log", Name: parts.map(String).join(" ") }).catch(() => {});
   const log = { info() {}, warn: print, error: print };
-  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store: Store ? bucketOf(ask) : undefined }, handlersOf(ask));
+  const times = { saveEvery: Setup.SaveEvery || undefined, pauseAfter: Setup.PauseAfter || undefined, rejoinWait: Setup.RejoinWait || undefined };
+  const store = Setup.Storeless ? undefined : bucketOf(ask);
+  const backend = serve({ nodes: Node, secret: "s", plain: true, log, store, ...times }, handlersOf(ask, Setup.Handlers ?? []));
   backend.closed.catch(print);
   socket.on("close", () => backend.close().catch(() => {}));
 }
