@@ -17,6 +17,7 @@ import (
 const idFolder, idName = "store", "id"
 
 // Check verifies that a bucket can be read, written and listed, and returns its ID. The first check of a bucket creates a random ID.
+// If the bucket has a method Prepare(context.Context) error, as [Postgres] does, Check calls that first.
 func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 	id, err := readOrCreateID(ctx, bucket)
 	if err != nil {
@@ -30,6 +31,11 @@ func Check(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
 type Checked struct{ Bucket }
 
 func readOrCreateID(ctx context.Context, bucket Bucket) (wire.StoreID, error) {
+	if b, ok := bucket.(interface{ Prepare(context.Context) error }); ok {
+		if err := b.Prepare(ctx); err != nil {
+			return 0, err
+		}
+	}
 	data, err := bucket.Read(ctx, idFolder, idName)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = bucket.Create(ctx, idFolder, idName, fmt.Appendf(nil, "%08x\n", 1+rand.Uint32N(math.MaxUint32)))
@@ -67,6 +73,8 @@ func describe(bucket Bucket) string {
 		return strconv.Quote(string(b))
 	case S3:
 		return strconv.Quote(strings.TrimSuffix(b.URL, "/") + "/" + b.Prefix)
+	case Postgres:
+		return strconv.Quote(b.table() + "/" + b.Prefix)
 	}
 	return fmt.Sprintf("of type %T", bucket)
 }

@@ -26,6 +26,7 @@ import { PROBE_MS, Tunnel } from "./tunnel.js";
 export { CloseError, Room, Session };
 export { directoryBucket } from "./buckets.js";
 export { fetchRoom } from "./fetch.js";
+export { postgresBucket } from "./postgres.js";
 export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";

@@ -81,6 +81,9 @@ async function readName(bucket, folder, files) {
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export const ID_FOLDER = "store", ID_NAME = "id";
 
+/** A bucket is unusable, and the message says what to do. */
+export class SetupError extends Error {}
+
 /** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
 export async function checkStore(bucket) {
   const operation = bucket.location === undefined ? "check the store" : `check the store ${JSON.stringify(bucket.location)}`;
@@ -95,6 +98,7 @@ export async function checkStore(bucket) {
     overwrites = await bucket.create(ID_FOLDER, ID_NAME, Buffer.from(`${data}\n`));
     await bucket.list(ID_FOLDER);
   } catch (cause) {
+    if (cause instanceof SetupError) throw new Error(`${operation}: ${cause.message}`, { cause });
     const reason = cause instanceof Error ? cause.message : cause;
     throw new Error(`${operation}: ${reason}; make sure that the directory or bucket exists, and that this process may read, write and list it`, { cause });
   }

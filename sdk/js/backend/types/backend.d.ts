@@ -4,6 +4,7 @@ import { CloseError } from "./checks.js";
 export { CloseError, Room, Session };
 export { directoryBucket } from "./buckets.js";
 export { fetchRoom } from "./fetch.js";
+export { postgresBucket } from "./postgres.js";
 export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";

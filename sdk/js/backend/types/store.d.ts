@@ -70,6 +70,9 @@ export declare class FencedError extends Error {
 export declare const recordName: (number: number) => string;
 /** The file store/id holds the store's ID as 8 hexadecimal digits and a newline. */
 export declare const ID_FOLDER = "store", ID_NAME = "id";
+/** A bucket is unusable, and the message says what to do. */
+export declare class SetupError extends Error {
+}
 /** Verifies that a bucket can be read, written and listed, and returns its ID. The first check creates a random ID. @param {Bucket} bucket */
 export declare function checkStore(bucket: Bucket): Promise<number>;
 /** Reports whether a room was ever opened, even if it was deleted since. It writes nothing. @param {Bucket} bucket @param {string} room */

@@ -1,0 +1,149 @@
+// The bucket in a table of PostgreSQL. sdk/store/postgres.go has the same table and statements.
+
+import { checkText, warnOnce, warnUnknownKeys } from "./checks.js";
+import { SetupError } from "./store.js";
+/** @import { Bucket } from "./store.js" */
+
+/**
+ * A Pool of the package pg, or anything else that runs each statement in a transaction of its own, on the primary server.
+ * @typedef {{ query(text: string, values: any[]): Promise<{ rows: any[] }> }} PostgresPool
+ */
+
+/**
+ * @typedef {object} PostgresOptions
+ * @property {string} [prefix] separates the stores that share a table, such as "chess". It has at most 1,024 bytes
+ * @property {string} [table] the table's name in lower case, optionally after a schema and a dot. The default is "trunkline_files"
+ */
+
+const MAX_PREFIX = 1024;
+const TABLE_PATTERN = /^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$/;
+/** The limit of the repeats of a statement under the isolation levels above READ COMMITTED. */
+const MAX_SERIALIZATION_FAILURES = 100;
+const PREPARE_TIMEOUT_MS = 10_000;
+
+/** @param {string} table the quoted name */
+const statements = (table) => ({
+  createTable: `CREATE TABLE IF NOT EXISTS ${table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`,
+  setLogged: `ALTER TABLE ${table} SET LOGGED`,
+  inspect: `SELECT CASE
+    WHEN pg_is_in_recovery() THEN 'standby'
+    WHEN current_setting('synchronous_commit') = 'off' THEN 'asynchronous'
+    WHEN to_regclass('${table}') IS NULL THEN 'missing'
+    WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('${table}')) <> 'p' THEN 'unlogged'
+    ELSE 'ready' END AS state`,
+  create: `INSERT INTO ${table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`,
+  read: `SELECT data FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
+  list: `SELECT name FROM ${table} WHERE prefix = $1 AND folder = $2`,
+  delete: `DELETE FROM ${table} WHERE prefix = $1 AND folder = $2 AND name = $3`,
+  // This changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
+  flush: `DO $$ BEGIN
+    INSERT INTO ${table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
+    DELETE FROM ${table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
+    END $$`,
+});
+
+/**
+ * Returns a bucket in a table of PostgreSQL. Its first call creates the table if that is missing, and refuses a database that could
+ * lose or hide a commit.
+ * @param {PostgresPool} pool @param {PostgresOptions} [options] @returns {Bucket}
+ */
+export function postgresBucket(pool, options = {}) {
+  const { prefix, table } = checkArguments(pool, options), sql = statements(`"${table.replace(".", '"."')}"`);
+  guardPool(pool);
+  /** @type {Promise<void> | undefined} */
+  let prepared;
+  /** @param {string} text @param {unknown[]} values */
+  async function run(text, ...values) {
+    prepared ??= withTimeout(prepare(pool, sql)).catch((error) => {
+      prepared = undefined;
+      throw error;
+    });
+    await prepared;
+    return query(pool, text, [prefix, ...values]);
+  }
+  return {
+    location: `${table}/${prefix}`,
+    async create(folder, name, data) {
+      const created = await run(sql.create, folder, name, data);
+      if (created.length) return true;
+      // The row may come from a create that was canceled while it waited for a standby. The caller is about to rely on it.
+      await query(pool, sql.flush);
+      return false;
+    },
+    async read(folder, name) {
+      const [row] = await run(sql.read, folder, name);
+      return row && Buffer.from(row.data.buffer, row.data.byteOffset, row.data.byteLength); // some drivers return a Uint8Array
+    },
+    list: async (folder) => (await run(sql.list, folder)).map((row) => row.name),
+    delete: async (folder, name) => void await run(sql.delete, folder, name),
+  };
+}
+
+/** @param {PostgresPool} pool @param {PostgresOptions} options */
+function checkArguments(pool, options) {
+  if (typeof pool?.query !== "function") throw new TypeError("invalid pool: pass a Pool of the package pg, or an object with query(text, values)");
+  if (typeof options !== "object" || !options) throw new TypeError('invalid options of postgresBucket: pass an object such as { prefix: "chess" }');
+  warnUnknownKeys("postgresBucket", options, ["prefix", "table"]);
+  const { prefix = "", table = "trunkline_files" } = options;
+  if (checkText("prefix", prefix, 0, MAX_PREFIX).includes(0)) throw new TypeError("invalid prefix: remove its NUL characters");
+  if (typeof table !== "string" || !TABLE_PATTERN.test(table)) {
+    throw new TypeError("invalid table: use NAME or SCHEMA.NAME, each of up to 63 lower-case letters, digits and underscores");
+  }
+  return { prefix, table };
+}
+
+/** Deals with the defaults of a Pool of pg, which turn an outage of the database into one of the backend. @param {any} pool */
+function guardPool(pool) {
+  if (!("idleCount" in pool && pool.options)) return;
+  // The pool drops an idle connection that breaks, and emits an error. Without a listener, that ends the process.
+  if (!pool.listenerCount("error")) pool.on("error", () => {});
+  if (pool.options.connectionTimeoutMillis && pool.options.query_timeout) return;
+  warnOnce("trunkline: the pool of postgresBucket can wait forever for a server that has vanished; set its connectionTimeoutMillis and query_timeout");
+}
+
+/** Runs a statement, and returns its rows. @param {PostgresPool} pool @param {string} text @param {unknown[]} [values] */
+async function query(pool, text, values = []) {
+  for (let failures = 0; ; failures++) {
+    try {
+      const { rows } = await pool.query(text, values);
+      if (!Array.isArray(rows)) throw new SetupError("the pool's query returned no rows; make it resolve to { rows }, as pg does");
+      return rows;
+    } catch (error) {
+      const rolledBack = Object(error).code === "40001";
+      if (!rolledBack || failures === MAX_SERIALIZATION_FAILURES) throw error;
+    }
+  }
+}
+
+/** A refused connection to a name with several addresses has a code, but no message. @param {any} error */
+const reason = (error) => error?.message || error?.code || error;
+
+/** @param {PostgresPool} pool @param {ReturnType<typeof statements>} sql */
+async function prepare(pool, sql) {
+  const inspect = () => query(pool, sql.inspect).then(([row]) => row.state, (cause) => {
+    if (cause instanceof SetupError) throw cause;
+    throw new SetupError(`query the database: ${reason(cause)}; make sure that it runs, and check the address and the credentials`, { cause });
+  });
+  let state = await inspect(), createError;
+  if (state === "missing") {
+    // Even with IF NOT EXISTS, this fails if another backend creates the table at the same time.
+    createError = await query(pool, sql.createTable).then(() => "it is still missing", reason);
+    state = await inspect();
+  }
+  /** @type {Record<string, string>} */
+  const refusals = {
+    standby: "the server is a standby, whose reads may be stale; connect to the primary",
+    asynchronous: "synchronous_commit is off, so a crash would lose commits; run ALTER ROLE ... SET synchronous_commit = on for this backend's role",
+    missing: `create the table: ${createError}; let its owner run ${sql.createTable}, and grant SELECT, INSERT and DELETE on it`,
+    unlogged: `the table is unlogged, so a crash would empty it; run ${sql.setLogged}`,
+  };
+  if (state !== "ready") throw new SetupError(refusals[state]);
+}
+
+/** @param {Promise<void>} preparing @returns {Promise<void>} */
+function withTimeout(preparing) {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new SetupError("the database does not respond; check its address and the firewall")), PREPARE_TIMEOUT_MS);
+    preparing.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}

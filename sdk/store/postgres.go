@@ -1,0 +1,212 @@
+package store
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"strings"
+	"sync"
+	"unicode/utf8"
+)
+
+// Postgres is a [Bucket] in a table of PostgreSQL, which sdk/js/backend/postgres.js shares. The program brings the driver, such
+// as github.com/jackc/pgx/v5/stdlib.
+//
+// If their context has no deadline, the methods give up after 10 seconds.
+type Postgres struct {
+	// DB connects to the primary server. Unless SetMaxOpenConns has given it a limit, its buckets run 10 statements at a time.
+	DB *sql.DB
+	// Prefix separates the stores that share a table, such as "chess". It is optional, and has at most 1,024 bytes.
+	Prefix string
+	// Table is the table's name in lower case, optionally after a schema and a dot. The default is "trunkline_files".
+	Table string
+}
+
+const (
+	defaultTable      = "trunkline_files"
+	defaultStatements = 10
+	maxPrefix         = 1024
+	// maxSerializationFailures limits the repeats of a statement under the isolation levels above READ COMMITTED.
+	maxSerializationFailures = 100
+)
+
+// In the statements, {table} stands for the quoted name of the table.
+const (
+	createTableSQL = `CREATE TABLE IF NOT EXISTS {table} (prefix text, folder text, name text, data bytea NOT NULL, PRIMARY KEY (prefix, folder, name))`
+	inspectSQL     = `SELECT CASE
+		WHEN pg_is_in_recovery() THEN 'standby'
+		WHEN current_setting('synchronous_commit') = 'off' THEN 'asynchronous'
+		WHEN to_regclass('{table}') IS NULL THEN 'missing'
+		WHEN (SELECT relpersistence FROM pg_class WHERE oid = to_regclass('{table}')) <> 'p' THEN 'unlogged'
+		ELSE 'ready' END`
+	createSQL = `INSERT INTO {table} (prefix, folder, name, data) VALUES ($1, $2, $3, $4) ON CONFLICT (prefix, folder, name) DO NOTHING RETURNING name`
+	readSQL   = `SELECT data FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
+	listSQL   = `SELECT name FROM {table} WHERE prefix = $1 AND folder = $2`
+	deleteSQL = `DELETE FROM {table} WHERE prefix = $1 AND folder = $2 AND name = $3`
+	// flushSQL changes nothing, but it writes, so its commit waits until synchronous standbys have all earlier commits.
+	flushSQL = `DO $$ BEGIN
+		INSERT INTO {table} (prefix, folder, name, data) VALUES ('', 'flush', txid_current()::text, '');
+		DELETE FROM {table} WHERE prefix = '' AND folder = 'flush' AND name = txid_current()::text;
+		END $$`
+)
+
+var tablePattern = regexp.MustCompile(`^([a-z_][a-z0-9_]{0,62}\.)?[a-z_][a-z0-9_]{0,62}$`)
+
+// Prepare creates the table if it is missing, and refuses a database that could lose or hide a commit. [Check] calls it.
+func (p Postgres) Prepare(ctx context.Context) error {
+	if err := p.validate(); err != nil {
+		return err
+	}
+	state, err := p.inspect(ctx)
+	var createErr error
+	if state == "missing" {
+		// Even with IF NOT EXISTS, this fails if another backend creates the table at the same time.
+		_, createErr = p.query(ctx, createTableSQL)
+		state, err = p.inspect(ctx)
+	}
+	switch state {
+	case "standby":
+		return errors.New("the server is a standby, whose reads may be stale; connect to the primary")
+	case "asynchronous":
+		return errors.New("synchronous_commit is off, so a crash would lose commits; run ALTER ROLE ... SET synchronous_commit = on for this backend's role")
+	case "missing":
+		return fmt.Errorf("create the table: %w; let its owner run %s, and grant SELECT, INSERT and DELETE on it",
+			cmp.Or(createErr, fs.ErrNotExist), p.expand(createTableSQL))
+	case "unlogged":
+		return errors.New(p.expand("the table is unlogged, so a crash would empty it; run ALTER TABLE {table} SET LOGGED"))
+	}
+	return err
+}
+
+func (p Postgres) inspect(ctx context.Context) (state string, err error) {
+	rows, err := p.query(ctx, inspectSQL)
+	if len(rows) == 0 {
+		return "", fmt.Errorf("query the database: %w; make sure that it runs, and check the address and the credentials", err)
+	}
+	return string(rows[0]), nil
+}
+
+// Create implements [Bucket].
+func (p Postgres) Create(ctx context.Context, folder, name string, data []byte) error {
+	if data == nil { // drivers send nil as NULL
+		data = []byte{}
+	}
+	created, err := p.query(ctx, createSQL, p.Prefix, folder, name, data)
+	if err != nil || len(created) > 0 {
+		return err
+	}
+	// The row may come from a Create that was canceled while it waited for a standby. The caller is about to rely on it.
+	_, err = p.query(ctx, flushSQL)
+	return cmp.Or(err, fs.ErrExist)
+}
+
+// Read implements [Bucket].
+func (p Postgres) Read(ctx context.Context, folder, name string) ([]byte, error) {
+	rows, err := p.query(ctx, readSQL, p.Prefix, folder, name)
+	if len(rows) == 0 {
+		return nil, cmp.Or(err, fs.ErrNotExist)
+	}
+	return rows[0], nil
+}
+
+// List implements [Bucket].
+func (p Postgres) List(ctx context.Context, folder string) (names []string, err error) {
+	rows, err := p.query(ctx, listSQL, p.Prefix, folder)
+	for _, name := range rows {
+		names = append(names, string(name))
+	}
+	return names, err
+}
+
+// Delete implements [Bucket].
+func (p Postgres) Delete(ctx context.Context, folder, name string) error {
+	_, err := p.query(ctx, deleteSQL, p.Prefix, folder, name)
+	return err
+}
+
+func (p Postgres) table() string { return cmp.Or(p.Table, defaultTable) }
+
+func (p Postgres) expand(statement string) string {
+	return strings.ReplaceAll(statement, "{table}", `"`+strings.Replace(p.table(), ".", `"."`, 1)+`"`)
+}
+
+func (p Postgres) validate() error {
+	switch {
+	case p.DB == nil:
+		return errors.New("invalid Postgres.DB; set it to the result of sql.Open")
+	case !tablePattern.MatchString(p.table()):
+		return errors.New("invalid Postgres.Table; use NAME or SCHEMA.NAME, each of up to 63 lower-case letters, digits and underscores")
+	case len(p.Prefix) > maxPrefix || !utf8.ValidString(p.Prefix) || strings.ContainsRune(p.Prefix, 0):
+		return errors.New("invalid Postgres.Prefix; use up to 1024 bytes of UTF-8 without NUL")
+	}
+	return nil
+}
+
+// query runs a statement in a transaction of its own, and returns its only column. It returns no rows with an error.
+func (p Postgres) query(ctx context.Context, statement string, args ...any) ([][]byte, error) {
+	if err := p.validate(); err != nil {
+		return nil, err
+	}
+	ctx, cancel := withDefaultDeadline(ctx)
+	defer cancel()
+	if p.DB.Stats().MaxOpenConnections == 0 {
+		running := runningStatements(p.DB)
+		select {
+		case running <- struct{}{}:
+			defer func() { <-running }()
+		case <-ctx.Done():
+			return nil, fmt.Errorf("wait for a connection: %w", ctx.Err())
+		}
+	}
+	for failures := 0; ; failures++ {
+		rows, err := queryColumn(ctx, p.DB, p.expand(statement), args)
+		switch code := sqlState(err); {
+		case code == "40001" && failures < maxSerializationFailures: // the transaction was rolled back
+			continue
+		case code == "42P05" || code == "26000": // a prepared statement exists already, or is missing
+			return nil, fmt.Errorf("%w; behind PgBouncer, add default_query_exec_mode=exec to the URL of pgx", err)
+		}
+		return rows, err
+	}
+}
+
+// semaphores has a channel for each *sql.DB without a limit. Such a pool would open a connection for each room that commits, until
+// the server refuses them. The pool's own limit is left alone, because the program may use it for other work.
+var semaphores sync.Map
+
+func runningStatements(db *sql.DB) chan struct{} {
+	semaphore, _ := semaphores.LoadOrStore(db, make(chan struct{}, defaultStatements))
+	return semaphore.(chan struct{})
+}
+
+func queryColumn(ctx context.Context, db *sql.DB, statement string, args []any) (column [][]byte, err error) {
+	rows, err := db.QueryContext(ctx, statement, args...)
+	if err != nil {
+		return nil, err
+	}
+	defer rows.Close()
+	for rows.Next() {
+		var value []byte
+		if err := rows.Scan(&value); err != nil {
+			return nil, err
+		}
+		column = append(column, value)
+	}
+	if err := rows.Err(); err != nil { // the commit can fail after the last row
+		return nil, err
+	}
+	return column, nil
+}
+
+// sqlState returns the code of an error from the server, or "".
+func sqlState(err error) string {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState()
+	}
+	return ""
+}
