@@ -1,0 +1,60 @@
+package pgtest
+
+import (
+	"context"
+	"fmt"
+	"os/exec"
+	"strings"
+	"syscall"
+
+	"github.com/trunkline-edge/trunkline/internal/process"
+)
+
+// program is a server's process.
+type program struct {
+	cmd    *exec.Cmd
+	exited chan struct{}
+}
+
+// start runs a command, and waits for a line of its log that contains readyText.
+func start(ctx context.Context, cmd *exec.Cmd, readyText string) (*program, error) {
+	var log strings.Builder // what the program has written until it was ready
+	ready, isReady := make(chan struct{}), false
+	cmd.Stderr = process.LineWriter(func(line string) {
+		if isReady {
+			return
+		}
+		fmt.Fprintln(&log, line)
+		if isReady = strings.Contains(line, readyText); isReady {
+			close(ready)
+		}
+	})
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	p := &program{cmd, make(chan struct{})}
+	go func() {
+		_ = cmd.Wait()
+		close(p.exited)
+	}()
+	select {
+	case <-ready:
+		return p, nil
+	case <-p.exited:
+		return nil, fmt.Errorf("%s has exited: %s", cmd.Path, &log)
+	case <-ctx.Done():
+		p.stop(syscall.SIGQUIT)
+		return nil, fmt.Errorf("wait for %s: %w: %s", cmd.Path, ctx.Err(), &log)
+	}
+}
+
+// stop sends a signal, and waits until the program and its children have exited. It does nothing if p is nil or has exited.
+func (p *program) stop(signal syscall.Signal) {
+	if p == nil {
+		return
+	}
+	if p.cmd.Process.Signal(signal) != nil { // Windows can only kill
+		_ = p.cmd.Process.Kill()
+	}
+	<-p.exited
+}
