@@ -5,6 +5,7 @@
 //
 //   - [github.com/trunkline-edge/trunkline/sdk] writes backends and clients. Most programs need nothing else.
 //   - [github.com/trunkline-edge/trunkline/sdk/store] keeps the state of rooms.
+//   - [github.com/trunkline-edge/trunkline/sdk/store/buckettest] tests a bucket of your own.
 //   - [github.com/trunkline-edge/trunkline/wire] has the IDs, codes and frames of the native protocol.
 //   - [github.com/trunkline-edge/trunkline/wire/hathora] has the frames of Hathora's protocol.
 //   - [github.com/trunkline-edge/trunkline/admin] has the client and the JSON types of the admin API.

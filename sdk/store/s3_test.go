@@ -70,6 +70,17 @@ func (s fakeS3) serve(r *http.Request) *http.Response {
 	return respond(200, data)
 }
 
+// NewFakeS3 returns an empty bucket for concurrent use. It serves package store_test, which alone can import buckettest.
+func NewFakeS3() S3 {
+	var mu sync.Mutex
+	server := fakeS3{}
+	return transport(func(r *http.Request) *http.Response {
+		mu.Lock()
+		defer mu.Unlock()
+		return server.serve(r)
+	}).bucket()
+}
+
 func expectError(t *testing.T, err error, want string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {

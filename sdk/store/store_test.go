@@ -139,9 +139,18 @@ func TestMissingDirectoryIsAnError(t *testing.T) {
 	}
 }
 
+// RunJavaScript runs a module in Node.
+func RunJavaScript(t *testing.T, script string) {
+	testenv.NeedTools(t, "node")
+	node := exec.Command("node", "--input-type=module")
+	node.Stdin = strings.NewReader(script)
+	if out, err := node.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
 // moveThroughJavaScript moves a room from Go to JavaScript and back. jsBucket is an expression for the same bucket.
 func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
-	testenv.NeedTools(t, "node")
 	const epoch = 1<<63 + 1
 	first, _ := open(t, bucket, epoch)
 	for range 3 {
@@ -160,11 +169,7 @@ func moveThroughJavaScript(t *testing.T, bucket Bucket, jsBucket string) {
 		assert.deepEqual(state.handled, [{ client: "01".padEnd(32, "0") + "Zoë", seq: 7 }]);
 		for (let i = 0; i < 3; i++) await writer.commit({ ...state, name: "Café", content: Buffer.from(state.content + " from JS") });
 		await assert.rejects(stale.writer.commit({}), FencedError);`, jsBucket, id)
-	node := exec.Command("node", "--input-type=module")
-	node.Stdin = strings.NewReader(script)
-	if out, err := node.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	RunJavaScript(t, script)
 	if err := first.Commit(t.Context(), sample); !errors.Is(err, ErrFenced) {
 		t.Errorf("the stale commit returned %v", err)
 	}

@@ -6,6 +6,7 @@ import { openStore, s3Bucket } from "../backend/backend.js";
 import { CredentialsSource } from "../backend/s3-credentials.js";
 import { S3Request } from "../backend/s3-request.js";
 import { checkStore } from "../backend/store.js";
+import { testBucket } from "../backend/testing.js";
 
 const KEYS = { accessKey: "a", secretKey: "s" };
 const failure = (status, code, headers) => new Response(`<Error><Code>${code}</Code></Error>`, { status, headers });
@@ -56,6 +57,13 @@ for (const [status, code, executed] of [
     if (executed) server(request);
     return status ? failure(status, code) : Promise.reject(new TypeError("fetch failed"));
   }));
+});
+
+test("S3 keeps the rules of a bucket", async (t) => {
+  const server = fakeS3();
+  t.mock.method(globalThis, "fetch", async (url, init) => server({ url, ...init }));
+  const bucket = s3Bucket({ url: "http://127.0.0.1/b", ...KEYS });
+  await testBucket(bucket, bucket);
 });
 
 test("a retry does not claim the file of another writer", async (t) => {
