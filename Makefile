@@ -84,7 +84,7 @@ test-nodes:
 	@MAKEFLAGS= $(MAKE) -sk node compat-clustered compat faults released
 
 test-installs:
-	@MAKEFLAGS= $(MAKE) -sk packages real s3 examples
+	@MAKEFLAGS= $(MAKE) -sk packages real s3 postgres examples
 
 test-nightly: ## run the full simulation, all fault scenarios, repeated tests, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
 	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks repeat scenarios mutants terraform-test helm-test soak-faults soak-messages soak'
@@ -183,6 +183,9 @@ real: build npm ## test with real proxies, clients and servers on both sides of 
 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
 	@$(LOGGED) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
+
+postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer
+	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
 
 released: build ## check that the programs and names of earlier releases still work
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/released
@@ -354,11 +357,11 @@ $(OPENSTACK):
 $(HCLOUD): $(wildcard test/terraform/testdata/hcloud/*)
 	go build -C test/terraform/testdata/hcloud -o $@ .
 
-npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real examples/socketio examples/ws examples/yjs) ## install the locked npm packages
+npm: $(addsuffix /node_modules/.package-lock.json,$(NODE) test/real test/postgres examples/socketio examples/ws examples/yjs) ## install the locked npm packages
 
 %/node_modules/.package-lock.json: %/package-lock.json
 	cd $* && npm ci --no-audit --no-fund --ignore-scripts
 	touch $@
 
 clean: ## remove all generated files
-	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules test/real/node_modules examples/*/node_modules $(JS)/node_modules
+	rm -rf $(TOOLS) $(BUILD) bin dist $(NODE)/node_modules test/real/node_modules test/postgres/node_modules examples/*/node_modules $(JS)/node_modules
