@@ -72,7 +72,7 @@ func (b *counterBackend) Run() error {
 
 const (
 	room    wire.RoomID = 5
-	senders             = 4
+	senders int64       = 4
 )
 
 // game is one room under a load of keyed requests and reliable messages.
