@@ -157,6 +157,8 @@ type Backend struct {
 	Draining    bool    `json:"draining"`
 	Rooms       int     `json:"rooms"`
 	Sessions    int     `json:"sessions"` // summed over all nodes
+	// GraceMillis is how long the backend keeps its rooms after its tunnel breaks. It is 0 if unknown, like RTTMillis.
+	GraceMillis float64 `json:"graceMillis,omitempty"`
 	// Health is "degraded" while the backend wants no new rooms, and "failed" while it also gives up its rooms.
 	Health string `json:"health,omitempty"`
 	// OtherStore means that the backend lacks its app's store, so it gets none of the rooms in there.

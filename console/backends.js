@@ -38,6 +38,7 @@ export function backendTable(backends) {
     Players: ({ sessions }) => formatNumber(sessions),
     Rooms: ({ rooms }) => formatNumber(rooms),
     "Round trip": ({ rttMillis }) => formatRoundTrip(rttMillis),
+    Grace: ({ graceMillis }) => graceMillis ? `${formatNumber(graceMillis)} ms` : "–",
     Version: ({ version }) => version || "–",
   });
 }

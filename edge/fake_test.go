@@ -61,6 +61,7 @@ type fakeTunnel struct {
 	features     wire.Features
 	version      string
 	store        wire.StoreID
+	grace        time.Duration
 	maxMessage   int    // the message size limit that the backend states when it registers
 	lastJoinBody []byte // join body of the last Open
 
@@ -345,7 +346,7 @@ func (w *testNode) attach(tun *fakeTunnel, secret, name string) {
 // startTunnel registers a backend in the background.
 func (w *testNode) startTunnel(tun *fakeTunnel, secret, name string) {
 	reg := &tunnel.Registration{Kind: tun.kind, Secret: wire.Secret(secret), BackendName: name, Named: name != "", MaxMessage: tun.maxMessage, Version: tun.version}
-	reg.Store = tun.store
+	reg.Store, reg.Grace = tun.store, tun.grace
 	if tun.kind == tunnel.Native {
 		copy(reg.Incarnation[:], name+"-incarnation")
 	}

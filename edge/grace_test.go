@@ -84,3 +84,45 @@ func TestSessionsOutlastFailedPlacements(t *testing.T) {
 		ann.leave()
 	})
 }
+
+func (w *testNode) attachWithGrace(name string, grace time.Duration) *fakeTunnel {
+	tun := newFakeTunnel(tunnel.Native)
+	tun.grace = grace
+	w.attach(tun, secret, name)
+	return tun
+}
+
+func TestBackendCanOnlyShortenItsGrace(t *testing.T) {
+	for asked, want := range map[time.Duration]time.Duration{0: time.Second, tunnel.MinGrace: tunnel.MinGrace, time.Hour: time.Second} {
+		t.Run(asked.String(), func(t *testing.T) {
+			onOneAndTwoNodes(t, func(t *testing.T, owner, edge *testNode) {
+				b := owner.attachWithGrace("s1", asked)
+				ann := edge.joinSDK(secret, 7, "ann")
+				other := owner.attachBackend(tunnel.Native, secret, "s2")
+				if got := owner.r.Attachment(owner.r.rooms.Row(room7).Backend).Grace; got != want {
+					t.Errorf("operators see a grace of %v, want %v", got, want)
+				}
+				owner.breakTunnel(b)
+				time.Sleep(want - time.Millisecond)
+				checkReceived(t, "the other backend during the grace", other.takeFrames(), "confirm")
+				time.Sleep(2 * time.Millisecond)
+				checkReceived(t, "the other backend after the grace", other.takeFrames(), "open 7 ann")
+				ann.leave()
+			})
+		})
+	}
+}
+
+func TestBackendBackWithinItsShortGraceKeepsItsRooms(t *testing.T) {
+	withCluster(t, 2, nil, func(_ *testCluster, w []*testNode) {
+		b := w[0].attachWithGrace("s1", tunnel.MinGrace)
+		ann := w[0].joinSDK(secret, 7, "ann")
+		other := w[0].attachBackend(tunnel.Native, secret, "s2")
+		w[0].breakTunnel(b)
+		time.Sleep(tunnel.MinGrace / 2)
+		w[1].attachWithGrace("s1", tunnel.MinGrace)
+		time.Sleep(5 * time.Second)
+		checkReceived(t, "the other backend", other.takeFrames(), "confirm")
+		ann.leave()
+	})
+}

@@ -70,7 +70,7 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 func nodeHello() wire.Hello {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
-	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes
+	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace
 	return hello
 }
 
@@ -109,6 +109,7 @@ func acceptNative(nc net.Conn, r *pipe.Reader, cfg Config) (*Registration, Tunne
 		return nil, nil, err
 	}
 	reg.ExistingApp = hello.Features&wire.FeatureExistingApp != 0
+	c.cfg.BackendLease = min(cfg.BackendLease, reg.leaseLimit())
 	return reg, newNative(c, hello, credit), nil
 }
 
@@ -123,7 +124,7 @@ func refusalCode(err error) wire.Code {
 }
 
 // maxExtras is the number of entries that wire.Extras adds to a room list.
-const maxExtras = 2
+const maxExtras = 3
 
 func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, error) {
 	var f wire.Frame
@@ -162,6 +163,7 @@ func readNativeRegistration(r *pipe.Reader, cfg *Config) (*Registration, int, er
 	holds, err := readHolds(r, held)
 	holds, extras := wire.CutExtras(holds)
 	reg.Holds, reg.Store, reg.Attempt = holds, extras.Store, extras.Attempt
+	reg.Grace = graceOf(extras.GraceMs)
 	return reg, credit, err
 }
 

@@ -44,6 +44,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 		return nil, registrationError(ctx, err)
 	}
 	a.load = load
+	a.longestLease = min(a.longestLease, reg.leaseLimit())
 	_ = nc.SetReadDeadline(time.Time{})
 	return a, nil
 }
@@ -52,7 +53,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
 	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
-	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace
+	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}
@@ -85,7 +86,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 }
 
 func sendRegister(c *conn, hello wire.Hello, reg *Registration) error {
-	holds := wire.WithExtras(reg.Holds, wire.Extras{Store: reg.Store, Attempt: reg.Attempt})
+	holds := wire.WithExtras(reg.Holds, wire.Extras{Store: reg.Store, Attempt: reg.Attempt, GraceMs: reg.graceMs()})
 	body := wire.RegisterBody{
 		Incarnation: reg.Incarnation, Capacity: reg.Capacity, Held: uint32(len(holds)), Credit: window,
 		MaxMessage: uint32(c.cfg.MaxMessage),

@@ -36,7 +36,7 @@ type Config struct {
 	// MaxHolds is the maximum number of rooms in Registration.Holds. Accept rejects a registration that lists more.
 	MaxHolds int
 	// IsKnownApp, if set, reports whether the node serves the app of a native registration. If it returns false, Accept does not
-	// read a list of more than two rooms, and the caller must reject the registration.
+	// read a list of more than three rooms, and the caller must reject the registration.
 	IsKnownApp func(*Registration) bool
 	// AllowResume, if set, reports whether Accept may offer wire.FeatureResume.
 	AllowResume func() bool

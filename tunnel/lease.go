@@ -54,7 +54,7 @@ func (a *Attachment) IgnoreGrants(ignore bool) { a.ignoreGrants.Store(ignore) }
 // extendLease applies the grant in a HeartbeatAck. The frame's seq is the time at which the backend sent the heartbeat.
 func (a *Attachment) extendLease(f *wire.Frame) {
 	if sent := time.Duration(f.Seq); a.deadline != nil && !a.ignoreGrants.Load() && sent >= 0 && sent <= a.c.age() {
-		a.deadline.Extend(a.c.start.Add(sent), time.Duration(f.Size)*time.Millisecond)
+		a.deadline.Extend(a.c.start.Add(sent), min(time.Duration(f.Size)*time.Millisecond, a.longestLease))
 	}
 }
 

@@ -38,6 +38,11 @@ type leasedPair struct {
 }
 
 func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.T, p *leasedPair)) {
+	withGracePair(t, nodeLease, 0, nil, test)
+}
+
+// withGracePair is like withLeasedPair, for a backend that asks for a grace period. adapt, if set, changes the node's end.
+func withGracePair(t *testing.T, nodeLease, grace time.Duration, adapt func(*native), test func(t *testing.T, p *leasedPair)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer time.Sleep(time.Minute) // lets the connections linger
@@ -50,7 +55,9 @@ func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.
 		go func() {
 			_, tun, err := Accept(ctx, newPipeConn(&p.nodeConn, cfg), cfg)
 			if err == nil {
-				p.tunnel = tun
+				if p.tunnel = tun; adapt != nil {
+					adapt(tun.(*native))
+				}
 				tun.Confirm(1, 1)
 				tun.Flush()
 				err = tun.Run(ctx, p.sink)
@@ -58,7 +65,7 @@ func withLeasedPair(t *testing.T, nodeLease time.Duration, test func(t *testing.
 			p.nodeEnd <- err
 		}()
 		var err error
-		reg := &Registration{Kind: Native, Secret: "secret", BackendName: "a", Incarnation: [16]byte{1}}
+		reg := &Registration{Kind: Native, Secret: "secret", BackendName: "a", Incarnation: [16]byte{1}, Grace: grace}
 		if p.attachment, err = Attach(ctx, newPipeConn(&p.backendConn, cfg), reg, nil, Default()); err != nil {
 			t.Fatal(err)
 		}

@@ -48,7 +48,7 @@ type Registration struct {
 	Incarnation [16]byte
 	// Attempt counts the registrations of a native backend process, starting at 1. It is 0 if the backend does not count them.
 	Attempt wire.Gen
-	// HoldsUnread is true if the backend lists rooms, but its app is unknown. Holds, Store and Attempt are then unset.
+	// HoldsUnread is true if the backend lists rooms, but its app is unknown. Holds, Store, Attempt and Grace are then unset.
 	HoldsUnread bool
 	// Region is the region that the backend reported, if any.
 	Region string
@@ -66,6 +66,8 @@ type Registration struct {
 	ExistingApp bool
 	// Store is the ID of a native backend's store, or 0.
 	Store wire.StoreID
+	// Grace is the grace period for which a native backend asks, or 0. The tunnel's leases end within it.
+	Grace time.Duration
 	// Login is the login configuration in the legacy JSON form, or nil.
 	Login json.RawMessage
 	// Holds lists the rooms that a reconnecting native backend still has in memory.

@@ -8,6 +8,7 @@ import (
 // These room IDs mark the Held entries that carry Extras. Nodes of version 0.1.0 reject a longer RegisterBody, but treat
 // such an entry as a room that the backend has lost. The entry's epoch has generation 0, so no room has it.
 const (
+	graceRoom   = RoomID(math.MaxUint64 - 2)
 	storeRoom   = RoomID(math.MaxUint64 - 1)
 	attemptRoom = RoomID(math.MaxUint64)
 )
@@ -19,11 +20,14 @@ type StoreID uint32
 type Extras struct {
 	Store   StoreID
 	Attempt Gen // the number of the registration
+	// GraceMs asks for a grace period below the node's, in milliseconds. The backend must then use no lease, from any node, for
+	// longer than nine tenths of that time.
+	GraceMs uint32
 }
 
 // WithExtras returns held and one entry for each value that is not 0.
 func WithExtras(held []Held, e Extras) []Held {
-	for _, entry := range []Held{{storeRoom, Epoch(e.Store)}, {attemptRoom, Epoch(e.Attempt)}} {
+	for _, entry := range []Held{{graceRoom, Epoch(e.GraceMs)}, {storeRoom, Epoch(e.Store)}, {attemptRoom, Epoch(e.Attempt)}} {
 		if entry.Epoch != 0 {
 			held = append(slices.Clip(held), entry)
 		}
@@ -35,7 +39,8 @@ func WithExtras(held []Held, e Extras) []Held {
 func CutExtras(held []Held) ([]Held, Extras) {
 	held, attempt := cutExtra(held, attemptRoom)
 	held, store := cutExtra(held, storeRoom)
-	return held, Extras{StoreID(store), Gen(attempt)}
+	held, grace := cutExtra(held, graceRoom)
+	return held, Extras{StoreID(store), Gen(attempt), uint32(grace)}
 }
 
 func cutExtra(held []Held, marker RoomID) (rest []Held, value Epoch) {

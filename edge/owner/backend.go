@@ -103,13 +103,22 @@ func (b *backend) detach(ctx context.Context, t *Tunnel, reason string) {
 	case lostRooms: // nothing is left that a grace period could keep
 		b.markGone(ctx, t.Gen)
 	case !e.Stopping.Load(): // a stopping node keeps the rooms assigned, so the backend can resume them after the restart
-		b.startGrace(t.Gen, 0)
+		b.startGrace(t.Gen, t.Grace)
 	}
 }
 
-// startGrace marks the backend as gone after the configured grace period plus extra, unless the backend has started to
-// register again. A silent backend may keep its rooms for longer; see awaitReplacement.
-func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
+// graceFor returns the grace period of a tunnel. A backend can only shorten it. The table does not record that, so a grace
+// period that starts without a tunnel has the full length.
+func (b *backend) graceFor(reg *tunnel.Registration) time.Duration {
+	if reg.Grace == 0 {
+		return b.Grace
+	}
+	return min(reg.Grace, b.Grace)
+}
+
+// startGrace marks the backend as gone after grace, unless the backend has started to register again. A silent backend may
+// keep its rooms for longer; see awaitReplacement.
+func (b *backend) startGrace(gen wire.Gen, grace time.Duration) {
 	e := b.owner.env
 	// A grace period can start just before a registered tunnel attaches. It must not count for the end of that tunnel, because
 	// the lease from the tunnel would outlast it.
@@ -122,7 +131,7 @@ func (b *backend) startGrace(gen wire.Gen, extra time.Duration) {
 			e.Stats.ProposalsFailed.Add(1)
 			return
 		}
-		end := time.Now().Add(b.Grace + extra + b.owner.graceAfterOutage())
+		end := time.Now().Add(grace + b.owner.graceAfterOutage())
 		b.awaitReplacement(ctx, gen)
 		if sleep.For(ctx, time.Until(end)) && b.isCurrent(gen) && b.isDisconnected() && b.endedTunnels.Load() == ended {
 			b.markGone(ctx, gen)
@@ -178,7 +187,7 @@ func (o *Owner) StartGracesAfterRestart(entries []placement.Backend) {
 			continue
 		}
 		if b := o.findOrAdd(entry.ID); b != nil {
-			b.startGrace(entry.Gen, 0)
+			b.startGrace(entry.Gen, b.Grace)
 		}
 	}
 }
@@ -195,7 +204,7 @@ func (o *Owner) startMissingGraces() {
 			continue
 		}
 		if entry, ok := o.env.LiveBackend(id); ok && entry.Node == o.env.Node {
-			b.startGrace(entry.Gen, time.Second) // the extra second gives a newly registered tunnel time to attach
+			b.startGrace(entry.Gen, b.Grace+time.Second) // the extra second gives a newly registered tunnel time to attach
 		}
 	}
 }

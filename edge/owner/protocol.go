@@ -34,7 +34,7 @@ type Traits struct {
 	Epochs bool
 	// Heartbeats means that the backend's program answers a probe, and not only its kernel.
 	Heartbeats bool
-	// Grace is how long the backend keeps its rooms after its tunnel has ended.
+	// Grace is how long the backend keeps its rooms after its tunnel has ended, unless it asks for less.
 	Grace time.Duration
 }
 

@@ -171,6 +171,7 @@ func (o *Owner) register(ctx context.Context, app wire.AppID, reg *tunnel.Regist
 			return refusedTable
 		}
 		t.Attachment = Attachment{got.Backend, got.Gen}
+		t.Grace = t.backend.graceFor(reg)
 		t.driver = t.backend.protocol.Drive(t, p, got.Reattached && previous.Node != o.env.Node)
 		return ""
 	}

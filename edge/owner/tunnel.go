@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/edge/room"
@@ -19,6 +20,8 @@ type Tunnel struct {
 	Conn       tunnel.Tunnel
 	RemoteAddr string
 	Version    string // reported by the backend
+	// Grace is how long the backend keeps its rooms after this tunnel has ended.
+	Grace time.Duration
 
 	env         *env.Env
 	owner       *Owner
@@ -48,7 +51,7 @@ type Tunnel struct {
 // run confirms the registration to the backend, and then reads frames until the tunnel ends.
 func (t *Tunnel) run(ctx context.Context, holds []tunnel.Held) {
 	b, reason := t.backend, tunnel.ReasonPanic
-	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr)
+	b.logger().Info("backend attached", "kind", t.Conn.Kind().String(), "gen", uint32(t.Gen), "remote", t.RemoteAddr, "grace", t.Grace)
 	defer func() { b.detach(ctx, t, reason) }()
 	defer t.env.Recover(func() { t.Conn.Close(tunnel.ReasonPanic) })
 	if t.owner.OnAttached != nil {

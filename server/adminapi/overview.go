@@ -47,6 +47,7 @@ type liveReport struct {
 	Rooms           []edge.OccupiedRoom        `json:"rooms"` // the fullest rooms
 	BackendSessions map[wire.BackendID]int     `json:"backendSessions"`
 	TunnelRTTMillis map[wire.BackendID]float64 `json:"tunnelRttMillis"`
+	GraceMillis     map[wire.BackendID]float64 `json:"graceMillis"`
 }
 
 func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
@@ -67,9 +68,11 @@ func (h *overview) reportLive(_ context.Context, req liveRequest) liveReport {
 	}
 	report.Rooms = fullestRooms(rooms)
 	report.BackendSessions, report.TunnelRTTMillis = map[wire.BackendID]int{}, map[wire.BackendID]float64{}
+	report.GraceMillis = map[wire.BackendID]float64{}
 	for _, id := range req.Backends {
 		attachment := h.router.Attachment(id)
 		report.BackendSessions[id], report.TunnelRTTMillis[id] = attachment.Sessions, millis(attachment.RTT)
+		report.GraceMillis[id] = millis(attachment.Grace)
 	}
 	return report
 }
@@ -170,6 +173,7 @@ func (h *overview) liveBackends(backends []placement.Backend, reports map[string
 	for i, b := range backends {
 		out[i] = h.describeBackend(b)
 		out[i].RTTMillis = reports[out[i].NodeID].TunnelRTTMillis[b.ID]
+		out[i].GraceMillis = reports[out[i].NodeID].GraceMillis[b.ID]
 		for _, report := range reports {
 			out[i].Sessions += report.BackendSessions[b.ID]
 		}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
 )
 
 // Config holds the timeouts and limits of a router.
@@ -64,8 +66,8 @@ const clientIdleTimeout = 45 * time.Second
 // minGrace keeps a backend's lease long enough for a renewal over a distant link.
 const minGrace = 500 * time.Millisecond
 
-// BackendLease returns the longest lease of a backend. The lease ends before the grace period does, with a margin for clock drift.
-func (c *Config) BackendLease() time.Duration { return min(c.Grace*9/10, time.Minute) }
+// BackendLease returns the longest lease of a backend.
+func (c *Config) BackendLease() time.Duration { return min(tunnel.LeaseWithin(c.Grace), time.Minute) }
 
 // Validate returns an error for the first invalid field.
 func (c *Config) Validate() error {

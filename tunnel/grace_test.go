@@ -1,0 +1,57 @@
+package tunnel
+
+import (
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// ignoreGrace makes the node's end act like that of an older release.
+func ignoreGrace(n *native) {
+	n.hello.Features &^= wire.FeatureGrace
+	n.cfg.BackendLease = testLease
+}
+
+func TestLeaseShrinksWithTheGraceAndNeverLapses(t *testing.T) {
+	for name, adapt := range map[string]func(*native){"this node": nil, "an older node": ignoreGrace} {
+		t.Run(name, func(t *testing.T) {
+			withGracePair(t, time.Hour, MinGrace, adapt, func(t *testing.T, p *leasedPair) {
+				if got := p.attachment.SupportsGrace(); got != (adapt == nil) {
+					t.Errorf("SupportsGrace returned %v", got)
+				}
+				for range 2000 {
+					if left := p.backendLease.Left(); left < MinGrace/2 || left*102/100 >= MinGrace {
+						t.Fatalf("%v of the lease are left", left)
+					}
+					time.Sleep(time.Millisecond)
+				}
+			})
+		})
+	}
+}
+
+func TestNodeGrantsLeasesWithinTheGrace(t *testing.T) {
+	for grace, want := range map[time.Duration]uint32{0: 900, time.Millisecond: 180, 300 * time.Millisecond: 270, 1 << 62: 900} {
+		withGracePair(t, time.Hour, grace, nil, func(t *testing.T, p *leasedPair) {
+			if got := p.tunnel.(*native).grant(); got != want {
+				t.Errorf("with a grace of %v, the node grants %d ms, want %d", grace, got, want)
+			}
+		})
+	}
+}
+
+func TestShortGraceKeepsTheTunnelThroughASecondOfSilence(t *testing.T) {
+	withGracePair(t, time.Hour, MinGrace, nil, func(t *testing.T, p *leasedPair) {
+		for _, conn := range []*mutableConn{&p.backendConn, &p.nodeConn} {
+			conn.muted.Store(true)
+			if time.Sleep(time.Second); p.backendLease.Held() {
+				t.Error("the lease has outlasted the silence")
+			}
+			conn.muted.Store(false)
+			if time.Sleep(MinGrace / 2); !p.backendLease.Held() || len(p.nodeEnd)+len(p.backendEnd) > 0 {
+				t.Fatal("the backend has not continued on its tunnel")
+			}
+		}
+	})
+}
