@@ -59,6 +59,10 @@ type BackendConfig struct {
 	// RejoinWait is how long the backend keeps a session after an SDK client has lost its connection, and after the backend
 	// has reconnected. Leave is called for each session that has not resumed by then. The default is 10 seconds.
 	RejoinWait time.Duration
+	// Grace is how long the backend keeps its rooms after its tunnel breaks, if that is less than the node's --grace. A short one
+	// moves the rooms sooner after a crash. It needs a round trip to the node of less than half that time, or the rooms pause
+	// repeatedly. The minimum is 200 milliseconds, and the default is the node's.
+	Grace time.Duration
 	// Keep is the size of each session's send buffer in bytes. The buffer holds unacknowledged messages for resending. A client
 	// that misses more is notified of a gap. The default is 1 MiB, and the maximum is 32 MiB.
 	Keep int

@@ -52,6 +52,7 @@ type Backend struct {
 	addrs        map[string]tunnel.Address // cfg.Addrs, parsed
 	dialer       *tunnel.Dialer
 	store        *storeMonitor // nil without BackendConfig.Store
+	graceWarning sync.Once
 
 	lease           lease.Deadline // handlers start only while it is valid
 	sampledLoad     atomic.Uint32  // the last result of BackendConfig.Load, in permille
@@ -98,6 +99,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err := cfg.checkStoreOptions(&h); err != nil {
 		return nil, err
 	}
+	if err := checkGrace(cfg.Grace); err != nil {
+		return nil, err
+	}
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	if cfg.RejoinWait <= 0 {
@@ -115,7 +119,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
-		Capacity: uint32(cfg.Capacity), SavesRooms: h.Save != nil,
+		Capacity: uint32(cfg.Capacity), SavesRooms: h.Save != nil, Grace: cfg.Grace,
 	}
 	if cfg.Login != nil {
 		b.reg.Login, _ = json.Marshal(cfg.Login) // cannot fail for strings
@@ -247,6 +251,7 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	b.resumeRooms(att)
 	a.Renew(&b.lease)
 	b.cfg.Log.Info("attached to "+a.addr, "backend", uint64(a.Backend()))
+	b.warnIfGraceIsIgnored(a)
 	if b.cfg.OnAttached != nil {
 		b.cfg.OnAttached(a.addr)
 	}

@@ -25,7 +25,7 @@ var mutants = []mutant{
 	{"a backend's lease ends with its node's", "internal/lease/deadline.go", "min(longest, d.Left())", "longest", "tunnel", "Lease"},
 	{"a backend's lease counts from the request", "tunnel/lease.go", "a.c.start.Add(sent)", "a.cfg.Now()", "tunnel", "Lease"},
 	{"a backend's lease ends with its tunnel", "tunnel/attach.go", "defer a.deadline.End()", "", "tunnel", "Lease"},
-	{"a backend's lease is shorter than the grace", "edge/internal/env/config.go", "c.Grace*9/10", "c.Grace", "edge", "Lease"},
+	{"a backend's lease is shorter than the grace", "tunnel/grace.go", "grace / 10 * 9", "grace", "edge", "Lease"},
 	{"the grace is long enough for a lease", "edge/internal/env/config.go", "c.Grace < minGrace", "false", "edge", "Lease"},
 	{"a handler waits for the backend's lease", "sdk/room_events.go", "!r.b.lease.HeldAt(now)", "false", "sdk", "Lease"},
 	{"a backend ignores the grants of a replaced tunnel", "tunnel/lease.go", "!a.ignoreGrants.Load()", "true", "sdk", "UnansweredRegistration"},
@@ -46,7 +46,7 @@ var mutants = []mutant{
 var allMutants = slices.Concat(
 	mutants, storeMutants, moveMutants, tableMutants, granterMutants, deliveryMutants, quorumMutants, pauseMutants,
 	diskMutants, departureMutants, learningMutants, jsMutants, profileMutants, requestMutants, reminderMutants,
-	crashMutants, giveWayMutants, stopMutants, keyMutants, deployMutants, sharingMutants,
+	graceMutants, crashMutants, giveWayMutants, stopMutants, keyMutants, deployMutants, sharingMutants,
 )
 
 // `make test` runs only this test, so that a change of a rule's code also updates its mutant.

@@ -11,7 +11,7 @@ import { Socket } from "node:net";
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Room, Session } from "./api.js";
-import { NODES, encodeRegistration } from "./bodies.js";
+import { FEATURE_GRACE, NODES, encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
@@ -57,6 +57,8 @@ export { issueToken } from "./token.js";
  * @property {object} [login] the app's login providers, such as `{ nickname: {} }`
  * @property {number} [maxMessage] the size limit for messages in bytes, 15 MiB by default
  * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
+ * @property {number} [grace] the milliseconds for which the backend keeps its rooms after its tunnel breaks, if that is less than the
+ *   node's `--grace`. It is at least 200, and should be more than twice the round trip to the node
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
@@ -92,7 +94,7 @@ export { issueToken } from "./token.js";
 
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
-  "rejoinWait", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
+  "rejoinWait", "grace", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
 ];
 const HANDLER_NAMES = [
   "create", "load", "join", "leave", "disconnect", "reconnect", "rejoined", "message", "request", "alarm", "save", "error", "release",
@@ -102,6 +104,7 @@ const MIN_BACKOFF_MS = 100, MAX_BACKOFF_MS = 5000;
 const MAX_URGENT_BACKOFF_MS = 500;
 // The first timeout is short, because the backend of a failed node loses its rooms after 7.5 seconds.
 const MIN_ATTACH_MS = 4000, MAX_ATTACH_MS = 20_000;
+const MIN_GRACE_MS = 200;
 const FAILURE_LOG_INTERVAL_MS = 60_000;
 const DRAIN_MS = 5000, FINISH_MS = 2000, ROUND_TRIP_MS = 1000;
 /** The time that begun requests get before a change of tunnel. New requests wait meanwhile. */
@@ -171,6 +174,7 @@ export class Backend {
   #quietUntil = new Map();
   #settling = Promise.resolve();
   #attempts = 0;
+  #warnedOfGrace = false;
   #onAttached = () => {};
 
   /** @param {Options} options @param {Handlers} handlers */
@@ -185,6 +189,7 @@ export class Backend {
     this.#fixedNodes = Boolean(options.fixedNodes);
     this.#router = new Router(handlers, log, {
       maxMessage: this.#registration.maxMessage,
+      grace: this.#registration.grace,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
       saveEvery: checkStoreTime(options, "saveEvery", 0),
@@ -268,6 +273,13 @@ export class Backend {
     if (performance.now() < (this.#quietUntil.get(address) ?? 0)) return;
     this.#quietUntil.set(address, performance.now() + FAILURE_LOG_INTERVAL_MS);
     this.#router.log.warn(`trunkline: ${message}`);
+  }
+
+  /** @param {Tunnel} tunnel @param {string} address */
+  #warnIfGraceIsIgnored(tunnel, address) {
+    if (!this.#registration.grace || tunnel.features & FEATURE_GRACE || this.#warnedOfGrace) return;
+    this.#warnedOfGrace = true;
+    this.#router.log.warn(`trunkline: the node at ${address} is too old for the option grace, so its own --grace applies; upgrade the node`);
   }
 
   /**
@@ -356,6 +368,7 @@ export class Backend {
         router.resume(tunnel);
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.members.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
+        this.#warnIfGraceIsIgnored(tunnel, address);
         this.#onAttached();
       },
       detached: () => {
@@ -385,10 +398,11 @@ function checkStoreTime(options, name, min) {
 }
 
 /** @param {Options} options */
-function makeRegistration({ name, region = "", version = "", login, capacity = 0, maxMessage = MAX_MESSAGE }) {
+function makeRegistration({ name, region = "", version = "", login, grace, capacity = 0, maxMessage = MAX_MESSAGE }) {
   const incarnation = randomBytes(16);
   return {
     incarnation,
+    grace: grace === undefined ? undefined : checkInteger("grace", grace, MIN_GRACE_MS, 2 ** 31 - 1),
     capacity: checkInteger("capacity", capacity, 0, 2 ** 31),
     maxMessage: checkInteger("maxMessage", maxMessage, 1, MAX_MESSAGE),
     texts: [

@@ -21,11 +21,14 @@ export const FEATURE_OUTCOMES = 16384;
 /** The frame that tells which handler runs, and the feature that allows the frame. */
 export const TRACE = 34, FEATURE_TRACE = 4096;
 
+/** The feature of a node that shortens the grace period if the backend asks for that. */
+export const FEATURE_GRACE = 1 << 17;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
-/** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), alarms, traces and outcomes. */
-const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES;
+/** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
+const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */
@@ -40,6 +43,7 @@ const FEATURE_LEAVE = 1024;
  * @property {number} maxMessage
  * @property {boolean} savesRooms
  * @property {number} storeID 0 without a store
+ * @property {number} [grace] in milliseconds
  * @property {boolean} [existingApp]
  * @property {Buffer[]} texts the secret, name, region, login configuration and version
  */
@@ -48,6 +52,8 @@ const FEATURE_LEAVE = 1024;
 const ATTEMPT_ROOM = 2n ** 64n - 1n;
 /** The entry before it has this room ID if the backend has a store, and holds the store's ID. */
 const STORE_ROOM = ATTEMPT_ROOM - 1n;
+/** The entry before those has this room ID if the backend asks for a grace period, and holds its milliseconds. */
+const GRACE_ROOM = STORE_ROOM - 1n;
 /** Backends can share this counter, because the numbers only need to increase. */
 let attempts = 0n;
 
@@ -66,10 +72,10 @@ export const encodeProbe = () => Buffer.concat([encodeHello(FEATURES), encode({ 
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, existingApp, texts }, rooms) {
+export function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, texts }, rooms) {
   const numbers = Buffer.alloc(16);
-  const store = storeID ? [{ id: STORE_ROOM, epoch: BigInt(storeID) }] : [];
-  rooms = [...rooms, ...store, { id: ATTEMPT_ROOM, epoch: ++attempts }];
+  const extra = (/** @type {bigint} */ id, value = 0) => value ? [{ id, epoch: BigInt(value) }] : [];
+  rooms = [...rooms, ...extra(GRACE_ROOM, grace), ...extra(STORE_ROOM, storeID), { id: ATTEMPT_ROOM, epoch: ++attempts }];
   [capacity, rooms.length, WINDOW, maxMessage].forEach((n, i) => numbers.writeUInt32BE(n, 4 * i));
   const prefixed = texts.flatMap((text) => [Uint8Array.of(text.length >> 8, text.length), text]);
   const hello = encodeHello(FEATURES | (savesRooms ? FEATURE_SAVE : 0) | (existingApp ? FEATURE_EXISTING_APP : 0));

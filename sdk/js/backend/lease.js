@@ -13,6 +13,12 @@ export class Lease {
   /** @type {Set<() => void>} */
   #waiting = new Set();
 
+  /** @param {number} [grace] the milliseconds of the grace period for which the backend asks */
+  constructor(grace = Infinity) {
+    /** The limit for every grant. A node of an older release grants more, which would outlast the grace period at the next node. */
+    this.longest = grace * 0.9;
+  }
+
   get held() {
     return performance.now() < this.#monotonic && Date.now() < this.#wall;
   }

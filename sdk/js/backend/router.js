@@ -11,7 +11,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
 
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
@@ -24,8 +24,6 @@ export class Router {
   stopping = false;
   /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
   intake = "open";
-  /** Handlers start only while the lease is held. */
-  lease = new Lease();
   /** Evicted rooms with unfinished handlers. @type {Map<bigint, Promise<void>>} */
   #finishing = new Map();
   /** The Trace frames of rooms that are about to be loaded. @type {Map<bigint, Required<Frame>[]>} */
@@ -38,6 +36,8 @@ export class Router {
     this.handlers = handlers;
     this.log = log;
     this.limits = limits;
+    /** Handlers start only while the lease is held. */
+    this.lease = new Lease(limits.grace);
   }
 
   get sessionCount() {

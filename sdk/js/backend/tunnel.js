@@ -280,7 +280,7 @@ export class Tunnel {
   #completeHandshake(frame) {
     if (frame.type !== REGISTERED) throw new Error(`the node replied to the registration with frame type ${frame.type}`);
     const { heartbeatMs, window, leaseMs } = decodeRegistered(frame.payload);
-    const intervalMs = leaseMs ? Math.min(leaseMs / 4, MAX_RENEW_MS) : heartbeatMs;
+    const intervalMs = leaseMs ? Math.min(leaseMs / 4, this.#events.lease.longest / 4, MAX_RENEW_MS) : heartbeatMs;
     this.window = window;
     this.#heartbeatsPerInterval = Math.ceil(heartbeatMs / intervalMs);
     clearTimeout(this.#timer);
@@ -297,7 +297,8 @@ export class Tunnel {
   #extendLease({ seq, size }) {
     const sent = this.#renewals?.get(seq);
     this.#renewals?.delete(seq);
-    if (sent && this.#socket.writable && !this.ignoresGrants) this.#events.lease.extend(sent, size);
+    const { lease } = this.#events;
+    if (sent && this.#socket.writable && !this.ignoresGrants) lease.extend(sent, Math.min(size, lease.longest));
   }
 
   #sendHeartbeat() {

@@ -70,6 +70,11 @@ export type Options = {
      */
     rejoinWait?: number;
     /**
+     * the milliseconds for which the backend keeps its rooms after its tunnel breaks, if that is less than the
+     * node's `--grace`. It is at least 200, and should be more than twice the round trip to the node
+     */
+    grace?: number;
+    /**
      * the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
      */
     keep?: number;

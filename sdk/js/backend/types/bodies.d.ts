@@ -11,6 +11,8 @@ export declare const ALARM = 33, FEATURE_ALARMS = 2048;
 export declare const FEATURE_OUTCOMES = 16384;
 /** The frame that tells which handler runs, and the feature that allows the frame. */
 export declare const TRACE = 34, FEATURE_TRACE = 4096;
+/** The feature of a node that shortens the grace period if the backend asks for that. */
+export declare const FEATURE_GRACE: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {
@@ -25,6 +27,10 @@ export type Registration = {
      * 0 without a store
      */
     storeID: number;
+    /**
+     * in milliseconds
+     */
+    grace?: number;
     existingApp?: boolean;
     /**
      * the secret, name, region, login configuration and version
@@ -38,7 +44,7 @@ export declare const encodeProbe: () => Buffer;
  * @param {Registration} registration
  * @param {{ id: bigint, epoch: bigint }[]} rooms
  */
-export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, existingApp, texts }: Registration, rooms: {
+export declare function encodeRegistration({ incarnation, capacity, maxMessage, savesRooms, storeID, grace, existingApp, texts }: Registration, rooms: {
     id: bigint;
     epoch: bigint;
 }[]): Buffer;

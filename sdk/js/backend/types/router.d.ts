@@ -9,6 +9,7 @@ export type Limits = {
     maxMessage: number;
     keep: number;
     rejoinWait: number;
+    grace?: number;
     releaseAfter?: number;
     saveEvery?: number;
     pauseAfter?: number;
@@ -20,14 +21,14 @@ export declare class Router {
     handlers: Handlers;
     log: Log;
     limits: Limits;
+    /** Handlers start only while the lease is held. */
+    lease: Lease;
     /** @type {Map<bigint, RoomState>} */
     rooms: Map<bigint, RoomState>;
     /** Whether the backend is shutting down. The node then resends unhandled messages to the next backend. */
     stopping: boolean;
     /** Whether requests may begin, must wait, or go back to the node. @type {"open" | "held" | "refused"} */
     intake: "open" | "held" | "refused";
-    /** Handlers start only while the lease is held. */
-    lease: Lease;
     /** @param {Handlers} handlers @param {Log} log @param {Limits} limits @param {Bucket} [store] */
     constructor(handlers: Handlers, log: Log, limits: Limits, store?: Bucket);
     get sessionCount(): number;

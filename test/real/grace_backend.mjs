@@ -1,0 +1,12 @@
+// The JavaScript twin of graceBackend in grace_test.go.
+
+import { directoryBucket, serve } from "../../sdk/js/backend/backend.js";
+
+const [nodes, secret, dir, name] = process.argv.slice(2);
+
+await serve({ nodes, secret, name, plain: true, grace: 200, store: directoryBucket(dir) }, {
+  load: (room) => room.data = Number(room.saved ?? 0),
+  message: (room, session) => session.send(`${name} ${++room.data}`),
+  save: (room) => String(room.data),
+}).ready;
+console.log("{}");
