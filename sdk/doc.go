@@ -6,8 +6,8 @@
 //
 // A backend dials out to a node, so it needs no open port. This connection is called the tunnel. The backend authenticates
 // with its app's secret. The cluster then assigns new rooms (Handlers.NewRoom) and existing rooms (Handlers.Load) to the
-// backend. The handlers of one room run one at a time and in order. Different rooms run concurrently. Timers and game loops
-// use [Room.Do] to change a room.
+// backend. The handlers of one room run one at a time and in order. Different rooms run concurrently. A game loop uses
+// [Room.Every], and other timers and goroutines use [Room.Do] to change a room.
 //
 // If the tunnel breaks, the backend reconnects to the next address and reports its rooms. Rooms that still belong to the
 // backend keep their [Room] and [Session] values. If a room has moved to another backend, its context is canceled and

@@ -94,28 +94,17 @@ func ExampleRoom() {
 }
 
 // This game loop runs 20 times per second until the room leaves the backend.
-func ExampleRoom_Do() {
+func ExampleRoom_Every() {
 	type game struct{ clicks int }
 	start := func(room *sdk.Room) error {
 		state := &game{}
 		room.Data = state
-		go func() {
-			turns := time.NewTicker(time.Second / 20)
-			defer turns.Stop()
-			for {
-				select {
-				case <-room.Context().Done():
-					return
-				case <-turns.C:
-					room.Do(func() {
-						if state.clicks > 0 {
-							room.Broadcast(fmt.Appendf(nil, "%d clicks", state.clicks))
-							state.clicks = 0
-						}
-					})
-				}
+		room.Every(time.Second/20, func(elapsed time.Duration) {
+			if state.clicks > 0 {
+				room.Broadcast(fmt.Appendf(nil, "%d clicks", state.clicks))
+				state.clicks = 0
 			}
-		}()
+		})
 		return nil
 	}
 	handlers := sdk.Handlers{

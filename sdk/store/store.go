@@ -1,7 +1,7 @@
-// Package store commits a room's content to a directory or an S3 bucket that all backends of an app share. The room's epoch is
+// Package store commits a room's content to a [Bucket] that all backends of an app share. The room's epoch is
 // the fencing token: after a backend has opened a room, every commit of an earlier backend fails.
 //
-// Most backends only set sdk.BackendConfig.Store to a [Dir] or an [S3]. The package starts no goroutines.
+// Most backends only set sdk.BackendConfig.Store to a [Dir], a [Postgres] or an [S3]. The package starts no goroutines.
 // docs/internals/design/store.md explains the rules and the format, which sdk/js/backend/store.js shares.
 package store
 

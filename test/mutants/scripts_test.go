@@ -21,6 +21,21 @@ var scriptMutants = []mutant{
 	{"a key outlives its room", "commits.js", "stored.keyed.encodeRecent()", "", "", "keys/.*deletion"},
 	{"a 503 that changes the room is remembered", "requests.js", "await stored?.isUnchangedSince(this.before)", "true", "", "keys/.*503"},
 	{"the sender of a failed message is told", "session.js", "this.lost.push(seq);", "", "", "sessions/.*told_without"},
+
+	{"a commit confirms only what it has captured", "commits.js", "(this.#waiters.peek()?.change ?? Infinity) <= commit.change", "this.#waiters.length", "", "commits/.*only_what"},
+	{"a room is saved only as far as its commit", "stored.js", "this.saved = change;", "this.saved = this.changes;", "", "commits/.*only_what"},
+	{"an acknowledgement has the number at its commit", "members.js", "session.lastSaved = last;", "session.lastSaved = session.lastHandled;", "", "commits/.*only_what"},
+	{"a release waits for the commit in flight", "commits.js", "async save() {\n    await this.#flight?.catch(ignore);", "async save() {\n    if (this.#flight) return;", "", "commits/a_(release|move|deletion)_waits"},
+	{"a failed handler waits for the commit in flight", "commits.js", "await this.#flight?.catch(ignore); // the checkpoint", "// the checkpoint", "", "commits/a_failed_handler"},
+	{"a failed handler undoes no alarm", "alarm.js", "if (!room.deletion) await stored.takeCheckpoint();", "", "", "commits/.*undoes_no_alarm"},
+	{"an alarm waits for the commit of its last run", "alarm.js", " && this.#ranAt <= (stored?.saved ?? 0)", "", "", "commits/.*runs_again"},
+	{"an alarm waits for its own commit", "alarm.js", " && isStored", "", "", "commits/an_alarm_runs_during"},
+	{"a stalled store pauses its room", "schedule.js", "now + this.#pauseAfter", "Infinity", "", "commits/a_stalled"},
+	{"saveEvery stalls no sender", "schedule.js", "unsaved >= MAX_UNSAVED", "false", "", "commits/.*sent_much"},
+	{"a stop commits before its tunnel closes", "router.js", "room.commits?.saveWithRetries()", "false", "", "commits/a_stop"},
+	{"a deletion waits for its files", "room-writer.js", "await this.cleaner.drain();", "", "", "commits/a_deleted_room"},
+	{"the handler error waits for the lease", "failures.js", " || await room.awaitLease() === \"gone\" || !lease.held", "", "", "errors/.*waits_for_the_lease"},
+	{"a player is expected until the join", "rejoins.js", "new Set(this.#missing)", "new Set()", "", "presence/.*second_crash"},
 }
 
 func TestScriptsNoticeTheRulesOfTheJavaScriptSDK(t *testing.T) {

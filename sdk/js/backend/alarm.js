@@ -75,15 +75,14 @@ export class RoomAlarm {
   schedule() {
     clearTimeout(this.#timer);
     if (!this.current || !this.#room.canSend || this.#queued || !this.#router.handlers.alarm) return;
-    if (this.#left > 0) {
-      this.#timer = setTimeout(() => this.schedule(), Math.min(this.#left, MAX_SLEEP_MS)).unref();
-      return;
-    }
-    this.#queued = true;
-    this.#room.enqueue(() => {
-      this.#queued = false;
-      return this.fire();
-    });
+    this.#timer = setTimeout(() => { // even for an alarm that is due, so that a series of them lets the event loop turn
+      if (this.#left > 0) return this.schedule();
+      this.#queued = true;
+      this.#room.enqueue(() => {
+        this.#queued = false;
+        return this.fire();
+      });
+    }, Math.min(Math.max(this.#left, 0), MAX_SLEEP_MS)).unref();
   }
 
   /** Takes over the stored alarm. Its runs that have crashed backends count as failed. Only a task of the room may call it. */

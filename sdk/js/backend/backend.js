@@ -32,6 +32,7 @@ export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 
 /** @typedef {Pick<Console, "info" | "warn" | "error">} Log */
+/** @typedef {import("./store.js").Bucket} Bucket */
 /** @typedef {import("./requests.js").Caller} Caller */
 /** @template [SessionData=any] @typedef {import("./failures.js").Failure<SessionData>} Failure */
 /**
@@ -148,7 +149,7 @@ export function serve(options, handlers) {
   if (!handlers) throw new TypeError("missing handlers: call serve(options, { load, join, message })");
   checkKeys("option", options, OPTION_NAMES);
   checkKeys("handler", handlers, HANDLER_NAMES);
-  if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path) or s3Bucket(options)");
+  if (options.store && !options.store.create) throw new TypeError("invalid store: use directoryBucket(path), postgresBucket(pool) or s3Bucket(options)");
   if (options.store && !handlers.save) throw new TypeError("the option store is set without the handler save: add the handler");
   return new Backend(options, handlers);
 }

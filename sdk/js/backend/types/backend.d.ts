@@ -9,6 +9,7 @@ export { s3Bucket } from "./s3.js";
 export { FencedError, openStore } from "./store.js";
 export { issueToken } from "./token.js";
 export type Log = Pick<Console, "info" | "warn" | "error">;
+export type Bucket = import("./store.js").Bucket;
 export type Caller = import("./requests.js").Caller;
 export type Failure<SessionData = any> = import("./failures.js").Failure<SessionData>;
 export type Recovery = "continue" | "reload" | void;

@@ -1,0 +1,107 @@
+// Ticks, the options for commits, and the game of docs/build/real-time.md. test/scripts has the rules that both SDKs share.
+
+import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { serve } from "../backend/backend.js";
+import { STATE, decodeRecord, encodeRecord } from "../backend/record.js";
+import { START, World } from "./alarms.js";
+import { App, memoryBucket, startNode, until } from "./node.js";
+
+const readPage = (path) => readFileSync(new URL(`../../../docs/${path}`, import.meta.url), "utf8");
+
+/** Returns a joined room whose monotonic clock follows the mock timers, and a function that lets time pass in steps of 1 ms. */
+async function joined(t, limits, wrap = (bucket) => bucket) {
+  const world = new World(t);
+  t.mock.method(performance, "now", () => Date.now() - START);
+  const backend = world.backend({}, limits, wrap(world.bucket)), room = await backend.join();
+  async function pass(ms) {
+    for (let i = 0; i < ms; i++) await world.pass(1);
+  }
+  world.take();
+  return { world, backend, room, pass };
+}
+
+const delay = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
+
+test("ticks keep a fractional rate without drift, skip what they miss, and stop", async (t) => {
+  const { room, pass } = await joined(t), times = [];
+  const stop = room.every(1000 / 60, (elapsed) => times.push(elapsed) === 60 && delay(40));
+  await pass(1060);
+  assert.deepEqual([times.length, Math.round(times.reduce((sum, time) => sum + time) / 10), Math.round(times[60] / 10)], [61, 105, 5]);
+  stop();
+  await pass(50);
+  assert.equal(times.length, 61);
+});
+
+test("a stalled store pauses the ticks only after pauseAfter", async (t) => {
+  let stall = 0;
+  const slow = (bucket) => ({ ...bucket, create: async (...call) => (stall && await delay(stall), bucket.create(...call)) });
+  const { backend, room, pass } = await joined(t, { pauseAfter: 500 }, slow), times = [];
+  room.every(20, (elapsed) => times.push(elapsed));
+  for (const [ms, gap] of [[300, 20], [800, 320]]) {
+    stall = ms;
+    await backend.message(() => room.data++);
+    stall = 0;
+    await pass(ms - 20);
+    assert.equal(room.paused, gap > 20);
+    await pass(120);
+    assert.equal(Math.max(...times.splice(0)), gap);
+  }
+});
+
+test("saveEvery spaces the commits of ticks and messages", async (t) => {
+  const { world, backend, room, pass } = await joined(t, { saveEvery: 200 });
+  room.every(30, () => room.data++);
+  await backend.message(() => room.data += 100);
+  await pass(410);
+  assert.deepEqual(world.take(), ["commit 106", "commit 113"]);
+});
+
+test("invalid intervals and options are refused", async (t) => {
+  const { room } = await joined(t), options = { nodes: "localhost:1", secret: "s" }, handlers = { save: () => "" };
+  for (const ms of [0, -1, NaN, Infinity, "50", () => {}]) assert.throws(() => room.every(ms, () => {}), /invalid interval/);
+  assert.throws(() => room.every(50), /missing function/);
+  assert.throws(() => serve({ ...options, saveEvery: 1000 }, handlers), /saveEvery is set without the option store/);
+  assert.throws(() => serve({ ...options, store: memoryBucket(), pauseAfter: 0 }, handlers), /invalid pauseAfter 0/);
+});
+
+test("a record with connected players has the golden bytes, and a copy of their entry counts for nothing", () => {
+  const golden = Buffer.from(readPage("internals/design/store.md").match(/54525331[^`]*/)[0].replace(/\s/g, ""), "hex"), { state } = decodeRecord(golden, "");
+  assert.deepEqual([state.connected.length, state.failed], [1, []]);
+  assert.deepEqual(encodeRecord(STATE, 7n, 3, state), golden);
+  const copied = { client: Buffer.from("connected player").toString("hex") + "7".padStart(16, "0") + state.connected[0], seq: 0 };
+  const later = decodeRecord(encodeRecord(STATE, 8n, 3, { failed: [copied] }), "").state;
+  assert.deepEqual([later.connected, later.failed], [undefined, []]);
+});
+
+test("the documented game counts each shot once through a crash, frees a seat, and closes only a bad sender", async (t) => {
+  const node = await startNode(), app = new App(t, node), dir = mkdtempSync(join(tmpdir(), "trunkline-"));
+  process.on("exit", () => rmSync(dir, { recursive: true }));
+  const program = `import { directoryBucket, serve } from ${JSON.stringify(new URL("../backend/backend.js", import.meta.url))};
+    const options = ${JSON.stringify({ nodes: node.tunnel, secret: app.secret, plain: true, rejoinWait: 1000 })}, store = directoryBucket(${JSON.stringify(dir)});
+    ${readPage("build/real-time.md").match(/const SPEED[^`]*/)[0]}`;
+  async function start() {
+    const child = spawn(process.execPath, ["--input-type=module", "--eval", program], { stdio: ["ignore", "pipe", "inherit"] });
+    t.after(() => child.kill("SIGKILL"));
+    await once(child.stdout, "data");
+    return child;
+  }
+  const first = await start(), [ann, bob, eve] = ["ann", "bob", "eve"].map((user) => app.connect("5", { user }));
+  const seats = () => Object.entries(JSON.parse(ann.received.at(-1) ?? "{}").players ?? {}).map(([user, { shots }]) => `${user} ${shots}`).sort().join();
+  await until(() => seats() === "ann 0,bob 0,eve 0");
+  eve.send("not json");
+  await until(() => eve.status === "closed" && seats() === "ann 0,bob 0");
+  bob.send('{"fire":true}');
+  await until(() => !bob.buffered);
+  for (let shot = 0; shot < 20; shot++) ann.send('{"fire":true}');
+  first.kill("SIGKILL");
+  await once(first, "exit");
+  await bob.close();
+  await start();
+  await until(() => seats() === "ann 20" && !ann.buffered);
+});

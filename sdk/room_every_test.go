@@ -1,0 +1,154 @@
+package sdk
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+// recordTicks makes the room tick from its load on. The result returns the elapsed times since its last call.
+func (f *alarmFixture) recordTicks(interval time.Duration, tick func(r *Room)) (take func() []time.Duration) {
+	var mu sync.Mutex
+	var times []time.Duration
+	f.onLoad = func(r *Room) {
+		r.Every(interval, func(elapsed time.Duration) {
+			mu.Lock()
+			times = append(times, elapsed)
+			mu.Unlock()
+			tick(r)
+		})
+	}
+	return func() (taken []time.Duration) {
+		synctest.Wait()
+		mu.Lock()
+		defer mu.Unlock()
+		taken, times = times, nil
+		return taken
+	}
+}
+
+func addTick(r *Room) { r.Data = r.Data.(string) + "." }
+
+func TestTicksKeepTheirRateOnASlowStore(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		take := f.recordTicks(20*msec, addTick)
+		_, say := f.join()
+		f.commitTime.Store(int64(300 * msec))
+		say("1s")
+		for range 40 {
+			say("a")
+			f.send(keyed("k", post("/", "b")))
+			time.Sleep(100 * msec)
+		}
+		if times := take(); len(times) != 200 || slices.Max(times) != 20*msec {
+			t.Errorf("got the ticks %v", times)
+		}
+		f.commitTime.Store(0)
+		time.Sleep(sec)
+		if content := f.storedContent(); strings.Count(content, "a") != 40 || strings.Count(content, "b") != 1 || strings.Count(content, "!") != 1 {
+			t.Errorf("the store has %q", content)
+		}
+	})
+}
+
+func (f *alarmFixture) storedContent() string {
+	synctest.Wait()
+	_, state, err := store.Open(f.t.Context(), f.snapshot(), 2, 1000)
+	testenv.Check(f.t, err)
+	return string(state.Content)
+}
+
+func TestStalledStorePausesTheRoomAfterItsBound(t *testing.T) {
+	for stall, wantGap := range map[time.Duration]time.Duration{3 * sec: 20 * msec, 8 * sec: 3*sec + 10*msec} {
+		alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+			take := f.recordTicks(20*msec, addTick)
+			_, say := f.join()
+			time.Sleep(10 * msec)
+			f.commitTime.Store(int64(stall))
+			say("a")
+			synctest.Wait()
+			f.commitTime.Store(0)
+			time.Sleep(10 * sec)
+			if gap := slices.Max(take()); gap != wantGap {
+				t.Errorf("a stall of %v has paused the room for %v", stall, gap)
+			}
+		})
+	}
+}
+
+func TestTicksSkipWhatTheyMiss(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		work := []time.Duration{7 * msec, 7 * msec, 35 * msec, 0, 0, 0}
+		take := f.recordTicks(10*msec, func(*Room) {
+			if len(work) > 0 {
+				time.Sleep(work[0])
+				work = work[1:]
+			}
+		})
+		f.join()
+		time.Sleep(85 * msec)
+		if got, want := take(), []time.Duration{10 * msec, 10 * msec, 10 * msec, 40 * msec, 10 * msec}; !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	})
+}
+
+func TestTicksKeepNoRoom(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		take := f.recordTicks(sec, addTick)
+		f.send(post("/", "a")).expect("200")
+		time.Sleep(time.Hour)
+		if ticks := len(take()); ticks < 59 || ticks > 60 || f.backend.Rooms() != 0 {
+			t.Errorf("got %d ticks and %d rooms", ticks, f.backend.Rooms())
+		}
+	})
+}
+
+func TestSaveEverySpacesCommits(t *testing.T) {
+	alarmTest(t, BackendConfig{SaveEvery: 10 * sec}, func(f *alarmFixture) {
+		_, say := f.join()
+		say("a")
+		f.until(10*sec-1, `load ""`, `commit "" none`)
+		f.until(11*sec, `commit "a" none`, "acked 1 1")
+		testenv.Check(t, f.room.Load().Do(func() { addTick(f.room.Load()) }))
+		f.until(20*sec - 1)
+		f.until(time.Minute, `commit "a." none`)
+		say("b")
+		f.until(time.Minute+sec, `commit "a.b" none`, "acked 1 2")
+	})
+}
+
+func TestCommitCopiesWhatSaveReturns(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		content := []byte("0")
+		f.backend.handlers.Save = func(*Room) ([]byte, error) { return content, nil }
+		f.backend.handlers.Message = func(*Room, *Session, []byte) { content[0]++ }
+		_, say := f.join()
+		f.commitTime.Store(int64(sec))
+		for range 3 {
+			say("")
+			synctest.Wait()
+		}
+		f.until(5*sec, `load ""`, `commit "0" none`, `commit "1" none`, "acked 1 1", `commit "3" none`, "acked 1 2", "acked 1 3")
+	})
+}
+
+func TestStoreOptionsNeedAStore(t *testing.T) {
+	for want, cfg := range map[string]BackendConfig{
+		"SaveEvery needs a Store":  {SaveEvery: sec},
+		"PauseAfter needs a Store": {PauseAfter: sec},
+		"must not be negative":     {SaveEvery: -1, Store: store.Dir(t.TempDir())},
+	} {
+		cfg.Addrs, cfg.Secret = []string{refusingAddr}, "s"
+		_, err := NewBackend(cfg, Handlers{Save: func(*Room) ([]byte, error) { return nil, nil }})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

@@ -1,0 +1,21 @@
+package mutants
+
+var commitMutants = []mutant{
+	{"a commit confirms only what it has captured", "sdk/room_commits.go", "c.waiters[n].change <= change", "true", "test/scripts", "TestScripts/commits/.*only_what/go"},
+	{"a room is saved only as far as its commit", "sdk/room_store.go", "st.saved = c.change", "st.saved = st.changes", "test/scripts", "TestScripts/commits/.*only_what/go"},
+	{"an acknowledgement has the number at its commit", "sdk/room_acks.go", "r.up.Ack(channel, ack.seq)", "r.up.Ack(channel, s.lastHandled)", "test/scripts", "TestScripts/commits/.*only_what/go"},
+	{"one commit is in flight", "sdk/room_commits.go", "case c.flight == nil && st.uncommitted()", "case st.uncommitted()", "test/scripts", "TestScripts/commits/.*only_what/go"},
+	{"a failed commit confirms nothing", "sdk/room_commits.go", "next.err == nil {", "true {", "test/scripts", "TestScripts/commits/a_fenced/go"},
+	{"a release waits for the commit in flight", "sdk/room_commits.go", "\tc.report(c.awaitFlight())\n\tswitch st := c.st; {\n\tcase st.abandoned:\n\t\tc.rescue()\n\t\treturn", "\tswitch st := c.st; {\n\tcase st.abandoned:\n\t\tc.rescue()\n\t\treturn", "test/scripts", "TestScripts/commits/a_(release|move|deletion)_waits/go"},
+	{"a failed handler waits for the commit in flight", "sdk/room_commits.go", "_ = c.awaitFlight() // the checkpoint", "// the checkpoint", "test/scripts", "TestScripts/commits/a_failed_handler/go"},
+	{"a failed handler undoes no alarm", "sdk/alarm.go", "err = st.takeCheckpoint(); !st.abandoned", "!st.abandoned", "test/scripts", "TestScripts/commits/.*undoes_no_alarm/go"},
+	{"an alarm waits for the commit of its last run", "sdk/alarm.go", " && a.ranAt <= a.room.stored.saved", "", "test/scripts", "TestScripts/commits/.*runs_again/go"},
+	{"an alarm waits for its own commit", "sdk/alarm.go", "isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()", "isStored := true", "test/scripts", "TestScripts/commits/an_alarm_runs_during/go"},
+	{"a stalled store pauses its room", "sdk/commit_schedule.go", "now.Sub(s.stalledAt) >= s.pauseAfter", "false", "test/scripts", "TestScripts/commits/a_stalled/go"},
+	{"saveEvery stalls no sender", "sdk/commit_schedule.go", "s.unsaved[client] >= maxUnsaved", "false", "test/scripts", "TestScripts/commits/.*sent_much/go"},
+	{"a stop commits before its tunnel closes", "sdk/room_commits.go", "r.commits.stopping.Store(true)", "", "test/scripts", "TestScripts/commits/a_stop/go"},
+	{"a deletion waits for its files", "sdk/room_writer.go", "w.cleaner.await(0)", "nil", "test/scripts", "TestScripts/commits/a_deleted_room/go"},
+	{"the handler Error waits for the lease", "sdk/room_failure.go", " || !r.b.lease.Wait(r.ctx.Done())", "", "test/scripts", "TestScripts/errors/.*waits_for_the_lease/go"},
+	{"a player is expected until the join", "sdk/room_rejoins.go", "slices.AppendSeq([]store.Player{}, maps.Keys(j.missing))", "slices.AppendSeq([]store.Player{}, maps.Keys(map[store.Player]bool{}))", "test/scripts", "TestScripts/presence/.*second_crash/go"},
+	{"a checkpoint copies the result of Save", "sdk/room_store.go", "bytes.Clone(content)", "content[:]", "sdk", "CommitCopies"},
+}
