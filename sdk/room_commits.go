@@ -318,6 +318,7 @@ func (c *committer) saveLast() {
 // close is called when the room is gone.
 func (c *committer) close() {
 	if c != nil {
+		_ = c.awaitFlight() // of a room that was never accepted
 		c.rescued = true
 		stopTimer(c.timer)
 		finishAll(c.takeWaiters(len(c.waiters)), false)

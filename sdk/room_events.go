@@ -279,7 +279,11 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		r.callGone()
 		return errLeft
 	}
-	if err := r.commits.save(); err != nil {
+	commit := r.commits.save
+	if loading && r.commits != nil && !r.deleting.Load() { // only a creator waits for the first commit
+		commit = r.commits.start
+	}
+	if err := commit(); err != nil {
 		r.callGone()
 		return r.stored.failStart(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -51,6 +52,9 @@ type storedFixture struct {
 func startStored(t *testing.T, dir string, epoch wire.Epoch) *storedFixture {
 	f := openStored(t, dir, epoch, func(*storedFixture) error { return nil })
 	f.expect(t, fmt.Sprint("accepted 2 ", uint64(epoch)), "joined 1")
+	r, firstCommit := f.room.Load(), make(chan error, 1)
+	r.post(event{kind: evTask, do: func() { firstCommit <- r.commits.awaitFlight() }})
+	testenv.Check(t, testenv.Receive(t, firstCommit, "the first commit has not ended"))
 	return f
 }
 
@@ -215,7 +219,7 @@ func TestRoomThatWasStoredDuringLoadIsNotOverwritten(t *testing.T) {
 		}
 		return w.Commit(t.Context(), store.State{Content: []byte("earlier")})
 	})
-	f.expect(t, "refused 2 2 1011 the backend cannot use its store; try again")
+	testenv.WaitFor(t, "the release", func() bool { return slices.Contains(f.await(t, 0), "released 2 2") })
 	expectStored(t, dir, 3, "earlier")
 }
 

@@ -28,12 +28,13 @@ type scenario struct {
 	events    *events
 	store     *fakeStore
 
-	listener net.Listener
-	tunnel   *fakeTunnel
-	epoch    wire.Epoch
-	clients  map[string]uint32 // the newest channel of each
-	crash    func()
-	shutDown func()
+	listener  net.Listener
+	tunnel    *fakeTunnel
+	epoch     wire.Epoch
+	clients   map[string]uint32 // the newest channel of each
+	crash     func()
+	shutDown  func()
+	storeless bool
 
 	actions      chan string // for the handler that has started
 	watchesSave  atomic.Bool
@@ -70,7 +71,7 @@ func (s *scenario) replaceBackend(with setup) {
 	s.listener = testnet.Listen(s.t)
 	crashed := make(chan struct{})
 	shutDown, stop := s.launchers[0](s.t, s.listener.Addr().String(), with, func(c call) reply { return s.answer(c, crashed) })
-	s.shutDown = shutDown
+	s.shutDown, s.storeless = shutDown, with.Storeless
 	s.crash = func() {
 		close(crashed)
 		s.listener.Close()
@@ -184,6 +185,10 @@ func (s *scenario) runStore(text string) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		s.run("stored " + kind)
+	case verb == "settles":
+		if !s.storeless {
+			testenv.Receive(s.t, s.store.settled, "%s: no commit has ended", s.step.position)
+		}
 	case verb == "has":
 		s.compare(strconv.Itoa(len(s.store.apply(call{Op: "list", Folder: "room-" + roomID.String()}).Names)), kind)
 	case verb == "fence":

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -19,10 +20,15 @@ type fakeStore struct {
 	faults map[string]string // "hold", "fail" or "lose", for the next "open", "commit" or "delete"
 
 	waits, resume chan struct{}
+	settled       chan struct{} // closed when a backend has confirmed the first commit, by reading its seal
+	hasState      bool
 }
 
 func newFakeStore() *fakeStore {
-	return &fakeStore{files: map[string][]byte{}, faults: map[string]string{}, waits: make(chan struct{}, 1), resume: make(chan struct{})}
+	return &fakeStore{
+		files: map[string][]byte{}, faults: map[string]string{},
+		waits: make(chan struct{}, 1), resume: make(chan struct{}), settled: make(chan struct{}),
+	}
 }
 
 func (s *fakeStore) inject(fault, kind string) {
@@ -31,8 +37,12 @@ func (s *fakeStore) inject(fault, kind string) {
 	s.faults[kind] = fault
 }
 
-func (s *fakeStore) takeFault(c call) string {
+func createsState(c call) bool {
 	const kindOffset, kindState = 4, 2 // see docs/internals/design/store.md
+	return c.Op == "create" && bytes.HasPrefix(c.Data, []byte("TRS")) && c.Data[kindOffset] == kindState
+}
+
+func (s *fakeStore) takeFault(c call) string {
 	kind := ""
 	switch {
 	case !strings.HasPrefix(c.Folder, "room-"):
@@ -40,7 +50,7 @@ func (s *fakeStore) takeFault(c call) string {
 		kind = "open"
 	case c.Op == "delete":
 		kind = "delete"
-	case c.Op == "create" && bytes.HasPrefix(c.Data, []byte("TRS")) && c.Data[kindOffset] == kindState:
+	case createsState(c):
 		kind = "commit"
 	}
 	s.mu.Lock()
@@ -76,10 +86,13 @@ func (s *fakeStore) apply(c call) (r reply) {
 	case "create":
 		_, r.Found = s.files[path]
 		if !r.Found {
-			s.files[path] = c.Data
+			s.files[path], s.hasState = c.Data, s.hasState || createsState(c)
 		}
 	case "read":
 		r.Data, r.Found = s.files[path]
+		if s.hasState && c.Folder != "store" && !chans.IsClosed(s.settled) {
+			close(s.settled)
+		}
 	case "delete":
 		delete(s.files, path)
 	case "list":

@@ -108,6 +108,12 @@ export class Committer {
     }
   }
 
+  /** Begins to commit the room as it is now. No commit may be in flight. */
+  async start() {
+    await this.#takeCheckpoint();
+    this.#launch()?.catch((error) => this.#report(error));
+  }
+
   /** Makes one attempt to commit the room's changes or its deletion. */
   async save() {
     await this.#flight?.catch(ignore);
@@ -181,9 +187,7 @@ export class Committer {
     if (!queued) return;
     this.#room.dequeue(queued.task);
     try {
-      if (!this.#mayStart || this.#schedule.due(now) > now) return;
-      await this.#takeCheckpoint();
-      this.#launch()?.catch((error) => this.#report(error));
+      if (this.#mayStart && this.#schedule.due(now) <= now) await this.start();
     } catch (error) {
       this.#report(error);
     } finally {

@@ -194,7 +194,8 @@ export class RoomState {
         this.trace.end();
         this.#initialized = true;
         if (await this.awaitLease() !== "loading") return;
-        if (this.stored && (handler === "create" || !this.api.saved)) await this.#save();
+        if (handler === "create") await this.commits?.save(); // only a creator waits for the first commit
+        else if (!this.api.saved) await this.commits?.start();
         this.api.saved = undefined;
       } catch (error) {
         if (error instanceof CloseError) return this.#refuse(error);

@@ -25,6 +25,8 @@ export declare class Committer {
     get behind(): boolean;
     /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
     catchUp(): Promise<void>;
+    /** Begins to commit the room as it is now. No commit may be in flight. */
+    start(): Promise<void>;
     /** Makes one attempt to commit the room's changes or its deletion. */
     save(): Promise<void>;
     /** Resolves when the room's changes are committed, or when the room must end. */
