@@ -65,7 +65,7 @@ func (p *fakePlacer) addNode() *fakePlacer {
 	q := &fakePlacer{t: p.t, table: placement.New(), lastRoomID: wire.RoomID(1000 * n), log: p.log}
 	p.log.placers = append(p.log.placers, q)
 	p.log.mu.Unlock()
-	q.node = q.apply(&placement.OpenLease{NodeID: fmt.Sprint("n", n), Region: fmt.Sprint("region-", n)}).Node
+	q.node = q.apply(&placement.OpenLease{NodeID: fmt.Sprint("n", n), Region: fmt.Sprint("region-", n), Level: placement.MaxLevel}).Node
 	return q
 }
 

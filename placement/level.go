@@ -25,6 +25,9 @@ const RequestsLevel = 3
 // CrashesLevel is the feature level from which all nodes know which rooms crash their backends.
 const CrashesLevel = 4
 
+// RoundTripsLevel is the feature level from which a node forwards the frames of wire.FeatureRoundTrips.
+const RoundTripsLevel = 4
+
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of Trunkline is too old")
 

@@ -53,7 +53,7 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
 	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
-	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace
+	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}

@@ -14,10 +14,11 @@ const maxFrameHeader = 128
 // messages.
 type mux struct {
 	*core
-	transport   transport
-	sendsRegion bool // the peer supports wire.FeatureRegion
-	sendsRules  bool // the peer can decode wire.JoinBody.RoomRules
-	isBackend   bool // the sender counts its reliable messages, so the queues must keep all of them
+	transport       transport
+	sendsRegion     bool // the peer supports wire.FeatureRegion
+	sendsRules      bool // the peer can decode wire.JoinBody.RoomRules
+	sendsRoundTrips bool // the peer knows the frame wire.RoundTrip
+	isBackend       bool // the sender counts its reliable messages, so the queues must keep all of them
 
 	// Guarded by w.Acquire.
 	rooms      map[wire.RoomID]*muxRoom

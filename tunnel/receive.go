@@ -251,6 +251,8 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:
 		h.Repeat(f.Channel, f.Seq)
+	case wire.RoundTrip:
+		handleRoundTrip(f, h)
 	default:
 		return m.handleCredit(f)
 	}

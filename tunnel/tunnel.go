@@ -122,6 +122,8 @@ type Downlink interface {
 	Ack(s *Session, seq uint64)
 	// Repeat asks the backend to resend its messages, starting at seq. Call it only after Sink.Sequence.
 	Repeat(s *Session, seq uint64)
+	// RoundTrip states the time between the client and its node. It does nothing for 0, or if the peer does not know the frame.
+	RoundTrip(s *Session, micros uint32)
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})

@@ -121,6 +121,8 @@
 //	                  With FeatureAlarms. size is an AlarmKind, and index the alarm's time in Unix milliseconds, or 0 for none.
 //	34 Trace          │ room u64 │ epoch u64 │ client 16 │ code u16 │ index u64 │ size u32 │ user │
 //	                  With FeatureTrace. size is a TraceKind.
+//	35 RoundTrip      │ channel u32 │ size u32 │
+//	                  E to O to B, with FeatureRoundTrips. The round trip between C and E is now size microseconds.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

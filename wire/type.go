@@ -41,6 +41,7 @@ const (
 	Nodes
 	Alarm
 	Trace
+	RoundTrip
 	typeEnd
 )
 

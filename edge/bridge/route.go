@@ -68,8 +68,12 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out.flow.memory.SetHolder(b.env.Holder(entry.App))
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
 	// The peer's own level counts, because the cluster's follows only an hour after an upgrade.
-	if peer, _ := b.env.Table.Lease(entry.Node); peer.Level >= placement.EntrancesLevel {
+	peer, _ := b.env.Table.Lease(entry.Node)
+	if peer.Level >= placement.EntrancesLevel {
 		out.near.AllowRoomRules()
+	}
+	if peer.Level >= placement.RoundTripsLevel {
+		out.near.AllowRoundTrips()
 	}
 	b.env.Stats.OutboundFlows.Add(1)
 	return out

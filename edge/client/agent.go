@@ -129,6 +129,7 @@ type agentWS struct {
 	legacyWS
 	exactClose  atomic.Pointer[closeDetails] // the content of the client's or the backend's close frame
 	unanswered  atomic.Int32                 // pings to the client that await their pong
+	ownPings    atomic.Int32                 // the node's own pings that await their pong
 	awaitsClose atomic.Bool                  // the client has sent its close frame; set after client.leaveCode
 
 	// These fields change only before the client has joined, under the lock of its Writer.
@@ -148,6 +149,8 @@ func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 			return t.passClose(in.payload)
 		}
 	case t.unmarked:
+	case in.op == ws.OpPong && len(in.payload) == 0 && t.ownPings.Load() > 0:
+		t.ownPings.Add(-1)
 	case in.op == ws.OpPong && t.unanswered.Load() > 0: // the agent has already replied to the server's ping
 		t.unanswered.Add(-1)
 	default:
@@ -159,7 +162,7 @@ func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 }
 
 func (t *agentWS) appendPing(b []byte) []byte {
-	t.unanswered.Add(1)
+	t.ownPings.Add(1)
 	return t.legacyWS.appendPing(b)
 }
 

@@ -17,8 +17,8 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room. Down, Flush, Received and Leave are called only from the goroutine that reads the
-// connection.
+// Session is a client's membership of a room. Down, Flush, Received, RoundTripChanged and Leave are called only from the
+// goroutine that reads the connection.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
@@ -32,6 +32,8 @@ type Session interface {
 	QueueDatagram(payload []byte) Flusher
 	// Received is called when a native client confirms that it has received the messages up to seq.
 	Received(seq uint64)
+	// RoundTripChanged is called with the first measured round trip of the client, and then with each notable change.
+	RoundTripChanged(micros uint32)
 	// Sweep is called once per ping interval, from another goroutine. It must not block.
 	Sweep()
 	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended. mayResume
@@ -233,6 +235,8 @@ type Config struct {
 	URLTokens bool
 	// MeasureTraffic enables Recorder.Measured, which costs a system call per session and ping interval.
 	MeasureTraffic bool
+	// MeasureRoundTrips makes the server ping its active clients too, so that their round trips stay current.
+	MeasureRoundTrips bool
 	// MaxHalfOpen limits the number of unfinished handshakes. At the limit, the server closes a random half-open connection
 	// for each new connection.
 	MaxHalfOpen int
@@ -267,6 +271,8 @@ type Config struct {
 // Default returns the default configuration.
 func Default() Config {
 	return Config{
+		MeasureRoundTrips: true,
+
 		URLTokens:   true,
 		MaxHalfOpen: 10_000,
 		ConnsPerIP:  1_000,

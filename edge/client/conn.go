@@ -41,6 +41,7 @@ type client struct {
 	throttle      throttle      // owned by the reader
 	resumedAt     time.Duration // when parking last ended, since Server.created; owned by the reader
 	measured      measured
+	rtt           roundTrip
 	maxMessage    int32 // in bytes
 	chargedBytes  int32 // bytes charged to the memory budget; owned by the reader
 	handled       int32 // bytes of rd up to the end of the WebSocket message being handled; owned by the reader

@@ -28,7 +28,7 @@ type identity struct {
 	clientTag        uint32
 }
 
-func (c *client) Info() SessionInfo { return c.infoWithRTT(c.pc.RTT()) }
+func (c *client) Info() SessionInfo { return c.infoWithRTT(c.rtt.or(c.pc.RTT())) }
 
 func (c *client) infoWithRTT(rtt time.Duration) SessionInfo {
 	return SessionInfo{

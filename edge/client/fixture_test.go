@@ -23,6 +23,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -65,7 +66,8 @@ type fakeSession struct {
 	gone chan struct{}
 	once sync.Once
 
-	received atomic.Uint64 // the client's last acknowledgement
+	received   atomic.Uint64 // the client's last acknowledgement
+	roundTrips eventlog.Log[uint32]
 }
 
 func (s *fakeSession) Down(payload []byte) error {
@@ -93,6 +95,8 @@ func (s *fakeSession) PassClose(payload []byte) bool {
 	}
 	return s.rt.passesClose
 }
+
+func (s *fakeSession) RoundTripChanged(micros uint32) { s.roundTrips.Add(micros) }
 
 func (*fakeSession) Sweep() {}
 
@@ -202,6 +206,7 @@ func startServer(t testing.TB, listen func() net.Listener, options []option) *fi
 	cfg := Default()
 	cfg.PlainHTTP, cfg.PlainFrom = true, []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	cfg.Linger, cfg.FirstWait = 500*time.Millisecond, 50*time.Millisecond
+	cfg.MeasureRoundTrips = false // most tests expect exact frames
 	d := Deps{
 		Router: w.router, Auth: fakeAuth{}, Recorder: &w.recorder,
 		Policy: func(app wire.AppID) (bool, int) { return app != wire.AppID{}, 1 << 20 },

@@ -271,6 +271,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	hs.reportRTT(hs.request.RTT)
 	hs.recordJoin()
 	s.registerClient(hs)
+	c.startMeasuring()
 	c.startReader()
 	return true
 }

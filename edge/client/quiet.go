@@ -55,14 +55,20 @@ func (c *client) replaceReader(exit readerExit) {
 
 // resumeReader is the reader of a connection that was parked.
 func (c *client) resumeReader() {
+	if !c.mayBePong() { // the node's own ping must not cost an idle client a goroutine
+		c.keepReaderIfFrequent()
+	}
+	growStack(0)
+	c.readLoop()
+}
+
+func (c *client) keepReaderIfFrequent() {
 	now := time.Since(c.srv.created)
 	if c.resumedAt != 0 && now-c.resumedAt < frequentInput {
 		c.parks = false
 		c.stackGrown.Store(true) // makes the sweep interrupt the reader once it is silent
 	}
 	c.resumedAt = now
-	growStack(0)
-	c.readLoop()
 }
 
 // growStack gives a new goroutine the 8 KiB of stack that forwarding a message needs. The runtime would otherwise double the stack

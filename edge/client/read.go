@@ -98,6 +98,7 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 			}
 		case ws.OpPong:
 			s.c.throttle.frames++
+			s.observePong(in.payload)
 		case ws.OpPing:
 			s.c.throttle.frames++
 			s.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, in.payload) })
@@ -260,7 +261,11 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		return n.handleData(f)
 	case wire.Heartbeat:
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
+		c.measureIfCheap()
 	case wire.HeartbeatAck:
+		if f.Seq == 0 { // the number of appendPing
+			c.handlePong()
+		}
 		if !c.sentGoAway.Load() { // the client's next node may still ask for these messages
 			c.session.Received(f.Seq)
 		}
@@ -371,6 +376,7 @@ func (n *native) partialSize() int {
 // forward passes one message to the session. It returns false if the session has ended or the connection is lost.
 func (c *client) forward(payload []byte) bool {
 	c.sessionNeedsFlush = true
+	c.measureSoon()
 	if !c.stackGrown.Load() {
 		c.stackGrown.Store(true)
 	}

@@ -61,6 +61,7 @@ func (c *client) measure() pipe.Stats {
 	if now == (pipe.Stats{}) { // a closed socket has no statistics
 		return *last
 	}
+	now.RTT = c.rtt.or(now.RTT)
 	m := Measurement{SessionInfo: c.infoWithRTT(now.RTT), Traffic: pipe.Stats{
 		RTT: now.RTT, BytesIn: advance(&last.BytesIn, now.BytesIn), BytesOut: advance(&last.BytesOut, now.BytesOut),
 		PacketsOut: advance(&last.PacketsOut, now.PacketsOut), PacketsLost: advance(&last.PacketsLost, now.PacketsLost),

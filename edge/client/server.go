@@ -31,6 +31,7 @@ type Server struct {
 	httpServer *http.Server
 	handoff    *handoffListener
 	wheel      timingWheel
+	probes     probeQueue
 	parking    pipe.Parking
 	pacer      pipe.Pacer // for each step of a handshake
 	created    time.Time
@@ -49,7 +50,7 @@ type Server struct {
 	openConns  int
 	stopping   bool
 
-	running sync.WaitGroup // counts the HTTP server, handshake goroutines and open connections; it grows only before shutdown
+	running sync.WaitGroup // counts the HTTP server, the probes, handshake goroutines and open connections; it grows only before shutdown
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -82,6 +83,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 // goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
 	s.running.Go(func() { _ = s.httpServer.Serve(s.handoff) }) // the listener fails only when the server closes it
+	s.running.Go(func() { s.probes.run(ctx) })
 	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
 	}

@@ -97,6 +97,7 @@ func (n *native) acceptUnreliableSeq(seq uint64) bool {
 			return false
 		}
 		if n.receivedUnreliable.CompareAndSwap(last, seq) {
+			n.c.measureSoon()
 			return true
 		}
 	}

@@ -115,6 +115,5 @@ func (s *Server) handleSilence(c *client) {
 		return
 	}
 	s.counters.Pings.Add(1)
-	c.queue(c.transport.appendPing)
-	c.Flush()
+	c.ping()
 }

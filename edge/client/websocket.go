@@ -77,6 +77,13 @@ type webSocket struct {
 	decoder wsDecoder
 }
 
+// observePong ignores the pongs that cannot answer a ping of the node. A native client's pings are frames of its own protocol.
+func (s *webSocket) observePong(payload []byte) {
+	if _, isNative := s.c.transport.(*native); !isNative && len(payload) == 0 {
+		s.c.handlePong()
+	}
+}
+
 // handleClose replies to a client's close frame.
 func (s *webSocket) handleClose(payload []byte) {
 	code := closeReplyCode(payload)

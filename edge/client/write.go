@@ -32,6 +32,7 @@ func (c *client) DeliverShared(m *pipe.Shared, unreliable bool) { c.deliver(m.By
 
 // deliver queues one message. If m is not nil, payload is m.Bytes() and is queued by reference.
 func (c *client) deliver(payload []byte, m *pipe.Shared, unreliable bool) {
+	c.measureSoon()
 	b := c.w.Acquire()
 	switch {
 	case c.closed.Load() != nil:

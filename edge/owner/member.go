@@ -1,6 +1,8 @@
 package owner
 
 import (
+	"sync/atomic"
+
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -52,8 +54,9 @@ type Member struct {
 	serial uint64 // orders members by creation
 
 	state     memberState
-	announced bool // the member was open on this or an earlier tunnel
-	holdsBody bool // see HoldEmptyBody
+	announced bool          // the member was open on this or an earlier tunnel
+	holdsBody bool          // see HoldEmptyBody
+	roundTrip atomic.Uint32 // see KeepRoundTrip
 	toBackend delivery.ToBackend
 
 	turn      *turn // nil until a suspect message has waited on the current tunnel
@@ -161,7 +164,9 @@ func (m *Member) Open(sendFrame bool) {
 		}
 		h.sendHandover()
 		h.driver.Sending()
-		if h.downlink.Open(m.info); m.holdsBody {
+		h.downlink.Open(m.info)
+		h.downlink.RoundTrip(m.info, m.roundTrip.Load())
+		if m.holdsBody {
 			m.Send(1, nil, false)
 		}
 		if !m.info.IsRequest || m.holdsBody { // a request shares a write with its body

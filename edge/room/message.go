@@ -44,6 +44,8 @@ type Channel interface {
 	Ack(seq uint64)
 	// Repeat asks the backend to resend its messages, starting at first. Callers use Room.Update.
 	Repeat(first uint64)
+	// RoundTrip tells the backend the time between the client and its node. Callers use Room.Update.
+	RoundTrip(micros uint32)
 	// Close ends the channel. The backend is notified as soon as it is reachable. Later calls do nothing.
 	Close(code wire.Code)
 	// Discard ends the channel without notifying the backend.

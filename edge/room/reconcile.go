@@ -215,6 +215,7 @@ func (s *Session) open(previous Channel) {
 		s.meetAgent()
 	}
 	s.channel = s.room.route.Open(s, previous)
+	s.tellRoundTrip()
 	if s.backendVersion != "" {
 		s.room.recordRequiredVersion()
 	}

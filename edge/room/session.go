@@ -27,6 +27,8 @@ type Session struct {
 	usesSDK bool  // the client can resend messages and handle gaps
 	sweeps  uint8 // calls of Sweep, which alone uses it
 
+	roundTrip uint32 // the microseconds that the backend should know, or 0
+
 	agent          *agentPeer // nil unless the transport is wire.AgentTransport
 	exchange       exchange   // unused unless Info.HasHead is set
 	backendVersion string     // version that the client requires, or empty

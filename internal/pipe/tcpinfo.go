@@ -7,7 +7,7 @@ import (
 
 // Stats holds the totals that the kernel or a transport keeps for a connection. An unknown value is 0.
 type Stats struct {
-	RTT                     time.Duration // smoothed round-trip time
+	RTT                     time.Duration // round-trip time; for TCP, the lowest of the last five minutes
 	BytesIn, BytesOut       uint64
 	PacketsOut, PacketsLost uint64
 }
@@ -31,7 +31,7 @@ func (c *Conn) Stats() Stats {
 	return Stats{}
 }
 
-// RTT returns the smoothed round-trip time, or 0 if it is unknown.
+// RTT returns Stats.RTT, or 0 if it is unknown.
 func (c *Conn) RTT() time.Duration { return c.Stats().RTT }
 
 // PeerHasLeft reports whether the connection has ended, even behind unread input. It supports only TCP on Linux.

@@ -19,6 +19,7 @@ const (
 	tcpInfoRetransmitted = 100 // tcpi_total_retrans
 	tcpInfoBytesAcked    = 120 // tcpi_bytes_acked
 	tcpInfoBytesReceived = 128 // tcpi_bytes_received
+	tcpInfoMinRTT        = 148 // tcpi_min_rtt, microseconds
 	tcpInfoSegmentsOut   = 156 // tcpi_data_segs_out
 )
 
@@ -38,8 +39,12 @@ func TCPInfoOf(c *net.TCPConn) (info TCPInfo, ok bool) {
 		ok = errno == 0 && size >= tcpInfoRTT+4
 	})
 	u32 := func(at int) uint32 { return binary.NativeEndian.Uint32(buf[at:]) }
+	rtt := u32(tcpInfoRTT)
+	if least := u32(tcpInfoMinRTT); least != 0 { // the average includes the peer's delays of acknowledgements
+		rtt = min(rtt, least)
+	}
 	return TCPInfo{Closing: buf[tcpInfoState] != tcpEstablished, LastAck: time.Duration(u32(tcpInfoLastAck)) * time.Millisecond, Stats: Stats{
-		RTT:     time.Duration(u32(tcpInfoRTT)) * time.Microsecond,
+		RTT:     time.Duration(rtt) * time.Microsecond,
 		BytesIn: binary.NativeEndian.Uint64(buf[tcpInfoBytesReceived:]), BytesOut: binary.NativeEndian.Uint64(buf[tcpInfoBytesAcked:]),
 		PacketsOut: uint64(u32(tcpInfoSegmentsOut)), PacketsLost: uint64(u32(tcpInfoRetransmitted)),
 	}}, ok

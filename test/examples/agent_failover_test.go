@@ -69,7 +69,11 @@ func (f agentFixture) testKeepAlives() {
 		from.send(ws.OpPing, "ping")
 		from.expect(ws.OpPong, "ping")
 		harness.Check(f.T, to.conn.SetReadDeadline(time.Now().Add(harness.Timeout)))
-		if got, err := wsutil.ReadMessage(to.reader, to.side, nil); err != nil || got[0].OpCode != ws.OpPing || string(got[0].Payload) != "ping" {
+		got, err := wsutil.ReadMessage(to.reader, to.side, nil)
+		for err == nil && got[0].OpCode == ws.OpPing && len(got[0].Payload) == 0 { // the node measures the round trip
+			got, err = wsutil.ReadMessage(to.reader, to.side, nil)
+		}
+		if err != nil || got[0].OpCode != ws.OpPing || string(got[0].Payload) != "ping" {
 			f.Fatalf("received %v and %v, want the ping", got, err)
 		}
 		to.send(ws.OpPong, "ping") // the sender already has its reply

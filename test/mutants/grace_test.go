@@ -11,4 +11,9 @@ var graceMutants = []mutant{
 	{"a short grace runs to its end", "edge/owner/backend.go", "b.startGrace(t.Gen, t.Grace)", "b.startGrace(t.Gen, t.Grace*9/10)", "edge", "OnlyShorten"},
 	{"JS: a backend shortens an older node's grants", "sdk/js/backend/tunnel.js", "Math.min(size, lease.longest)", "size", "grace", "older node"},
 	{"JS: a short lease ends before the grace", "sdk/js/backend/lease.js", "grace * 0.9", "grace", "grace", "older node"},
+
+	{"an older peer gets no round trips", "tunnel/round_trip.go", "r.m.sendsRoundTrips && ", "", "tunnel", "RoundTrip"},
+	{"a backend must offer round trips", "tunnel/native.go", "hello.Features&wire.FeatureRoundTrips != 0", "true", "tunnel", "RoundTrip"},
+	{"an older node gets no round trips", "edge/bridge/route.go", "peer.Level >= placement.RoundTripsLevel", "true", "edge", "RoundTrip"},
+	{"pings for round trips are bounded", "edge/client/roundtrip.go", " && len(due) < probesPerStep", "", "edge/client", "ProbesAreBounded"},
 }

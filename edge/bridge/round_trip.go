@@ -1,0 +1,21 @@
+package bridge
+
+// RoundTrip implements room.Channel.
+func (c *channel) RoundTrip(micros uint32) {
+	if rt := c.route; !rt.closed.Load() {
+		rt.downlink.RoundTrip(&c.session.Info, micros)
+		rt.room.FlushLater(rt.downlink.Conn)
+	}
+}
+
+// RoundTrip implements tunnel.RoundTripReceiver.
+func (in *Inbound) RoundTrip(channel, micros uint32) {
+	s := in.session(channel)
+	if s == nil {
+		return
+	}
+	s.member.KeepRoundTrip(micros) // the session's Open may still wait in the backlog
+	if r := s.room.Load(); r != nil {
+		r.Update(func() { s.member.RoundTrip(micros) })
+	}
+}

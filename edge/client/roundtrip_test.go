@@ -1,0 +1,151 @@
+package client
+
+import (
+	"bufio"
+	"net"
+	"slices"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func withRoundTrips(c *Config, _ *Deps, _ *fakeRouter) { c.MeasureRoundTrips = true }
+
+// distantClient answers the node's pings after a delay.
+type distantClient struct {
+	*fakeSession
+	latency, pings atomic.Int64
+	sendMessage    func()
+}
+
+func (d *distantClient) answer(pong func()) {
+	d.pings.Add(1)
+	time.Sleep(time.Duration(d.latency.Load()))
+	pong()
+}
+
+// play calls each at 30 Hz.
+func play(duration time.Duration, each func()) {
+	for end := time.Now().Add(duration); time.Now().Before(end); time.Sleep(time.Second / 30) {
+		each()
+	}
+}
+
+func (w *fixture) joinDistantWebSocket() *distantClient {
+	c, s := w.joinD(origin)
+	d := &distantClient{fakeSession: s, sendMessage: func() { c.send(0x82, "move") }}
+	_ = c.SetDeadline(time.Time{})
+	go func() {
+		for first, _, err := c.tryReadFrame(); err == nil; first, _, err = c.tryReadFrame() {
+			if first == 0x89 {
+				d.answer(func() { _, _ = c.Write([]byte{0x8a, 0x80, 0, 0, 0, 0}) })
+			}
+		}
+	}()
+	return d
+}
+
+func (w *fixture) joinDistantNative() *distantClient {
+	c, seq := w.dialRaw(w.tcp), uint64(0)
+	_ = c.SetDeadline(time.Time{})
+	send := func(f wire.Frame) { _, _ = c.Write(wire.AppendFrame(nil, &f)) }
+	d := &distantClient{sendMessage: func() { seq++; send(wire.Frame{Type: wire.Data, Flags: wire.Unreliable, Seq: seq}) }}
+	go readNodeFrames(c, func(f wire.Frame) {
+		if f.Type == wire.Heartbeat {
+			d.answer(func() { send(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq}) })
+		}
+	})
+	_, _ = c.Write(connectFrame(0, wire.ConnectBody{Room: []byte("abc"), Token: []byte(goodToken)}))
+	d.fakeSession = w.awaitSession()
+	return d
+}
+
+func readNodeFrames(c net.Conn, handle func(wire.Frame)) {
+	var f wire.Frame
+	r := bufio.NewReader(c)
+	_, _ = r.Discard(wire.HelloSize)
+	frames := bufio.NewScanner(r)
+	frames.Split(func(b []byte, _ bool) (int, []byte, error) {
+		if n, err := f.DecodeFirst(b); n > 0 {
+			return n, b[:n], err
+		}
+		return 0, nil, nil
+	})
+	for frames.Scan() {
+		handle(f)
+	}
+}
+
+func withDistantClients(t *testing.T, test func(t *testing.T, d *distantClient)) {
+	for name, join := range map[string]func(*fixture) *distantClient{
+		"native": (*fixture).joinDistantNative, "websocket": (*fixture).joinDistantWebSocket,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := join(newMemoryFixture(t, withRoundTrips))
+				d.latency.Store(int64(20 * time.Millisecond))
+				test(t, d)
+				time.Sleep(time.Second) // lets the last answer leave
+			})
+		})
+	}
+}
+
+func TestRoundTripFollowsTheLatencyOfAnActiveClient(t *testing.T) {
+	withDistantClients(t, func(t *testing.T, d *distantClient) {
+		receive := func() { d.out.Deliver([]byte("state"), false); d.out.Flush() }
+		for i, traffic := range []func(){d.sendMessage, receive, d.sendMessage, receive} {
+			latency := []time.Duration{20, 150, 5, 6}[i] * time.Millisecond
+			d.latency.Store(int64(latency))
+			if play(7*time.Second, traffic); d.out.Info().RTT != latency {
+				t.Errorf("operators see %v, want %v", d.out.Info().RTT, latency)
+			}
+		}
+		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{20_000, 150_000, 5000}) {
+			t.Errorf("the backend was told %v", got)
+		}
+	})
+}
+
+func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
+	withDistantClients(t, func(t *testing.T, d *distantClient) {
+		time.Sleep(Default().Ping)
+		if pings, rtt := d.pings.Load(), d.out.Info().RTT; pings != 2 || rtt != 20*time.Millisecond {
+			t.Errorf("%d pings have measured %v, want only those after the join", pings, rtt)
+		}
+	})
+}
+
+func TestOneLateAnswerDoesNotChangeTheRoundTrip(t *testing.T) {
+	var r roundTrip
+	for i, sample := range []uint32{100_000, 900_000, 100_000, 95_000, 108_000, 108_000} {
+		if changed := r.add(sample); changed != (i == 0) {
+			t.Errorf("sample %d: changed is %v", i, changed)
+		}
+	}
+}
+
+func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t)
+		var q probeQueue
+		for range probesPerStep + 1 {
+			_, s := w.joinD(origin)
+			c := s.out.(*client)
+			synctest.Wait()
+			c.rtt.queueable.Store(true)
+			q.add(c)
+			q.add(c)
+		}
+		var sizes []int
+		for range probeDelaySteps + 2 {
+			sizes = append(sizes, len(q.advance(nil)))
+		}
+		if got := sizes[probeDelaySteps-2:]; !slices.Equal(got, []int{0, probesPerStep, 1, 0}) {
+			t.Errorf("the last steps have %v pings", got)
+		}
+	})
+}
