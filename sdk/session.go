@@ -46,6 +46,7 @@ type Session struct {
 
 	connected atomic.Bool
 	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
+	roundTrip atomic.Uint32 // see RTT
 }
 
 // clientKey identifies a client. Client IDs are not secret, so the key includes the user. Otherwise one user could take over

@@ -136,6 +136,11 @@ export class Session {
     return this.#state.connected;
   }
 
+  /** The current round-trip time to the client's node in milliseconds. It is `info.rtt` until the node has measured it. */
+  get rtt() {
+    return this.#state.rtt || this.info.rtt;
+  }
+
   /**
    * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
    * @param {Data} data

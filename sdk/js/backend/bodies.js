@@ -24,11 +24,15 @@ export const TRACE = 34, FEATURE_TRACE = 4096;
 /** The feature of a node that shortens the grace period if the backend asks for that. */
 export const FEATURE_GRACE = 1 << 17;
 
+/** The frame with a client's round trip in microseconds, and the feature that allows the frame. */
+export const ROUND_TRIP = 35, FEATURE_ROUND_TRIPS = 1 << 18;
+
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;
 
 /** The protocol features that the backend offers: leases (4), moves on command (8), resuming, the list of nodes, requests (512), and those above. */
-const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE;
+const FEATURES = 4 | 8 | FEATURE_RESUME | FEATURE_NODES | 512 | FEATURE_ALARMS | FEATURE_TRACE | FEATURE_OUTCOMES | FEATURE_GRACE
+  | FEATURE_ROUND_TRIPS;
 /** The feature of a backend with a `save` handler. */
 const FEATURE_SAVE = 32;
 /** The feature that asks the node to reject an app that does not exist yet. */

@@ -1,5 +1,5 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
-import { ALARM, HANDLED, ROOM_STORE, TRACE, decodeJoin } from "./bodies.js";
+import { ALARM, HANDLED, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { Lease } from "./lease.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
@@ -75,6 +75,9 @@ export class Router {
         return this.#find(frame)?.reminder.receive(frame);
       case TRACE:
         return this.#trace(frame);
+      case ROUND_TRIP: // an earlier connection of the client does not count
+        if (channel && channel === channel.session.channel) channel.session.rtt = frame.size / 1000;
+        return;
       case ACK:
         return channel?.session.sent.ack(frame.seq);
       case REPEAT: // a task waits until the room's queue has space

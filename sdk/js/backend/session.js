@@ -21,6 +21,8 @@ export class SessionState {
   channel;
   /** Identifies the client's most recent connection to a node. */
   connection = "";
+  /** The milliseconds that the node has last measured, or 0. */
+  rtt = 0;
   sent = new SentMessages();
   lastHandled = 0;
   lastSaved = 0;

@@ -90,6 +90,8 @@ export declare class Session<SessionData = any> {
     constructor(state: SessionState, user: string, info: Info);
     /** Whether the client has a connection. It is true from `join` or `reconnect` until `disconnect` or `leave`. */
     get connected(): boolean;
+    /** The current round-trip time to the client's node in milliseconds. It is `info.rtt` until the node has measured it. */
+    get rtt(): number;
     /**
      * Sends a copy of `data` to the client. It throws if the message is too large or the room's send buffer is full.
      * @param {Data} data

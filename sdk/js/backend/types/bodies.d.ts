@@ -13,6 +13,8 @@ export declare const FEATURE_OUTCOMES = 16384;
 export declare const TRACE = 34, FEATURE_TRACE = 4096;
 /** The feature of a node that shortens the grace period if the backend asks for that. */
 export declare const FEATURE_GRACE: number;
+/** The frame with a client's round trip in microseconds, and the feature that allows the frame. */
+export declare const ROUND_TRIP = 35, FEATURE_ROUND_TRIPS: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

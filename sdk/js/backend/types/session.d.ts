@@ -17,6 +17,8 @@ export declare class SessionState {
     channel: Channel | undefined;
     /** Identifies the client's most recent connection to a node. */
     connection: string;
+    /** The milliseconds that the node has last measured, or 0. */
+    rtt: number;
     sent: SentMessages;
     lastHandled: number;
     lastSaved: number;
