@@ -32,3 +32,9 @@ start_node() {
 		sleep 0.1
 	done
 }
+
+# start_arena starts one backend of the arena. All of them share a directory for their rooms.
+start_arena() {
+	mkdir -p "${TMPDIR:-/tmp}/arena"
+	background node examples/arena/backend.mjs "${TMPDIR:-/tmp}/arena"
+}

@@ -5,8 +5,8 @@ cd "$(dirname "$0")/../.."
 . examples/launch.sh
 
 start_node
-background node examples/arena/backend.mjs
-background node examples/arena/backend.mjs
+start_arena
+start_arena
 
 echo "Open file://$PWD/examples/arena/page.html in two windows, and collect coins."
 echo "The page names its backend's process. Stop that process with kill -9, and keep playing."

@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 godot=${GODOT:-godot3}
 require "$godot" "Godot 3, or set GODOT to its path"
 start_node
-background node examples/arena/backend.mjs
+start_arena
 
 echo "Open file://$PWD/examples/arena/page.html for a second player."
 ARENA_CA_FILE=$(node -p 'JSON.parse(fs.readFileSync(0)).caFile' <"$ports")

@@ -6,7 +6,7 @@ cd "$(dirname "$0")/../.."
 
 require dotnet "the .NET SDK 8"
 start_node
-background node examples/arena/backend.mjs
+start_arena
 dotnet build examples/unity --artifacts-path bin/unity --disable-build-servers -v quiet
 background dotnet bin/unity/bin/Bot/debug/Bot.dll
 

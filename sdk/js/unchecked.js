@@ -6,7 +6,6 @@ const folders = {
     app.js assignments.js backend.js backends.js chart.js cluster.js disconnects.js dom.js login.js map.js overview.js people.js
     player.js playground.js plot.js quality.js range.js records.js room.js rooms.js snippets.js state.js story.js stream.js
     usage.js widgets.js`,
-  "examples/arena": "backend.mjs",
   "examples/chat": "backend.mjs",
   "examples/socketio": "server.mjs",
   "examples/whiteboard": "backend.mjs",

@@ -4,9 +4,11 @@ package examples
 
 import (
 	"encoding/json"
+	"fmt"
 	"net"
 	"os"
 	"os/exec"
+	"strings"
 	"testing"
 
 	"github.com/trunkline-edge/trunkline/test/harness"
@@ -26,6 +28,10 @@ func godotPlayer(t *testing.T, n *harness.Node) *exec.Cmd {
 func csharpPlayer(t *testing.T, n *harness.Node) *exec.Cmd {
 	testenv.NeedTools(t, "dotnet")
 	return exec.Command("dotnet", "../../.build/csharp/bin/Bot/release/Bot.dll", "http://"+n.Client) // `make csharp` builds it
+}
+
+func startArena(t *testing.T, logName, dir string, n *harness.Node) *harness.Process {
+	return harness.Start(t, logName, exec.Command("node", "../../examples/arena/backend.mjs", dir, n.Tunnel), nil)
 }
 
 // waitForScore reads broadcasts until backend reports at least minScore for the named player. It returns the reported score.
@@ -60,23 +66,57 @@ func TestArenaKeepsScoresAfterACrash(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n, dir := harness.NewLocalDev(t).Start(), t.TempDir()
-			startBackend := func(logName string) *harness.Process {
-				cmd := exec.Command("node", "../../examples/arena/backend.mjs", n.Tunnel)
-				cmd.Env = append(os.Environ(), "TMPDIR="+dir)
-				return harness.Start(t, logName, cmd, nil)
-			}
-			first := startBackend("first")
+			first := startArena(t, "first", dir, n)
 			observer := join(t, n, "ws://"+n.Client, "arena", app.IssueToken(t, n, "observer"))
 			harness.Start(t, "player", playerCommand(t, n), nil)
 			before := waitForScore(t, observer, first, name, 1)
 
 			first.Kill()
-			second := startBackend("second")
+			second := startArena(t, "second", dir, n)
 			after := waitForScore(t, observer, second, name, 0)
 			if after < before {
 				t.Errorf("score after the crash is %d, want at least %d", after, before)
 			}
 			waitForScore(t, observer, second, name, after+1)
 		})
+	}
+}
+
+// A player whom the room has forgotten gets a new colour and position.
+func TestArenaRemembersAHundredPlayersWithOneSessionEach(t *testing.T) {
+	testenv.NeedTools(t, "node")
+	n := harness.NewLocalDev(t).Start()
+	startArena(t, "backend", t.TempDir(), n)
+	type player struct {
+		User      string
+		Hue, X, Y int
+	}
+	visit := func(user string) player {
+		client := join(t, n, "ws://"+n.Client, "arena", app.IssueToken(t, n, user))
+		defer client.Stop()
+		for {
+			var game struct{ Players []player }
+			harness.Check(t, json.Unmarshal([]byte(harness.WaitNext(t, "a tick", &client.Messages)), &game))
+			if len(game.Players) == 1 && game.Players[0].User == user {
+				return game.Players[0]
+			}
+		}
+	}
+	var players []player
+	for i := range 101 {
+		players = append(players, visit(fmt.Sprint("user", i)))
+	}
+	if again := visit("user1"); again != players[1] {
+		t.Errorf("the 100th latest player has returned as %v, want %v", again, players[1])
+	}
+	if again := visit("user0"); again == players[0] {
+		t.Errorf("the 101st latest player has returned as %v, want a new player", again)
+	}
+
+	token := app.IssueToken(t, n, "twice")
+	earlier := join(t, n, "ws://"+n.Client, "arena", token)
+	join(t, n, "ws://"+n.Client, "arena", token)
+	if _, err := earlier.Connects.Next(harness.Context(t)); !strings.Contains(fmt.Sprint(err), "4602") {
+		t.Errorf("the user's earlier session has ended with %v, want code 4602", err)
 	}
 }
