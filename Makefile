@@ -238,15 +238,18 @@ bench-docs: build-bench ## run further benchmarks of docs/reference/performance.
 	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench isolation --rounds 3
 
+APT_INSTALL = $(if $(filter 0,$(shell id -u)),,sudo) apt-get install -y --no-install-recommends
+
 bench-peers: build-bench $(JS_TOOLS) $(JS)/bench/node_modules/.package-lock.json ## compare with HAProxy, nginx, NATS and Socket.IO (installs them): make bench-peers PEERS="--only game"
 	@missing=; for peer in haproxy nginx:nginx-light nats-server; do \
 	  PATH="$$PATH:/usr/sbin" command -v $${peer%:*} >/dev/null || missing="$$missing $${peer#*:}"; \
 	done; \
-	if [ -n "$$missing" ]; then \
-	  if [ "$$(id -u)" = 0 ]; then apt-get install -y --no-install-recommends $$missing; \
-	  else sudo apt-get install -y --no-install-recommends $$missing; fi; \
-	fi
+	if [ -n "$$missing" ]; then $(APT_INSTALL) $$missing; fi
 	bin/trunkline-bench $(if $(filter file,$(origin BENCH)),peers $(PEERS),$(BENCH) --peers)
+
+bench-realtime: build-bench test/postgres/node_modules/.package-lock.json ## measure an action game with each backend SDK and store (installs PostgreSQL): make bench-realtime REALTIME="--sdk go"
+	@command -v initdb >/dev/null || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || $(APT_INSTALL) postgresql
+	bin/trunkline-bench realtime $(REALTIME)
 
 soak: build npm ## run the randomized and process tests SOAK (20) times, longer and with random seeds
 	TRUNKLINE_SOAK=1 go test -tags e2e -count=$(SOAK) -timeout 0 ./placement ./cluster ./edge ./cmd/trunkline ./test/faults ./test/simulation

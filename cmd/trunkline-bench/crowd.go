@@ -63,11 +63,9 @@ func (r *crowdResult) addTimes(name string, times []time.Duration) {
 	if len(times) == 0 {
 		return
 	}
-	slices.Sort(times)
-	at := func(share float64) float64 { return times[int(math.Ceil(share*float64(len(times))))-1].Seconds() * 1e3 }
-	r.add(name+", p50 ms", at(0.5))
-	r.add(name+", p99 ms", at(0.99))
-	r.add(name+", maximum ms", at(1))
+	r.add(name+", p50 ms", quantileMillis(times, 0.5))
+	r.add(name+", p99 ms", quantileMillis(times, 0.99))
+	r.add(name+", maximum ms", quantileMillis(times, 1))
 }
 
 // expectNone adds a figure that fails the benchmark unless it is zero.

@@ -36,6 +36,7 @@ type commands struct {
 	Isolation  isolationCommand `cmd:"" set:"conns=3000" set:"nodes=2" set:"duration=3s" help:"Measure the latency of four apps while a fifth app broadcasts."`
 	Cluster    clusterCommand   `cmd:"" help:"Measure how the cost of each node grows with the size of the cluster. Needs Linux, unshare and iproute2."`
 	Crowd      crowdCommand     `cmd:"" help:"Measure 100,000 clients while a backend and then a node are killed. Needs Linux."`
+	Realtime   realtimeCommand  `cmd:"" help:"Measure the ticks of an action game with each backend SDK and store, through a stalled store and a killed backend. Needs Node and PostgreSQL."`
 
 	// The benchmarks run these commands as child processes.
 	Backend   backendCommand   `cmd:"" hidden:""`
@@ -44,6 +45,7 @@ type commands struct {
 
 	CrowdBackend crowdBackendCommand `cmd:"" hidden:""`
 	CrowdClients crowdClientsCommand `cmd:"" hidden:""`
+	GameBackend  gameBackendCommand  `cmd:"" hidden:""`
 }
 
 // defaults holds the default flag values. A command can override them with kong's `set` struct tag.

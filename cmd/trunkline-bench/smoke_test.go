@@ -34,6 +34,7 @@ func TestSmoke(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) { smokeCluster(t, binary) })
 	t.Run("crowd", func(t *testing.T) { smokeCrowd(t, binary) })
 	t.Run("peers", func(t *testing.T) { smokePeers(t, binary) })
+	t.Run("realtime", func(t *testing.T) { smokeRealtime(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"database/sql"
+	"encoding/json"
+	"io/fs"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	_ "github.com/jackc/pgx/v5/stdlib" // the driver of store.Postgres
+
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// poolSize is what docs/build/buckets.md recommends.
+const poolSize = 10
+
+// meteredBucket counts and delays the calls of another bucket.
+type meteredBucket struct {
+	inner        store.Bucket
+	delay, stall time.Duration
+
+	mu           sync.Mutex
+	calls        map[string]int // by kind; without the backend's checks of the store, which belong to no room
+	stalledUntil time.Time
+}
+
+func newMeteredBucket(game gameConfig) (*meteredBucket, error) {
+	b := &meteredBucket{stall: millis(game.StallMs), calls: map[string]int{}}
+	switch game.Store {
+	case directoryStore:
+		b.inner = store.Dir(game.Directory)
+	case slowStore:
+		b.inner, b.delay = &memoryBucket{folders: map[string]map[string][]byte{}}, slowCall
+	case postgresStore:
+		db, err := sql.Open("pgx", game.PostgresURL)
+		if err != nil {
+			return nil, err
+		}
+		db.SetMaxOpenConns(poolSize)
+		db.SetMaxIdleConns(poolSize)
+		b.inner = store.Postgres{DB: db, Prefix: game.Directory} // the path is unique to the measurement
+	}
+	return b, nil
+}
+
+// controls serves /calls, which returns the counts and resets them, and /stall, which begins the stall.
+func (b *meteredBucket) controls() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		if r.URL.Path == "/stall" {
+			b.stalledUntil = time.Now().Add(b.stall)
+			return
+		}
+		json.NewEncoder(w).Encode(b.calls)
+		clear(b.calls)
+	})
+}
+
+func (b *meteredBucket) begin(kind, folder string) {
+	b.mu.Lock()
+	if strings.HasPrefix(folder, "room-") {
+		b.calls[kind]++
+	}
+	wait := max(b.delay, time.Until(b.stalledUntil))
+	b.mu.Unlock()
+	time.Sleep(wait)
+}
+
+func (b *meteredBucket) Prepare(ctx context.Context) error {
+	if postgres, ok := b.inner.(store.Postgres); ok {
+		return postgres.Prepare(ctx)
+	}
+	return nil
+}
+
+func (b *meteredBucket) Create(ctx context.Context, folder, name string, data []byte) error {
+	b.begin("create", folder)
+	return b.inner.Create(ctx, folder, name, data)
+}
+
+func (b *meteredBucket) Read(ctx context.Context, folder, name string) ([]byte, error) {
+	b.begin("read", folder)
+	return b.inner.Read(ctx, folder, name)
+}
+
+func (b *meteredBucket) List(ctx context.Context, folder string) ([]string, error) {
+	b.begin("list", folder)
+	return b.inner.List(ctx, folder)
+}
+
+func (b *meteredBucket) Delete(ctx context.Context, folder, name string) error {
+	b.begin("delete", folder)
+	return b.inner.Delete(ctx, folder, name)
+}
+
+// memoryBucket stands in for a remote store, which uses neither this machine's disk nor its CPUs.
+type memoryBucket struct {
+	mu      sync.Mutex
+	folders map[string]map[string][]byte
+}
+
+func (b *memoryBucket) Create(_ context.Context, folder, name string, data []byte) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if _, exists := b.folders[folder][name]; exists {
+		return fs.ErrExist
+	}
+	if b.folders[folder] == nil {
+		b.folders[folder] = map[string][]byte{}
+	}
+	b.folders[folder][name] = bytes.Clone(data)
+	return nil
+}
+
+func (b *memoryBucket) Read(_ context.Context, folder, name string) ([]byte, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	data, exists := b.folders[folder][name]
+	if !exists {
+		return nil, fs.ErrNotExist
+	}
+	return bytes.Clone(data), nil
+}
+
+func (b *memoryBucket) List(_ context.Context, folder string) ([]string, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Collect(maps.Keys(b.folders[folder])), nil
+}
+
+func (b *memoryBucket) Delete(_ context.Context, folder, name string) error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.folders[folder], name)
+	return nil
+}
