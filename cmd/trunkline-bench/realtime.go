@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"slices"
 	"time"
@@ -183,7 +184,8 @@ func (r *realtimeRun) reportKill(result matchResult, line, store string) {
 func (r *realtimeRun) reportCalls(result matchResult, line, _ string) {
 	const title = "calls per room and hour"
 	for _, kind := range []string{"create", "read", "list", "delete"} {
-		r.tables.add(title, line, kind, float64(result.calls[kind])/result.duration.Hours())
+		perHour := float64(result.calls[kind]) / result.duration.Hours()
+		r.tables.add(title, line, kind, 10*math.Round(perHour/10)) // seconds of play justify no more digits
 	}
 	r.tables.add(title, line, "acknowledgement at p50, ms", quantileMillis(result.acks, 0.5))
 }

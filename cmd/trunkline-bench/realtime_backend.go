@@ -105,6 +105,7 @@ func gameHandlers(hz int) sdk.Handlers {
 			return json.Unmarshal(r.Saved(), w)
 		},
 		Message: func(r *sdk.Room, _ *sdk.Session, data []byte) { r.Data.(*world).count(data) },
+		Request: func(*sdk.Room, http.ResponseWriter, *http.Request, sdk.Caller) {}, // forces a commit
 		Save:    func(r *sdk.Room) ([]byte, error) { return json.Marshal(r.Data) },
 	}
 }

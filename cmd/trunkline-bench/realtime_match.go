@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ type match struct {
 	game   gameConfig
 	script string // the JavaScript backend, or empty for Go
 
+	nodeURL        string
 	backend, spare *process.Process
 	gamers         []*gamer
 	from           time.Time // start of the time that is measured
@@ -66,7 +68,7 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 	if err != nil {
 		return err
 	}
-	m.game.Tunnel = node.tunnelAddr
+	m.game.Tunnel, m.nodeURL = node.tunnelAddr, "http://"+node.clientAddr
 	if m.backend, err = m.startBackend(ctx); err != nil {
 		return err
 	}
@@ -76,7 +78,7 @@ func (m *match) setUp(ctx context.Context, binary string, rooms int) error {
 			return err
 		}
 		g, err := newGamer(i%seats, sdk.ClientConfig{
-			Addrs: []string{"ws://" + node.clientAddr}, App: wire.AppIDOf(m.game.Secret).String(), Room: fmt.Sprint("match-", i/seats), Token: token,
+			Addrs: []string{"ws://" + node.clientAddr}, App: wire.AppIDOf(m.game.Secret).String(), Room: roomName(i / seats), Token: token,
 		})
 		if err != nil {
 			return err
@@ -106,6 +108,9 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	if err := m.awaitTicks(ctx); err != nil {
 		return matchResult{}, err
 	}
+	if err := m.ageRoom(ctx); err != nil {
+		return matchResult{}, err
+	}
 	var sending sync.WaitGroup
 	defer sending.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -133,6 +138,28 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	}
 	err = m.addTimes(&result)
 	return result, err
+}
+
+// ageRoom forces the first two commits of a room with saveEvery, because they have no older file to delete.
+func (m *match) ageRoom(ctx context.Context) error {
+	if m.game.SaveEveryMs == 0 {
+		return nil
+	}
+	for range 2 {
+		req, err := http.NewRequestWithContext(ctx, http.MethodPost, "/", nil)
+		if err != nil {
+			return err
+		}
+		resp, err := sdk.FetchRoom(sdk.FetchConfig{URL: m.nodeURL, Secret: sdk.Secret(m.game.Secret)}, roomName(0), req)
+		if err != nil {
+			return err
+		}
+		resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			return fmt.Errorf("force a commit: %s", resp.Status)
+		}
+	}
+	return nil
 }
 
 // observe runs the trial, and returns its duration, the calls of the store and the backend's CPU time.
@@ -244,5 +271,7 @@ func (m *match) addTimes(r *matchResult) error {
 	r.ticksPerSecond = float64(len(r.gaps)) / covered.Seconds()
 	return nil
 }
+
+func roomName(i int) string { return fmt.Sprint("match-", i) }
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -18,7 +18,7 @@ func smokeRealtime(t *testing.T, binary string) {
 			t.Parallel()
 			label, flag := realtimeLabels[language], "--sdk="+language
 			tables := runRealtime(t, binary, flag, "--store=slow", "--only=rooms,stall,calls")
-			calls := tables["calls per room and hour"][label+", no saveEvery"]
+			calls := tables["calls per room and hour"][label+", saveEvery 300ms"]
 			if len(tables) != 5 || len(calls["create"]) != 1 || len(tables["ticks per second"][label+", 30 Hz, 2 rooms"]["slow bucket"]) != 1 {
 				t.Errorf("figures are missing: %v", tables)
 			}
@@ -35,7 +35,7 @@ func runRealtime(t *testing.T, binary string, flags ...string) map[string]map[st
 	var progress bytes.Buffer
 	cmd := exec.CommandContext(t.Context(), os.Args[0], append([]string{
 		"realtime", "--binary", binary, "--script=../../sdk/js/bench/realtime.js", "--json",
-		"--duration=600ms", "--warmup=0s", "--rooms=2", "--stall=100ms", "--kills=1", "--save-every=0s",
+		"--duration=600ms", "--warmup=0s", "--rooms=2", "--stall=100ms", "--kills=1", "--save-every=300ms",
 	}, flags...)...)
 	cmd.Stderr = &progress
 	out, err := cmd.Output()

@@ -107,6 +107,7 @@ await serve({
     data.Counts[seat]++;
     if (message.readUInt32BE(1) !== data.Counts[seat]) data.Disorder++;
   },
+  request: () => new Response(), // forces a commit
   save: (room) => JSON.stringify(room.data),
 }).ready;
 console.log(`http://127.0.0.1:${/** @type {AddressInfo} */ (controls.address()).port}`);
