@@ -28,6 +28,7 @@ const (
 type roomAlarm struct {
 	alarm     store.Alarm
 	committed store.Alarm
+	firedAt   int  // the change that the alarm's handler has last made
 	asking    bool // AlarmHold was sent in this load of the room
 	held      bool // and echoed
 	failed    bool // the alarm's handler has failed
@@ -52,11 +53,13 @@ func (b *backend) watchAlarm(r *hostedRoom) {
 		left = time.Duration(r.alarm.Time-b.wallClock()) * ms
 	}
 	switch {
-	case r.dirty || r.failed || !b.deadline.Held(): // an uncommitted change blocks the room
+	case r.failed || !b.deadline.Held():
+	case left <= 0 && !b.storeExpectsAlarm(r):
+		b.save(r)
 	case left <= 0:
 		b.fire(r)
 	case r.id == quietRoom && left > nearAlarm && b.w.now >= r.usedAt+releaseAfter:
-		b.release(r)
+		b.saveAndRelease(r)
 	}
 	if left <= 0 {
 		left = releaseAfter
@@ -64,10 +67,19 @@ func (b *backend) watchAlarm(r *hostedRoom) {
 	b.after(min(left, releaseAfter), func() { b.watchAlarm(r) })
 }
 
+// storeExpectsAlarm reports whether the committed alarm is due, and the handler's last run is committed.
+func (b *backend) storeExpectsAlarm(r *hostedRoom) bool {
+	return r.committed.Time != 0 && r.committed.Time <= b.wallClock() && r.firedAt <= r.saved
+}
+
 func (b *backend) fire(r *hostedRoom) {
 	b.checkDue(r)
+	if r.writing {
+		b.reach("an alarm runs during a commit")
+	}
+	r.changes++
 	alarm, active := r.alarm, b.w.now < b.w.lastFaultAt
-	if r.dirty = true; active && alarm.Retries < 2 && b.w.oneIn(5) {
+	if active && alarm.Retries < 2 && b.w.oneIn(5) {
 		b.reach("an alarm's handler fails", uint64(r.id))
 		r.alarm = store.Alarm{Time: alarm.Time + firstBackoff<<alarm.Retries, Retries: alarm.Retries + 1}
 		r.failed, r.leaving = true, true
@@ -76,6 +88,7 @@ func (b *backend) fire(r *hostedRoom) {
 		r.content, r.alarm = append(r.content, firedMark, alarmID(alarm)), store.Alarm{}
 		b.maybeChangeAlarm(r)
 	}
+	r.firedAt = r.changes
 	b.save(r)
 }
 
@@ -87,7 +100,8 @@ func (b *backend) maybeChangeAlarm(r *hostedRoom) {
 	if !w.hasAlarms || w.now >= w.lastFaultAt || w.alarmCount == alarmIDs-1 || w.oneIn(3) {
 		return
 	}
-	w.alarms[alarmID(r.alarm)].replaced, r.dirty = true, true
+	w.alarms[alarmID(r.alarm)].replaced = true
+	r.changes++
 	if w.isRisky(2) {
 		b.reach("a handler releases its room")
 		r.leaving = true
@@ -117,7 +131,7 @@ func (b *backend) request(c *channel, wake bool, respond func()) {
 			b.deleteRoom(r)
 		case wake:
 			return
-		case !r.dirty && b.w.now < b.w.lastFaultAt && b.w.oneIn(4):
+		case b.w.now < b.w.lastFaultAt && b.w.oneIn(4):
 			b.reach("a handler deletes its room")
 			b.deleteRoom(r)
 		default:
@@ -129,7 +143,13 @@ func (b *backend) request(c *channel, wake bool, respond func()) {
 
 func (b *backend) deleteRoom(r *hostedRoom) {
 	b.w.alarms[alarmID(r.alarm)].replaced = true
-	r.alarm, r.deleting, r.dirty = store.Alarm{}, true, true
+	for i := 0; i < len(r.content); i += 2 {
+		if r.content[i] == firedMark { // the deletion may overtake the commit of this run
+			b.w.alarms[r.content[i+1]].replaced = true
+		}
+	}
+	r.alarm, r.deleting = store.Alarm{}, true
+	r.changes++
 }
 
 // awaitsHold reports whether the room must not commit yet. The echo continues the commit.
@@ -167,7 +187,7 @@ func (b *backend) alarmHeld(room wire.RoomID, epoch wire.Epoch) {
 func (b *backend) restTime(r *hostedRoom) *int64 {
 	switch {
 	case !b.w.hasAlarms || r.failed:
-	case r.dirty:
+	case r.uncommitted():
 		b.reach("a room is released after an unknown commit", uint64(r.id))
 	case r.writer == nil:
 		b.reach("a room is released without having opened the store")
@@ -182,9 +202,8 @@ func (b *backend) openLate(r *hostedRoom) error {
 	if r.writer != nil {
 		return nil
 	}
-	folder := r.folder
-	folder.contested = b.w.bucketOneIn > 0 // nothing in the store fences this backend yet
-	writer, state, err := store.Open(context.Background(), folder, r.id, r.epoch)
+	r.folder.contested = b.w.bucketOneIn > 0 // nothing in the store fences this backend yet
+	writer, state, err := store.Open(context.Background(), r.folder, r.id, r.epoch)
 	if err == nil && state.Content != nil {
 		return store.ErrFenced
 	}

@@ -23,31 +23,35 @@ type backend struct {
 	*process
 	incarnation [16]byte
 	store       wire.StoreID
+	grace       time.Duration // 0 for that of the node
+	saveEvery   time.Duration
 	attempts    wire.Gen
 	tunnel      *tunnel
 	next        *tunnel // the tunnel that is about to replace it
 	rooms       [roomCount]*hostedRoom
-	queued      []func() // the handlers that wait for the lease
+	lastWriter  [roomCount]*hostedRoom // the load that has started each room's last commit
+	queued      []func()               // the handlers that wait for the lease
 }
 
 type hostedRoom struct {
 	id       wire.RoomID
 	epoch    wire.Epoch
 	loaded   bool
-	folder   bucket
+	folder   *cleaner
 	writer   *store.Writer // nil until the room has opened the store
 	released bool
 	leaving  bool // the room is released after its next commit
 	content  []byte
 	handled  [clientCount]uint64
-	dirty    bool
-	unacked  [clientCount]*channel
 	outboxes [clientCount]*outbox
+	roomCommits
 	roomAlarm
 }
 
 func (w *world) startBackend(i int) {
 	b := &backend{process: w.newProcess(nodeCount + i), store: cmp.Or(w.deployed[i], rightStore)}
+	b.grace = w.chooseGrace()
+	b.saveEvery = pick(w, 0, 0, 0, 500*ms)
 	if b.incarnation[0] = byte(i + 1); w.backends[i] != nil {
 		b.incarnation[1] = w.backends[i].incarnation[1] + 1
 	}
@@ -65,7 +69,7 @@ func (b *backend) connect() {
 
 func (b *backend) dialNode() *tunnel {
 	n := b.w.nodes[b.w.intn(nodeCount)]
-	t := &tunnel{backend: b, node: n}
+	t := &tunnel{backend: b, node: n, grace: n.graceFor(b)}
 	t.atBackend, t.atNode = b.dial(n.process)
 	t.atNode.onClose = func() { n.detach(t) }
 	return t
@@ -97,7 +101,7 @@ func (b *backend) attached(t *tunnel) {
 	if t.confirmed = true; b.next == t {
 		b.switchTo(t)
 	}
-	interval := realtunnel.RenewInterval(b.w.config.BackendLease())
+	interval := realtunnel.RenewInterval(b.longestLease())
 	beat := func() bool {
 		if t.atBackend.silence += interval; t.atBackend.silence > realtunnel.SilentNodeTimeout && !t.atBackend.closed {
 			b.reach("a backend leaves a silent node")
@@ -133,7 +137,9 @@ func (b *backend) saveWithoutLease(r *hostedRoom) {
 		hosted := b.hosts(r)
 		if hosted && !b.deadline.Held() {
 			b.reach("a backend commits without a lease")
-			r.dirty = true
+			if !r.deleting { // nothing follows a deletion
+				r.changes++
+			}
 			b.save(r)
 		}
 		return hosted && b.w.now < b.w.calmAt
@@ -146,7 +152,7 @@ func (b *backend) renewed(t *tunnel, sent time.Time, granted time.Duration) {
 		return
 	}
 	held := b.deadline.Held()
-	b.deadline.Extend(sent, granted)
+	b.deadline.Extend(sent, min(granted, b.longestLease()))
 	if !held {
 		if t.leased {
 			b.reach("a backend's expired lease is renewed")
@@ -158,8 +164,13 @@ func (b *backend) renewed(t *tunnel, sent time.Time, granted time.Duration) {
 	b.runQueued()
 }
 
-// enqueue runs a handler of a room as soon as the backend has a lease.
+// enqueue runs a handler of a room as soon as the backend has a lease, and no earlier load of the room is writing.
 func (b *backend) enqueue(r *hostedRoom, handler func()) {
+	if earlier := b.lastWriter[r.id]; earlier != nil && earlier != r && earlier.writing {
+		b.reach("a room waits for the commit of its earlier load")
+		earlier.successors = append(earlier.successors, func() { b.enqueue(r, handler) })
+		return
+	}
 	b.queued = append(b.queued, func() {
 		if b.hosts(r) {
 			handler()
@@ -226,7 +237,7 @@ func (b *backend) load(r *hostedRoom) {
 	t, history := b.tunnel, &b.w.rooms[r.id]
 	history.ran = max(history.ran, r.epoch)
 	b.w.checkHandlers()
-	r.folder = bucket{process: b.process, room: r.id}
+	r.folder = &cleaner{bucket: bucket{process: b.process, room: r.id}}
 	for _, other := range b.w.backends {
 		if old := other.rooms[r.id]; other != b && old != nil && old.loaded && b.w.bucketOneIn > 0 {
 			r.folder.contested = true
@@ -274,10 +285,12 @@ func (b *backend) readStore(r *hostedRoom) error {
 func (b *backend) receive(c *channel, seq uint64) {
 	r, from := c.hosted, c.session.client.number
 	b.enqueue(r, func() {
-		if r.unacked[from] = r.outboxes[from].channel; seq <= r.handled[from] {
+		if seq <= r.handled[from] {
 			b.reach("a backend skips a duplicate", seq)
 		} else {
-			r.content, r.handled[from], r.dirty = append(r.content, byte(from), byte(seq)), seq, true
+			r.content = append(r.content, byte(from), byte(seq))
+			r.handled[from] = seq
+			r.changes++
 			b.maybeChangeAlarm(r)
 			for i, o := range r.outboxes {
 				if o != nil {
@@ -285,66 +298,13 @@ func (b *backend) receive(c *channel, seq uint64) {
 				}
 			}
 		}
-		b.save(r)
+		r.waiters = append(r.waiters, waiter{r.changes, r.outboxes[from].channel, r.handled[from]})
+		if b.saveEvery == 0 {
+			b.save(r)
+		} else {
+			b.after(b.saveEvery, func() { b.save(r) })
+		}
 	})
-}
-
-// save commits the room's changes, and then acknowledges its messages.
-func (b *backend) save(r *hostedRoom) {
-	if r.dirty {
-		if b.awaitsHold(r) {
-			return
-		}
-		switch err := b.commit(r); {
-		case errors.Is(err, store.ErrFenced):
-			b.reach("the store fences a backend", uint64(r.id), r.epoch.Index())
-			b.release(r)
-			return
-		case err != nil && b.w.hasAlarms && b.w.oneIn(3): // as in a shutdown, or after a panic
-			b.release(r)
-			return
-		case err != nil:
-			b.reach("a commit fails and is retried")
-			b.after(time.Second, func() {
-				if b.hosts(r) {
-					b.save(r)
-				}
-			})
-			return
-		}
-	}
-	for i, c := range r.unacked {
-		if r.unacked[i] = nil; c != nil {
-			c.acknowledge(r.handled[i])
-		}
-	}
-	if r.leaving || r.deleting {
-		b.release(r)
-	}
-}
-
-func (b *backend) commit(r *hostedRoom) error {
-	err := b.openLate(r)
-	if err != nil {
-		return err
-	}
-	state := store.State{Content: r.content, Alarm: r.alarm, Handled: make([]store.Message, 0, clientCount)}
-	for i, seq := range r.handled {
-		if seq > 0 {
-			state.Handled = append(state.Handled, store.Message{Client: wire.ClientID{byte(i)}, Seq: seq})
-		}
-	}
-	opened := b.w.rooms[r.id].opened
-	if r.deleting {
-		err = r.writer.Delete(context.Background())
-	} else {
-		err = r.writer.Commit(context.Background(), state)
-	}
-	if err == nil {
-		r.dirty, r.committed = false, r.alarm
-		b.w.checkCommitted(r, opened)
-	}
-	return err
 }
 
 func (b *backend) release(r *hostedRoom) {

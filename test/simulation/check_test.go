@@ -116,11 +116,11 @@ func (w *world) checkOpened(r *hostedRoom, content []byte, committed int) {
 }
 
 // checkCommitted checks a successful commit. opened is the room's highest opened epoch when the commit started.
-func (w *world) checkCommitted(r *hostedRoom, opened wire.Epoch) {
+func (w *world) checkCommitted(r *hostedRoom, content []byte, opened wire.Epoch) {
 	if r.epoch < opened {
 		w.failf("I2: epoch %d of room %d commits after epoch %d was opened", r.epoch.Index(), r.id, opened.Index())
 	}
-	w.extendHistory(r.id, r.content)
+	w.extendHistory(r.id, content)
 }
 
 // checkRecord checks a new file in the bucket. A file below the newest one has no effect, because no opener reads it.

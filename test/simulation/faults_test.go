@@ -24,6 +24,11 @@ type plan struct {
 	lastFaultAt time.Duration // no fault starts later
 	calmAt      time.Duration // all faults have ended
 	removing    [nodeCount]bool
+
+	shortGraces  bool          // backends may ask for a short grace period
+	hasOldNode   bool          // the first node ignores that
+	storeLatency time.Duration // the longest time before a commit's calls to the bucket, and after them
+	deletionLag  time.Duration // the longest time between two deletions
 }
 
 func (w *world) clocksAreGood() bool { return w.maxDrift <= 10 }
@@ -49,6 +54,10 @@ func (w *world) chooseTiming() {
 	// A renewal crosses the network four times, and waits for a tick.
 	w.latency = pick(w, ms, (w.times.RoundTrip-w.times.Tick)/4)
 	w.lastMile = pick(w, ms, 20*ms, 150*ms)
+	w.shortGraces = w.oneIn(4)
+	w.hasOldNode = w.oneIn(2)
+	w.storeLatency = pick(w, ms, ms, 100*ms, 700*ms)
+	w.deletionLag = pick(w, ms, 300*ms, 3*time.Second)
 }
 
 var defaultConfig = edge.Default()

@@ -25,6 +25,7 @@ type tunnel struct {
 
 	node      *node
 	atNode    *socket
+	grace     time.Duration  // the length of the grace period after this tunnel
 	silent    bool           // the node has closed the tunnel, because the backend sent nothing
 	id        wire.BackendID // 0 while the node registers the backend
 	gen       wire.Gen
@@ -86,6 +87,7 @@ func (n *node) claim(id wire.BackendID, holds []wire.Held, done func()) {
 }
 
 func (n *node) attach(t *tunnel, r placement.Result, holds []wire.Held) {
+	n.w.maybeHideReplacement(t)
 	t.id, t.gen, t.atNode.needsLease = r.Backend, r.Gen, true
 	t.atNode.send(func() { t.backend.attached(t) })
 	for _, h := range holds {
@@ -120,12 +122,12 @@ func (n *node) detach(t *tunnel) {
 		c.atOwner.close()
 	}
 	if n.isCurrent(t.id, t.gen) {
-		n.startGrace(t.id, t.gen, t.silent)
+		n.startGrace(t.id, t.gen, t.grace, t.silent)
 	}
 }
 
 // startGrace omits the extension after an outage, which only makes the grace period safer.
-func (n *node) startGrace(id wire.BackendID, gen wire.Gen, silent bool) {
+func (n *node) startGrace(id wire.BackendID, gen wire.Gen, grace time.Duration, silent bool) {
 	n.reach("a grace period starts", uint64(id), uint64(gen))
 	n.graces = append(n.graces, id)
 	end := func(placement.Result) {
@@ -133,7 +135,7 @@ func (n *node) startGrace(id wire.BackendID, gen wire.Gen, silent bool) {
 		n.graces, n.sweepIsDue = slices.Delete(n.graces, i, i+1), true
 	}
 	holdEnds := n.w.now + n.w.config.Hold
-	n.every(n.w.config.Grace, func() (waits bool) {
+	n.every(grace, func() (waits bool) {
 		switch {
 		case !n.isCurrent(id, gen) || n.isConnected(id):
 			n.reach("a backend returns within the grace period")
@@ -177,7 +179,7 @@ func (n *node) sweepTunnels(elapsed time.Duration) {
 	n.sweepIsDue = false
 	for _, b := range n.table.Backends(app) {
 		if b.Node == n.lease && !slices.Contains(n.graces, b.ID) && !n.isConnected(b.ID) {
-			n.startGrace(b.ID, b.Gen, false)
+			n.startGrace(b.ID, b.Gen, n.w.config.Grace, false)
 		}
 	}
 }
@@ -203,8 +205,9 @@ func (n *node) serves(t *tunnel, room wire.RoomID, epoch wire.Epoch) bool {
 }
 
 func (n *node) heartbeat(t *tunnel, sent time.Time) {
-	granted := n.permit.Grant(n.w.config.BackendLease())
-	if granted < n.w.config.BackendLease() {
+	longest := min(n.w.config.BackendLease(), realtunnel.LeaseWithin(t.grace))
+	granted := n.permit.Grant(longest)
+	if granted < longest {
 		n.reach("a node's lease limits a backend's lease")
 	}
 	t.atNode.send(func() { t.backend.renewed(t, sent, granted) })
