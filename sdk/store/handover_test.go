@@ -81,22 +81,59 @@ func (p pausing) Delete(ctx context.Context, folder, name string) error {
 	return p.Bucket.Delete(ctx, folder, name)
 }
 
+// lagging deletes later and in order, like the SDKs. One deletion in ten times out, before or after its effect, and is repeated.
+type lagging struct {
+	Bucket
+	storage  Bucket // the same files without pauses
+	random   *rand.Rand
+	folder   string
+	obsolete []string // oldest first
+}
+
+func (l *lagging) Delete(_ context.Context, folder, name string) error {
+	l.folder = folder
+	l.obsolete = append(l.obsolete, name)
+	return nil
+}
+
+// deleteOldest is one step of the deletions.
+func (l *lagging) deleteOldest(t *testing.T) {
+	outcome := l.random.IntN(20)
+	if len(l.obsolete) == 0 || outcome == 0 {
+		return
+	}
+	if err := l.storage.Delete(t.Context(), l.folder, l.obsolete[0]); err != nil {
+		t.Fatal(err)
+	}
+	if outcome > 1 {
+		l.obsolete = l.obsolete[1:]
+	}
+}
+
 // race is the history of one room. Each backend appends bytes to the content that it has loaded.
 type race struct {
 	t         *testing.T
 	bucket    Bucket
 	random    *rand.Rand
 	room      wire.RoomID
+	lags      bool       // most backends delete in the background
 	opened    wire.Epoch // highest epoch of a successful Open
 	confirmed [][]byte   // the contents of successful commits
 	opens     int
 	fenced    int
+	cleaners  []*lagging // they outlive their backends
 }
 
 func (r *race) backend(id byte, epoch wire.Epoch) iter.Seq[struct{}] {
 	return func(yield func(struct{}) bool) {
 		before := r.opened
-		w, state, err := Open(r.t.Context(), pausing{r.bucket, r.random, func() { yield(struct{}{}) }}, r.room, epoch)
+		var bucket Bucket = pausing{r.bucket, r.random, func() { yield(struct{}{}) }}
+		if r.lags && r.random.IntN(4) > 0 { // older SDKs delete at once
+			cleaner := &lagging{Bucket: bucket, storage: r.bucket, random: r.random}
+			r.cleaners = append(r.cleaners, cleaner)
+			bucket = Checked{cleaner}
+		}
+		w, state, err := Open(r.t.Context(), bucket, r.room, epoch)
 		if err != nil {
 			if !errors.Is(err, ErrFenced) && !errors.Is(err, errTimeout) {
 				r.t.Errorf("open: %v", err)
@@ -123,6 +160,17 @@ func (r *race) backend(id byte, epoch wire.Epoch) iter.Seq[struct{}] {
 	}
 }
 
+// clean lets a random backend make some of its lagging deletions.
+func (r *race) clean() {
+	if len(r.cleaners) == 0 {
+		return
+	}
+	cleaner := r.cleaners[r.random.IntN(len(r.cleaners))]
+	for range r.random.IntN(4) {
+		cleaner.deleteOldest(r.t)
+	}
+}
+
 // run interleaves eight backends, of which up to three run at once. Some of them share an epoch.
 func (r *race) run() {
 	var running []func() (struct{}, bool)
@@ -133,6 +181,7 @@ func (r *race) run() {
 			step, _ := iter.Pull(r.backend(id, epoch))
 			running, id = append(running, step), id+1
 		}
+		r.clean()
 		i := r.random.IntN(len(running))
 		for range 1 + r.random.IntN(1<<r.random.IntN(6)) {
 			if _, ok := running[i](); !ok {
@@ -153,10 +202,14 @@ func (r *race) run() {
 }
 
 func handOver(t *testing.T, count int, newBucket func() Bucket) {
+	runRaces(t, count, false, newBucket)
+}
+
+func runRaces(t *testing.T, count int, lags bool, newBucket func() Bucket) {
 	random := rand.New(rand.NewPCG(testenv.Seed(t), 1))
 	var opens, commits, fenced int
 	for room := wire.RoomID(0); opens < count && !t.Failed(); room++ {
-		r := race{t: t, bucket: newBucket(), random: random, room: room}
+		r := race{t: t, bucket: newBucket(), random: random, room: room, lags: lags}
 		r.run()
 		opens, commits, fenced = opens+max(r.opens-1, 0), commits+len(r.confirmed), fenced+r.fenced
 	}
@@ -171,7 +224,9 @@ func TestNoStaleCommitIn100000HandOvers(t *testing.T) {
 		t.Skip("the race detector makes the coroutines too slow")
 	}
 	t.Parallel()
-	handOver(t, 100_000, func() Bucket { return memory{} })
+	inMemory := func() Bucket { return memory{} }
+	t.Run("prompt deletions", func(t *testing.T) { runRaces(t, 100_000, false, inMemory) })
+	t.Run("lagging deletions", func(t *testing.T) { runRaces(t, 100_000, true, inMemory) })
 }
 
 func TestNoStaleCommitInADirectory(t *testing.T) {
