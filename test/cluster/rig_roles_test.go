@@ -47,8 +47,10 @@ type storedBackend struct {
 	Identity          [16]byte // the random value by which nodes recognize a backend process
 	Version           string
 	ReleaseAfter      time.Duration
+	realTime
 
-	lostStore bool // see rig.failStore
+	lostStore bool      // see rig.failStore
+	created   *sync.Map // by folder, the event of a state that is no commit until the writer has read its own seal again
 }
 
 func newIdentity() (id [16]byte) {
@@ -71,13 +73,14 @@ func (b *storedBackend) stopUntilResumed(op string) {
 }
 
 func (b *storedBackend) Run() error {
-	dir := recordingDir{store.Dir(b.Dir), b, make(chan os.Signal, 1), new(sync.Map)}
+	b.created = new(sync.Map)
+	dir := recordingDir{store.Dir(b.Dir), b, make(chan os.Signal, 1)}
 	signal.Notify(dir.pause, syscall.SIGUSR1)
 	system := cryptorand.Reader
 	cryptorand.Reader = bytes.NewReader(b.Identity[:]) // NewBackend reads its identity from here
 	backend, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: b.Addrs, InOrder: true, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Store: dir,
-		Version: b.Version, ReleaseAfter: b.ReleaseAfter,
+		Addrs: b.Addrs, InOrder: true, Plain: true, Secret: sdk.Secret(b.Secret), BackendName: b.Name, Store: slowBucket{dir, b.StoreDelay},
+		Version: b.Version, ReleaseAfter: b.ReleaseAfter, Grace: b.Grace, SaveEvery: b.SaveEvery,
 		OnAttached: func(addr string) { b.emit(event{Op: "attached", Addr: addr}) },
 		OnDetached: func(err error) { b.emit(event{Op: "detached", Text: fmt.Sprint(err)}) },
 	}, b.handlers())
@@ -92,12 +95,17 @@ func (b *storedBackend) Run() error {
 
 func (b *storedBackend) handlers() sdk.Handlers {
 	return sdk.Handlers{
-		NewRoom: func(r *sdk.Room, _ string, _ []byte) error { r.Data = roomContent{}; return nil },
+		NewRoom: func(r *sdk.Room, _ string, _ []byte) error {
+			r.Data = roomContent{}
+			b.startTicks(r)
+			return nil
+		},
 		Load: func(r *sdk.Room) error {
 			b.emit(event{Op: "loaded", Room: r.ID().String(), Epoch: uint64(r.Epoch()), Text: b.Version})
 			b.crashIn("load", r)
 			content := roomContent{}
 			r.Data = content
+			b.startTicks(r)
 			if r.Saved() == nil {
 				return nil
 			}
@@ -122,17 +130,17 @@ func (b *storedBackend) handlers() sdk.Handlers {
 	}
 }
 
-// recordingDir emits an event for each commit. docs/internals/design/store.md has the format of the records.
+// recordingDir emits an event for each commit. A room has one commit in flight, and nothing else reads its folder meanwhile.
+// docs/internals/design/store.md has the format of the records.
 type recordingDir struct {
 	store.Dir
 	backend *storedBackend
 	pause   chan os.Signal
-	created *sync.Map // by folder, the event of a state that is no commit until the writer has read its own seal again
 }
 
 func (d recordingDir) Read(ctx context.Context, folder, name string) ([]byte, error) {
 	data, err := d.Dir.Read(ctx, folder, name)
-	if created, ok := d.created.LoadAndDelete(folder); ok {
+	if created, ok := d.backend.created.LoadAndDelete(folder); ok {
 		e := created.(event)
 		if err != nil {
 			e.Op = "fenced"
@@ -159,7 +167,7 @@ func (d recordingDir) Create(ctx context.Context, folder, name string, data []by
 		e.Op = "fenced"
 		d.backend.emit(e)
 	} else if err == nil {
-		d.created.Store(folder, e)
+		d.backend.created.Store(folder, e)
 	}
 	return err
 }

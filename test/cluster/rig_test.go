@@ -241,6 +241,9 @@ func (r *rig) startBackend(name string) {
 	if r.tallies != nil {
 		b.Dir, b.Version, b.ReleaseAfter = r.storePath(name), backendVersions[name], releaseAfter
 	}
+	if r.spec.realTime {
+		b.realTime = realTimeBackends[name]
+	}
 	if r.spec.javaScript && name == scriptBackend {
 		r.backends[name] = backendProcess{startScript(r.t, r.net.Host(name), rolesScript, "backend", b, r.record), b}
 		return
@@ -342,6 +345,7 @@ func (r *rig) finish() {
 		p.Kill()
 	}
 	r.checkHistory()
+	r.checkTicks()
 	if r.tallies != nil {
 		r.tallies.checkStore(r.dir)
 		t.Logf("%d rooms have crashed %d backends", r.crashingRooms, r.count("crashed"))

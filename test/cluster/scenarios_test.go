@@ -32,6 +32,7 @@ type faultScenario struct {
 	nonVoter                               bool // the cluster has a fourth node
 	oneAddress                             bool // each backend and client is configured with one node
 	javaScript                             bool // scriptBackend, and one more client of each room, use the JavaScript SDKs
+	realTime                               bool // rooms tick on a slow store, and the backends are realTimeBackends
 	tunnelsAtFollowers, clientsAtFollowers bool // they avoid the first leader, so that the victim is a follower
 }
 
@@ -87,7 +88,7 @@ var scenarios = []faultScenario{
 	{name: "F30_LinkAvoidsAPathThatDropsLargePackets", run: dropLargePackets, limit: partitionLimit, keepsEpochs: true},
 	{name: "F31_FailoverWorksDuringAFlood", run: killOwnerDuringFlood, limit: reconnectLimit, keepsEpochs: true, tunnelsAtFollowers: true},
 	{name: "F32_NodeWithADamagedLogFetchesTheTable", run: damageLog, limit: reconnectLimit, keepsEpochs: true, runs: 2},
-	{name: "F33_RandomFaultsLoseNothing", run: injectAppFaults, prepare: addTallies, runs: 12, shortRuns: 5, mayGap: true, mayAsk: true, timed: true, javaScript: true, short: true},
+	{name: "F33_RandomFaultsLoseNothing", run: injectAppFaults, prepare: addTallies, runs: 12, shortRuns: 5, mayGap: true, mayAsk: true, timed: true, javaScript: true, realTime: true, short: true},
 	{name: "F34_SlowDisksPauseNoRoom", run: slowAllDisks, keepsEpochs: true, javaScript: true, short: true},
 	{name: "F35_OnlyNodeOutlastsAStalledDisk", run: stallOnlyDisk, prepare: keepOneNode, keepsEpochs: true, javaScript: true, short: true},
 	{name: "F36_LeaderOutlastsAStalledDisk", run: stallLeadersDisk, keepsEpochs: true, javaScript: true, short: true},
@@ -104,7 +105,7 @@ var scenarios = []faultScenario{
 	{name: "F44_BlockingMessageStopsThreeBackendsAtMost", run: sendBlockingMessage, javaScript: true, short: true},
 	{name: "F45_ServingAppPlaysWithoutAQuorum", run: loseQuorum, limit: reconnectLimit, keepsEpochs: true, nonVoter: true, javaScript: true, short: true},
 	{name: "F46_TwoCopiesOfARoomLoseNoStoredMessage", run: splitRoom, limit: partitionLimit, javaScript: true, short: true},
-	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true},
+	{name: "F47_MixedReleasesLoseNothing", run: mixReleases, prepare: addLastRelease, mayGap: true, mayDrop: true, mayAsk: true, timed: true, javaScript: true, realTime: true},
 }
 
 func TestScenarios(t *testing.T) {

@@ -234,6 +234,7 @@ type soakBackend struct {
 	Name   string
 	Addrs  []string
 	Secret string
+	Grace  time.Duration
 }
 
 // soakRoom is a backend's state for a room. It gets a new ID each time a backend loads the room.
@@ -246,7 +247,7 @@ func (r *soakBackend) Run() error {
 	instance := fmt.Sprintf("%s/%d", r.Name, os.Getpid())
 	var rooms atomic.Uint32
 	b, err := sdk.NewBackend(sdk.BackendConfig{
-		Addrs: r.Addrs, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Plain: true,
+		Addrs: r.Addrs, Secret: sdk.Secret(r.Secret), BackendName: r.Name, Plain: true, Grace: r.Grace,
 		OnAttached: func(addr string) { harness.Emit(event{Op: "attached", Backend: instance, Addr: addr}) },
 	}, sdk.Handlers{
 		Message: func(r *sdk.Room, from *sdk.Session, data []byte) {

@@ -101,6 +101,9 @@ func startSoak(t *testing.T) *soak {
 
 func (s *soak) startBackend(i int) *harness.Process {
 	r := soakBackend{Name: fmt.Sprint("backend-", i+1), Secret: s.app.Secret, Addrs: s.nodes.TunnelAddrs()}
+	if i%4 == 0 {
+		r.Grace = shortGrace
+	}
 	return harness.StartRole(s.t, s.backendHosts[i%len(s.backendHosts)], r.Name, &r, s.ledger.record)
 }
 

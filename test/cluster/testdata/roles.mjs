@@ -21,8 +21,21 @@ function apply(content, user, n) {
   else runs.push([n, n]);
 }
 
-/** @param {{ Name: string, Secret: string, Dir: string, Addrs: string[], Version: string, ReleaseAfter: number }} fields */
-function runBackend({ Name, Secret, Dir, Addrs, Version, ReleaseAfter }) {
+/** The twin of slowBucket. @param {ReturnType<typeof directoryBucket>} bucket @param {number} ms */
+function slow(bucket, ms) {
+  const delayed = (/** @type {Function} */ call) => async (/** @type {unknown[]} */ ...args) => {
+    await sleep(ms);
+    return call(...args);
+  };
+  if (ms === 0) return bucket;
+  return { ...bucket, create: delayed(bucket.create), read: delayed(bucket.read), list: delayed(bucket.list), delete: delayed(bucket.delete) };
+}
+
+/**
+ * @param {{ Name: string, Secret: string, Dir: string, Addrs: string[], Version: string, ReleaseAfter: number, Tick: number,
+ *   StoreDelay: number, Grace: number, SaveEvery: number }} fields
+ */
+function runBackend({ Name, Secret, Dir, Addrs, Version, ReleaseAfter, Tick, StoreDelay, Grace, SaveEvery }) {
   const report = (/** @type {object} */ event) => emit({ ...event, Backend: Name, Key: String(process.pid) });
   const bucket = directoryBucket(Dir);
   /** By folder, the event of a state that is no commit until the writer has read its own seal again. @type {Map<string, object>} */
@@ -51,13 +64,30 @@ function runBackend({ Name, Secret, Dir, Addrs, Version, ReleaseAfter }) {
     if (Op) report({ Op, Addr });
   };
   serve({
-    nodes: Addrs, secret: Secret, name: Name, plain: true, store: { ...bucket, create, read }, log: { info: log, warn: log, error: log },
-    version: Version || undefined, releaseAfter: ReleaseAfter / 1e6 || undefined,
-  }, handlers(Name, Version, report));
+    nodes: Addrs, secret: Secret, name: Name, plain: true, log: { info: log, warn: log, error: log },
+    store: slow({ ...bucket, create, read }, StoreDelay / 1e6), version: Version || undefined,
+    releaseAfter: ReleaseAfter / 1e6 || undefined,
+    ...Tick && { grace: Grace / 1e6 || undefined, saveEvery: SaveEvery / 1e6 || undefined }, // the last release rejects these names
+  }, handlers(Name, Version, report, (room) => startTicks(room, Tick / 1e6, unconfirmed, report)));
 }
 
-/** @param {string} name @param {string} version @param {(event: object) => void} report @returns {Parameters<typeof serve>[1]} */
-function handlers(name, version, report) {
+/** @param {any} room @param {number} ms @param {Map<string, object>} unconfirmed @param {(event: object) => void} report */
+function startTicks(room, ms, unconfirmed, report) {
+  if (ms === 0) return;
+  let reported = false;
+  room.every(ms, () => {
+    apply(room.data, "ticks", (room.data.ticks?.[0][1] ?? 0) + 1);
+    if (reported || !unconfirmed.has(`room-${room.id}`)) return;
+    reported = true;
+    report({ Op: "JavaScript has ticked during a commit", Room: room.id });
+  });
+}
+
+/**
+ * @param {string} name @param {string} version @param {(event: object) => void} report @param {(room: unknown) => void} start
+ * @returns {Parameters<typeof serve>[1]}
+ */
+function handlers(name, version, report, start) {
   const crashIn = (/** @type {string} */ handler, /** @type {{ id: string }} */ room) => {
     if (!room.id.startsWith(handler)) return;
     report({ Op: "crashed", Room: room.id });
@@ -69,11 +99,15 @@ function handlers(name, version, report) {
     room.setAlarm((N + 1) * ALARM_PERIOD);
   };
   return {
-    create: (room) => void (room.data = {}),
+    create(room) {
+      room.data = {};
+      start(room);
+    },
     load(room) {
       report({ Op: "loaded", Room: room.id, Epoch: room.epoch, Text: version });
       crashIn("load", room);
       room.data = JSON.parse(String(room.saved ?? "{}"));
+      start(room);
     },
     join: (room) => crashIn("join", room),
     message(room, session, message) {

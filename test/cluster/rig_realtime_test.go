@@ -1,0 +1,88 @@
+//go:build e2e
+
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/sdk/store"
+)
+
+// realTime has the settings of a storedBackend that runs an action game. The zero value switches them off.
+type realTime struct{ Tick, StoreDelay, Grace, SaveEvery time.Duration }
+
+const (
+	tickInterval = 50 * time.Millisecond
+	storeDelay   = 30 * time.Millisecond
+	shortGrace   = 200 * time.Millisecond
+	saveEvery    = 500 * time.Millisecond
+)
+
+// Each load of a room emits one of these events at most once.
+const (
+	goTicked     = "Go has ticked during a commit"
+	scriptTicked = "JavaScript has ticked during a commit"
+)
+
+// realTimeBackends gives each language both options.
+var realTimeBackends = map[string]realTime{
+	"b1": {Tick: tickInterval, StoreDelay: storeDelay, SaveEvery: saveEvery},
+	"b2": {Tick: tickInterval, StoreDelay: storeDelay, Grace: shortGrace, SaveEvery: saveEvery},
+	"b3": {Tick: tickInterval, StoreDelay: storeDelay, Grace: shortGrace},
+}
+
+// startTicks counts a room's ticks in its content, which therefore changes during every commit.
+func (b *storedBackend) startTicks(r *sdk.Room) {
+	if b.Tick == 0 {
+		return
+	}
+	reported := false
+	r.Every(b.Tick, func(time.Duration) {
+		content, last := r.Data.(roomContent), 0
+		if runs := content["ticks"]; len(runs) > 0 {
+			last = runs[0][1]
+		}
+		content.apply("ticks", last+1)
+		if _, inFlight := b.created.Load("room-" + r.ID().String()); inFlight && !reported {
+			reported = true
+			b.emit(event{Op: goTicked, Room: r.ID().String()})
+		}
+	})
+}
+
+// checkTicks proves that the rooms of both SDKs have gone on during their commits.
+func (r *rig) checkTicks() {
+	for _, op := range []string{goTicked, scriptTicked} {
+		if r.spec.realTime && r.count(op) == 0 {
+			r.t.Errorf("the history lacks the event %q", op)
+		}
+	}
+}
+
+// slowBucket waits before each call.
+type slowBucket struct {
+	bucket store.Bucket
+	delay  time.Duration
+}
+
+func (s slowBucket) Create(ctx context.Context, folder, name string, data []byte) error {
+	time.Sleep(s.delay)
+	return s.bucket.Create(ctx, folder, name, data)
+}
+
+func (s slowBucket) Read(ctx context.Context, folder, name string) ([]byte, error) {
+	time.Sleep(s.delay)
+	return s.bucket.Read(ctx, folder, name)
+}
+
+func (s slowBucket) List(ctx context.Context, folder string) ([]string, error) {
+	time.Sleep(s.delay)
+	return s.bucket.List(ctx, folder)
+}
+
+func (s slowBucket) Delete(ctx context.Context, folder, name string) error {
+	time.Sleep(s.delay)
+	return s.bucket.Delete(ctx, folder, name)
+}
