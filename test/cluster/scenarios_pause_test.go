@@ -42,15 +42,12 @@ func sendBlockingMessage(r *rig) {
 	r.affectAll()
 	host, stops, waitLost := r.net.Host("spare"), r.count("blocked"), r.expectEvent("sender lost its message")
 	defer r.startSender(r.rooms[0]).Kill()
+	epochs := func() int { return query(r, func(k *checker) int { return len(k.epochs[r.rooms[0]]) }) }
 	var resumed []<-chan struct{}
 	for i := range 3 {
 		harness.WaitFor(r.t, "the message to block a backend", func() bool { return r.count("blocked") > stops+i })
 		backend, done := r.backends[query(r, func(k *checker) string { return k.lastBlocked })], make(chan struct{})
-		time.AfterFunc(blockTime, func() {
-			defer close(done)
-			backend.Signal(syscall.SIGCONT)
-		})
-		resumed = append(resumed, done)
+		resumeAt, before := time.Now().Add(blockTime), epochs()
 		waitDisconnected := r.expectEvent("sender disconnected")
 		for _, n := range r.nodes {
 			r.net.Reset(host, n.Host)
@@ -58,6 +55,13 @@ func sendBlockingMessage(r *rig) {
 		waitDisconnected()
 		r.net.Heal()
 		r.t.Logf("run %d: %s is stop %d", r.run, backend.role.Name, i+1)
+		// A backend that resumed before its successor has fenced it would commit the message as handled.
+		harness.WaitFor(r.t, "the room to leave "+backend.role.Name, func() bool { return epochs() > before })
+		time.AfterFunc(time.Until(resumeAt), func() {
+			defer close(done)
+			backend.Signal(syscall.SIGCONT)
+		})
+		resumed = append(resumed, done)
 	}
 	waitLost()
 	for _, done := range resumed {
