@@ -11,6 +11,11 @@ const (
 	// smallest send buffers of the clients hold four times as much.
 	maxUnsaved  = 16 << 10
 	messageCost = 64
+	// A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two
+	// commits is latenessFactor times what ticks are late on average beyond normalLateness, up to maxSpacing.
+	normalLateness = 1500 * time.Microsecond
+	latenessFactor = 100
+	maxSpacing     = 500 * time.Millisecond
 )
 
 // commitSchedule decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O.
@@ -20,8 +25,9 @@ type commitSchedule struct {
 	// These describe the changes since the last commit started.
 	urgent    bool
 	changedAt time.Time
-	unsaved   map[clientKey]int // bytes of reliable messages, if saveEvery is set
+	unsaved   map[clientKey]int // bytes of reliable messages
 
+	lateness  time.Duration // the moving average of the room's ticks
 	startedAt time.Time
 	retryAt   time.Time // zero unless the last commit has failed
 	stalledAt time.Time // the start of the first commit since the last success, or zero
@@ -39,16 +45,14 @@ func (s *commitSchedule) due(now time.Time) time.Time {
 		return now
 	case s.saveEvery > 0:
 		return s.startedAt.Add(s.saveEvery)
+	case len(s.unsaved) > 0:
+		return s.startedAt.Add(min(latenessFactor*(s.lateness-normalLateness), maxSpacing))
 	}
 	return s.changedAt.Add(saveInterval)
 }
 
 // received records a reliable message, whose acknowledgement waits for a commit.
 func (s *commitSchedule) received(client clientKey, size int) {
-	if s.saveEvery == 0 {
-		s.urgent = true
-		return
-	}
 	if s.unsaved == nil {
 		s.unsaved = make(map[clientKey]int)
 	}
@@ -56,11 +60,17 @@ func (s *commitSchedule) received(client clientKey, size int) {
 	s.urgent = s.urgent || s.unsaved[client] >= maxUnsaved
 }
 
+// ticked records how late a tick has started.
+func (s *commitSchedule) ticked(late time.Duration) {
+	s.lateness += (min(late, maxSpacing/10) - s.lateness) / 16
+}
+
 // left records the end of a session. Nobody would resend its messages after a crash.
 func (s *commitSchedule) left(client clientKey) { s.urgent = s.urgent || s.unsaved[client] > 0 }
 
 func (s *commitSchedule) started(now time.Time) {
 	s.clear()
+	s.ticked(0) // the ticks may have stopped
 	s.startedAt = now
 	if s.stalledAt.IsZero() {
 		s.stalledAt = now
@@ -68,7 +78,10 @@ func (s *commitSchedule) started(now time.Time) {
 }
 
 // clear forgets the reasons for a commit.
-func (s *commitSchedule) clear() { s.urgent, s.changedAt, s.unsaved = false, time.Time{}, nil }
+func (s *commitSchedule) clear() {
+	s.urgent, s.changedAt = false, time.Time{}
+	clear(s.unsaved)
+}
 
 func (s *commitSchedule) failed(now time.Time) { s.retryAt = now.Add(saveInterval) }
 

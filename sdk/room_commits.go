@@ -86,7 +86,13 @@ func (c *committer) hurry() {
 	}
 }
 
-// received and left pass the events of a session to the schedule.
+// ticked, received and left pass events to the schedule.
+func (c *committer) ticked(late time.Duration) {
+	if c != nil {
+		c.schedule.ticked(late)
+	}
+}
+
 func (c *committer) received(client clientKey, size int) {
 	if c != nil {
 		c.schedule.received(client, size)

@@ -18,7 +18,7 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 		panic("sdk: the interval of Room.Every must be positive")
 	}
 	now := lease.Now()
-	t := &ticker{room: r, interval: interval, f: f, start: now, last: now}
+	t := &ticker{room: r, interval: interval, f: f, last: now, due: now.Add(interval)}
 	t.ctx, stop = context.WithCancel(r.ctx)
 	r.mu.Lock() // the first tick must find t.timer
 	defer r.mu.Unlock()
@@ -30,12 +30,12 @@ func (r *Room) Every(interval time.Duration, f func(elapsed time.Duration)) (sto
 
 // ticker is one call of Room.Every. The room's worker owns it, and has at most one of its ticks in the inbox.
 type ticker struct {
-	room        *Room
-	ctx         context.Context
-	interval    time.Duration
-	f           func(elapsed time.Duration)
-	start, last time.Time
-	timer       *time.Timer
+	room      *Room
+	ctx       context.Context
+	interval  time.Duration
+	f         func(elapsed time.Duration)
+	last, due time.Time // of the last tick and of the next
+	timer     *time.Timer
 }
 
 func (t *ticker) tick() {
@@ -47,8 +47,12 @@ func (t *ticker) tick() {
 	now := lease.Now()
 	elapsed := now.Sub(t.last)
 	t.last = now
+	r.commits.ticked(now.Sub(t.due))
 	r.notify("Every", nil, func() { t.f(elapsed) })
 	if t.ctx.Err() == nil {
-		t.timer.Reset(t.interval - lease.Now().Sub(t.start)%t.interval)
+		now = lease.Now()
+		wait := t.interval - now.Sub(t.due)%t.interval
+		t.due = now.Add(wait)
+		t.timer.Reset(wait)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,6 +122,26 @@ func TestSaveEverySpacesCommits(t *testing.T) {
 		f.until(time.Minute, `commit "a." none`)
 		say("b")
 		f.until(time.Minute+sec, `commit "a.b" none`, "acked 1 2")
+	})
+}
+
+func TestCommitsOfMessagesYieldToLateTicks(t *testing.T) {
+	alarmTest(t, BackendConfig{}, func(f *alarmFixture) {
+		f.recordTicks(10*msec, addTick)
+		var saves atomic.Int64
+		f.onSave = func(*Room) {
+			saves.Add(1)
+			time.Sleep(30 * msec) // like a backend without spare processor time
+		}
+		_, say := f.join()
+		for range 1000 {
+			say("a")
+			time.Sleep(10 * msec)
+		}
+		time.Sleep(maxSpacing + 50*msec)
+		if n := saves.Load(); n < 20 || n > 333/2 || strings.Count(f.storedContent(), "a") != 1000 {
+			t.Errorf("got %d commits in 10 s, where 333 would fit, and the content %q", n, f.storedContent())
+		}
 	})
 }
 

@@ -63,6 +63,11 @@ export class Committer {
     this.plan();
   }
 
+  /** Records how late a tick has started. @param {number} late */
+  ticked(late) {
+    this.#schedule.ticked(late);
+  }
+
   /** Records the end of a session. @param {string} client */
   left(client) {
     this.#schedule.left(client);

@@ -7,6 +7,11 @@ export const SAVE_INTERVAL_MS = 1000;
  * of the clients hold four times as much.
  */
 const MAX_UNSAVED = 16 << 10, MESSAGE_COST = 64;
+/**
+ * A backend that lacks processor time commits messages less often, so that its rooms keep their tick rate. The time between two commits
+ * is LATENESS_FACTOR times what ticks are late on average beyond NORMAL_LATENESS_MS, up to MAX_SPACING_MS.
+ */
+const NORMAL_LATENESS_MS = 1.5, LATENESS_FACTOR = 100, MAX_SPACING_MS = 500;
 
 /** Decides when a stored room starts its next commit, and when it pauses. It has no clock and no I/O. */
 export class CommitSchedule {
@@ -19,6 +24,8 @@ export class CommitSchedule {
 
   #saveEvery;
   #pauseAfter;
+  /** The moving average of how late the room's ticks are. */
+  #lateness = 0;
   #startedAt = -Infinity;
   /** @type {number | undefined} */
   #changedAt;
@@ -36,14 +43,21 @@ export class CommitSchedule {
     this.#changedAt ??= now;
     if (this.retryAt !== undefined) return this.retryAt;
     if (this.urgent) return now;
-    return this.#saveEvery ? this.#startedAt + this.#saveEvery : this.#changedAt + SAVE_INTERVAL_MS;
+    if (this.#saveEvery) return this.#startedAt + this.#saveEvery;
+    if (this.#unsaved.size) return this.#startedAt + Math.min(LATENESS_FACTOR * (this.#lateness - NORMAL_LATENESS_MS), MAX_SPACING_MS);
+    return this.#changedAt + SAVE_INTERVAL_MS;
+  }
+
+  /** Records how late a tick has started. @param {number} late */
+  ticked(late) {
+    this.#lateness += (Math.min(late, MAX_SPACING_MS / 10) - this.#lateness) / 16;
   }
 
   /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
   received(client, size) {
     const unsaved = (this.#unsaved.get(client) ?? 0) + size + MESSAGE_COST;
     this.#unsaved.set(client, unsaved);
-    this.urgent ||= !this.#saveEvery || unsaved >= MAX_UNSAVED;
+    this.urgent ||= unsaved >= MAX_UNSAVED;
   }
 
   /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
@@ -54,6 +68,7 @@ export class CommitSchedule {
   /** @param {number} now */
   started(now) {
     this.clear();
+    this.ticked(0); // the ticks may have stopped
     this.#startedAt = now;
     this.pauseAt = Math.min(this.pauseAt, now + this.#pauseAfter);
   }

@@ -219,7 +219,7 @@ export class StoredRoom {
     if (room.trace.on) await room.trace.begin("save");
     try {
       const saved = /** @type {Data} */ (await this.#router.handlers.save?.(room.api));
-      return Buffer.from(checkMessage(saved, Infinity, "the result of save"));
+      return Buffer.from(typeof saved === "string" ? saved : checkMessage(saved, Infinity, "the result of save"));
     } catch (error) {
       await room.failures.report("save", error);
       throw error;

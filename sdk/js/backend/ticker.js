@@ -46,6 +46,7 @@ export class Ticker {
     if (!room.runsHandlers || !room.tickers.has(this)) return;
     const now = performance.now(), elapsed = now - this.#last;
     this.#last = now;
+    room.commits?.ticked(now - this.#start - this.#next * this.#interval);
     await room.failures.run("every", () => this.#action(elapsed));
     this.#schedule();
   }

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { serve } from "../backend/backend.js";
 import { STATE, decodeRecord, encodeRecord } from "../backend/record.js";
+import { CommitSchedule } from "../backend/schedule.js";
 import { START, World } from "./alarms.js";
 import { App, memoryBucket, startNode, until } from "./node.js";
 
@@ -60,6 +61,20 @@ test("saveEvery spaces the commits of ticks and messages", async (t) => {
   await backend.message(() => room.data += 100);
   await pass(410);
   assert.deepEqual(world.take(), ["commit 106", "commit 113"]);
+});
+
+test("commits of messages yield to late ticks, but urgent ones do not", () => {
+  const schedule = new CommitSchedule({});
+  function spacingAfter(ticks, late) {
+    for (let i = 0; i < ticks; i++) schedule.ticked(late);
+    schedule.started(0);
+    schedule.received("ann", 10);
+    return Math.max(schedule.due(0), 0);
+  }
+  assert.deepEqual([spacingAfter(100, 1), spacingAfter(100, 20), spacingAfter(100, 1)], [0, 500, 0]);
+  spacingAfter(100, 20);
+  schedule.received("ann", 16 << 10);
+  assert.equal(schedule.due(0), 0);
 });
 
 test("invalid intervals and options are refused", async (t) => {

@@ -15,6 +15,8 @@ export declare class Committer {
     hurry(): void;
     /** Records a reliable message. @param {string} client @param {number} size */
     received(client: string, size: number): void;
+    /** Records how late a tick has started. @param {number} late */
+    ticked(late: number): void;
     /** Records the end of a session. @param {string} client */
     left(client: string): void;
     /** Schedules the next commit. One that is due goes behind the waiting tasks, so that they share it. */

@@ -16,6 +16,8 @@ export declare class CommitSchedule {
     });
     /** Returns the time of the next commit for a room that has uncommitted changes. @param {number} now */
     due(now: number): number;
+    /** Records how late a tick has started. @param {number} late */
+    ticked(late: number): void;
     /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
     received(client: string, size: number): void;
     /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
