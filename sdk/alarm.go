@@ -247,7 +247,7 @@ func (a *roomAlarm) update() {
 	if due || first {
 		r.commits.hurry()
 	}
-	if !ready || st.secure() == nil { // a handler that fails must not take earlier changes with it
+	if !ready || st.tryCheckpoint() == nil { // a handler that fails must not take earlier changes with it
 		return
 	}
 	r.trace.begin(wire.HandlerAlarm, clientKey{}, uint64(stored))
@@ -282,14 +282,15 @@ func (a *roomAlarm) run() {
 	if !ok {
 		return
 	}
-	err := r.callHandler("Alarm", nil, func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
-	if err == nil || errors.Is(err, errSurvived) || !errors.Is(err, errPanic) && r.goesOnAfter(Failure{Handler: "Alarm", Err: err}) {
+	err := a.callHandler(alarm)
+	if err == nil {
 		st.requireWrite() // the handler may have set the same time again
 		a.ranAt = st.changes
 		if r.deleting.Load() {
 			return
 		}
-		if err = st.takeCheckpoint(); !st.abandoned { // after a panic, Save would fail every run
+		err = st.takeCheckpoint()
+		if !st.abandoned { // after a panic, Save would fail every run
 			return
 		}
 	}
@@ -297,4 +298,20 @@ func (a *roomAlarm) run() {
 	st.amend().Alarm = nextTry(alarm, 1)
 	a.logFailure(alarm, 1, err)
 	r.releaseAfterPanic()
+}
+
+// callHandler returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
+func (a *roomAlarm) callHandler(alarm store.Alarm) error {
+	r := a.room
+	err := r.callHandler("Alarm", nil, func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
+	switch {
+	case err == nil, errors.Is(err, errContinued):
+		return nil
+	case errors.Is(err, errPanic):
+		return err
+	}
+	if r.callError(Failure{Handler: "Alarm", Err: err}) == Continue {
+		return nil
+	}
+	return err
 }

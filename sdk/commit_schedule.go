@@ -70,7 +70,7 @@ func (s *commitSchedule) left(client clientKey) { s.urgent = s.urgent || s.unsav
 
 func (s *commitSchedule) started(now time.Time) {
 	s.clear()
-	s.ticked(0) // the ticks may have stopped
+	s.ticked(0) // without this, the average would stay high after the ticks have stopped
 	s.startedAt = now
 	if s.stalledAt.IsZero() {
 		s.stalledAt = now

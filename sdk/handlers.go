@@ -62,8 +62,8 @@ type Handlers struct {
 	// that handler. It must use [Room.Do] to access the room's state. The backend does not recover its panics.
 	Moving func(r *Room)
 	// Error is called after a panic in a handler, in [Room.Do] or in [Room.Every], and after an error of Alarm. Its result decides
-	// whether the room goes on. It may close the failure's session. Panics and errors of NewRoom, Load and Save are only reported,
-	// except for a *CloseError, which is no failure.
+	// whether the room goes on. It may close the failure's session. For panics and errors of NewRoom, Load and Save, its result has no
+	// effect. It is not called for a *CloseError, nor for Moving, Gone or a detached handler.
 	Error func(r *Room, failure Failure) Recovery
 	// Gone is called after the room has been released or has moved to another backend, and when Backend.Run stops. It is the
 	// last handler to run for the room.

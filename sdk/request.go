@@ -109,7 +109,7 @@ func (q *request) run() {
 const handlerFailed = "the room's handler has failed"
 
 // handleOnce calls the handler, or replays the response to an earlier request with the same key. It returns false after a panic
-// that Handlers.Error has not excused.
+// unless Handlers.Error lets the room go on.
 func (q *request) handleOnce() bool {
 	r, w := q.room, &q.response
 	entry, keyed := q.keyEntry()
@@ -142,7 +142,7 @@ func (q *request) handleOnce() bool {
 		return true
 	case q.has(wire.RequestAnonymous) && undecided:
 		q.admits = true
-		r.stored.require()
+		r.stored.keepEvenIfUnwanted()
 	default:
 		r.use.admit()
 	}

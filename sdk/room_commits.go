@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -17,8 +16,6 @@ const (
 	maxRejections = 4
 	// maxCommitDelay is how long a commit that is due waits for further handlers to share it.
 	maxCommitDelay = 100 * time.Millisecond
-	// stopTimeout is how long a backend that stops waits for its rooms' last commits before it closes its tunnel.
-	stopTimeout = 2 * time.Second
 )
 
 // commit is one attempt to store a checkpoint.
@@ -51,15 +48,13 @@ type committer struct {
 	timerAt    time.Time
 	woken      chan struct{} // signaled when advance has work
 	rejections int
-	rescued    bool // the room is abandoned, and has had its last commit
-
-	stopping atomic.Bool
-	stopped  chan struct{} // closed when the backend is stopping and the room has nothing left to commit
+	finished   bool // the room has had its last commit
+	stop       finalCommit
 }
 
 func newCommitter(st *storedRoom, cfg *BackendConfig) *committer {
 	return &committer{
-		st: st, woken: make(chan struct{}, 1), stopped: make(chan struct{}),
+		st: st, woken: make(chan struct{}, 1), stop: finalCommit{done: make(chan struct{})},
 		schedule: commitSchedule{saveEvery: cfg.SaveEvery, pauseAfter: cmp.Or(cfg.PauseAfter, defaultPauseAfter)},
 	}
 }
@@ -111,21 +106,19 @@ func (c *committer) advance() {
 		return
 	}
 	if c.flight != nil && chans.IsClosed(c.flight.done) {
-		c.report(c.awaitFlight())
+		c.handleFailure(c.awaitFlight())
 	}
 	switch st := c.st; {
 	case st.abandoned:
-		c.rescue()
+		c.commitLastCheckpoint()
 	case c.flight == nil && st.uncommitted() && st.room.inPhase(phaseActive):
 		c.startIfDue()
 	}
-	if c.st.uncommitted() && !c.rescued {
+	if c.st.uncommitted() && !c.finished {
 		return
 	}
 	c.schedule.clear()
-	if c.stopping.Load() && !chans.IsClosed(c.stopped) {
-		close(c.stopped)
-	}
+	c.stop.confirm()
 }
 
 // advancePaused is advance for a room without a lease, which calls Handlers.Save only for what waits. The result is signaled when the
@@ -134,21 +127,21 @@ func (c *committer) advancePaused() <-chan struct{} {
 	if c == nil {
 		return nil
 	}
-	if len(c.waiters) > 0 || c.stopping.Load() {
+	if len(c.waiters) > 0 || c.stop.asked.Load() {
 		c.advance()
 	}
 	return c.woken
 }
 
 func (c *committer) startIfDue() {
-	if c.stopping.Load() {
+	if c.stop.asked.Load() {
 		c.hurry()
 	}
 	now := lease.Now()
 	switch due := c.schedule.due(now); {
 	case !due.After(now):
 		if err := c.start(); err != nil {
-			c.report(err)
+			c.handleFailure(err)
 			c.wake() // to schedule the retry
 		}
 	case c.timer == nil:
@@ -180,7 +173,8 @@ func (c *committer) launch() {
 	next.waiters, next.done = c.waiters[:c.countWaiters(next.change)], make(chan struct{})
 	c.flight = next
 	c.st.room.b.wg.Go(func() {
-		if next.err = c.write(next); next.err == nil {
+		next.err = c.write(next)
+		if next.err == nil {
 			finishAll(next.waiters, true) // the worker may be in a long handler
 		}
 		close(next.done)
@@ -225,7 +219,7 @@ func (c *committer) succeed(last *commit) {
 	finishAll(c.takeWaiters(c.countWaiters(last.change)), true)
 }
 
-// countWaiters returns how many waiters need no later change than the given one.
+// countWaiters returns how many of the oldest waiters a commit of the given change confirms.
 func (c *committer) countWaiters(change uint64) (n int) {
 	for n < len(c.waiters) && c.waiters[n].change <= change {
 		n++
@@ -245,8 +239,8 @@ func finishAll(waiters []waiter, saved bool) {
 	}
 }
 
-// report logs the error of a commit that no caller waits for, and releases a room that can never commit again.
-func (c *committer) report(err error) {
+// handleFailure logs the error of a commit that no caller waits for, and releases a room that can never commit again.
+func (c *committer) handleFailure(err error) {
 	st, r := c.st, c.st.room
 	switch _, rejected := errors.AsType[bucketError](err); {
 	case err == nil, r.inPhase(phaseGone): // saveLast tries again
@@ -266,17 +260,17 @@ func (c *committer) report(err error) {
 	}
 }
 
-// rescue tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails.
-func (c *committer) rescue() {
+// commitLastCheckpoint tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails.
+func (c *committer) commitLastCheckpoint() {
 	st := c.st
 	_ = c.awaitFlight() // the checkpoint includes that commit's changes
-	if !c.rescued && st.writer.fenced == nil && (st.amended || st.latest.change > st.saved) {
+	if !c.finished && st.writer.fenced == nil && (st.amended || st.latest.change > st.saved) {
 		c.launch()
 		if err := c.awaitFlight(); err != nil {
 			st.log.Warn("cannot save a room as it was before its handler failed", "room", st.room.id, "err", err)
 		}
 	}
-	c.rescued = true
+	c.finished = true
 	finishAll(c.takeWaiters(len(c.waiters)), false)
 }
 
@@ -285,10 +279,10 @@ func (c *committer) save() error {
 	if c == nil {
 		return nil
 	}
-	c.report(c.awaitFlight())
+	c.handleFailure(c.awaitFlight())
 	switch st := c.st; {
 	case st.abandoned:
-		c.rescue()
+		c.commitLastCheckpoint()
 		return errAbandoned
 	case !st.uncommitted():
 		return nil
@@ -308,7 +302,8 @@ func (c *committer) saveWithRetries() {
 		if err == nil || errors.Is(err, errAbandoned) {
 			return
 		}
-		if c.report(err); !c.st.abandoned && !c.st.room.inPhase(phaseGone) {
+		c.handleFailure(err)
+		if !c.st.abandoned && !c.st.room.inPhase(phaseGone) {
 			time.Sleep(saveInterval)
 		}
 	}
@@ -325,7 +320,7 @@ func (c *committer) saveLast() {
 func (c *committer) close() {
 	if c != nil {
 		_ = c.awaitFlight() // of a room that was never accepted
-		c.rescued = true
+		c.finished = true
 		stopTimer(c.timer)
 		finishAll(c.takeWaiters(len(c.waiters)), false)
 	}
@@ -340,33 +335,10 @@ func (c *committer) pauseIfStalled(now time.Time) bool {
 	if c.flight == nil || !chans.IsClosed(c.flight.done) {
 		st.log.Warn("pausing a room until the store has taken its commit", "room", st.room.id)
 	}
-	c.report(c.awaitFlight())
+	c.handleFailure(c.awaitFlight())
 	for !c.schedule.retryAt.IsZero() && !st.abandoned && st.room.inPhase(phaseActive) {
 		time.Sleep(c.schedule.retryAt.Sub(lease.Now()))
-		c.report(c.save())
+		c.handleFailure(c.save())
 	}
 	return true
-}
-
-// commitRooms makes all stored rooms commit for the backend's stop. The result waits for them.
-func (b *Backend) commitRooms() (wait func()) {
-	var rooms []*Room
-	for _, r := range b.allRooms() {
-		if r.stored != nil && r.inPhase(phaseActive) {
-			rooms = append(rooms, r)
-			r.commits.stopping.Store(true)
-			r.commits.wake()
-		}
-	}
-	timeout := time.After(stopTimeout)
-	return func() {
-		for _, r := range rooms {
-			select {
-			case <-r.commits.stopped:
-			case <-r.finished:
-			case <-timeout:
-				return
-			}
-		}
-	}
 }

@@ -109,9 +109,9 @@ func (r *Room) prepare(next *event) {
 	case r.stored == nil:
 		return
 	case next.kind == evRequest && next.request.hasKey():
-		next.request.before = r.stored.secure()
+		next.request.before = r.stored.tryCheckpoint()
 	case r.stored.checkpointDue:
-		r.stored.secure()
+		r.stored.tryCheckpoint()
 	default:
 		return
 	}
@@ -263,7 +263,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		return errLeft
 	}
 	r.use.unborn = !loading && r.stored.content() == nil
-	err := r.callVital(handlerName, func() error {
+	err := r.callWithoutRecovery(handlerName, func() error {
 		switch {
 		case loading && h.Load != nil:
 			return h.Load(r)
@@ -376,7 +376,7 @@ func (r *Room) callGone() {
 
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
-	err = r.callVital("Save", func() (err error) { content, err = r.b.handlers.Save(r); return err })
+	err = r.callWithoutRecovery(handlerSave, func() (err error) { content, err = r.b.handlers.Save(r); return err })
 	return content, err
 }
 

@@ -31,9 +31,12 @@ const (
 	Continue
 )
 
+// These are values of Failure.Handler on which the SDK's own behaviour depends.
+const handlerEvery, handlerSave = "Every", "Save"
+
 var (
-	errPanic    = errors.New("handler panicked")
-	errSurvived = errors.New("the function has panicked, and the room goes on")
+	errPanic     = errors.New("handler panicked")
+	errContinued = errors.New("the function has panicked, and the room goes on")
 )
 
 // caughtPanic is the value and the stack trace of a panic.
@@ -55,31 +58,31 @@ func (r *Room) catch(name string, handler func()) (p *caughtPanic) {
 	return nil
 }
 
-// callHandler runs a handler and returns its error. After a panic, it returns errSurvived if the room goes on. Otherwise it returns
+// callHandler runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
 // errPanic, and the caller must give up the room.
 func (r *Room) callHandler(name string, s *Session, handler func() error) (err error) {
 	p := r.catch(name, func() { err = handler() })
 	switch {
 	case p == nil:
 		return err
-	case r.goesOnAfter(p.failure(name, s)):
-		return errSurvived
+	case r.callError(p.failure(name, s)) == Continue:
+		return errContinued
 	}
 	p.log(r, name)
 	r.stored.abandon()
 	return errPanic
 }
 
-// callVital is callHandler for a handler whose failure Handlers.Error cannot excuse.
-func (r *Room) callVital(name string, handler func() error) (err error) {
+// callWithoutRecovery is callHandler for a handler after whose failure the room cannot go on.
+func (r *Room) callWithoutRecovery(name string, handler func() error) (err error) {
 	if p := r.catch(name, func() { err = handler() }); p != nil {
 		p.log(r, name)
 		r.stored.abandon()
-		r.goesOnAfter(p.failure(name, nil))
+		r.callError(p.failure(name, nil))
 		return errPanic
 	}
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
-		r.goesOnAfter(Failure{Handler: name, Err: err})
+		r.callError(Failure{Handler: name, Err: err})
 	}
 	return err
 }
@@ -91,16 +94,20 @@ func (r *Room) notify(name string, s *Session, handler func()) {
 	}
 }
 
-// goesOnAfter asks Handlers.Error. It waits for the lease without Room.awaitLease, which could commit what the handler has left.
-func (r *Room) goesOnAfter(f Failure) bool {
+// callError calls Handlers.Error. It waits for the lease without Room.awaitLease, which could commit what the handler has left.
+func (r *Room) callError(f Failure) Recovery {
 	if r.b.handlers.Error == nil || !r.b.lease.Wait(r.ctx.Done()) || r.inPhase(phaseGone) {
-		return false
+		return Reload
+	}
+	if f.Handler == "Message" {
+		f.Session.holdClose()
 	}
 	recovery := Reload
+	// The call counts as a use of the room only if the failed handler does.
 	if p := r.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) }); p != nil {
 		p.log(r, "Error")
 	}
-	return recovery == Continue
+	return recovery
 }
 
 // releaseAfterPanic releases the room, because its state may be inconsistent.

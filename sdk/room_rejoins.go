@@ -41,7 +41,8 @@ func (j *rejoins) expect(stored store.State) {
 
 // start is called when the room is accepted.
 func (j *rejoins) start(loaded bool) {
-	if j.done = !loaded || j.room.b.handlers.Rejoined == nil; j.done {
+	j.done = !loaded || j.room.b.handlers.Rejoined == nil
+	if j.done {
 		return
 	}
 	j.timer = time.AfterFunc(j.room.b.cfg.RejoinWait, j.post)

@@ -52,12 +52,12 @@ type storedRoom struct {
 	keys          []store.Request // the keyed requests up to the last commit that has started
 	newKeys       []store.Request // the later ones
 
-	required  bool // the store gets a first commit even if the room has admitted no one
-	abandoned bool // a handler has failed or the room was fenced, so the content must never be saved again
-	amended   bool // latest records the failure of a handler
-	deleted   bool
-	skipDelay bool      // the room's next backend will not fail in the same way
-	writtenAt time.Time // time of the last commit that counts as a use of the room
+	keepsUnwanted bool // the store gets a first commit even if the room has admitted no one
+	abandoned     bool // a handler has failed or the room was fenced, so the content must never be saved again
+	amended       bool // latest records the failure of a handler
+	deleted       bool
+	skipDelay     bool      // the room's next backend will not fail in the same way
+	writtenAt     time.Time // time of the last commit that counts as a use of the room
 
 	unsavedDo atomic.Bool // Room.Do has run since the last write; detached handlers read it
 }
@@ -103,11 +103,13 @@ func (st *storedRoom) requireWrite() {
 	st.requiredAt = st.changes
 }
 
+// handlerRan records a handler. Ticks and their commits would never let a room become idle, so they are no use of it.
 func (st *storedRoom) handlerRan(name string) {
 	if st == nil {
 		return
 	}
-	if st.changes++; name != "Every" && name != "Save" {
+	st.changes++
+	if name != handlerEvery && name != handlerSave {
 		st.usedAt = st.changes
 	}
 }
@@ -128,10 +130,10 @@ func (st *storedRoom) abandon() {
 	}
 }
 
-// require makes the next commit write the room, even if the room has admitted no one.
-func (st *storedRoom) require() {
+// keepEvenIfUnwanted makes the next commit write the room, even if the room has admitted no one.
+func (st *storedRoom) keepEvenIfUnwanted() {
 	if st != nil {
-		st.required = true
+		st.keepsUnwanted = true
 	}
 }
 
@@ -146,7 +148,9 @@ func (st *storedRoom) open(ctx context.Context, loading bool) error {
 	} else if err != nil {
 		return st.failStart(err)
 	}
-	st.committed, st.latest.state, st.keys, st.hasState = state, state, state.Requests, state.Content != nil
+	st.committed, st.hasState = state, state.Content != nil
+	st.latest.state = state
+	st.keys = state.Requests
 	st.handled.restore(state.Handled)
 	return nil
 }
@@ -182,8 +186,8 @@ func (st *storedRoom) takeCheckpoint() error {
 	return nil
 }
 
-// secure takes a checkpoint ahead of a handler, and returns it. It returns nil if that fails, and the next commit reports why.
-func (st *storedRoom) secure() *store.State {
+// tryCheckpoint takes a checkpoint ahead of a handler, and returns it. It returns nil if that fails, and the next commit reports why.
+func (st *storedRoom) tryCheckpoint() *store.State {
 	if st.abandoned || !st.room.inPhase(phaseActive) {
 		return nil
 	}
@@ -196,7 +200,7 @@ func (st *storedRoom) secure() *store.State {
 	return nil
 }
 
-// isUnchangedSince compares the room with a result of secure. It returns false if it cannot tell.
+// isUnchangedSince compares the room with a result of tryCheckpoint. It returns false if it cannot tell.
 func (st *storedRoom) isUnchangedSince(before *store.State) bool {
 	r := st.room
 	if before == nil || r.deleting.Load() {
@@ -212,7 +216,9 @@ func (st *storedRoom) isUnchangedSince(before *store.State) bool {
 // nextCommit returns the commit of the newest checkpoint. After a failure, the store may have any earlier one.
 func (st *storedRoom) nextCommit(afterFailure bool) *commit {
 	if n := st.latest.newKeys; n > 0 {
-		st.keys, st.newKeys, st.latest.newKeys = addKeys(st.keys, st.newKeys[:n]), st.newKeys[n:], 0
+		st.keys = addKeys(st.keys, st.newKeys[:n])
+		st.newKeys = st.newKeys[n:]
+		st.latest.newKeys = 0
 	}
 	c := &commit{state: st.latest.state, change: st.latest.change}
 	c.state.Requests = st.keys
@@ -220,7 +226,7 @@ func (st *storedRoom) nextCommit(afterFailure bool) *commit {
 	if st.hasState {
 		c.writes = afterFailure || st.requiredAt > st.saved || !sameRoom(&c.state, &st.committed)
 	} else {
-		c.writes = st.required || !st.room.use.unwanted.Load()
+		c.writes = st.keepsUnwanted || !st.room.use.unwanted.Load()
 	}
 	return c
 }

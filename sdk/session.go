@@ -34,6 +34,7 @@ type Session struct {
 	ending   tunnel.Ending // from the node's last Close frame
 	resumed  bool          // the client was reconnecting when it opened this session
 	lost     lostMessages
+	held     heldClose
 
 	// Owned by the tunnel's reader.
 	newestChannel *inboundChannel // head of the list of open channels, linked by prev
@@ -87,6 +88,7 @@ func (r *Room) bindSession(att *attachment, o *tunnel.Session) (s *Session) {
 	// Ignore a late Open from the client's previous node, unless all other channels have closed.
 	if s.att != att || o.Next >= s.firstSeq || s.newestChannel == nil {
 		s.att, s.conn, s.channel, s.firstSeq = att, o.Conn, o.Channel, o.Next
+		s.roundTrip.Store(0)
 	}
 	if r.uplinkAtt == att {
 		if len(s.channels) > maxChannels {
@@ -256,18 +258,25 @@ func (s *Session) sendLocked(data []byte, unreliable bool) {
 }
 
 // Close disconnects the client with the given code and reason. The reason is limited to 123 bytes. Messages already sent to
-// the session are delivered first, and later messages from it are dropped. Leave is called if the session had joined.
+// the session are delivered first, and later messages from it are dropped. Leave is called if the session had joined. In
+// Handlers.Error, the sender of a failed message first gets its acknowledgement.
 //
 // Close returns [ErrGone] if the session is already closed, and [ErrDetached] until it has resumed after a broken tunnel.
 func (s *Session) Close(code wire.Code, reason string) error {
+	s.room.mu.Lock()
+	defer s.room.mu.Unlock()
+	return s.closeLocked(code, reason)
+}
+
+func (s *Session) closeLocked(code wire.Code, reason string) error {
 	r := s.room
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	switch {
 	case s.left || s.kicked:
 		return ErrGone
 	case r.att == nil || s.att != r.att && s.att != nil:
 		return ErrDetached
+	case s.held.take(code, reason):
+		return nil
 	}
 	end := event{kind: evClose, att: r.att, session: s, channel: s.channel}
 	if s.closeChannels(code, reason); s.joined { // otherwise Join runs again for a returning client

@@ -13,7 +13,7 @@ import (
 
 // isCurrent reports whether an event from att still concerns the session. The caller holds s.room.mu.
 func (s *Session) isCurrent(att *attachment) bool {
-	return s.room.phase == phaseActive && s.room.att == att && !s.left && !s.kicked
+	return s.room.phase == phaseActive && s.room.att == att && !s.left && !s.kicked && s.held.close == nil
 }
 
 // awaitTurn is like Room.awaitLease, and reports whether a handler may start for an event from att.
@@ -103,7 +103,7 @@ func (s *Session) reject(err error) {
 	case errors.Is(err, errPanic):
 		_ = s.Close(wire.CodeInternal, "") // keep this client from triggering the same panic on the next backend
 		s.room.releaseAfterPanic()
-	case errors.Is(err, errSurvived):
+	case errors.Is(err, errContinued):
 		_ = s.Close(wire.CodeInternal, "")
 	default:
 		_ = s.Close(closeStatus(err, wire.CodePolicy, err.Error()))
@@ -125,14 +125,15 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	current := s.isCurrent(e.att) && s.joined
 	r.mu.Unlock()
 	reliable := e.kind == evData
-	failed := false
+	var err error
 	if current && (e.seq > s.lastHandled || !reliable) {
 		if r.stored.admit(s.client, e.seq) && !skipped {
-			failed = errors.Is(s.callMessage(payload), errPanic)
+			err = s.callMessage(payload)
 		}
 		// Mark the message as handled even after a panic, because a resend would panic again.
 		s.lastHandled = max(s.lastHandled, e.seq)
 	}
+	failed := errors.Is(err, errPanic)
 	if failed {
 		r.stored.recordFailure(s.client, e.seq)
 	}
@@ -148,6 +149,9 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 	if reliable {
 		r.returnCredit(e.att, len(payload))
+	}
+	if err != nil {
+		s.closeAfterAck()
 	}
 	if failed {
 		r.sendAcks()

@@ -41,7 +41,8 @@ func (c *cleaner) Delete(_ context.Context, folder, name string) error {
 func (c *cleaner) await(n int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.start(); len(c.files) > n; {
+	c.start()
+	for len(c.files) > n {
 		if !c.running {
 			return c.err
 		}
@@ -64,14 +65,17 @@ func (c *cleaner) start() {
 func (c *cleaner) run() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.err = nil; c.err == nil && len(c.files) > 0; c.changed.Broadcast() {
+	c.err = nil
+	for c.err == nil && len(c.files) > 0 {
 		file := c.files[0]
 		c.mu.Unlock()
 		err := c.deleteNow(file)
 		c.mu.Lock()
-		if c.err = err; err == nil {
+		c.err = err
+		if err == nil {
 			c.files = c.files[1:]
 		}
+		c.changed.Broadcast()
 	}
 	c.running = false
 }

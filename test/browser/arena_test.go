@@ -222,7 +222,7 @@ func checkDroppedPlayer(t *testing.T, ann, bob *arenaWindow, proxy *faultnet.TCP
 // checkBadMessage lets Bob send nonsense. A reload of the room would give Ann's page the event `moved` or `gap`.
 func checkBadMessage(t *testing.T, ann, bob *arenaWindow) {
 	ann.WaitUntil(`["moved", "gap"].map((event) => room.on(event, () => seen.statuses.push(event)))`)
-	bob.WaitUntil(`room.on("lost", () => {}), room.send("north")`) // without a listener, the client warns of the unacknowledged message
+	bob.WaitUntil(`room.send("north"), true`)
 	bob.WaitUntil(`seen.statuses.at(-1) === "closed 4601"`)
 	ann.WaitUntil(`!player("Bob")`)
 	chase(t, ann)

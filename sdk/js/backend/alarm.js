@@ -68,6 +68,7 @@ export class RoomAlarm {
     if (stored.closed) return this.#router.log.warn(`trunkline: room ${api.id} has left, so setAlarm has no effect; call it in a handler or in room.do`);
     this.current = time ? { time, retries: 0 } : undefined;
     stored.markChanged();
+    if (time && !this.#room.reminder.asked) this.#room.commits?.hurry(); // only that commit makes the cluster load the room after a crash
     this.schedule();
   }
 
@@ -107,7 +108,7 @@ export class RoomAlarm {
     }
     if (!stored || this.#left > 0) return this.schedule();
     room.commits?.hurry(); // each commit restarts the timer
-    if (!this.#ready || !await stored.secure()) return; // a failure of the handler must not lose earlier changes
+    if (!this.#ready || !await stored.tryCheckpoint()) return; // a failure of the handler must not lose earlier changes
     await room.trace.begin("alarm", { index: stored.committed.alarm?.time });
     await room.awaitLease();
     if (this.#left > 0) return this.schedule();

@@ -89,7 +89,7 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>) => unknown} [save] returns the room's content for `store`. Without `store`, it runs only before a
  *   move on command, and must store the content itself. If it throws, the room does not move
  * @property {(room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>} [error] gets what another handler, `room.do` or
- *   `room.every` has thrown. Exceptions of `create`, `load` and `save` are only reported
+ *   `room.every` has thrown. For `create`, `load` and `save`, its result has no effect. It is not called for `release` or a response's body
  * @property {(room: Room<R, S>) => unknown} [release] frees the room's resources. Another backend may already have the room
  */
 

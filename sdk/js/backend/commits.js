@@ -35,7 +35,7 @@ export class Committer {
   #timer;
   #rejections = 0;
   /** Whether the room is abandoned, and has had its last commit. */
-  #rescued = false;
+  #finished = false;
 
   /** @param {RoomState} room @param {StoredRoom} stored @param {Router} router */
   constructor(room, stored, router) {
@@ -109,14 +109,14 @@ export class Committer {
     await this.#flight?.catch(ignore);
     while (this.#schedule.retryAt !== undefined && this.#running) {
       await sleep(Math.max(this.#schedule.retryAt - performance.now(), 0));
-      await this.save().catch((error) => this.#report(error));
+      await this.save().catch((error) => this.#handleFailure(error));
     }
   }
 
   /** Begins to commit the room as it is now. No commit may be in flight. */
   async start() {
     await this.#takeCheckpoint();
-    this.#launch()?.catch((error) => this.#report(error));
+    this.#launch()?.catch((error) => this.#handleFailure(error));
   }
 
   /** Makes one attempt to commit the room's changes or its deletion. */
@@ -136,7 +136,7 @@ export class Committer {
       try {
         return await this.save();
       } catch (error) {
-        this.#report(error);
+        this.#handleFailure(error);
         if (mayCommit()) await sleep(SAVE_INTERVAL_MS);
       }
     }
@@ -149,7 +149,7 @@ export class Committer {
     stored.closed = true;
     await this.saveWithRetries(); // commits only if a timer has changed the alarm or deleted the room meanwhile
     if (!stored.abandoned) return;
-    await this.#rescue();
+    await this.#commitLastCheckpoint();
     const opens = stored.writer.opensSinceCommit;
     const delay = !stored.skipsBackoff && opens > 1 ? Math.min(SAVE_INTERVAL_MS * 2 ** (opens - 2), MAX_RELEASE_DELAY_MS) : 0;
     const mustWait = () => this.#room.phase !== "gone" && !this.#router.stopping;
@@ -161,7 +161,7 @@ export class Committer {
     this.#stored.closed = true;
     this.#stopTimer();
     await this.#flight?.catch(ignore);
-    if (this.#stored.abandoned) await this.#rescue();
+    if (this.#stored.abandoned) await this.#commitLastCheckpoint();
     else await this.save().catch((error) => this.#warn("cannot save the last changes of", error));
     if (this.#router.stopping) await this.#stored.writer.cleaner.drain().catch(ignore); // the process may be about to exit
   }
@@ -194,7 +194,7 @@ export class Committer {
     try {
       if (this.#mayStart && this.#schedule.due(now) <= now) await this.start();
     } catch (error) {
-      this.#report(error);
+      this.#handleFailure(error);
     } finally {
       this.#queued = undefined;
       this.plan();
@@ -209,11 +209,15 @@ export class Committer {
   /** Begins to commit the newest checkpoint. It returns the commit in flight, unless the store needs no change. */
   #launch() {
     const commit = this.#stored.nextCommit(this.#schedule.retryAt !== undefined);
-    if (!commit.writes) return void this.#succeed(commit);
-    return this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
+    if (!commit.writes) {
+      this.#succeed(commit);
+      return undefined;
+    }
+    this.#flight = this.#write(commit).then(() => this.#succeed(commit), (error) => this.#fail(error)).finally(() => {
       this.#flight = undefined;
       this.plan();
     });
+    return this.#flight;
   }
 
   /** @param {Commit} commit */
@@ -239,7 +243,7 @@ export class Committer {
   }
 
   /** Logs the error of a commit that no caller waits for, and releases a room that can never commit again. @param {unknown} error */
-  #report(error) {
+  #handleFailure(error) {
     const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
     if (phase === "gone") return; // `saveLast` follows
     this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
@@ -250,12 +254,12 @@ export class Committer {
   }
 
   /** Tries once to commit the last checkpoint of an abandoned room. Whatever still waits then fails. */
-  async #rescue() {
+  async #commitLastCheckpoint() {
     await this.#flight?.catch(ignore); // the checkpoint includes that commit's changes
-    if (!this.#rescued && !this.#stored.writer.fenced && this.#stored.checkpointUnsaved) {
+    if (!this.#finished && !this.#stored.writer.fenced && this.#stored.checkpointUnsaved) {
       await this.#launch()?.catch((error) => this.#warn("cannot save the state before a failed handler of", error));
     }
-    this.#rescued = true;
+    this.#finished = true;
     while (this.#waiters.length) this.#waiters.shift()?.finish(false);
   }
 

@@ -8,6 +8,8 @@ import { Channel, SessionState } from "./session.js";
 /** @import { RoomState } from "./room.js" */
 /** @import { Router } from "./router.js" */
 
+/** @typedef {{ session: SessionState, close?: CloseError }} FailedMessage `close` waits, so that the sender first gets its acknowledgement */
+
 /** The inbox length at which a room drops unreliable messages, and skips sessions that closed before joining. */
 const BACKLOG = 1024;
 const MAX_UNRELIABLE_BYTES = 64 << 10;
@@ -43,6 +45,8 @@ export class RoomMembers {
   #lastBroadcast = 0;
   /** @type {SessionState | undefined} */
   #joining;
+  /** It is set while the handler `error` runs for a message. @type {FailedMessage | undefined} */
+  #failure;
   /** Sessions that have not resumed since the tunnel broke. @type {Set<SessionState>} */
   #suspended = new Set();
   /** Closes that the node has not confirmed, by session key. A resuming client is closed again. @type {Map<string, CloseError>} */
@@ -150,29 +154,42 @@ export class RoomMembers {
 
   /** Calls `message`, except for a duplicate. @param {Channel} channel @param {Buffer} message @param {number} [seq] omitted if unreliable */
   async #handleMessage(channel, message, seq) {
-    const { session } = channel, { trace, stored, failures } = this.#room;
+    const { session } = channel, { trace, stored } = this.#room;
     const skipped = trace.skips(session.key, seq);
     if (trace.on && !skipped) await trace.begin("message", { ...splitSessionKey(session.key), index: seq });
     if (!this.#isCurrent(channel) || !session.joined) return;
     const isNew = (stored ? stored.admit(session, seq) : !seq || seq > session.lastHandled) && !skipped;
     if (seq && !isNew && (skipped || stored?.hasFailed(session, seq))) session.reportLost(seq);
-    let closeError;
-    try {
-      if (isNew) await this.#router.handlers.message?.(this.#room.api, session.api, message);
-    } catch (error) {
-      if (error instanceof CloseError) closeError = error;
-      else if (!await failures.recover("message", error, session.api) && seq) {
-        session.reportLost(seq);
-        stored?.recordFailure(session, seq);
-      }
-    }
+    const closeError = isNew ? await this.#callMessage(session, message, seq) : undefined;
     if (seq) this.#acknowledge(session, seq, message.length); // even after an exception, because a resend would throw again
     if (closeError) this.#refuse(session, closeError);
   }
 
+  /** Returns the close that the handler has thrown, or that `error` has asked for. @param {SessionState} session @param {Buffer} message @param {number} [seq] */
+  async #callMessage(session, message, seq) {
+    const { api, stored, failures } = this.#room;
+    try {
+      await this.#router.handlers.message?.(api, session.api, message);
+      return undefined;
+    } catch (error) {
+      if (error instanceof CloseError) return error;
+      /** @type {FailedMessage} */
+      const failure = { session };
+      this.#failure = failure;
+      const goesOn = await failures.recover("message", error, session.api);
+      this.#failure = undefined;
+      if (seq && !goesOn) {
+        session.reportLost(seq);
+        stored?.recordFailure(session, seq);
+      }
+      return failure.close;
+    }
+  }
+
   /** Counts a message as handled. A stored room acknowledges it after its commit. @param {SessionState} session @param {number} seq @param {number} size */
   #acknowledge(session, seq, size) {
-    const { commits } = this.#room, last = session.lastHandled = Math.max(session.lastHandled, seq);
+    const { commits } = this.#room, last = Math.max(session.lastHandled, seq);
+    session.lastHandled = last;
     if (!commits) return session.scheduleAck();
     commits.received(session.key, size);
     commits.after((saved) => {
@@ -220,6 +237,10 @@ export class RoomMembers {
   /** @param {SessionState} session @param {CloseError} error */
   closeSession(session, error) {
     if (session.closed || this.#room.phase === "gone") return;
+    if (this.#failure?.session === session) {
+      this.#failure.close ??= error;
+      return;
+    }
     session.closed = true;
     if (session.channels.length || session.joined || this.#suspended.has(session)) this.#rememberClose(session, error);
     for (const channel of session.channels) {

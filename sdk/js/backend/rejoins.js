@@ -48,7 +48,9 @@ export class Rejoins {
 
   /** Call it after a session's `join`. @param {SessionState} session */
   joined(session) {
-    if (this.#missing?.size && this.#missing.delete(playerOf(session)) && !this.#missing.size) this.#queueFinish();
+    if (!this.#missing?.size) return;
+    this.#missing.delete(playerOf(session));
+    if (!this.#missing.size) this.#queueFinish();
   }
 
   /** Call it when a session has connected or disconnected. */
@@ -60,7 +62,10 @@ export class Rejoins {
   connected() {
     if (!this.#router.handlers.rejoined || !this.#missing && !this.#done) return undefined;
     const players = new Set(this.#missing);
-    for (const session of this.#room.members.present.values()) if (session.connected) players.add(session.player ??= playerOf(session));
+    for (const session of this.#room.members.present.values()) {
+      session.player ??= playerOf(session);
+      if (session.connected) players.add(session.player);
+    }
     return [...players].sort();
   }
 

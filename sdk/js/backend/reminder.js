@@ -35,9 +35,14 @@ export class Reminder {
     this.#log = log;
   }
 
+  /** Whether the room has needed a reminder since it was loaded. */
+  get asked() {
+    return this.#state !== "unused";
+  }
+
   /** Whether the cluster may have a reminder. */
   get exists() {
-    return this.woken || this.#state !== "unused";
+    return this.woken || this.asked;
   }
 
   /** Whether the store has an alarm for which the cluster may never load the room again. */

@@ -177,7 +177,7 @@ export class RoomRequests {
   }
 
   /**
-   * Calls the handler, except for a duplicate. It returns undefined after an exception that the handler `error` has not excused.
+   * Calls the handler, except for a duplicate. It returns undefined after an exception, unless the handler `error` lets the room go on.
    * @param {Exchange} exchange @param {Caller} caller
    */
   async #respond(exchange, caller) {
@@ -219,7 +219,7 @@ export class RoomRequests {
     }
   }
 
-  /** Reports whether the handler `error` excuses an exception. @param {Exchange} exchange @param {unknown} error */
+  /** Reports whether the handler `error` lets the room go on after an exception. @param {Exchange} exchange @param {unknown} error */
   async #recover(exchange, error) {
     const { stored, failures } = this.#room;
     if (stored) { // the handler may have stopped between two changes

@@ -60,7 +60,8 @@ export class RoomWriter {
   /** @param {(writer: Writer) => Promise<void>} change */
   async #write(change) {
     try {
-      await change(this.#writer ??= await this.#createFolder());
+      this.#writer ??= await this.#createFolder();
+      await change(this.#writer);
     } catch (error) {
       this.fenced ||= error instanceof FencedError;
       throw error;

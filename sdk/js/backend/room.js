@@ -131,7 +131,7 @@ export class RoomState {
     for (let task; (task = this.#inbox.shift());) {
       if (this.uplink.congested) await this.uplink.drained();
       if (this.commits?.behind) await this.commits.catchUp();
-      if (this.stored?.checkpointDue || this.requests.isKeyed(task)) this.requests.before = await this.stored?.secure();
+      if (this.stored?.checkpointDue || this.requests.isKeyed(task)) this.requests.before = await this.stored?.tryCheckpoint();
       while (this.paused) await this.awaitLease();
       await task();
       this.trace.end();
@@ -163,11 +163,11 @@ export class RoomState {
   async #save() {
     if (this.commits) return this.commits.save();
     if (this.trace.on) await this.trace.begin("save");
-    await this.#callVital("save", () => this.#router.handlers.save?.(this.api));
+    await this.#callWithoutRecovery("save", () => this.#router.handlers.save?.(this.api));
   }
 
   /** Runs a handler whose exceptions the handler `error` only gets to see. @param {"create" | "load" | "save"} handler @param {Task} call */
-  async #callVital(handler, call) {
+  async #callWithoutRecovery(handler, call) {
     try {
       await call();
     } catch (error) {
@@ -190,7 +190,7 @@ export class RoomState {
         if (this.trace.on) await this.trace.begin(handler);
         if (await this.awaitLease() !== "loading") return;
         this.#unborn = handler === "create" && !this.api.saved;
-        await this.#callVital(handler, call);
+        await this.#callWithoutRecovery(handler, call);
         this.trace.end();
         this.#initialized = true;
         if (await this.awaitLease() !== "loading") return;

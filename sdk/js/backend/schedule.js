@@ -68,7 +68,7 @@ export class CommitSchedule {
   /** @param {number} now */
   started(now) {
     this.clear();
-    this.ticked(0); // the ticks may have stopped
+    this.ticked(0); // without this, the average would stay high after the ticks have stopped
     this.#startedAt = now;
     this.pauseAt = Math.min(this.pauseAt, now + this.#pauseAfter);
   }

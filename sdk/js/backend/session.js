@@ -31,7 +31,7 @@ export class SessionState {
   hasMessages = false;
   joined = false;
   connected = false;
-  /** Whether a message has thrown a CloseError, and the close waits for a commit. */
+  /** Whether a close waits for the commit of the session's last message. */
   refused = false;
   closed = false;
   /** The session's entry in the list of connected players, once that is needed. @type {string | undefined} */
@@ -98,6 +98,7 @@ export class SessionState {
   /** @param {Channel} channel */
   #useChannel(channel) {
     this.channel = channel;
+    this.rtt = 0;
     this.connection = channel.connection;
   }
 }

@@ -47,7 +47,7 @@ export class StoredRoom {
   checkpointDue = false;
   /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
   abandoned = false;
-  /** Whether the room's next backend will not fail in the same way: nothing repeats a request, and a skipped commit counts as progress. */
+  /** Whether the room's next backend will not fail in the same way: the failure was a request's, or `save` has succeeded here. */
   skipsBackoff = false;
   /** Whether the room's last commit has begun, so that no later change is stored. */
   closed = false;
@@ -128,7 +128,7 @@ export class StoredRoom {
     if (this.abandoned) return;
     this.abandoned = true;
     this.changes++;
-    if (this.#keysAt > this.#latest.change) this.#latest = this.#started; // `keyed` is ahead of the checkpoint
+    if (this.#keysAt > this.#latest.change) this.#latest = this.#started; // `keyed` has keys that the checkpoint's content lacks
   }
 
   /** Records a message for the next commit, and reports whether its handler should run. @param {SessionState} session @param {number} [seq] */
@@ -183,13 +183,13 @@ export class StoredRoom {
   }
 
   /** Takes a checkpoint ahead of a handler, and returns it. It returns undefined if that fails, and the next commit reports why. */
-  async secure() {
+  async tryCheckpoint() {
     this.checkpointDue = false;
     if (await this.#room.awaitLease() !== "active" || this.abandoned) return;
     return this.takeCheckpoint().then(() => this.#latest.state, () => undefined);
   }
 
-  /** Compares the room with a result of `secure`. It returns false if it cannot tell. @param {State | undefined} before */
+  /** Compares the room with a result of `tryCheckpoint`. It returns false if it cannot tell. @param {State | undefined} before */
   async isUnchangedSince(before) {
     if (!before || this.#room.deletion) return false;
     return sameContent(await this.#content().catch(() => undefined), before.content) && sameAlarm(this.#room.alarm.current, before.alarm);

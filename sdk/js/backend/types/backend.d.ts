@@ -151,7 +151,7 @@ export type Handlers<R = any, S = any> = {
     save?: (room: Room<R, S>) => unknown;
     /**
      * gets what another handler, `room.do` or
-     * `room.every` has thrown. Exceptions of `create`, `load` and `save` are only reported
+     * `room.every` has thrown. For `create`, `load` and `save`, its result has no effect. It is not called for `release` or a response's body
      */
     error?: (room: Room<R, S>, error: unknown, failure: Failure<S>) => Recovery | Promise<Recovery>;
     /**

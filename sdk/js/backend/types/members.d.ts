@@ -5,6 +5,10 @@ import type { Session } from "./api.js";
 import type { Join } from "./bodies.js";
 import type { RoomState } from "./room.js";
 import type { Router } from "./router.js";
+export type FailedMessage = {
+    session: SessionState;
+    close?: CloseError;
+};
 /** The sessions of one room. It turns their frames into tasks of the room. */
 export declare class RoomMembers {
     #private;

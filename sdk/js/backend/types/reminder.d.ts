@@ -16,6 +16,8 @@ export declare class Reminder {
     woken: boolean;
     /** @param {RoomState} room @param {Log} log */
     constructor(room: RoomState, log: Log);
+    /** Whether the room has needed a reminder since it was loaded. */
+    get asked(): boolean;
     /** Whether the cluster may have a reminder. */
     get exists(): boolean;
     /** Whether the store has an alarm for which the cluster may never load the room again. */

@@ -27,7 +27,7 @@ export declare class SessionState {
     hasMessages: boolean;
     joined: boolean;
     connected: boolean;
-    /** Whether a message has thrown a CloseError, and the close waits for a commit. */
+    /** Whether a close waits for the commit of the session's last message. */
     refused: boolean;
     closed: boolean;
     /** The session's entry in the list of connected players, once that is needed. @type {string | undefined} */

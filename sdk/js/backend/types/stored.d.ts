@@ -32,7 +32,7 @@ export declare class StoredRoom {
     checkpointDue: boolean;
     /** Whether a handler threw or the room was fenced. The content must then never be saved again. */
     abandoned: boolean;
-    /** Whether the room's next backend will not fail in the same way: nothing repeats a request, and a skipped commit counts as progress. */
+    /** Whether the room's next backend will not fail in the same way: the failure was a request's, or `save` has succeeded here. */
     skipsBackoff: boolean;
     /** Whether the room's last commit has begun, so that no later change is stored. */
     closed: boolean;
@@ -67,8 +67,8 @@ export declare class StoredRoom {
     /** Calls `save`, unless the last checkpoint is current. */
     takeCheckpoint(): Promise<void>;
     /** Takes a checkpoint ahead of a handler, and returns it. It returns undefined if that fails, and the next commit reports why. */
-    secure(): Promise<State | undefined>;
-    /** Compares the room with a result of `secure`. It returns false if it cannot tell. @param {State | undefined} before */
+    tryCheckpoint(): Promise<State | undefined>;
+    /** Compares the room with a result of `tryCheckpoint`. It returns false if it cannot tell. @param {State | undefined} before */
     isUnchangedSince(before: State | undefined): Promise<boolean>;
     /** Returns the commit of the newest checkpoint. @param {boolean} afterFailure the store may have any earlier one @returns {Commit} */
     nextCommit(afterFailure: boolean): Commit;
