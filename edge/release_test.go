@@ -1,11 +1,16 @@
 package edge
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/edge/api"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // A failed proposal may still commit. It would then free the room for a second backend while the first one runs it again.
@@ -37,6 +42,32 @@ func TestRoomStaysFrozenUntilItsReleaseHasAResult(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The backend waits for the answer without a limit, and ignores the room's clients meanwhile.
+func TestReleaseBeforeTheCreateIsConfirmedIsAnswered(t *testing.T) {
+	withNode(t, nil, func(w *testNode) {
+		app, backend := wire.AppIDOf(secret), w.attachBackend(tunnel.Native, secret, "s1")
+		confirm, created := make(chan struct{}), make(chan error, 1)
+		w.placer.beforeConfirm = func() { <-confirm }
+		go func() {
+			_, err := w.r.Create(w.ctx, api.CreateRequest{App: app, User: "ann"})
+			created <- err
+		}()
+		synctest.Wait()
+		row, _ := w.r.env.Table.Lookup(app, 1001)
+		w.fromBackend(backend, func(s tunnel.Sink) {
+			s.RoomAccepted(1001, row.Epoch)
+			s.RoomReleased(1001, row.Epoch)
+		})
+		backend.takeFrames()
+		close(confirm)
+		testenv.Check(t, <-created)
+		synctest.Wait()
+		if _, exists := w.r.env.Table.Lookup(app, 1001); exists || !strings.HasPrefix(backend.takeFrames(), "released") {
+			t.Error("the room was not released")
+		}
+	})
 }
 
 func TestReleaseIsNotRepeatedForABackendThatIsGone(t *testing.T) {

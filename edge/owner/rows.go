@@ -132,8 +132,35 @@ func (t *Tunnel) RoomReleased(id wire.RoomID, epoch wire.Epoch) {
 	case epoch > row.Epoch:
 		t.env.Stats.DroppedStaleEpoch.Add(1)
 	case t.endSave(id, epoch, (*Host).releaseForMove):
-	case !row.Pending:
+	case row.Pending:
+		t.owner.proposeOnce(proposal{command: "release", key: t.key(id), epoch: epoch}, func(ctx context.Context) error {
+			t.releaseOnceConfirmed(ctx, id, epoch, rest)
+			return nil
+		})
+	default:
 		t.owner.rooms.Update(t.key(id), func(r *room.Room) { t.startRelease(r, epoch, rest) })
+	}
+}
+
+// releaseOnceConfirmed waits until the creation of a room has a result. An earlier release would make that creation fail.
+func (t *Tunnel) releaseOnceConfirmed(ctx context.Context, id wire.RoomID, epoch wire.Epoch, rest *int64) {
+	for {
+		changed := t.env.Table.Changed()
+		switch row := t.row(id); {
+		case !row.Assigns(t.Backend, epoch):
+			t.Disown(id, epoch)
+			return
+		case !row.Pending:
+			t.owner.rooms.Update(t.key(id), func(r *room.Room) { t.startRelease(r, epoch, rest) })
+			return
+		}
+		select {
+		case <-changed:
+		case <-t.ended:
+			return
+		case <-ctx.Done():
+			return
+		}
 	}
 }
 
