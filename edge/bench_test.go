@@ -38,6 +38,7 @@ func (nullDownlink) Open(*tunnel.Session)                           {}
 func (nullDownlink) Data(*tunnel.Session, uint64, []byte, bool)     {}
 func (nullDownlink) Close(*tunnel.Session, uint64, wire.Code)       {}
 func (nullDownlink) Ack(*tunnel.Session, uint64)                    {}
+func (nullDownlink) AckNow(*tunnel.Session, uint64)                 {}
 func (nullDownlink) RoundTrip(*tunnel.Session, uint32)              {}
 func (nullDownlink) Repeat(*tunnel.Session, uint64)                 {}
 func (nullDownlink) SaveRoom()                                      {}

@@ -14,6 +14,10 @@ func (l *fakeDownlink) RoundTrip(s *tunnel.Session, micros uint32) {
 	}
 }
 
+func (l *fakeDownlink) AckNow(s *tunnel.Session, seq uint64) {
+	l.t.record("ack now %s %d", s.User, seq)
+}
+
 func TestBackendLearnsTheRoundTripAlsoOnItsNextTunnel(t *testing.T) {
 	for name, clientNode := range map[string]int{"one node": 1, "two nodes": 0} {
 		t.Run(name, func(t *testing.T) {
@@ -23,8 +27,9 @@ func TestBackendLearnsTheRoundTripAlsoOnItsNextTunnel(t *testing.T) {
 				ann := w[clientNode].joinSDK(secret, 7, "ann")
 				b.takeFrames()
 				ann.session.RoundTripChanged(20_000)
+				ann.session.AckNow(3)
 				synctest.Wait()
-				checkReceived(t, "the backend", b.takeFrames(), "round trip ann 20000")
+				checkReceived(t, "the backend", b.takeFrames(), "round trip ann 20000; ack now ann 3")
 
 				owner.breakTunnel(b)
 				ann.session.RoundTripChanged(30_000)

@@ -290,7 +290,7 @@ func (a *roomAlarm) run() {
 			return
 		}
 		err = st.takeCheckpoint()
-		if !st.abandoned { // after a panic, Save would fail every run
+		if err == nil { // changes that Save rejects make a failed run too
 			return
 		}
 	}

@@ -164,6 +164,7 @@ type Client struct {
 	lastSent     uint64           // sequence number of the last message that any connection has sent
 	unsentBytes  int              // the part of pendingBytes after lastSent
 	completed    uint64           // sequence number of the last message that was acknowledged or reported lost
+	awaited      uint64           // sequence number of the last message that Flush has waited for
 	announced    uint64           // the first message that a pending connection expects, or 0
 	out          *outbox          // nil while disconnected
 	stopped      bool
@@ -305,8 +306,13 @@ func (c *Client) Flush(ctx context.Context) error {
 	})
 	defer stop()
 	c.mu.Lock()
+	last := c.seq
+	c.awaited = last
+	c.mu.Unlock()
+	c.askForAck()
+	c.mu.Lock()
 	defer c.mu.Unlock()
-	for last := c.seq; c.completed < last; c.flushed.Wait() {
+	for ; c.completed < last; c.flushed.Wait() {
 		if c.stopped {
 			return ErrGone
 		}
@@ -315,6 +321,17 @@ func (c *Client) Flush(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// askForAck tells the backend that the client waits for the acknowledgement of c.awaited, so that it does not wait for its SaveEvery.
+// It does nothing if that has arrived. Each new connection and each heartbeat repeats the call, because the room may have moved.
+func (c *Client) askForAck() {
+	c.mu.Lock()
+	out, awaited, isPending := c.out, c.awaited, c.completed < c.awaited
+	c.mu.Unlock()
+	if out != nil && isPending {
+		out.sendControl(&wire.Frame{Type: wire.Heartbeat, Index: awaited})
+	}
 }
 
 // markCompleted records that the messages up to seq are acknowledged or reported lost, and wakes Flush. The caller holds c.mu.

@@ -43,6 +43,7 @@ func (o *outbox) sendControl(f *wire.Frame) {
 // because the node may have nothing to say until then.
 func (o *outbox) sendHeartbeat() time.Duration {
 	o.sendControl(&wire.Frame{Type: wire.Heartbeat})
+	o.c.askForAck()
 	o.c.mu.Lock()
 	defer o.c.mu.Unlock()
 	largest := 0

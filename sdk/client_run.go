@@ -177,6 +177,7 @@ func (c *Client) serve(ctx context.Context, conn *connection, onGoAway func()) e
 	c.out = out
 	c.mu.Unlock()
 	c.startAt(reply.Next)
+	c.askForAck()
 	conn.renumbered = !sameNumbering(conn.seen, c.lastReceived.Load())
 	var gap Gap
 	// The reply is outdated if the previous connection has delivered more messages since Connect.

@@ -26,9 +26,10 @@ type Handlers struct {
 	// Leave is called when a session ends, once for each Join that returned nil. If the whole room leaves this backend, Gone
 	// is called instead. An SDK client that loses its connection has BackendConfig.RejoinWait to resume the session.
 	Leave func(r *Room, session *Session)
-	// Disconnect is called when a session's client has lost its connection, and may still resume. Reconnect or Leave follows.
+	// Disconnect is called when a session's client has lost its connection and may still resume, or has not answered its node for
+	// a few seconds. Reconnect or Leave follows.
 	Disconnect func(r *Room, session *Session)
-	// Reconnect is called when a session resumes after Disconnect.
+	// Reconnect is called when the client is back after Disconnect.
 	Reconnect func(r *Room, session *Session)
 	// Rejoined is called once after Load, when all users who were connected at the room's last commit have joined again, and at the
 	// latest after BackendConfig.RejoinWait. Without a Store, it always waits that long. Use it to free the seats of all others.
@@ -51,7 +52,7 @@ type Handlers struct {
 	Alarm func(r *Room, info AlarmInfo) error
 	// Save returns the room's content for BackendConfig.Store. It must not change the room. The backend copies the result, and writes
 	// the copy while the room goes on. If Save returns an error, the backend logs the error and calls Save again after a second.
-	// Load reads the content with Room.Saved.
+	// After five errors in a row, it reloads the room from its last commit. Load reads the content with Room.Saved.
 	//
 	// Without a Store, Save runs only before a move on command, after the room's last message. It then writes the room to the
 	// backend's own storage and returns nil. With or without a Store, an error cancels the move, unless it has the flag

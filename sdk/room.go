@@ -63,6 +63,7 @@ type Room struct {
 	channels map[uint32]struct{} // open channels, owned by the tunnel's reader
 
 	// Owned by the worker that runs the room's handlers.
+	acceptedAt  time.Time
 	pendingAcks []pendingAck
 	moving      bool        // the room is released for a move, so it does not rest
 	stored      *storedRoom // nil without a store; the pointer never changes

@@ -46,3 +46,19 @@ func (r *Room) acknowledge(acks []pendingAck) {
 		r.att.scheduleFlush()
 	}
 }
+
+// AckNow commits a client's messages up to seq without waiting for BackendConfig.SaveEvery.
+func (att *attachment) AckNow(channel uint32, seq uint64) {
+	in := att.inputs[channel]
+	if in == nil || in.session.room.commits == nil {
+		return
+	}
+	s := in.session
+	s.awaited.Store(seq) // for the messages that are yet to be handled
+	if s.lastAcked.Load() < seq && !in.hurried.Swap(true) {
+		att.enqueue(s.room, event{kind: evTask, do: func() {
+			in.hurried.Store(false)
+			s.room.commits.hurry()
+		}}, nil)
+	}
+}

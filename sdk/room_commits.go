@@ -14,6 +14,8 @@ import (
 const (
 	// maxRejections is how many commits in a row the bucket may reject before the room asks for another backend.
 	maxRejections = 4
+	// maxInvalidSaves is how many commits in a row may fail without a fault of the bucket before the room is reloaded.
+	maxInvalidSaves = 5
 	// maxCommitDelay is how long a commit that is due waits for further handlers to share it.
 	maxCommitDelay = 100 * time.Millisecond
 )
@@ -44,12 +46,13 @@ type committer struct {
 	flight   *commit  // nil unless a commit has started and the worker has not seen its result
 	waiters  []waiter // oldest first, including those of flight
 
-	timer      *time.Timer
-	timerAt    time.Time
-	woken      chan struct{} // signaled when advance has work
-	rejections int
-	finished   bool // the room has had its last commit
-	stop       finalCommit
+	timer        *time.Timer
+	timerAt      time.Time
+	woken        chan struct{} // signaled when advance has work
+	rejections   int
+	invalidSaves int
+	finished     bool // the room has had its last commit
+	stop         finalCommit
 }
 
 func newCommitter(st *storedRoom, cfg *BackendConfig) *committer {
@@ -214,7 +217,7 @@ func (c *committer) awaitFlight() error {
 
 func (c *committer) succeed(last *commit) {
 	c.schedule.succeeded()
-	c.rejections = 0
+	c.rejections, c.invalidSaves = 0, 0
 	c.st.recordCommit(last)
 	finishAll(c.takeWaiters(c.countWaiters(last.change)), true)
 }
@@ -242,9 +245,17 @@ func finishAll(waiters []waiter, saved bool) {
 // handleFailure logs the error of a commit that no caller waits for, and releases a room that can never commit again.
 func (c *committer) handleFailure(err error) {
 	st, r := c.st, c.st.room
-	switch _, rejected := errors.AsType[bucketError](err); {
-	case err == nil, r.inPhase(phaseGone): // saveLast tries again
+	if err == nil || r.inPhase(phaseGone) { // saveLast tries again
 		return
+	}
+	_, rejected := errors.AsType[bucketError](err)
+	if !rejected {
+		c.invalidSaves++
+	}
+	if c.invalidSaves >= maxInvalidSaves { // the room is about to pause, and no handler could then repair its content
+		st.abandon()
+	}
+	switch {
 	case st.abandoned:
 		st.log.Warn("cannot save a room, releasing it", "room", r.id, "err", err)
 		r.releaseAfterPanic()
@@ -333,7 +344,7 @@ func (c *committer) pauseIfStalled(now time.Time) bool {
 	}
 	st := c.st
 	if c.flight == nil || !chans.IsClosed(c.flight.done) {
-		st.log.Warn("pausing a room until the store has taken its commit", "room", st.room.id)
+		st.log.Warn("pausing a room until one of its commits succeeds", "room", st.room.id)
 	}
 	c.handleFailure(c.awaitFlight())
 	for !c.schedule.retryAt.IsZero() && !st.abandoned && st.room.inPhase(phaseActive) {

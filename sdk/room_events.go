@@ -3,6 +3,7 @@ package sdk
 import (
 	"cmp"
 	"errors"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/tunnel"
@@ -208,6 +209,8 @@ func (r *Room) initialize(e *event, data []byte) {
 		r.withUplink(e.att, func(up tunnel.Uplink) {
 			if accepted = r.phase == phaseLoading; accepted {
 				r.phase = phaseActive
+				r.acceptedAt = time.Now()
+				r.use.lastUsed = r.acceptedAt // a slow start must not use up ReleaseAfter
 				up.Accept()
 				r.requests.answerWakes()
 				if r.deleting.Load() { // another goroutine has called Delete since start has checked

@@ -111,6 +111,29 @@ func TestTicksKeepNoRoom(t *testing.T) {
 	})
 }
 
+func TestRoomWhoseTickPanicsIsReloadedOnceASecondAtMost(t *testing.T) {
+	alarmTest(t, BackendConfig{SaveEvery: time.Minute}, func(f *alarmFixture) {
+		f.recordTicks(10*msec, func(*Room) { panic("bad deploy") })
+		f.join()
+		f.until(sec-1, `load ""`, `commit "" none`)
+		f.until(sec, "released")
+	})
+}
+
+func TestSlowStartDoesNotUseUpReleaseAfter(t *testing.T) {
+	alarmTest(t, BackendConfig{ReleaseAfter: sec}, func(f *alarmFixture) {
+		f.backend.handlers.NewRoom = func(r *Room, _ string, _ []byte) error {
+			r.Data = ""
+			time.Sleep(2 * sec)
+			return nil
+		}
+		f.tun.Downlink(2, 1).New("ann", nil)
+		f.tun.Flush()
+		f.until(3*sec-1, `commit "" none`)
+		f.until(3*sec, "released")
+	})
+}
+
 func TestSaveEverySpacesCommits(t *testing.T) {
 	alarmTest(t, BackendConfig{SaveEvery: 10 * sec}, func(f *alarmFixture) {
 		_, say := f.join()

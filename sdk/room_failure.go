@@ -6,7 +6,13 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 )
+
+// minRoomAge limits how often a room whose ticks fail is reloaded.
+const minRoomAge = time.Second
 
 // Failure describes a handler that has failed, for Handlers.Error.
 type Failure struct {
@@ -87,9 +93,11 @@ func (r *Room) callWithoutRecovery(name string, handler func() error) (err error
 	return err
 }
 
-// notify runs a handler that has no result, and gives up the room if it must.
-func (r *Room) notify(name string, s *Session, handler func()) {
-	if err := r.callHandler(name, s, func() error { handler(); return nil }); errors.Is(err, errPanic) {
+// callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
+// client's doing, so the room stays until it has reached minRoomAge.
+func (r *Room) callTimer(name string, f func()) {
+	if err := r.callHandler(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
+		sleep.For(r.ctx, minRoomAge-time.Since(r.acceptedAt))
 		r.releaseAfterPanic()
 	}
 }

@@ -142,7 +142,11 @@ func (st *storedRoom) open(ctx context.Context, loading bool) error {
 	if st == nil {
 		return nil
 	}
-	state, err := st.writer.open(ctx)
+	open := st.writer.open
+	if loading && !st.room.use.byWake {
+		open = st.writer.openPatiently
+	}
+	state, err := open(ctx)
 	if ahead, ok := errors.AsType[*store.EpochError](err); ok && loading && ahead.Stored-st.room.epoch <= maxEpochGap {
 		return errEpochBehind
 	} else if err != nil {

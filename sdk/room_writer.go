@@ -6,11 +6,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const storeTimeout = 10 * time.Second
+const (
+	storeTimeout = 10 * time.Second
+	// A load repeats a failed open at least minOpenAttempts times, by when the store's checks have shown whether the fault is the
+	// room's. It goes on while they fail, up to maxOpenAttempts.
+	minOpenAttempts, maxOpenAttempts = 3, 30
+)
 
 var errStoredMeanwhile = fmt.Errorf("another backend has stored the room while this one loaded it: %w", store.ErrFenced)
 
@@ -36,6 +42,20 @@ func (w *roomWriter) open(ctx context.Context) (state store.State, err error) {
 		err = w.bucket.confirmID(ctx)
 	}
 	return state, err
+}
+
+// openPatiently is open for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a
+// refusal would disconnect them. If another backend works, the node takes the room once this one has failed.
+func (w *roomWriter) openPatiently(ctx context.Context) (store.State, error) {
+	wasHealthy := w.bucket.Health() == Healthy
+	for attempt := 1; ; attempt++ {
+		state, err := w.open(ctx)
+		_, rejected := errors.AsType[bucketError](err)
+		mayPass := attempt < minOpenAttempts || attempt < maxOpenAttempts && w.bucket.Health() != Healthy
+		if !rejected || !wasHealthy || !mayPass || !sleep.For(ctx, saveInterval) {
+			return state, err
+		}
+	}
 }
 
 // opened reports whether the room has a folder in the store.

@@ -47,6 +47,7 @@ type Session struct {
 
 	connected atomic.Bool
 	lastAcked atomic.Uint64 // sequence number of the last acknowledged message
+	awaited   atomic.Uint64 // the message whose acknowledgement the client waits for
 	roundTrip atomic.Uint32 // see RTT
 }
 

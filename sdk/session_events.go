@@ -146,6 +146,9 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 			r.pendingAcks = append(r.pendingAcks, pendingAck{session: s})
 		}
 		r.commits.received(s.client, len(payload))
+		if e.seq == s.awaited.Load() {
+			r.commits.hurry()
+		}
 	}
 	if reliable {
 		r.returnCredit(e.att, len(payload))

@@ -1,6 +1,7 @@
 package sdk
 
 import (
+	"errors"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -35,6 +36,20 @@ func (s *Session) reconnect() {
 	}
 }
 
+// handleSilence runs on the room's worker when the client has stopped answering on a channel, or has begun again.
+func (s *Session) handleSilence(att *attachment, channel uint32, silent bool) {
+	s.room.mu.Lock()
+	current := s.isCurrent(att) && s.joined
+	s.room.mu.Unlock()
+	switch {
+	case !current || !s.usesChannel(att, channel):
+	case silent:
+		s.disconnect()
+	default:
+		s.reconnect()
+	}
+}
+
 func (s *Session) callLeave() {
 	s.setConnected(false)
 	s.room.commits.left(s.client)
@@ -51,7 +66,9 @@ func (s *Session) call(name string, traced wire.Handler, handler func(*Room, *Se
 	if r.awaitLease() != phaseActive { // a room that leaves calls Gone instead
 		return
 	}
-	r.notify(name, s, func() { handler(r, s) })
+	if err := r.callHandler(name, s, func() error { handler(r, s); return nil }); errors.Is(err, errPanic) {
+		r.releaseAfterPanic()
+	}
 }
 
 // missingSessions returns the sessions that have not resumed on att, or none if att is no longer the room's tunnel.

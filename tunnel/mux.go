@@ -17,7 +17,7 @@ type mux struct {
 	transport       transport
 	sendsRegion     bool // the peer supports wire.FeatureRegion
 	sendsRules      bool // the peer can decode wire.JoinBody.RoomRules
-	sendsRoundTrips bool // the peer knows the frame wire.RoundTrip
+	sendsRoundTrips bool // the peer knows the frames of wire.FeatureRoundTrips
 	isBackend       bool // the sender counts its reliable messages, so the queues must keep all of them
 
 	// Guarded by w.Acquire.

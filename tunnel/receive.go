@@ -251,7 +251,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:
 		h.Repeat(f.Channel, f.Seq)
-	case wire.RoundTrip:
+	case wire.RoundTrip, wire.AckNow:
 		handleRoundTrip(f, h)
 	default:
 		return m.handleCredit(f)

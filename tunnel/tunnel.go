@@ -124,6 +124,8 @@ type Downlink interface {
 	Repeat(s *Session, seq uint64)
 	// RoundTrip states the time between the client and its node. It does nothing for 0, or if the peer does not know the frame.
 	RoundTrip(s *Session, micros uint32)
+	// AckNow asks the backend not to delay the acknowledgement of a message. It does nothing if the peer does not know the frame.
+	AckNow(s *Session, seq uint64)
 	// Admit returns nil if the caller may send n more bytes. Otherwise the caller must wait for the returned channel to
 	// close, and then retry.
 	Admit(n int) (wait <-chan struct{})

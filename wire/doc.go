@@ -122,7 +122,11 @@
 //	34 Trace          │ room u64 │ epoch u64 │ client 16 │ code u16 │ index u64 │ size u32 │ user │
 //	                  With FeatureTrace. size is a TraceKind.
 //	35 RoundTrip      │ channel u32 │ size u32 │
-//	                  E to O to B, with FeatureRoundTrips. The round trip between C and E is now size microseconds.
+//	                  E to O to B, with FeatureRoundTrips. The round trip between C and E is now size microseconds, or
+//	                  RoundTripSilent.
+//	36 AckNow         │ channel u32 │ seq u64 │
+//	                  E to O to B, with FeatureRoundTrips. C waits for the acknowledgement of message seq, and has said so
+//	                  in the index of a Heartbeat.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

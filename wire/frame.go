@@ -314,6 +314,7 @@ var layouts = [typeEnd]layout{
 	Alarm:        {"alarm", fRoom | fEpoch | fIndex | fSize | fReason, 0},
 	Trace:        {"trace", fRoom | fEpoch | fClient | fCode | fIndex | fSize | fUser, 0},
 	RoundTrip:    {"round_trip", fChannel | fSize, 0},
+	AckNow:       {"ack_now", fChannel | fSeq, 0},
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

@@ -105,6 +105,7 @@ var goldenFrames = []struct {
 		"00000034 22 00 0000000000000001 0000000000000002 " + gClient + " 0004 0000000000000003 00000002 0002 616c",
 	},
 	{"round trip", Frame{Type: RoundTrip, Channel: 1, Size: 20_000}, "0000000a 23 00 00000001 00004e20"},
+	{"ack now", Frame{Type: AckNow, Channel: 1, Seq: 9}, "0000000e 24 00 00000001 0000000000000009"},
 }
 
 func clientIDOf(s string) (id ClientID) {

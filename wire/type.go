@@ -42,6 +42,7 @@ const (
 	Alarm
 	Trace
 	RoundTrip
+	AckNow
 	typeEnd
 )
 

@@ -19,3 +19,22 @@ func (in *Inbound) RoundTrip(channel, micros uint32) {
 		r.Update(func() { s.member.RoundTrip(micros) })
 	}
 }
+
+// AckNow implements room.Channel.
+func (c *channel) AckNow(seq uint64) {
+	if rt := c.route; !rt.closed.Load() {
+		rt.downlink.AckNow(&c.session.Info, seq)
+		rt.room.FlushLater(rt.downlink.Conn)
+	}
+}
+
+// AckNow implements tunnel.RoundTripReceiver.
+func (in *Inbound) AckNow(channel uint32, seq uint64) {
+	s := in.session(channel)
+	if s == nil {
+		return
+	}
+	if r := s.room.Load(); r != nil {
+		r.Update(func() { s.member.AckNow(seq) })
+	}
+}

@@ -24,6 +24,7 @@ func (b *countingSession) Datagram([]byte)              {}
 func (b *countingSession) QueueDatagram([]byte) Flusher { return nil }
 func (b *countingSession) Flush()                       {}
 func (*countingSession) Received(uint64)                {}
+func (*countingSession) AckNow(uint64)                  {}
 func (*countingSession) RoundTripChanged(uint32)        {}
 func (*countingSession) Sweep()                         {}
 func (b *countingSession) Leave(bool)                   {}

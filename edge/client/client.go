@@ -17,7 +17,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room. Down, Flush, Received, RoundTripChanged and Leave are called only from the
+// Session is a client's membership of a room. Down, Flush, Received, AckNow and Leave are called only from the
 // goroutine that reads the connection.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
@@ -32,8 +32,11 @@ type Session interface {
 	QueueDatagram(payload []byte) Flusher
 	// Received is called when a native client confirms that it has received the messages up to seq.
 	Received(seq uint64)
-	// RoundTripChanged is called with the first measured round trip of the client, and then with each notable change.
+	// RoundTripChanged is called with the first measured round trip of the client, and then with each notable change or
+	// with wire.RoundTripSilent. The calls come one at a time, from any goroutine, and may follow Leave.
 	RoundTripChanged(micros uint32)
+	// AckNow is called when a native client waits for the acknowledgement of message seq.
+	AckNow(seq uint64)
 	// Sweep is called once per ping interval, from another goroutine. It must not block.
 	Sweep()
 	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended. mayResume

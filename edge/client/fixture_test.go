@@ -96,6 +96,7 @@ func (s *fakeSession) PassClose(payload []byte) bool {
 	return s.rt.passesClose
 }
 
+func (*fakeSession) AckNow(uint64)                    {}
 func (s *fakeSession) RoundTripChanged(micros uint32) { s.roundTrips.Add(micros) }
 
 func (*fakeSession) Sweep() {}

@@ -21,6 +21,7 @@ func (idleSession) Datagram([]byte)              {}
 func (idleSession) QueueDatagram([]byte) Flusher { return nil }
 func (idleSession) Flush()                       {}
 func (idleSession) Received(uint64)              {}
+func (idleSession) AckNow(uint64)                {}
 func (idleSession) RoundTripChanged(uint32)      {}
 func (idleSession) Sweep()                       {}
 func (idleSession) Leave(bool)                   {}

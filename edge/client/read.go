@@ -34,6 +34,7 @@ func (c *client) readLoop() {
 			c.exit = c.exitAfter(err)
 			return
 		}
+		c.rtt.noteInput()
 		if c.readState.Swap(readerBusy) == readerSilent { // the first input since the sweep
 			c.parks = c.rd.CanPark()
 		}
@@ -262,6 +263,9 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 	case wire.Heartbeat:
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 		c.measureIfCheap()
+		if f.Index != 0 {
+			c.session.AckNow(f.Index)
+		}
 	case wire.HeartbeatAck:
 		if f.Seq == 0 { // the number of appendPing
 			c.handlePong()

@@ -2,12 +2,12 @@ package client
 
 import (
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file measures the round trips of clients with pings, as the SDKs do. A transport's own estimate includes the time for which
@@ -21,6 +21,8 @@ const (
 	probesPerStep = 250
 	// maxIdleProbes is the length of the queue from which it takes no idle clients.
 	maxIdleProbes = 200
+	// minSilence is how long a ping must have been unanswered, without any other input, for its client to count as silent.
+	minSilence = 1500 * time.Millisecond
 	// minChangeMicros keeps the jitter of fast connections from the backend.
 	minChangeMicros = 2000
 )
@@ -31,13 +33,17 @@ type roundTrip struct {
 	current   atomic.Uint32 // the lower of the last two samples, so that one late answer does not count
 	queueable atomic.Bool   // the client has joined, answers pings, and is not in the probeQueue
 
-	previous, reported uint32 // owned by the reader
+	heard atomic.Bool // input has arrived since the unanswered ping, or since the last probe
+
+	mu                 sync.Mutex // orders the reports to the session
+	previous, reported uint32
 
 	next    *client // guarded by probeQueue.mu
 	dueStep uint32
 }
 
-// probeQueue lists the clients that get a ping soon, oldest first. Traffic adds a client, so idle ones cost no work.
+// probeQueue lists the clients that get a ping soon, oldest first. Traffic adds a client, so idle ones cost no work. The
+// clients are linked to each other, because the message path must not allocate.
 type probeQueue struct {
 	length atomic.Int32
 
@@ -116,19 +122,47 @@ func (c *client) measureIfCheap() {
 func (c *client) probe() {
 	defer c.closeOnPanic()
 	c.rtt.queueable.Store(true)
-	if !c.awaitsPong() && c.readState.Load() != readerBusy { // a blocked reader would see the answer late
+	switch {
+	case c.readState.Load() == readerBusy: // a blocked reader would see the answer late
+	case !c.awaitsPong():
 		c.ping()
+	case !c.rtt.heard.Swap(false):
+		c.reportSilence()
 	}
+}
+
+// noteInput is called for all input, because an answer may be waiting behind a long upload.
+func (r *roundTrip) noteInput() {
+	if r.pingedAt.Load() != 0 {
+		r.heard.Store(true)
+	}
+}
+
+// reportSilence tells the backend of a client that has stopped answering. The connection stays, because the client may only be busy.
+func (c *client) reportSilence() {
+	r := &c.rtt
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	answersPings := r.reported != 0
+	if answersPings && r.reported != wire.RoundTripSilent && c.awaitsPong() && c.sincePing() >= minSilence {
+		r.reported = wire.RoundTripSilent
+		c.session.RoundTripChanged(r.reported)
+	}
+}
+
+func (c *client) sincePing() time.Duration {
+	return time.Since(c.srv.created) - time.Duration(c.rtt.pingedAt.Load())
 }
 
 func (c *client) awaitsPong() bool { return c.rtt.pingedAt.Load() != 0 }
 
 // mayBePong reports whether new input is probably an answer. Some clients never answer.
 func (c *client) mayBePong() bool {
-	return c.awaitsPong() && time.Since(c.srv.created)-time.Duration(c.rtt.pingedAt.Load()) < frequentInput
+	return c.awaitsPong() && c.sincePing() < frequentInput
 }
 
 func (c *client) ping() {
+	c.rtt.heard.Store(false)
 	c.rtt.pingedAt.CompareAndSwap(0, int64(time.Since(c.srv.created)))
 	c.queue(c.transport.appendPing)
 	c.Flush()
@@ -136,12 +170,14 @@ func (c *client) ping() {
 
 // handlePong takes a sample from the answer to a ping.
 func (c *client) handlePong() {
+	c.rtt.mu.Lock()
+	defer c.rtt.mu.Unlock()
 	pingedAt := time.Duration(c.rtt.pingedAt.Swap(0))
 	if pingedAt == 0 {
 		return
 	}
 	took := time.Since(c.srv.created) - pingedAt
-	sample, before := uint32(min(max(took.Microseconds(), 1), math.MaxUint32)), c.rtt.current.Load()
+	sample, before := uint32(min(max(took.Microseconds(), 1), wire.RoundTripSilent-1)), c.rtt.current.Load()
 	if c.rtt.add(sample) {
 		c.session.RoundTripChanged(c.rtt.reported)
 	}
@@ -158,7 +194,7 @@ func (r *roundTrip) add(sample uint32) (changed bool) {
 	}
 	r.previous = sample
 	r.current.Store(current)
-	if r.reported != 0 && max(current, r.reported)-min(current, r.reported) < max(minChangeMicros, r.reported/10) {
+	if r.reported != 0 && r.reported != wire.RoundTripSilent && max(current, r.reported)-min(current, r.reported) < max(minChangeMicros, r.reported/10) {
 		return false
 	}
 	r.reported = current

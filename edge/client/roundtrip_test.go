@@ -110,6 +110,36 @@ func TestRoundTripFollowsTheLatencyOfAnActiveClient(t *testing.T) {
 	})
 }
 
+func TestClientThatStopsAnsweringIsReportedWithinSeconds(t *testing.T) {
+	withDistantClients(t, func(t *testing.T, d *distantClient) {
+		receive := func() { d.out.Deliver([]byte("state"), false); d.out.Flush() }
+		play(5*time.Second, receive)
+		d.latency.Store(int64(6 * time.Second))
+		play(4500*time.Millisecond, receive)
+		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{20_000, wire.RoundTripSilent}) {
+			t.Errorf("after 4.5 s of silence, the backend was told %v", got)
+		}
+		d.latency.Store(int64(20 * time.Millisecond))
+		play(10*time.Second, receive)
+		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{20_000, wire.RoundTripSilent, 20_000}) {
+			t.Errorf("after the client's return, the backend was told %v", got)
+		}
+	})
+}
+
+func TestClientThatStillSendsIsNotSilent(t *testing.T) {
+	withDistantClients(t, func(t *testing.T, d *distantClient) {
+		play(5*time.Second, d.sendMessage)
+		d.latency.Store(int64(6 * time.Second))
+		play(7*time.Second, d.sendMessage)
+		d.latency.Store(0)
+		play(10*time.Second, d.sendMessage)
+		if got := d.roundTrips.All(); slices.Contains(got, wire.RoundTripSilent) {
+			t.Errorf("the backend was told %v", got)
+		}
+	})
+}
+
 func TestIdleClientIsNotPingedForItsRoundTrip(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		time.Sleep(Default().Ping)

@@ -80,6 +80,7 @@ func (n *native) receiveDatagram(datagram []byte) Flusher {
 		return nil
 	}
 	c.readState.CompareAndSwap(readerSilent, readerActive)
+	c.rtt.noteInput()
 	if c.rateLimited && !n.datagramThrottle.allowDatagram(&c.srv.cfg, time.Now(), len(datagram)) {
 		c.srv.counters.Throttled.Add(1)
 		return nil

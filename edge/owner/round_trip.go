@@ -11,3 +11,11 @@ func (m *Member) RoundTrip(micros uint32) {
 		h.room.FlushLater(h.downlink.Conn)
 	}
 }
+
+// AckNow implements room.Channel.
+func (m *Member) AckNow(seq uint64) {
+	if h := m.host; m.state == memberOpen {
+		h.downlink.AckNow(m.info, seq)
+		h.room.FlushLater(h.downlink.Conn)
+	}
+}

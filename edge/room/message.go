@@ -46,6 +46,8 @@ type Channel interface {
 	Repeat(first uint64)
 	// RoundTrip tells the backend the time between the client and its node. Callers use Room.Update.
 	RoundTrip(micros uint32)
+	// AckNow tells the backend that the client waits for the acknowledgement of message seq. Callers use Room.Update.
+	AckNow(seq uint64)
 	// Close ends the channel. The backend is notified as soon as it is reachable. Later calls do nothing.
 	Close(code wire.Code)
 	// Discard ends the channel without notifying the backend.

@@ -13,3 +13,12 @@ func (s *Session) tellRoundTrip() {
 		s.channel.RoundTrip(s.roundTrip)
 	}
 }
+
+// AckNow passes on a client's wish for a prompt acknowledgement. It is only a hint, so a session without a backend drops it.
+func (s *Session) AckNow(seq uint64) {
+	s.room.Update(func() {
+		if s.closeReason == nil {
+			s.channel.AckNow(seq)
+		}
+	})
+}

@@ -37,6 +37,12 @@ func (s *scenario) runNode(words []string) {
 	case "send":
 		size, _ := strconv.Atoi(options(words)["size"])
 		n.send(wire.Frame{Type: wire.Data, Channel: s.clients[name], Seq: number, Payload: fmt.Appendf(nil, "%-*d", size, number)})
+	case "flush":
+		n.send(wire.Frame{Type: wire.AckNow, Channel: s.clients[name], Seq: number})
+	case "silence":
+		n.send(wire.Frame{Type: wire.RoundTrip, Channel: s.clients[name], Size: wire.RoundTripSilent})
+	case "hear":
+		n.send(wire.Frame{Type: wire.RoundTrip, Channel: s.clients[name], Size: 1000})
 	case "leave":
 		s.closeClient(name, wire.CodeNormal)
 	case "lose":

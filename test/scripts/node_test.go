@@ -19,7 +19,7 @@ const (
 	roomID    wire.RoomID = 2
 	leaseTime             = 400 * time.Millisecond
 	features              = wire.FeatureRegion | wire.FeatureLease | wire.FeatureMoves | wire.FeatureResume | wire.FeatureSave |
-		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes
+		wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureOutcomes | wire.FeatureRoundTrips
 )
 
 // channel is a client's connection or a request.

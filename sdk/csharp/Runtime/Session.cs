@@ -68,9 +68,16 @@ namespace Trunkline
             {
                 closing = true;
                 if (Outbox.Messages.Count == 0) Dispose();
-                else _ = Task.Run(GiveUpAsync);
+                else AwaitAcknowledgements();
             }
             return left.Task.Unwrap();
+        }
+
+        // The heartbeat names the last message, so that the backend does not wait for its saveEvery.
+        private void AwaitAcknowledgements()
+        {
+            Current?.Send(new Frame { Type = FrameType.Heartbeat, Index = Outbox.First + (ulong)Outbox.Messages.Count - 1 });
+            _ = Task.Run(GiveUpAsync);
         }
 
         /// <summary>Leaves at once.</summary>

@@ -77,8 +77,9 @@ export { issueToken } from "./token.js";
  * @property {(room: Room<R, S>) => unknown} [load] initializes any other room, for example after a crash. The default is `create`
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [join] admits a session, or throws a CloseError
  * @property {(room: Room<R, S>, session: Session<S>) => unknown} [leave] runs when an admitted session ends
- * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection, and may still resume
- * @property {(room: Room<R, S>, session: Session<S>) => unknown} [reconnect] runs when a session resumes after `disconnect`
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [disconnect] runs when a client has lost its connection and may still resume, or has
+ *   not answered its node for a few seconds
+ * @property {(room: Room<R, S>, session: Session<S>) => unknown} [reconnect] runs when the client is back after `disconnect`
  * @property {(room: Room<R, S>) => unknown} [rejoined] runs once after `load`, when all users who were connected at the room's last commit have
  *   joined again, and at the latest after `rejoinWait`
  * @property {(room: Room<R, S>, session: Session<S>, message: Buffer) => unknown} [message] handles a message, which is then acknowledged
@@ -222,9 +223,10 @@ export class Backend {
     const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
+    const committed = waitAtMost(FINISH_MS, Promise.race([this.#router.commitRooms(), this.#tunnel?.closed]));
     this.#router.intake = "held";
     const rested = waitAtMost(FINISH_MS, this.#router.restEmptyRooms()), settled = this.#router.settleRequests();
-    await Promise.all([settled, rested, waitAtMost(FINISH_MS, settled.then(flush))]);
+    await Promise.all([committed, settled, rested, waitAtMost(FINISH_MS, settled.then(flush))]);
     this.#router.intake = "refused";
     this.#router.rooms.forEach((room) => room.requests.closeAll());
     this.#tunnel?.goAway();

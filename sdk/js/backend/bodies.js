@@ -24,8 +24,10 @@ export const TRACE = 34, FEATURE_TRACE = 4096;
 /** The feature of a node that shortens the grace period if the backend asks for that. */
 export const FEATURE_GRACE = 1 << 17;
 
-/** The frame with a client's round trip in microseconds, and the feature that allows the frame. */
-export const ROUND_TRIP = 35, FEATURE_ROUND_TRIPS = 1 << 18;
+/** The frame with a client's round trip in microseconds, that of a client that waits for an acknowledgement, and their feature. */
+export const ROUND_TRIP = 35, ACK_NOW = 36, FEATURE_ROUND_TRIPS = 1 << 18;
+/** The round trip of a client that has stopped answering. */
+export const SILENT = 2 ** 32 - 1;
 
 /** The credit in bytes that the backend grants each room. */
 export const WINDOW = 1 << 20;

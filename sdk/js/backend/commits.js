@@ -9,6 +9,8 @@ import { sameAlarm } from "./stored.js";
 
 /** How many commits in a row the bucket may reject before the room asks for another backend. */
 const MAX_REJECTIONS = 4;
+/** How many commits in a row may fail without a fault of the bucket before the room is reloaded. */
+const MAX_INVALID_SAVES = 5;
 /** How long a commit that is due waits for further handlers to share it. */
 const MAX_COMMIT_DELAY_MS = 100;
 /** The longest backoff of a room that fails before it commits. It is below the node's timeout for a move. */
@@ -34,6 +36,7 @@ export class Committer {
   /** @type {{ handle: NodeJS.Timeout, due: number } | undefined} */
   #timer;
   #rejections = 0;
+  #invalidSaves = 0;
   /** Whether the room is abandoned, and has had its last commit. */
   #finished = false;
 
@@ -105,7 +108,7 @@ export class Committer {
   /** Starts a commit that has waited behind too many tasks, or pauses a stalled room until a commit succeeds. */
   async catchUp() {
     if (!this.stalled) return this.#startQueued();
-    this.#router.log.warn(`trunkline: pausing room ${this.#room.api.id} until the store has taken its commit`);
+    this.#router.log.warn(`trunkline: pausing room ${this.#room.api.id} until one of its commits succeeds`);
     await this.#flight?.catch(ignore);
     while (this.#schedule.retryAt !== undefined && this.#running) {
       await sleep(Math.max(this.#schedule.retryAt - performance.now(), 0));
@@ -230,6 +233,7 @@ export class Committer {
   #succeed(commit) {
     this.#schedule.succeeded();
     this.#rejections = 0;
+    this.#invalidSaves = 0;
     this.#stored.recordCommit(commit);
     while ((this.#waiters.peek()?.change ?? Infinity) <= commit.change) this.#waiters.shift()?.finish(true);
   }
@@ -246,6 +250,8 @@ export class Committer {
   #handleFailure(error) {
     const { uplink, id: room, epoch, phase } = this.#room, { store } = this.#router;
     if (phase === "gone") return; // `saveLast` follows
+    if (!store?.hasThrown(error)) this.#invalidSaves++;
+    if (this.#invalidSaves >= MAX_INVALID_SAVES) this.#stored.abandon(); // the room is about to pause, and no handler could then repair its content
     this.#warn(this.#stored.abandoned ? "releasing" : "retrying to save", error);
     if (this.#stored.abandoned) return this.#room.release();
     this.#rejections = store?.hasThrown(error) && !store.health ? this.#rejections + 1 : 0;

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { warnOnce } from "./checks.js";
 /** @import { Session } from "./api.js" */
 /** @import { RoomState, Task } from "./room.js" */
@@ -10,6 +11,9 @@ import { warnOnce } from "./checks.js";
  * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"} handler
  * @property {Session<SessionData>} [session] the session for which the handler ran
  */
+
+/** It limits how often a room whose ticks throw is reloaded. */
+const MIN_ROOM_AGE_MS = 1000;
 
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export class Failures {
@@ -44,6 +48,8 @@ export class Failures {
   async recover(handler, error, session) {
     if (this.#router.handlers.error && await this.report(handler, error, session)) return true;
     this.giveUp(handler, error);
+    // These would throw again in the reloaded room without any client's doing. The release waits behind this task.
+    if (handler === "every" || handler === "rejoined") await sleep(Math.max(this.#room.acceptedAt + MIN_ROOM_AGE_MS - performance.now(), 0));
     return false;
   }
 

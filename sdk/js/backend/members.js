@@ -1,5 +1,5 @@
 import { BROADCAST, EXCEPT, RESUMED, UNRELIABLE } from "./codec.js";
-import { HANDLED, SEQUENCE } from "./bodies.js";
+import { HANDLED, SEQUENCE, SILENT } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { Channel, SessionState } from "./session.js";
 /** @import { Frame } from "./codec.js" */
@@ -192,11 +192,28 @@ export class RoomMembers {
     session.lastHandled = last;
     if (!commits) return session.scheduleAck();
     commits.received(session.key, size);
+    if (seq === session.awaited) commits.hurry();
     commits.after((saved) => {
       if (!saved) return;
       session.lastSaved = last;
       session.scheduleAck();
     });
+  }
+
+  /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
+  ackNow(session, seq) {
+    session.awaited = seq;
+    if (session.lastSaved < seq && seq <= session.lastHandled) this.#room.commits?.hurry();
+  }
+
+  /** Records a session's round trip or its client's silence, unless the client has changed to another connection. @param {Channel} channel @param {number} micros */
+  roundTrip(channel, micros) {
+    const { session } = channel, silent = micros === SILENT;
+    if (channel !== session.channel) return;
+    if (!silent) session.rtt = micros / 1000;
+    if (silent === channel.silent) return;
+    channel.silent = silent;
+    this.#room.enqueue(() => this.#isCurrent(channel) && channel === session.channel && this.#setConnected(session, !silent));
   }
 
   /** Closes a session after the acknowledgement of its handled messages. @param {SessionState} session @param {CloseError} error */

@@ -1,7 +1,14 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { Cleaner } from "./cleaner.js";
 import { FencedError, assumeChecked, isStored, openStore } from "./store.js";
 /** @import { StoreMonitor } from "./monitor.js" */
 /** @import { State, Writer } from "./store.js" */
+
+/**
+ * A load repeats a failed open at least MIN_OPEN_ATTEMPTS times, by when the store's checks have shown whether the fault is the room's.
+ * It goes on while they fail, up to MAX_OPEN_ATTEMPTS.
+ */
+const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
 
 /** Makes a room's calls to the store, one write at a time. */
 export class RoomWriter {
@@ -44,6 +51,24 @@ export class RoomWriter {
     const { writer, state } = await openStore(this.cleaner, this.#id, this.#epoch);
     this.#writer = writer;
     return state;
+  }
+
+  /**
+   * Is `open` for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a refusal would
+   * disconnect them. If another backend works, the node takes the room once this one has failed.
+   * @param {AbortSignal} signal aborts when the room leaves
+   */
+  async openPatiently(signal) {
+    const bucket = this.#bucket, wasHealthy = !bucket.health;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.open();
+      } catch (error) {
+        const mayPass = attempt < MIN_OPEN_ATTEMPTS || attempt < MAX_OPEN_ATTEMPTS && bucket.health;
+        if (!bucket.hasThrown(error) || !wasHealthy || !mayPass) throw error;
+        await sleep(OPEN_PAUSE_MS, undefined, { signal }).catch(() => Promise.reject(error));
+      }
+    }
   }
 
   /** @param {State} state */

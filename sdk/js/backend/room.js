@@ -42,6 +42,7 @@ export class RoomState {
   deletion;
   /** @type {Set<Ticker>} */
   tickers = new Set();
+  acceptedAt = 0;
 
   #router;
   /** @type {Queue<Task>} */
@@ -185,7 +186,7 @@ export class RoomState {
         return this.#refuse(new CloseError(1011, "the backend has no store"));
       }
       try {
-        if (this.stored) this.api.saved = await this.stored.open();
+        if (this.stored) this.api.saved = await this.stored.open(handler === "load" && !wake);
         if (wake && !this.api.saved) return await this.#releaseUnloaded();
         if (this.trace.on) await this.trace.begin(handler);
         if (await this.awaitLease() !== "loading") return;
@@ -201,6 +202,10 @@ export class RoomState {
         if (error instanceof CloseError) return this.#refuse(error);
         if (handler === "load" && !this.#initialized && this.stored?.needsHigherEpoch(error)) { // the node places the room again
           return this.uplink.send({ type: ROOM_RELEASE, room: this.id, epoch: this.epoch });
+        }
+        if (this.#router.store?.hasThrown(error)) {
+          this.#refuse(new CloseError(1011, "the backend cannot use its store; try again"));
+          return this.#router.log.error(`trunkline: cannot start the stored room ${this.api.id}:`, error);
         }
         this.#refuse(new CloseError(1011));
         return this.failures.giveUp(handler, error);
@@ -218,6 +223,7 @@ export class RoomState {
   #accept(phase) {
     this.phase = phase;
     this.#accepted = true;
+    this.acceptedAt = performance.now();
     this.#unborn = false;
     this.uplink.send({ type: ROOM_ACCEPT, room: this.id, epoch: this.epoch });
     this.requests.answerWakes();

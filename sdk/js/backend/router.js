@@ -1,5 +1,5 @@
 import { ACK, CLOSE, CREDIT, DATA, NEW_ROOM, NOT_OWNER, OPEN, REPEAT, ROOM_REFUSE, ROOM_RELEASE, ROOM_RELEASED } from "./codec.js";
-import { ALARM, HANDLED, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
+import { ACK_NOW, ALARM, HANDLED, ROOM_STORE, ROUND_TRIP, TRACE, decodeJoin } from "./bodies.js";
 import { Exchange } from "./exchange.js";
 import { Lease } from "./lease.js";
 import { FAILED, StoreMonitor } from "./monitor.js";
@@ -75,9 +75,10 @@ export class Router {
         return this.#find(frame)?.reminder.receive(frame);
       case TRACE:
         return this.#trace(frame);
-      case ROUND_TRIP: // an earlier connection of the client does not count
-        if (channel && channel === channel.session.channel) channel.session.rtt = frame.size / 1000;
-        return;
+      case ROUND_TRIP:
+        return channel?.session.room.members.roundTrip(channel, frame.size);
+      case ACK_NOW:
+        return channel?.session.room.members.ackNow(channel.session, frame.seq);
       case ACK:
         return channel?.session.sent.ack(frame.seq);
       case REPEAT: // a task waits until the room's queue has space
@@ -126,11 +127,18 @@ export class Router {
     this.#finishing.set(room.id, finished);
   }
 
-  /** Waits until the tasks queued so far have finished, their changes are committed, and their output has left the rooms' queues. */
+  /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
   async flush() {
     await Promise.all([...this.rooms.values()].map((room) => {
-      room.enqueue(() => room.phase === "active" && room.commits?.saveWithRetries());
       room.enqueue(() => room.uplink.drained());
+      return room.idle();
+    }));
+  }
+
+  /** Commits the changes of all stored rooms, after the tasks queued so far. */
+  async commitRooms() {
+    await Promise.all([...this.rooms.values()].filter((room) => room.commits).map((room) => {
+      room.enqueue(() => room.phase === "active" && room.commits?.saveWithRetries());
       return room.idle();
     }));
   }

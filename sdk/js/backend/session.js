@@ -26,6 +26,8 @@ export class SessionState {
   sent = new SentMessages();
   lastHandled = 0;
   lastSaved = 0;
+  /** The message whose acknowledgement the client waits for. */
+  awaited = 0;
   /** The last messages that the room has given up, in ascending order. @type {number[]} */
   lost = [];
   hasMessages = false;
@@ -107,6 +109,8 @@ export class SessionState {
 export class Channel {
   lastUnreliable = 0;
   closeSent = false;
+  /** Whether the node has reported that the client does not answer. */
+  silent = false;
   /** The task that admits the session, while the task is queued. @type {Task | undefined} */
   joinTask;
 

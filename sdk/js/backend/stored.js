@@ -75,9 +75,10 @@ export class StoredRoom {
     this.writer = new RoomWriter(bucket, room.api.id, room.epoch);
   }
 
-  /** Reads the room from the store, and returns a copy of its content. */
-  async open() {
-    const room = this.#room, state = this.committed = await this.writer.open();
+  /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
+  async open(clientsWait) {
+    const room = this.#room, state = await (clientsWait ? this.writer.openPatiently(room.lifetime.signal) : this.writer.open());
+    this.committed = state;
     this.#latest = this.#started = { state, change: 0 };
     this.keyed = new KeyedRequests(state.requests);
     this.#handled = new Map(state.handled?.map(({ client, seq }) => [client, seq]));

@@ -21,7 +21,7 @@ export const addresses = (nodes) => {
  */
 export function warnUnknown(name, options, known) {
   const unknown = Object.keys(options).filter((key) => !known.split(", ").includes(key));
-  for (const key of unknown) console.warn(`Trunkline: ${name} ignores the unknown option "${key}". Its options are ${known}`);
+  for (const key of unknown) console.warn(`Trunkline: ${name} ignores the unknown option "${key}": use ${known}`);
   return unknown.length > 0;
 }
 

@@ -175,8 +175,10 @@ export class Room {
   close() {
     if (!this.#closing) {
       this.#closing = true;
-      if (this.#kept.length) this.#closeTimer = setTimeout(() => this.#finish(CLOSED), CLOSE_TIME);
-      else this.#finish(CLOSED);
+      if (this.#kept.length) {
+        this.#current?.send({ type: HEARTBEAT, index: this.#seq }); // so that the backend does not wait for its `saveEvery`
+        this.#closeTimer = setTimeout(() => this.#finish(CLOSED), CLOSE_TIME);
+      } else this.#finish(CLOSED);
     }
     return this.#done;
   }

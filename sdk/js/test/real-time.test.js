@@ -94,6 +94,23 @@ test("a record with connected players has the golden bytes, and a copy of their 
   assert.deepEqual([later.connected, later.failed], [undefined, []]);
 });
 
+test("a client that closes does not wait for saveEvery, and loses nothing", async (t) => {
+  const app = new App(t, await startNode()), lost = [];
+  let saved;
+  await app.serve({
+    load: (room) => room.data = 0,
+    message: (room, session) => session.send(String(++room.data)),
+    save: (room) => saved = String(room.data),
+  }, { store: memoryBucket(), saveEvery: 3_600_000 }).ready;
+  const client = app.connect("lobby");
+  client.on("lost", (range) => lost.push(range));
+  for (let i = 0; i < 3; i++) client.send("fire");
+  await until(() => client.received.includes("3"));
+  assert.equal(saved, "0");
+  await client.close();
+  assert.deepEqual([saved, lost], ["3", []]);
+});
+
 test("the documented game counts each shot once through a crash, frees a seat, and closes only a bad sender", async (t) => {
   const node = await startNode(), app = new App(t, node), dir = mkdtempSync(join(tmpdir(), "trunkline-"));
   process.on("exit", () => rmSync(dir, { recursive: true }));

@@ -118,11 +118,12 @@ export type Handlers<R = any, S = any> = {
      */
     leave?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
-     * runs when a client has lost its connection, and may still resume
+     * runs when a client has lost its connection and may still resume, or has
+     * not answered its node for a few seconds
      */
     disconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**
-     * runs when a session resumes after `disconnect`
+     * runs when the client is back after `disconnect`
      */
     reconnect?: (room: Room<R, S>, session: Session<S>) => unknown;
     /**

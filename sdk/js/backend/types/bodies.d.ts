@@ -13,8 +13,10 @@ export declare const FEATURE_OUTCOMES = 16384;
 export declare const TRACE = 34, FEATURE_TRACE = 4096;
 /** The feature of a node that shortens the grace period if the backend asks for that. */
 export declare const FEATURE_GRACE: number;
-/** The frame with a client's round trip in microseconds, and the feature that allows the frame. */
-export declare const ROUND_TRIP = 35, FEATURE_ROUND_TRIPS: number;
+/** The frame with a client's round trip in microseconds, that of a client that waits for an acknowledgement, and their feature. */
+export declare const ROUND_TRIP = 35, ACK_NOW = 36, FEATURE_ROUND_TRIPS: number;
+/** The round trip of a client that has stopped answering. */
+export declare const SILENT: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

@@ -8,16 +8,6 @@ export type Failure<SessionData = any> = {
      */
     session?: Session<SessionData>;
 };
-/** @import { Session } from "./api.js" */
-/** @import { RoomState, Task } from "./room.js" */
-/** @import { Router } from "./router.js" */
-/**
- * Describes an exception for the handler `error`.
- * @template [SessionData=any]
- * @typedef {object} Failure
- * @property {"create" | "load" | "join" | "leave" | "disconnect" | "reconnect" | "rejoined" | "message" | "request" | "alarm" | "save" | "do" | "every"} handler
- * @property {Session<SessionData>} [session] the session for which the handler ran
- */
 /** Decides what a room does after an exception. Its async methods must run in tasks of the room. */
 export declare class Failures {
     #private;

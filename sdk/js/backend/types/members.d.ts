@@ -22,6 +22,10 @@ export declare class RoomMembers {
     open(frame: Required<Frame>, { roomName, userName, info, head }: Join): void;
     /** Queues the message that a Data frame completes. @param {Channel} channel @param {Required<Frame>} frame */
     receive(channel: Channel, frame: Required<Frame>): void;
+    /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
+    ackNow(session: SessionState, seq: number): void;
+    /** Records a session's round trip or its client's silence, unless the client has changed to another connection. @param {Channel} channel @param {number} micros */
+    roundTrip(channel: Channel, micros: number): void;
     /**
      * Ends a session after its queued messages, unless it has resumed on another channel by then.
      * @param {Channel} channel @param {boolean} mayResume whether the client has lost its connection

@@ -1,8 +1,6 @@
 import { Cleaner } from "./cleaner.js";
 import type { StoreMonitor } from "./monitor.js";
 import type { State } from "./store.js";
-/** @import { StoreMonitor } from "./monitor.js" */
-/** @import { State, Writer } from "./store.js" */
 /** Makes a room's calls to the store, one write at a time. */
 export declare class RoomWriter {
     #private;
@@ -20,6 +18,12 @@ export declare class RoomWriter {
      * @returns {Promise<State>}
      */
     open(): Promise<State>;
+    /**
+     * Is `open` for a room whose clients wait. If the store fails only now, it may be failing for all backends, and a refusal would
+     * disconnect them. If another backend works, the node takes the room once this one has failed.
+     * @param {AbortSignal} signal aborts when the room leaves
+     */
+    openPatiently(signal: AbortSignal): Promise<State>;
     /** @param {State} state */
     commit(state: State): Promise<void>;
     /** Resolves when the room's files are gone, because they hold its data. @param {Buffer} keys */

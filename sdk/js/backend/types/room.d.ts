@@ -53,6 +53,7 @@ export declare class RoomState {
     deletion: SessionState[] | undefined;
     /** @type {Set<Ticker>} */
     tickers: Set<Ticker>;
+    acceptedAt: number;
     /** @param {Router} router @param {Tunnel} tunnel @param {bigint} id @param {bigint} epoch */
     constructor(router: Router, tunnel: Tunnel, id: bigint, epoch: bigint);
     get empty(): boolean;

@@ -45,8 +45,10 @@ export declare class Router {
     settleRequests(ms?: number): Promise<void>;
     /** @param {RoomState} room */
     remove(room: RoomState): void;
-    /** Waits until the tasks queued so far have finished, their changes are committed, and their output has left the rooms' queues. */
+    /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */
     flush(): Promise<void>;
+    /** Commits the changes of all stored rooms, after the tasks queued so far. */
+    commitRooms(): Promise<void>;
     /** Evicts all rooms and waits for their handlers. */
     evictAll(): Promise<void>;
 }

@@ -22,6 +22,8 @@ export declare class SessionState {
     sent: SentMessages;
     lastHandled: number;
     lastSaved: number;
+    /** The message whose acknowledgement the client waits for. */
+    awaited: number;
     /** The last messages that the room has given up, in ascending order. @type {number[]} */
     lost: number[];
     hasMessages: boolean;
@@ -64,6 +66,8 @@ export declare class Channel {
     firstSeq: number;
     lastUnreliable: number;
     closeSent: boolean;
+    /** Whether the node has reported that the client does not answer. */
+    silent: boolean;
     /** The task that admits the session, while the task is queued. @type {Task | undefined} */
     joinTask: Task | undefined;
     /** @param {Uplink} uplink @param {SessionState} session @param {Required<Frame>} open */

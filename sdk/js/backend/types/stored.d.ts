@@ -39,8 +39,8 @@ export declare class StoredRoom {
     keyed: KeyedRequests;
     /** @param {RoomState} room @param {Router} router @param {StoreMonitor} bucket */
     constructor(room: RoomState, router: Router, bucket: StoreMonitor);
-    /** Reads the room from the store, and returns a copy of its content. */
-    open(): Promise<Buffer | undefined>;
+    /** Reads the room from the store, and returns a copy of its content. @param {boolean} clientsWait */
+    open(clientsWait: boolean): Promise<Buffer | undefined>;
     get uncommitted(): boolean;
     /** Whether the store's alarm is known for good: earlier backends are fenced, and the room's last commit has succeeded. */
     get settled(): boolean;
