@@ -62,6 +62,7 @@ type client struct {
 	stackGrown  atomic.Bool                  // the reader has forwarded a message, so its stack may have grown
 	wantRestart atomic.Bool                  // the sweep has requested a new reader goroutine
 	midMessage  atomic.Bool                  // part of an unfinished message arrived since the last sweep
+	gaveUp      atomic.Bool                  // the client has closed its WebSocket without ending its session
 	sentGoAway  atomic.Bool                  // the server has asked the client to connect to another node
 	closed      atomic.Pointer[closeDetails] // from the first call to Close; nil while the connection is open
 }
@@ -162,7 +163,7 @@ func (c *client) leaveSession() {
 func (c *client) mayResume() bool {
 	closed := c.closed.Load()
 	if closed != nil && closed.label == labelClient {
-		return c.sentGoAway.Load()
+		return c.sentGoAway.Load() || c.gaveUp.Load()
 	}
 	return closed == nil || closed.code.Reconnect() != wire.ReconnectNever
 }

@@ -34,6 +34,22 @@ func TestClientThatAnnouncesItsEndLeavesCleanly(t *testing.T) {
 	}
 }
 
+// The JavaScript client closes without a code when it gives up a connection that has stalled, and then resumes on another.
+func TestNativeWebSocketThatClosesWithoutACodeMayResume(t *testing.T) {
+	for payload, want := range map[string]bool{"": true, "\x03\xe9": false} {
+		w := newFixture(t)
+		c := w.dial("/connect/"+testApp.String(), "Sec-WebSocket-Protocol: trunkline.v1\r\n")
+		c.send(0x82, string(connectFrame(0, wire.ConnectBody{Client: wire.ClientID{1}, Room: []byte("a"), Token: []byte(goodToken)})))
+		w.awaitSession()
+		c.send(0x88, payload)
+		_, _ = io.Copy(io.Discard, c)
+		_ = c.Close()
+		if got := w.awaitDisconnect(); got.MayResume != want {
+			t.Errorf("after a close frame with %q, recorded %+v", payload, got)
+		}
+	}
+}
+
 func TestCloseFrameWaitsForTheAgentsServer(t *testing.T) {
 	const payload = "\x0f\xa0bye"
 	for _, end := range []string{"server replies", "agent ends", "server falls silent", "connection drops"} {

@@ -143,7 +143,8 @@ func (c *client) reportSilence() {
 	r := &c.rtt
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	answersPings := r.reported != 0
+	_, isNative := c.transport.(*native)
+	answersPings := isNative || r.reported != 0
 	if answersPings && r.reported != wire.RoundTripSilent && c.awaitsPong() && c.sincePing() >= minSilence {
 		r.reported = wire.RoundTripSilent
 		c.session.RoundTripChanged(r.reported)

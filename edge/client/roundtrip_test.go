@@ -127,6 +127,19 @@ func TestClientThatStopsAnsweringIsReportedWithinSeconds(t *testing.T) {
 	})
 }
 
+func TestNativeClientThatNeverAnswersIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newMemoryFixture(t, withRoundTrips).joinDistantNative()
+		d.latency.Store(int64(6 * time.Second))
+		play(5*time.Second, func() { d.out.Deliver([]byte("state"), false); d.out.Flush() })
+		if got := d.roundTrips.All(); !slices.Equal(got, []uint32{wire.RoundTripSilent}) {
+			t.Errorf("the backend was told %v", got)
+		}
+		d.latency.Store(0)
+		time.Sleep(5 * time.Second) // lets the answer leave
+	})
+}
+
 func TestClientThatStillSendsIsNotSilent(t *testing.T) {
 	withDistantClients(t, func(t *testing.T, d *distantClient) {
 		play(5*time.Second, d.sendMessage)

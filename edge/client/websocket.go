@@ -91,6 +91,9 @@ func (s *webSocket) handleClose(payload []byte) {
 		s.c.Close(code, "")
 		return
 	}
+	// An SDK client that leaves sends a Close frame first. Without one, it has given up a stalled connection, and will resume.
+	_, isNative := s.c.transport.(*native)
+	s.c.gaveUp.Store(isNative && len(payload) == 0 && s.c.leaveCode == 0)
 	s.c.closeWithLabel(code, "", labelClient)
 }
 

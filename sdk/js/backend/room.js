@@ -156,7 +156,7 @@ export class RoomState {
 
   /** Logs a warning once if a handler outlasts several heartbeats. */
   warnIfStuck() {
-    if (!this.#running || this.paused || this.commits?.stalled || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
+    if (!this.#running || this.paused || this.commits?.stalled || this.#router.store?.health || this.uplink.congested || ++this.#heartbeatsInTask !== STUCK_HEARTBEATS) return;
     this.#router.log.warn(`trunkline: a handler blocks room ${this.api.id}; check for a pending promise, such as the result of room.do`);
   }
 

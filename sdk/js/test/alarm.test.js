@@ -225,8 +225,7 @@ test("a failing alarm keeps the changes before it", async (t) => {
   const { world, room } = await joined(t, { alarm: () => assert.fail() });
   await room.do(() => (room.data = 7, setTo(10)(room)));
   await world.pass(10);
-  await world.pass(1); // the alarm's commit has restarted its timer
-  assert.deepEqual(world.take(), ["hold", "commit 7 @10", "commit 7 @2011!", "release"]);
+  assert.deepEqual(world.take(), ["hold", "commit 7 @10", "commit 7 @2010!", "release"]);
 });
 
 test("releaseAfter counts from the last session or request, despite wakes and room.do", async (t) => {

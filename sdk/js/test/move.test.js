@@ -96,6 +96,7 @@ test("a moved room skips handled messages, and passes the numbers on", async () 
 test("a stored room is released if a move finds it fenced", async () => {
   let saves = 0;
   const store = memoryBucket(), { router, frames, receive } = startRouter({ join: () => openStore(store, "2", 2n), save: () => `${saves++}` }, store);
+  await (await openStore(store, "2", 1n)).writer.commit({ content: Buffer.from("stored") });
   receive(open, { type: ROOM_STORE });
   for (let i = 0; i < 2; i++) await router.rooms.get(2n).idle(); // the move queues the release
   assert.deepEqual(frames.slice(-2).map(({ type }) => type), [ROOM_STORE, ROOM_RELEASE]);

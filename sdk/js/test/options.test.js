@@ -35,7 +35,7 @@ test("every function warns about an unknown option, and still works", async (t) 
   assert.deepEqual([room.send("a", { reliable: false }), room.send("b", { reliable: false })], [1, 2]);
   assert.deepEqual(warnings().map((text) => text.match(/(\w+) ignores the unknown option "(\w+)"/).slice(1).join(" ")),
     ["login name", "createRoom room", "connect name", "send reliable"]);
-  assert.match(warnings()[0], /options are nodes, app, nickname, remember$/);
+  assert.match(warnings()[0], /use nodes, app, nickname, remember$/);
 });
 
 test("valid options cause no warning", async (t) => {
