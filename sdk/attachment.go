@@ -40,7 +40,7 @@ type inboundChannel struct {
 	session         *Session
 	nextSeq         uint64
 	resendRequested bool            // a resend from nextSeq has been requested
-	hurried         atomic.Bool     // the inbox has an event for AckNow
+	ackNowQueued    atomic.Bool     // the inbox has an event for AckNow
 	silent          bool            // the node has reported that the client does not answer
 	prev            *inboundChannel // the session's previous channel on this tunnel
 }

@@ -24,6 +24,7 @@ type commitSchedule struct {
 
 	// These describe the changes since the last commit started.
 	urgent    bool
+	awaited   bool // a client waits for its acknowledgement, so saveEvery yields
 	changedAt time.Time
 	unsaved   map[clientKey]int // bytes of reliable messages
 
@@ -43,7 +44,7 @@ func (s *commitSchedule) due(now time.Time) time.Time {
 		return s.retryAt
 	case s.urgent:
 		return now
-	case s.saveEvery > 0:
+	case s.saveEvery > 0 && !s.awaited:
 		return s.startedAt.Add(s.saveEvery)
 	case len(s.unsaved) > 0:
 		return s.startedAt.Add(min(latenessFactor*(s.lateness-normalLateness), maxSpacing))
@@ -59,6 +60,9 @@ func (s *commitSchedule) received(client clientKey, size int) {
 	s.unsaved[client] += size + messageCost
 	s.urgent = s.urgent || s.unsaved[client] >= maxUnsaved
 }
+
+// expectAck records that a client waits for the acknowledgement of its messages.
+func (s *commitSchedule) expectAck(client clientKey) { s.awaited = s.awaited || s.unsaved[client] > 0 }
 
 // ticked records how late a tick has started.
 func (s *commitSchedule) ticked(late time.Duration) {
@@ -79,7 +83,7 @@ func (s *commitSchedule) started(now time.Time) {
 
 // clear forgets the reasons for a commit.
 func (s *commitSchedule) clear() {
-	s.urgent, s.changedAt = false, time.Time{}
+	s.urgent, s.awaited, s.changedAt = false, false, time.Time{}
 	clear(s.unsaved)
 }
 

@@ -55,10 +55,10 @@ func (att *attachment) AckNow(channel uint32, seq uint64) {
 	}
 	s := in.session
 	s.awaited.Store(seq) // for the messages that are yet to be handled
-	if s.lastAcked.Load() < seq && !in.hurried.Swap(true) {
+	if s.lastAcked.Load() < seq && !in.ackNowQueued.Swap(true) {
 		att.enqueue(s.room, event{kind: evTask, do: func() {
-			in.hurried.Store(false)
-			s.room.commits.hurry()
+			in.ackNowQueued.Store(false)
+			s.room.commits.expectAck(s.client)
 		}}, nil)
 	}
 }

@@ -84,7 +84,13 @@ func (c *committer) hurry() {
 	}
 }
 
-// ticked, received and left pass events to the schedule.
+// expectAck, ticked, received and left pass events to the schedule.
+func (c *committer) expectAck(client clientKey) {
+	if c != nil {
+		c.schedule.expectAck(client)
+	}
+}
+
 func (c *committer) ticked(late time.Duration) {
 	if c != nil {
 		c.schedule.ticked(late)

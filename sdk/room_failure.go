@@ -67,11 +67,14 @@ func (r *Room) catch(name string, handler func()) (p *caughtPanic) {
 // callHandler runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
 // errPanic, and the caller must give up the room.
 func (r *Room) callHandler(name string, s *Session, handler func() error) (err error) {
-	p := r.catch(name, func() { err = handler() })
-	switch {
-	case p == nil:
-		return err
-	case r.callError(p.failure(name, s)) == Continue:
+	if p := r.catch(name, func() { err = handler() }); p != nil {
+		return r.handlePanic(name, s, p)
+	}
+	return err
+}
+
+func (r *Room) handlePanic(name string, s *Session, p *caughtPanic) error {
+	if r.callError(p.failure(name, s)) == Continue {
 		return errContinued
 	}
 	p.log(r, name)

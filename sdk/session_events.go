@@ -147,7 +147,7 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 		}
 		r.commits.received(s.client, len(payload))
 		if e.seq == s.awaited.Load() {
-			r.commits.hurry()
+			r.commits.expectAck(s.client)
 		}
 	}
 	if reliable {
@@ -162,14 +162,18 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 }
 
+// callMessage is like Room.callHandler, with fewer frames. Otherwise each new worker would have to grow its stack once more.
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
-	return r.callHandler("Message", s, func() error {
+	p := r.catch("Message", func() {
 		if r.b.handlers.Message != nil {
 			r.b.handlers.Message(r, s, payload)
 		}
-		return nil
 	})
+	if p != nil {
+		return r.handlePanic("Message", s, p)
+	}
+	return nil
 }
 
 // handleClose closes the event's channel. It also ends the session, unless the client has resumed or may still resume.

@@ -66,6 +66,12 @@ export class Committer {
     this.plan();
   }
 
+  /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+  expectAck(client) {
+    this.#schedule.expectAck(client);
+    this.plan();
+  }
+
   /** Records how late a tick has started. @param {number} late */
   ticked(late) {
     this.#schedule.ticked(late);

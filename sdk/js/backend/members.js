@@ -192,7 +192,7 @@ export class RoomMembers {
     session.lastHandled = last;
     if (!commits) return session.scheduleAck();
     commits.received(session.key, size);
-    if (seq === session.awaited) commits.hurry();
+    if (seq === session.awaited) commits.expectAck(session.key);
     commits.after((saved) => {
       if (!saved) return;
       session.lastSaved = last;
@@ -203,7 +203,7 @@ export class RoomMembers {
   /** Commits a client's messages up to `seq` without waiting for `saveEvery`. @param {SessionState} session @param {number} seq */
   ackNow(session, seq) {
     session.awaited = seq;
-    if (session.lastSaved < seq && seq <= session.lastHandled) this.#room.commits?.hurry();
+    if (seq <= session.lastHandled) this.#room.commits?.expectAck(session.key);
   }
 
   /** Records a session's round trip or its client's silence, unless the client has changed to another connection. @param {Channel} channel @param {number} micros */

@@ -24,6 +24,8 @@ export class CommitSchedule {
 
   #saveEvery;
   #pauseAfter;
+  /** Whether a client waits for its acknowledgement, so that `saveEvery` yields. */
+  #awaited = false;
   /** The moving average of how late the room's ticks are. */
   #lateness = 0;
   #startedAt = -Infinity;
@@ -43,7 +45,7 @@ export class CommitSchedule {
     this.#changedAt ??= now;
     if (this.retryAt !== undefined) return this.retryAt;
     if (this.urgent) return now;
-    if (this.#saveEvery) return this.#startedAt + this.#saveEvery;
+    if (this.#saveEvery && !this.#awaited) return this.#startedAt + this.#saveEvery;
     if (this.#unsaved.size) return this.#startedAt + Math.min(LATENESS_FACTOR * (this.#lateness - NORMAL_LATENESS_MS), MAX_SPACING_MS);
     return this.#changedAt + SAVE_INTERVAL_MS;
   }
@@ -58,6 +60,11 @@ export class CommitSchedule {
     const unsaved = (this.#unsaved.get(client) ?? 0) + size + MESSAGE_COST;
     this.#unsaved.set(client, unsaved);
     this.urgent ||= unsaved >= MAX_UNSAVED;
+  }
+
+  /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+  expectAck(client) {
+    this.#awaited ||= this.#unsaved.has(client);
   }
 
   /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
@@ -76,6 +83,7 @@ export class CommitSchedule {
   /** Forgets the reasons for a commit. */
   clear() {
     this.urgent = false;
+    this.#awaited = false;
     this.#changedAt = undefined;
     this.#unsaved.clear();
   }

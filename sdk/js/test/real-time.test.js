@@ -73,6 +73,8 @@ test("commits of messages yield to late ticks, but urgent ones do not", () => {
   }
   assert.deepEqual([spacingAfter(100, 1), spacingAfter(100, 20), spacingAfter(100, 1)], [0, 500, 0]);
   spacingAfter(100, 20);
+  schedule.expectAck("ann");
+  assert.equal(schedule.due(0), 500);
   schedule.received("ann", 16 << 10);
   assert.equal(schedule.due(0), 0);
 });

@@ -15,6 +15,8 @@ export declare class Committer {
     hurry(): void;
     /** Records a reliable message. @param {string} client @param {number} size */
     received(client: string, size: number): void;
+    /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+    expectAck(client: string): void;
     /** Records how late a tick has started. @param {number} late */
     ticked(late: number): void;
     /** Records the end of a session. @param {string} client */

@@ -20,6 +20,8 @@ export declare class CommitSchedule {
     ticked(late: number): void;
     /** Records a reliable message, whose acknowledgement waits for a commit. @param {string} client @param {number} size */
     received(client: string, size: number): void;
+    /** Records that a client waits for the acknowledgement of its messages. @param {string} client */
+    expectAck(client: string): void;
     /** Records the end of a session. Nobody would resend its messages after a crash. @param {string} client */
     left(client: string): void;
     /** @param {number} now */
