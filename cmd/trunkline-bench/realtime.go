@@ -187,5 +187,4 @@ func (r *realtimeRun) reportCalls(result matchResult, line, _ string) {
 		perHour := float64(result.calls[kind]) / result.duration.Hours()
 		r.tables.add(title, line, kind, 10*math.Round(perHour/10)) // seconds of play justify no more digits
 	}
-	r.tables.add(title, line, "acknowledgement at p50, ms", quantileMillis(result.acks, 0.5))
 }

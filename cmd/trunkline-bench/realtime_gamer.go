@@ -50,7 +50,9 @@ func (g *gamer) receive(data []byte) {
 
 // send sends numbered messages from start until stop is canceled, and returns when all are acknowledged. Each player has a random
 // phase. A sender that is late catches up, so that a busy machine does not lighten the load.
-func (g *gamer) send(ctx, stop context.Context, start time.Time) error {
+//
+// Waiting for an acknowledgement makes the backend commit, so with saveEvery, the player begins to wait only at the end.
+func (g *gamer) send(ctx, stop context.Context, start time.Time, hasSaveEvery bool) error {
 	var waiting errgroup.Group
 	first := start.Add(rand.N(sendInterval))
 	for sent := uint32(0); ; sent++ {
@@ -62,7 +64,12 @@ func (g *gamer) send(ctx, stop context.Context, start time.Time) error {
 		if err := g.client.Send(binary.BigEndian.AppendUint32([]byte{byte(g.seat)}, sent+1)); err != nil {
 			return errors.Join(fmt.Errorf("send a message: %w", err), waiting.Wait())
 		}
-		waiting.Go(func() error { return g.awaitAck(ctx, due, sentAt) })
+		waiting.Go(func() error {
+			if hasSaveEvery {
+				<-stop.Done()
+			}
+			return g.awaitAck(ctx, due, sentAt)
+		})
 	}
 }
 

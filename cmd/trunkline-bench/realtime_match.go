@@ -120,7 +120,7 @@ func (m *match) play(ctx context.Context, warmup time.Duration, t trial) (matchR
 	start := time.Now()
 	errs := make([]error, len(m.gamers))
 	for i, g := range m.gamers {
-		sending.Go(func() { errs[i] = g.send(ctx, playing, start) })
+		sending.Go(func() { errs[i] = g.send(ctx, playing, start, m.game.SaveEveryMs > 0) })
 	}
 	sleep.For(ctx, warmup)
 	result, err := m.observe(ctx, t)
