@@ -180,6 +180,8 @@ func TestCommitCopiesWhatSaveReturns(t *testing.T) {
 			synctest.Wait()
 		}
 		f.until(5*sec, `load ""`, `commit "0" none`, `commit "1" none`, "acked 1 1", `commit "3" none`, "acked 1 2", "acked 1 3")
+		testenv.Check(t, f.room.Load().Do(func() { content[0]++ }))
+		f.until(10*sec, `commit "4" none`)
 	})
 }
 

@@ -10,7 +10,7 @@ var commitMutants = []mutant{
 	{"a failed handler waits for the commit in flight", "sdk/room_commits.go", "_ = c.awaitFlight() // the checkpoint", "// the checkpoint", "test/scripts", "TestScripts/commits/a_failed_handler/go"},
 	{"a failed handler undoes no alarm", "sdk/alarm.go", "err = st.takeCheckpoint()", "", "test/scripts", "TestScripts/commits/.*undoes_no_alarm/go"},
 	{"an alarm waits for the commit of its last run", "sdk/alarm.go", " && a.ranAt <= a.room.stored.saved", "", "test/scripts", "TestScripts/commits/.*runs_again/go"},
-	{"an alarm waits for its own commit", "sdk/alarm.go", "isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()", "isStored := true", "test/scripts", "TestScripts/commits/an_alarm_runs_during/go"},
+	{"an alarm waits for its own commit", "sdk/alarm.go", "isStored := a.saved.Time != 0 && a.saved.Time <= time.Now().UnixMilli()", "isStored := true", "test/scripts", "TestScripts/commits/.*its_own_commit/go"},
 	{"a stalled store pauses its room", "sdk/commit_schedule.go", "now.Sub(s.stalledAt) >= s.pauseAfter", "false", "test/scripts", "TestScripts/commits/a_stalled/go"},
 	{"saveEvery stalls no sender", "sdk/commit_schedule.go", "s.unsaved[client] >= maxUnsaved", "false", "test/scripts", "TestScripts/commits/.*sent_much/go"},
 	{"a stop commits before its tunnel closes", "sdk/backend_stop.go", "r.commits.stop.asked.Store(true)", "", "test/scripts", "TestScripts/commits/a_stop/go"},

@@ -29,7 +29,7 @@ var scriptMutants = []mutant{
 	{"a failed handler waits for the commit in flight", "commits.js", "await this.#flight?.catch(ignore); // the checkpoint", "// the checkpoint", "", "commits/a_failed_handler"},
 	{"a failed handler undoes no alarm", "alarm.js", "if (!room.deletion) await stored.takeCheckpoint();", "", "", "commits/.*undoes_no_alarm"},
 	{"an alarm waits for the commit of its last run", "alarm.js", " && this.#ranAt <= (stored?.saved ?? 0)", "", "", "commits/.*runs_again"},
-	{"an alarm waits for its own commit", "alarm.js", " && isStored", "", "", "commits/an_alarm_runs_during"},
+	{"an alarm waits for its own commit", "alarm.js", " && isStored", "", "", "commits/.*its_own_commit"},
 	{"a stalled store pauses its room", "schedule.js", "now + this.#pauseAfter", "Infinity", "", "commits/a_stalled"},
 	{"saveEvery stalls no sender", "schedule.js", "unsaved >= MAX_UNSAVED", "false", "", "commits/.*sent_much"},
 	{"a stop commits before its tunnel closes", "router.js", "room.commits?.saveWithRetries()", "false", "", "commits/a_stop"},
