@@ -4,6 +4,8 @@ package store
 
 import (
 	"crypto/rand"
+	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"os/exec"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // The exported functions serve package store_test, which alone can import buckettest.
@@ -26,6 +29,10 @@ func RealS3(t *testing.T) S3 {
 
 // ShareRooms moves a room between the SDKs, and lets backends race. jsBucket is an expression for the same bucket.
 func ShareRooms(t *testing.T, bucket Bucket, jsBucket string) {
+	// These names sort before all records, so the records are on the second page of a listing.
+	for i := range 1000 {
+		testenv.Check(t, bucket.Create(t.Context(), "room-"+wire.RoomID(math.MaxUint64).String(), fmt.Sprint("-", i), nil))
+	}
 	moveThroughJavaScript(t, bucket, jsBucket)
 	handOver(t, 50, func() Bucket { return bucket })
 }

@@ -178,6 +178,10 @@ func TestArenaCountsEveryCoinOnceThroughACrash(t *testing.T) {
 	proxy := faultnet.StartTCPProxy(t, n.Client)
 	ann := openArena(t, browser, "Ann", n.Client, "", point{1, 10})
 	bob := openArena(t, browser, "Bob", proxy.Addr, "delete globalThis.WebTransport;", point{638, 10})
+	// Coins and new players appear away from the edges, so only Ann's move can paint her corner.
+	for _, w := range []*arenaWindow{ann, bob} {
+		w.WaitUntil(`field.getContext("2d").getImageData(2, 10, 1, 1).data[3] > 0`)
+	}
 
 	takeTurns(t, ann, bob)
 	killed := ann.WaitUntil("game.backend")
