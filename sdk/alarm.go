@@ -303,14 +303,14 @@ func (a *roomAlarm) run() {
 // callHandler returns nil if the run counts, because it has succeeded or because Handlers.Error lets the room go on.
 func (a *roomAlarm) callHandler(alarm store.Alarm) error {
 	r := a.room
-	err := r.callHandler("Alarm", nil, func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
+	err := r.guard().call("Alarm", nil, func() error { return r.b.handlers.Alarm(r, AlarmInfo{Retries: int(alarm.Retries)}) })
 	switch {
 	case err == nil, errors.Is(err, errContinued):
 		return nil
 	case errors.Is(err, errPanic):
 		return err
 	}
-	if r.callError(Failure{Handler: "Alarm", Err: err}) == Continue {
+	if r.guard().callError(Failure{Handler: "Alarm", Err: err}) == Continue {
 		return nil
 	}
 	return err

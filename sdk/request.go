@@ -121,7 +121,7 @@ func (q *request) handleOnce() bool {
 		}
 	}
 	q.mayDetach.Store(true)
-	err := r.callHandler("Request", nil, q.callHandler)
+	err := r.guard().call("Request", nil, q.callHandler)
 	q.mayDetach.Store(false)
 	switch {
 	case errors.Is(err, errPanic):

@@ -266,7 +266,7 @@ func (r *Room) start(loading bool, user string, data []byte) error {
 		return errLeft
 	}
 	r.use.unborn = !loading && r.stored.content() == nil
-	err := r.callWithoutRecovery(handlerName, func() error {
+	err := r.guard().callWithoutRecovery(handlerName, func() error {
 		switch {
 		case loading && h.Load != nil:
 			return h.Load(r)
@@ -330,7 +330,7 @@ func (r *Room) handleDo(f func()) error {
 		return ErrGone
 	}
 	r.stored.beginDo()
-	err := r.callHandler("Do", nil, func() error { f(); return nil })
+	err := r.guard().call("Do", nil, func() error { f(); return nil })
 	if errors.Is(err, errPanic) {
 		r.releaseAfterPanic()
 		return ErrGone
@@ -371,7 +371,7 @@ func (r *Room) handleGone(initialized bool) {
 func (r *Room) callGone() {
 	if r.b.handlers.Gone != nil {
 		r.trace.begin(wire.HandlerRelease, clientKey{}, 0)
-		if p := r.catch("Gone", func() { r.b.handlers.Gone(r) }); p != nil {
+		if p := r.guard().catch("Gone", func() { r.b.handlers.Gone(r) }); p != nil {
 			p.log(r, "Gone")
 		}
 	}
@@ -379,7 +379,7 @@ func (r *Room) callGone() {
 
 func (r *Room) callSave() (content []byte, err error) {
 	r.trace.begin(wire.HandlerSave, clientKey{}, 0)
-	err = r.callWithoutRecovery(handlerSave, func() (err error) { content, err = r.b.handlers.Save(r); return err })
+	err = r.guard().callWithoutRecovery(handlerSave, func() (err error) { content, err = r.b.handlers.Save(r); return err })
 	return content, err
 }
 

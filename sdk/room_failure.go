@@ -38,7 +38,7 @@ const (
 )
 
 // These are values of Failure.Handler on which the SDK's own behaviour depends.
-const handlerEvery, handlerSave = "Every", "Save"
+const handlerEvery, handlerMessage, handlerSave = "Every", "Message", "Save"
 
 var (
 	errPanic     = errors.New("handler panicked")
@@ -51,71 +51,78 @@ type caughtPanic struct {
 	stack []byte
 }
 
+// handlerGuard calls the application's handlers for a room, and decides what follows from their failures.
+type handlerGuard struct{ room *Room }
+
+func (r *Room) guard() handlerGuard { return handlerGuard{r} }
+
 // catch runs one of the application's handlers.
-func (r *Room) catch(name string, handler func()) (p *caughtPanic) {
+func (g handlerGuard) catch(name string, handler func()) (p *caughtPanic) {
 	defer func() {
 		if value := recover(); value != nil {
 			p = &caughtPanic{value, debug.Stack()}
 		}
-		r.trace.end()
-		r.stored.handlerRan(name)
+		g.room.trace.end()
+		g.room.stored.handlerRan(name)
 	}()
 	handler()
 	return nil
 }
 
-// callHandler runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
+// call runs a handler and returns its error. After a panic, it returns errContinued if the room goes on. Otherwise it returns
 // errPanic, and the caller must give up the room.
-func (r *Room) callHandler(name string, s *Session, handler func() error) (err error) {
-	if p := r.catch(name, func() { err = handler() }); p != nil {
-		return r.handlePanic(name, s, p)
+func (g handlerGuard) call(name string, s *Session, handler func() error) (err error) {
+	if p := g.catch(name, func() { err = handler() }); p != nil {
+		return g.handlePanic(name, s, p)
 	}
 	return err
 }
 
-func (r *Room) handlePanic(name string, s *Session, p *caughtPanic) error {
-	if r.callError(p.failure(name, s)) == Continue {
+func (g handlerGuard) handlePanic(name string, s *Session, p *caughtPanic) error {
+	if g.callError(p.failure(name, s)) == Continue {
 		return errContinued
 	}
-	p.log(r, name)
-	r.stored.abandon()
+	p.log(g.room, name)
+	g.room.stored.abandon()
 	return errPanic
 }
 
-// callWithoutRecovery is callHandler for a handler after whose failure the room cannot go on.
-func (r *Room) callWithoutRecovery(name string, handler func() error) (err error) {
-	if p := r.catch(name, func() { err = handler() }); p != nil {
-		p.log(r, name)
-		r.stored.abandon()
-		r.callError(p.failure(name, nil))
+// callWithoutRecovery is like call, for a handler after whose failure the room cannot go on.
+func (g handlerGuard) callWithoutRecovery(name string, handler func() error) (err error) {
+	if p := g.catch(name, func() { err = handler() }); p != nil {
+		p.log(g.room, name)
+		g.room.stored.abandon()
+		g.callError(p.failure(name, nil))
 		return errPanic
 	}
 	if _, intended := errors.AsType[*CloseError](err); err != nil && !intended {
-		r.callError(Failure{Handler: name, Err: err})
+		g.callError(Failure{Handler: name, Err: err})
 	}
 	return err
 }
 
 // callTimer runs a function that the SDK's own timers call. Its failure would repeat in the reloaded room without any
 // client's doing, so the room stays until it has reached minRoomAge.
-func (r *Room) callTimer(name string, f func()) {
-	if err := r.callHandler(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
+func (g handlerGuard) callTimer(name string, f func()) {
+	r := g.room
+	if err := g.call(name, nil, func() error { f(); return nil }); errors.Is(err, errPanic) {
 		sleep.For(r.ctx, minRoomAge-time.Since(r.acceptedAt))
 		r.releaseAfterPanic()
 	}
 }
 
 // callError calls Handlers.Error. It waits for the lease without Room.awaitLease, which could commit what the handler has left.
-func (r *Room) callError(f Failure) Recovery {
+func (g handlerGuard) callError(f Failure) Recovery {
+	r := g.room
 	if r.b.handlers.Error == nil || !r.b.lease.Wait(r.ctx.Done()) || r.inPhase(phaseGone) {
 		return Reload
 	}
-	if f.Handler == "Message" {
+	if f.Handler == handlerMessage {
 		f.Session.holdClose()
 	}
 	recovery := Reload
 	// The call counts as a use of the room only if the failed handler does.
-	if p := r.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) }); p != nil {
+	if p := g.catch(f.Handler, func() { recovery = r.b.handlers.Error(r, f) }); p != nil {
 		p.log(r, "Error")
 	}
 	return recovery

@@ -54,7 +54,7 @@ func (s *Session) handleOpen(e *event) {
 		r.setJoining(s)
 		defer r.setJoining(nil)
 		s.setConnected(true)
-		err := r.callHandler("Join", s, func() error {
+		err := r.guard().call("Join", s, func() error {
 			if r.b.handlers.Join == nil {
 				return nil
 			}
@@ -162,16 +162,16 @@ func (s *Session) handleMessage(e *event, payload []byte) {
 	}
 }
 
-// callMessage is like Room.callHandler, with fewer frames. Otherwise each new worker would have to grow its stack once more.
+// callMessage is like handlerGuard.call, with fewer frames. Otherwise each new worker would have to grow its stack once more.
 func (s *Session) callMessage(payload []byte) error {
 	r := s.room
-	p := r.catch("Message", func() {
+	p := r.guard().catch(handlerMessage, func() {
 		if r.b.handlers.Message != nil {
 			r.b.handlers.Message(r, s, payload)
 		}
 	})
 	if p != nil {
-		return r.handlePanic("Message", s, p)
+		return r.guard().handlePanic(handlerMessage, s, p)
 	}
 	return nil
 }

@@ -66,7 +66,7 @@ func (s *Session) call(name string, traced wire.Handler, handler func(*Room, *Se
 	if r.awaitLease() != phaseActive { // a room that leaves calls Gone instead
 		return
 	}
-	if err := r.callHandler(name, s, func() error { handler(r, s); return nil }); errors.Is(err, errPanic) {
+	if err := r.guard().call(name, s, func() error { handler(r, s); return nil }); errors.Is(err, errPanic) {
 		r.releaseAfterPanic()
 	}
 }
