@@ -73,8 +73,9 @@ type BackendConfig struct {
 	// the store before it attaches the backend, and then every second. While the store fails, the backend gives way to others.
 	Store store.Bucket
 	// SaveEvery is the least time between two commits of a room. A crash loses the changes since the last one, and acknowledgements
-	// wait for the next. Requests, alarms, moves and stops commit at once, and so does a client with 16 KiB of unacknowledged
-	// messages. By default, a reliable message commits at once, and any other change within a second. It requires Store.
+	// wait for the next. Requests, alarms, moves and stops commit at once, and so does a client that flushes, closes or has
+	// 16 KiB of unacknowledged messages. By default, a reliable message commits at once, and any other change within a second.
+	// It requires Store.
 	SaveEvery time.Duration
 	// PauseAfter is how long a room goes on while its commit hangs or fails. The default is 5 seconds. It requires Store.
 	PauseAfter time.Duration

@@ -16,6 +16,9 @@
 // A backend holds a short lease from its node, which ends before the cluster gives its rooms to another backend. Without the
 // lease, the rooms pause: no handler starts, and [Room.Do] blocks.
 //
+// With BackendConfig.Store, a room is committed in the background while its handlers go on. Acknowledgements and
+// responses wait for the commit. The room pauses if a commit hangs or fails for BackendConfig.PauseAfter.
+//
 // A room also answers HTTP requests, with Handlers.Request. [Detach] streams a response, and [FetchRoom] sends a request from
 // a server or another room.
 //

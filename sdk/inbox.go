@@ -15,7 +15,7 @@ const (
 	evRepeat                         // a client lacks messages
 	evDo                             // Do was called
 	evMove                           // the node asks the backend to save and release the room
-	evTask                           // a timer of the SDK has work for the room
+	evTask                           // the SDK itself has work for the room
 	evSave                           // a commit is due or has ended
 	evRelease                        // Release was called for a stored room
 	evCommit                         // a detached response waits for a commit

@@ -13,7 +13,7 @@ import (
 
 const (
 	storeTimeout = 10 * time.Second
-	// A load repeats a failed open at least minOpenAttempts times, by when the store's checks have shown whether the fault is the
+	// A load tries to open the room at least minOpenAttempts times, by when the store's checks have shown whether the fault is the
 	// room's. It goes on while they fail, up to maxOpenAttempts.
 	minOpenAttempts, maxOpenAttempts = 3, 30
 )

@@ -28,8 +28,9 @@
 //
 // # Goroutines
 //
-// [Server.Run] owns the HTTP server and the periodic sweep over all sessions. Each connection has at most one goroutine at a
-// time, first for the handshake and then for reading. On Linux, a quiet TCP or WebSocket client has none (see quiet.go).
+// [Server.Run] owns the HTTP server, the periodic sweep over all sessions, and the pings that measure round trips (see
+// roundtrip.go). Each connection has at most one goroutine at a time, first for the handshake and then for reading. On
+// Linux, a quiet TCP or WebSocket client has none (see quiet.go).
 //
 // While a reader is blocked, a second goroutine answers WebSocket pings, or notices that the client of a request leaves. Run
 // returns after all of them have exited. The caller of ServeStream owns the goroutine that delivers datagrams. A panic closes

@@ -5,7 +5,8 @@ import { FencedError, assumeChecked, isStored, openStore } from "./store.js";
 /** @import { State, Writer } from "./store.js" */
 
 /**
- * A load repeats a failed open at least MIN_OPEN_ATTEMPTS times, by when the store's checks have shown whether the fault is the room's.
+ * A load tries to open the room at least MIN_OPEN_ATTEMPTS times, by when the store's checks have shown whether the fault is
+ * the room's.
  * It goes on while they fail, up to MAX_OPEN_ATTEMPTS.
  */
 const MIN_OPEN_ATTEMPTS = 3, MAX_OPEN_ATTEMPTS = 30, OPEN_PAUSE_MS = 1000;
