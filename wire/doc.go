@@ -155,6 +155,15 @@
 // resumed: if it loses its channel, E decides whether to repeat the request in a new session. Before RoomRelease, B closes
 // each request whose handler has begun, and afterwards it begins none. O closes the others with CodeUnhandled.
 //
+// With RequestStreamed, the body is a series of messages that begin with BodyPart, and a last one that begins with BodyEnd. The
+// head has Content-Length if the client has stated one. B starts the handler at the first message. It returns the room's credit
+// at once, and acknowledges the messages that the handler has read, at least once for each quarter of RequestWindow. B may
+// respond and close before the body ends. E's Close has CodeTooBig and a reason for B's log if the body exceeds its limit, and
+// may then precede the first message. If B lacks FeatureProxy, O ends the session with CodeNoProxy instead of opening it.
+//
+// With RequestExtended, interim responses may precede the final one, each as a message with only a ResponseHead that has
+// ResponseInterim. The final head may have ResponseTrailers, and the header Trailer.
+//
 // A session with AgentTransport is a WebSocket, and an ordinary session. After status 101, E completes the upgrade. Any other
 // status rejects it, and has its whole body in the same message. A resumed session gets no second ResponseHead.
 //

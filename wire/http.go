@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+	"strings"
 
 	"github.com/trunkline-edge/trunkline/wire/unpack"
 )
@@ -93,6 +94,8 @@ const (
 	RequestRepeated                           // a backend may have handled this request with an Idempotency-Key already
 	RequestAgentPath                          // the client came to /agent/, and Headers has only the subprotocols that it offers
 	RequestWake                               // a node asks to load the room for its alarm; no handler sees the request
+	RequestStreamed                           // the body follows in several messages; see FeatureProxy
+	RequestExtended                           // the client's node takes interim responses and trailers
 )
 
 // RequestHead is the value of JoinBody.Request: an HTTP request, or a WebSocket upgrade, without its body.
@@ -144,14 +147,17 @@ type ResponseFlags uint8
 
 // The flags of a ResponseHead.
 const (
-	ResponseWhole  ResponseFlags = 1 << iota // the head's message holds the whole body
-	ResponseMarked                           // after status 101, messages have the markers of AgentTransport
+	ResponseWhole    ResponseFlags = 1 << iota // the head's message holds the whole body
+	ResponseMarked                             // after status 101, messages have the markers of AgentTransport
+	ResponseTrailers                           // an empty message may end the body; the next and last message then has the trailers as Headers
+	ResponseDeflate                            // with status 101: the server behind the agent has accepted permessage-deflate
+	ResponseInterim                            // the next message has another ResponseHead
 )
 
 // ResponseHead begins a backend's first message in a session that has a RequestHead. The rest of that message begins the body.
 type ResponseHead struct {
 	Flags   ResponseFlags
-	Status  uint16 // 101, or 200 to 999
+	Status  uint16 // 101, or 200 to 999; with ResponseInterim, 102 to 199
 	Headers Headers
 }
 
@@ -166,10 +172,17 @@ func (h *ResponseHead) Check() error {
 	switch {
 	case 5+len(h.Headers) > MaxHead:
 		return ErrTooBig
-	case h.Status != 101 && (h.Status < 200 || h.Status > 999), !h.Headers.Valid():
+	case !h.hasValidStatus(), !h.Headers.Valid():
 		return ErrField
 	}
 	return nil
+}
+
+func (h *ResponseHead) hasValidStatus() bool {
+	if h.Flags&ResponseInterim != 0 {
+		return h.Status > 101 && h.Status < 200
+	}
+	return h.Status == 101 || h.Status >= 200 && h.Status <= 999
 }
 
 // Cut reads the head at the start of a message, and returns the rest. The slices alias the message.
@@ -180,4 +193,11 @@ func (h *ResponseHead) Cut(message []byte) (body []byte, err error) {
 		return nil, ErrShort
 	}
 	return r.Rest, h.Check()
+}
+
+// IsEndless reports whether a Content-Type announces a stream for whose end a planned stop does not wait.
+func IsEndless(contentType string) bool {
+	mediaType, _, _ := strings.Cut(contentType, ";")
+	mediaType = strings.TrimSpace(mediaType)
+	return strings.EqualFold(mediaType, "text/event-stream") || strings.EqualFold(mediaType, "multipart/x-mixed-replace")
 }
