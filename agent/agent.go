@@ -72,6 +72,7 @@ func New(cfg Config) (*Agent, error) {
 	}
 	u.Scheme = webSocketScheme(u.Scheme)
 	cfg.Backend.Log, cfg.Backend.ManualUpgrade = cmp.Or(cfg.Backend.Log, slog.Default()), true
+	cfg.Backend.Proxy = cfg.Backend.Store == nil
 	a := &Agent{
 		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), transport: newTransport(),
 		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),

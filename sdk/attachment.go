@@ -158,7 +158,7 @@ func (att *attachment) Open(o tunnel.Session) {
 		r.channels = make(map[uint32]struct{})
 	}
 	r.channels[o.Channel] = struct{}{}
-	if o.IsRequest {
+	if o.Kind.IsRequest() {
 		att.openRequest(r, &o)
 		return
 	}
@@ -209,7 +209,7 @@ func (att *attachment) Closed(channel uint32, _ uint64, code wire.Code, reason [
 		if q := att.requests[channel]; q != nil {
 			delete(att.requests, channel)
 			delete(q.room.channels, channel)
-			q.closedByNode()
+			q.closedByNode(code, reason)
 		}
 		return
 	}

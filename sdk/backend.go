@@ -68,6 +68,9 @@ type BackendConfig struct {
 	Keep int
 	// MaxMessage is the size limit for sent and received messages, in bytes. The default and maximum is 15 MiB.
 	MaxMessage int
+	// Proxy declares that Handlers.Request passes requests on to another server, as the agent does. It then also gets CORS
+	// preflights, and bodies up to the node's --max-body, which only a handler of [Detach] may read. It excludes a store.
+	Proxy bool
 	// Store, if set, holds the content of the app's rooms, and requires Handlers.Save. The backend then acknowledges a message
 	// only after it has committed the message's effect. All backends of the app must use the same store. Run checks
 	// the store before it attaches the backend, and then every second. While the store fails, the backend gives way to others.

@@ -119,7 +119,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{
 		Kind: tunnel.Native, Secret: secrets[0], BackendName: cfg.BackendName, Region: cfg.Region, Version: cfg.Version,
-		Capacity: uint32(cfg.Capacity), SavesRooms: h.Save != nil, Grace: cfg.Grace,
+		Capacity: uint32(cfg.Capacity), SavesRooms: h.Save != nil, Grace: cfg.Grace, IsProxy: cfg.Proxy,
 	}
 	if cfg.Login != nil {
 		b.reg.Login, _ = json.Marshal(cfg.Login) // cannot fail for strings

@@ -72,7 +72,7 @@ func (f *requestFixture) queue(req testRequest) *testResponse {
 	f.channel++
 	join := wire.JoinBody{Addr: []byte("::1"), Name: []byte("Ann"), Transport: []byte(wire.HTTPTransport), Request: req.head().Append(nil)}
 	s := &tunnel.Session{Channel: f.channel, User: req.user, Next: 1, Join: join.Append(nil)}
-	s.Classify(&join)
+	s.Kind = tunnel.KindOf(&join)
 	resp := &testResponse{f: f, session: s, messages: make(chan []byte, 64)}
 	f.responses.Store(s.Channel, resp)
 	f.tun.Downlink(2, f.epoch).Open(s)

@@ -2,25 +2,15 @@ package sdk
 
 import (
 	"bytes"
-	"context"
 	"net/http"
-	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const (
-	// maxWaitingRequests limits the requests that wait for a room's handler or for its commit. Further ones get status 503.
-	maxWaitingRequests = 1024
-	// finishTimeout is how long a release or a shutdown waits for the responses that have begun.
-	finishTimeout = 3 * time.Second
-	finishPoll    = 5 * time.Millisecond
-	// roundTripTimeout is how long a tunnel that ends waits for its node to confirm the last responses.
-	roundTripTimeout = time.Second
-)
+// maxWaitingRequests limits the requests that wait for a room's handler or for its commit. Further ones get status 503.
+const maxWaitingRequests = 1024
 
 // requestSet holds a room's requests.
 type requestSet struct {
@@ -90,7 +80,7 @@ func (q *request) receiveBody(body []byte) {
 const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
 
 // closedByNode cancels the request and replies to the node's Close.
-func (q *request) closedByNode() {
+func (q *request) closedByNode(_ wire.Code, _ []byte) {
 	q.room.mu.Lock()
 	if q.sent > 0 && q.room.phase != phaseGone { // the reply must follow the queued messages
 		q.endLocked(wire.CodeNormal)
@@ -151,53 +141,4 @@ func (rs *requestSet) respondAfterCommit(q *request) {
 			q.end(wire.CodeUndelivered)
 		}
 	})
-}
-
-// interrupt ends the requests that need no time to finish, or all requests, and reports whether none remains. The node repeats
-// a GET whose response has not begun, and the client reopens an event stream. Unless cut is set, the requests that have begun
-// count as ended, but continue for as long as their tunnel.
-func (rs *requestSet) interrupt(all, cut bool) (done bool) {
-	rs.room.mu.Lock()
-	defer rs.room.mu.Unlock()
-	done = true
-	for x := range rs.open {
-		switch needsTime := !all && !x.endless && (!x.readOnly || x.sent > 0); {
-		case x.state != exchangeBegun:
-		case needsTime:
-			done = false
-		case cut:
-			x.endLocked(wire.CodeUndelivered)
-		}
-	}
-	if done { // an earlier refusal would only bring the requests back
-		for x := range rs.open {
-			if x.state != exchangeBegun {
-				x.endLocked(wire.CodeUnhandled)
-			}
-		}
-	}
-	return done
-}
-
-// finishRequests interrupts all requests of the rooms, within the timeout. It modifies the slice.
-func finishRequests(rooms []*Room, timeout time.Duration, cut bool) {
-	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {
-		late := time.Now().After(deadline)
-		if rooms = slices.DeleteFunc(rooms, func(r *Room) bool { return r.requests.interrupt(late, cut) }); len(rooms) == 0 {
-			return
-		}
-	}
-}
-
-// finishRequests prepares a tunnel that refuses requests for its end. It then waits for one round trip, so that the
-// requests on their way are refused too, and the node knows that it can repeat them.
-func (att *attachment) finishRequests(timeout time.Duration, cut bool) {
-	if !att.hadRequests.Load() {
-		return
-	}
-	finishRequests(att.b.allRooms(), timeout, cut)
-	ctx, cancel := context.WithTimeout(context.Background(), roundTripTimeout)
-	defer cancel()
-	_ = att.tun.Probe(ctx) // the tunnel closes in any case
-	att.tun.Flush()
 }

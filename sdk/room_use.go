@@ -41,10 +41,10 @@ func (u *roomUse) watch(o *tunnel.Session) {
 		head.Flags = 0
 	}
 	anonymous := head.Flags&wire.RequestAnonymous != 0
-	if !anonymous && !o.IsRequest {
+	if !anonymous && !o.Kind.IsRequest() {
 		return
 	}
-	u.byWake = o.IsRequest && head.Flags&wire.RequestWake != 0
+	u.byWake = o.Kind.IsRequest() && head.Flags&wire.RequestWake != 0
 	u.unwanted.Store(!u.byWake && (anonymous || u.room.b.handlers.Request == nil))
 	u.start()
 }

@@ -70,7 +70,7 @@ func readHello(r *pipe.Reader) (wire.Hello, error) {
 func nodeHello() wire.Hello {
 	hello := wire.OurHello()
 	hello.Features |= wire.FeatureSave | wire.FeatureExistingApp | wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
-	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips
+	hello.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureGrace | wire.FeatureRoundTrips | wire.FeatureProxy
 	return hello
 }
 

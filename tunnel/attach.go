@@ -54,6 +54,9 @@ func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*A
 	ours := wire.OurHello()
 	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
 	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
+	if reg.IsProxy {
+		ours.Features |= wire.FeatureProxy
+	}
 	if reg.SavesRooms {
 		ours.Features |= wire.FeatureSave
 	}

@@ -231,8 +231,8 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 			Channel: f.Channel, Room: f.Room, Epoch: f.Epoch, Gen: f.Gen, Conn: f.Conn, Client: f.Client,
 			Next: f.Seq, User: string(f.User), Resumed: f.Flags&wire.Resumed != 0, Join: bytes.Clone(f.Payload),
 		}
-		s.Classify(&join)
-		m.openChannel(f.Channel, m.findOrCreateRoom(f.Room, f.Epoch), s.IsRequest)
+		s.Kind = KindOf(&join)
+		m.openChannel(f.Channel, m.findOrCreateRoom(f.Room, f.Epoch), s.Kind.IsRequest())
 		h.Open(s)
 	case wire.Close:
 		if f.Channel == 0 {

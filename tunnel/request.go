@@ -7,14 +7,6 @@ import "github.com/trunkline-edge/trunkline/wire"
 // SupportsRequests reports whether a tunnel's backend takes sessions that have a wire.RequestHead.
 func SupportsRequests(t Tunnel) bool { return t.Features()&wire.FeatureRequests != 0 }
 
-// Classify sets HasHead, IsRequest, IsSafe and IsWake from the session's decoded Join.
-func (s *Session) Classify(join *wire.JoinBody) {
-	s.HasHead = len(join.Request) > 0
-	s.IsRequest = s.HasHead && string(join.Transport) == wire.HTTPTransport
-	s.IsSafe = s.IsRequest && wire.IsSafeRequest(join.Request)
-	s.IsWake = s.IsRequest && wire.RequestFlags(join.Request[0])&wire.RequestWake != 0
-}
-
 // closeRequest ends a request at the end that has opened it. A reply to the peer's Close only frees the channel number, so it
 // waits for the next Open or control frame. That saves a write for each request.
 func (r *muxRoom) closeRequest(f *wire.Frame) {

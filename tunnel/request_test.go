@@ -26,7 +26,7 @@ func (p *requestPair) open(channel uint32) *Session {
 	head := wire.RequestHead{Method: []byte("GET")}
 	join := wire.JoinBody{Transport: []byte(wire.HTTPTransport), Request: head.Append(nil)}
 	s := &Session{Channel: channel, Room: 5, Epoch: 9, Join: join.Append(nil)}
-	s.Classify(&join)
+	s.Kind = KindOf(&join)
 	p.near.Downlink(5, 9).Open(s)
 	p.near.Flush()
 	batch, _ := p.down.takeBatch(window)

@@ -185,7 +185,7 @@ func (r *muxRoom) Close(s *Session, seq uint64, code wire.Code) {
 	if s.Ending != nil {
 		f.Code, f.Payload = s.Ending.Code, []byte(s.Ending.Reason)
 	}
-	if s.IsRequest {
+	if s.Kind.IsRequest() {
 		r.closeRequest(&f)
 	} else {
 		r.sendClose(&f)

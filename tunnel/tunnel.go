@@ -62,6 +62,8 @@ type Registration struct {
 	MaxMessage int
 	// SavesRooms makes Attach offer wire.FeatureSave. The node reads it with [SavesRooms].
 	SavesRooms bool
+	// IsProxy makes Attach offer wire.FeatureProxy.
+	IsProxy bool
 	// ExistingApp means that the backend offers wire.FeatureExistingApp.
 	ExistingApp bool
 	// Store is the ID of a native backend's store, or 0.
@@ -157,9 +159,8 @@ type Session struct {
 	Resumed bool
 	// Join is an encoded wire.JoinBody. It may be empty.
 	Join []byte
-	// HasHead means that Join has a wire.RequestHead, and IsRequest that the session is also one HTTP request. IsSafe means that
-	// this request is a GET or HEAD, and IsWake that it has wire.RequestWake.
-	HasHead, IsRequest, IsSafe, IsWake bool
+	// Kind is the result of KindOf for Join.
+	Kind SessionKind
 	// Region is the region of the client's node. Downlink.Open adds it to Join if the backend supports wire.FeatureRegion.
 	Region string
 	// Ending, if set, replaces the code of Downlink.Close on a native tunnel or a flow.

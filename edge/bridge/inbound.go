@@ -140,7 +140,7 @@ func (in *Inbound) Repeat(channel uint32, first uint64) {
 func (in *Inbound) updateMember(channel uint32, change func(m *owner.Member)) {
 	if s := in.session(channel); s != nil && s.room.Load() != nil {
 		s.room.Load().Update(func() {
-			if s.numbered || s.info.IsRequest {
+			if s.numbered || s.info.Kind.IsRequest() {
 				change(s.member)
 			}
 		})

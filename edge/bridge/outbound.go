@@ -212,7 +212,7 @@ func (out *Outbound) Acked(number uint32, seq uint64) {
 
 // Resume marks a new or paused channel as ready for the client's messages.
 func (out *Outbound) Resume(number uint32) {
-	if c := out.channels.Get(number); c != nil && (!c.ready.Load() || c.session.Info.IsSafe) {
+	if c := out.channels.Get(number); c != nil && (!c.ready.Load() || c.session.Info.Kind.SendsEarly()) {
 		out.updateChannel(number, (*channel).resume)
 	}
 }
@@ -269,7 +269,7 @@ func (out *Outbound) Sequence(number uint32, next, first uint64) {
 // CloseSession disconnects a client that the owner node has removed.
 func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
 	out.updateChannel(number, func(c *channel) {
-		if !c.session.Info.IsRequest && code != wire.CodeCloseReply {
+		if !c.session.Info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			out.env.Stats.Kicks.Add(1)
 		}
 		rt, rooms := c.route, out.bridge.rooms

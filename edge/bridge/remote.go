@@ -276,7 +276,7 @@ func (s *remoteSession) leave(code wire.Code) {
 }
 
 func (s *remoteSession) countSession(change int64) {
-	if !s.info.IsRequest {
+	if !s.info.Kind.IsRequest() {
 		s.parent.in.env.Stats.RemoteSessions.Add(change)
 	}
 }
@@ -338,7 +338,7 @@ func (s *remoteSession) mayBeNumbered() bool {
 // Resume implements owner.Client.
 func (s *remoteSession) Resume() {
 	chans.Wake(s.parent.wake)
-	if s.info.IsSafe && !s.paused { // the peer does not wait
+	if s.info.Kind.SendsEarly() && !s.paused { // the peer does not wait
 		s.parent.uplink.AckSoon(s.channel, 0) // a Resume that can share the response's write
 		return
 	}

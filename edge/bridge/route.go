@@ -285,7 +285,7 @@ func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
 	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
 	out.protocol.AddSession(out.Process, &s.Info)
 	// Other requests wait for the peer's Resume. That costs a round trip, but shows whether a backend can have seen them.
-	if rt.downlink.Open(&s.Info); s.Info.IsSafe {
+	if rt.downlink.Open(&s.Info); s.Info.Kind.SendsEarly() {
 		c.ready.Store(true)
 	} else {
 		rt.room.FlushLater(out.near)

@@ -193,6 +193,8 @@ type Deps struct {
 	Handler http.Handler // serves all requests except WebSocket upgrades and those for rooms
 	TLS     *tls.Config  // nil disables TLS
 	Log     *slog.Logger
+	// Settings, if set, returns what applies to an app besides its Policy. It must not block.
+	Settings func(wire.AppID) AppSettings
 	// Route, if set, returns the route of an app's own host, or nil for the shared host. Every request calls it, with the Host
 	// header and the encoded path and query.
 	Route func(host, path, query string) *hostroute.Route

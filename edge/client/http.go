@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -14,8 +13,6 @@ import (
 	"os"
 	"sync"
 	"time"
-
-	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/forwarded"
@@ -164,25 +161,6 @@ func (hs *handshake) rejectHTTP(status int, code, message string) {
 	response := http1.Response{Close: true}
 	_, _ = hs.nc.Write(response.AppendProblem(nil, http1.Problem{Status: status, Code: code, Message: message}))
 	hs.closeGracefully()
-}
-
-// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts no subprotocol but the given one,
-// which may be empty, and reports whether that was negotiated.
-func (hs *handshake) switchProtocols(raw []byte, protocol string) (negotiated, ok bool) {
-	up := ws.Upgrader{}
-	if protocol != "" {
-		up.Protocol = func(p []byte) bool { return string(p) == protocol }
-	}
-	result, err := up.Upgrade(struct {
-		io.Reader
-		io.Writer
-	}{bytes.NewReader(raw), hs.nc})
-	if err != nil {
-		hs.countFailure("bad_upgrade")
-		hs.closeGracefully()
-		return false, false
-	}
-	return result.Protocol != "", true
 }
 
 // passToHTTPServer transfers ownership of the connection, including the bytes already read, to the HTTP server.

@@ -44,6 +44,7 @@ type Server struct {
 	counters   metrics.Clients
 
 	proxyWarning *loglimit.Logger
+	sizeWarning  *loglimit.Logger
 
 	mu         sync.Mutex
 	handshakes map[*handshake]struct{} // connections without a session, including ordinary HTTP connections
@@ -67,6 +68,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 	s := &Server{cfg: cfg, deps: d, created: time.Now(), pacer: pipe.NewPacer(handshakeStepsPerTurn), handshakes: make(map[*handshake]struct{})}
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix, ClusterHost: d.ClusterHost}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
+	s.sizeWarning = loglimit.New(s.deps.Log, 5*time.Second)
 	if d.TLS != nil {
 		// Dynamic record sizing would split the first flushes into many system calls.
 		s.tcpTLS = d.TLS.Clone()

@@ -15,18 +15,19 @@ import (
 
 // pendingSocket is a WebSocket whose upgrade the room's backend has to accept.
 type pendingSocket struct {
-	request *request
-	t       *agentWS
-	key     string // Sec-WebSocket-Key
-	atAgent bool   // the client came to /agent/, where errors are close codes
-	offer   string // its first subprotocol there
+	request    *request
+	t          *agentWS
+	key        string // Sec-WebSocket-Key
+	extensions string // Sec-WebSocket-Extensions
+	atAgent    bool   // the client came to /agent/, where errors are close codes
+	offer      string // its first subprotocol there
 
 	problem  *http1.Problem // the node's answer, if no close code determines it
 	answered bool           // the client has the backend's refusal
 }
 
 func (hs *handshake) newPendingSocket(ctx context.Context, h *http1.Request) *pendingSocket {
-	p := &pendingSocket{key: string(h.Get("Sec-WebSocket-Key"))}
+	p := &pendingSocket{key: string(h.Get("Sec-WebSocket-Key")), extensions: h.List("Sec-WebSocket-Extensions")}
 	p.request = &request{conn: newRequestConn(ctx, hs), socket: p, safe: true, response: http1.Response{Close: true}}
 	return p
 }
@@ -114,15 +115,6 @@ func refusalOfStatus(status int) *Refusal {
 	return why
 }
 
-// open queues the response that completes the upgrade.
-func (p *pendingSocket) open(site gateway.Site, head *wire.ResponseHead) {
-	p.t.c.queue(func(b []byte) []byte {
-		p.t.unswitched, p.t.unmarked = false, !p.atAgent && head.Flags&wire.ResponseMarked == 0
-		b, _ = site.AppendResponseHeaders(http1.AppendSwitch(pipe.Grow(b, len(head.Headers)+headSpace), p.key), head)
-		return append(b, "\r\n"...)
-	})
-}
-
 // appendRefusal appends what a client gets whose connection is closed before its upgrade. At /agent/, a close frame follows,
 // which a client reads only if it has got one of its subprotocols.
 func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) []byte {
@@ -194,4 +186,9 @@ func (o *socketOut) Kick(code wire.Code, reason string) {
 	if x := o.pending.Load(); x == nil || x.close(code, reason, true) {
 		o.agentOut.Kick(code, reason)
 	}
+}
+
+func (p *pendingSocket) open(site gateway.Site, head *wire.ResponseHead) {
+	headers, _ := site.AppendResponseHeaders(nil, head)
+	p.switchProtocols(head.Flags, headers)
 }

@@ -91,7 +91,7 @@ func (h *Host) majorityRegion() string {
 		if p.user == "" {
 			p.serial = m.serial
 		}
-		if other := newest[p]; !m.info.IsRequest && (other == nil || other.serial < m.serial) {
+		if other := newest[p]; !m.info.Kind.IsRequest() && (other == nil || other.serial < m.serial) {
 			newest[p] = m
 		}
 	}

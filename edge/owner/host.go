@@ -185,7 +185,7 @@ func (h *Host) hasWorkInFlight() bool {
 	h.room.Lock()
 	defer h.room.Unlock()
 	for _, m := range h.members {
-		if _, count := m.toBackend.InFlight(); count > 0 || m.info.IsRequest {
+		if _, count := m.toBackend.InFlight(); count > 0 || m.info.Kind.IsRequest() {
 			return true
 		}
 	}

@@ -88,7 +88,7 @@ func (q *Leaves) Cancel(p Process, id wire.RoomID, user string) {
 
 // Later records the end of a session, and notifies the backend as soon as it is reachable. The caller must hold r's lock.
 func (q *Leaves) Later(r *room.Room, p Process, s *tunnel.Session) {
-	if s.IsRequest { // a request ends with its channel
+	if s.Kind.IsRequest() { // a request ends with its channel
 		return
 	}
 	q.owner.ProtocolOf(p).QueueLeave(p, s)

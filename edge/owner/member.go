@@ -90,7 +90,7 @@ func (h *Host) Add(m *Member) {
 		m.closeSuperseded()
 		return
 	}
-	if h.members[m.key()] = m; m.info.IsRequest {
+	if h.members[m.key()] = m; m.info.Kind.IsRequest() {
 		h.room.Linger()
 	}
 	if h.tunnel != nil && !h.loading && h.move == nil {
@@ -131,7 +131,7 @@ func (m *Member) Loaded() {
 // Open opens the member's session on the host's tunnel. If sendFrame is false, the backend is not told.
 func (m *Member) Open(sendFrame bool) {
 	h := m.host
-	if m.info.HasHead && !m.mayOpenExchange() {
+	if m.info.Kind != tunnel.Player && !m.mayOpenExchange() {
 		return
 	}
 	if refusal := h.tunnel.tracer.refuseOrTrace(h.room.ID, h.epoch, m.info); refusal != "" {
@@ -169,7 +169,7 @@ func (m *Member) Open(sendFrame bool) {
 		if m.holdsBody {
 			m.Send(1, nil, false)
 		}
-		if !m.info.IsRequest || m.holdsBody { // a request shares a write with its body
+		if !m.info.Kind.IsRequest() || m.holdsBody { // a request shares a write with its body
 			h.room.FlushLater(h.downlink.Conn)
 		}
 	}
@@ -192,7 +192,7 @@ func (m *Member) resume() {
 
 func (m *Member) pause() {
 	h := m.host
-	if m.info.IsRequest && m.state == memberOpen {
+	if m.info.Kind.IsRequest() && m.state == memberOpen {
 		m.endRequest()
 		return
 	}

@@ -44,7 +44,7 @@ func (m *Member) Send(seq uint64, payload []byte, unreliable bool) {
 			return
 		}
 	}
-	if m.info.IsRequest {
+	if m.info.Kind.IsRequest() {
 		m.toBackend.Acked(seq) // the body is never resent, so it never counts as in flight in a crash
 	}
 	m.host.driver.Sending()

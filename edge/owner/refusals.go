@@ -16,10 +16,10 @@ import (
 
 // callOf returns the call that opening a session causes, or the zero Call.
 func callOf(s *tunnel.Session) crashes.Call {
-	if s == nil || s.IsWake {
+	if s == nil || s.Kind == tunnel.Wake {
 		return crashes.Call{}
 	}
-	if !s.IsRequest {
+	if !s.Kind.IsRequest() {
 		return joinCall(s.Room, s.User)
 	}
 	var join wire.JoinBody

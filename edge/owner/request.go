@@ -19,7 +19,7 @@ const goAwayHold = 2 * time.Second
 // has been closed.
 func (m *Member) mayOpenExchange() bool {
 	h := m.host
-	if m.info.IsWake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
+	if m.info.Kind == tunnel.Wake && !tunnel.SupportsAlarms(h.tunnel.Conn) {
 		m.Kick(wire.CodeNoRequests, room.NoAlarmsReason)
 		return false
 	}
@@ -27,13 +27,13 @@ func (m *Member) mayOpenExchange() bool {
 		m.Kick(wire.CodeNoRequests, room.NoRequestsReason)
 		return false
 	}
-	return !m.info.IsRequest || !h.backend.shuttingDown.Load() && !h.tunnel.holdsRequests.Load()
+	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && !h.tunnel.holdsRequests.Load()
 }
 
 // HoldEmptyBody reports whether m is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
 // the room's backlog, where it would delay a move.
 func (m *Member) HoldEmptyBody() bool {
-	m.holdsBody = m.info.IsRequest && m.state == memberWaiting
+	m.holdsBody = m.info.Kind.IsRequest() && m.state == memberWaiting
 	return m.holdsBody
 }
 
@@ -49,7 +49,7 @@ func (m *Member) endRequest() {
 // returnRequests closes the open requests of a room that its backend has released on t. The backend has closed all that it has begun.
 func (h *Host) returnRequests(t *Tunnel) {
 	for _, m := range h.members {
-		if h.tunnel == t && m.info.IsRequest && m.state == memberOpen {
+		if h.tunnel == t && m.info.Kind.IsRequest() && m.state == memberOpen {
 			m.Kick(wire.CodeUnhandled, "")
 		}
 	}
@@ -72,7 +72,7 @@ func (t *Tunnel) openWaitingRequests() {
 	for _, h := range t.backend.allHosts() {
 		h.room.Update(func() {
 			for _, m := range h.Members() {
-				if h.tunnel == t && h.move == nil && m.info.IsRequest && m.state == memberWaiting {
+				if h.tunnel == t && h.move == nil && m.info.Kind.IsRequest() && m.state == memberWaiting {
 					m.Open(true)
 				}
 			}

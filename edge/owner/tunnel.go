@@ -166,7 +166,7 @@ func (t *Tunnel) Repeat(channel uint32, _ uint64) {
 // CloseSession disconnects one client at the backend's request.
 func (t *Tunnel) CloseSession(channel uint32, code wire.Code, reason []byte) {
 	t.updateMember(channel, func(m *Member) {
-		if !m.info.IsRequest && code != wire.CodeCloseReply {
+		if !m.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			t.env.Stats.Kicks.Add(1)
 		}
 		m.Kick(code, string(reason))

@@ -107,7 +107,7 @@ func (r *Room) closeReconnectingClients() (closedAny bool) {
 // hold that it has missed.
 func (s *Session) admissionWait() time.Duration {
 	g := s.room.registry
-	atRoom := s.Info.IsRequest || s.agent != nil && s.agent.atRoom // such a client may return with HTTP requests, as Socket.IO does
+	atRoom := s.Info.Kind.IsRequest() || s.agent != nil && s.agent.atRoom // such a client may return with HTTP requests, as Socket.IO does
 	if mode, _ := g.agentModes.Get(agentPath{s.room.App, g.Row(s.room.Key).Backend, atRoom}); (atRoom || s.agent != nil) && mode == wire.AgentReconnects {
 		return max(g.env.Config.Hold, g.env.Config.BackendWait)
 	}

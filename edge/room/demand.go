@@ -84,7 +84,7 @@ func (r *Room) playersWithoutBackend() (n int, waits bool) {
 		return 0, false
 	}
 	for _, s := range r.joining {
-		if !s.Info.IsRequest {
+		if !s.Info.Kind.IsRequest() {
 			n++
 		}
 	}

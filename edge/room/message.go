@@ -8,7 +8,6 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -208,7 +207,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		case <-heartbeat:
 			s.room.registry.pacer.Wait()
 			s.heartbeatDue = time.Now().Add(heartbeatInterval)
-			if s.out.Heartbeat() != nil && (s.usesSDK && a.Since.IsZero() || s.Info.IsRequest) { // a slow backend still gets a player's message
+			if s.out.Heartbeat() != nil && (s.usesSDK && a.Since.IsZero() || s.Info.Kind.IsRequest()) { // a slow backend still gets a player's message
 				return false
 			}
 			continue
@@ -352,29 +351,4 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 		}
 	}
 	return head != nil
-}
-
-// ToAll queues a message for every accepted session, skipping the session with channel number except. It returns the number
-// of recipients.
-func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (n int) {
-	var shared *pipe.Shared
-	if len(payload) >= minSharedSize && len(r.sessions) > 1 {
-		shared = r.env.Memory.Share(r.memoryHolder(), payload)
-		defer shared.Release()
-	}
-	for _, s := range r.sessions {
-		if s.accepted && s.Info.Channel != except && !s.isExchanging() {
-			s.deliver(b, payload, shared, unreliable)
-			n++
-		}
-	}
-	return n
-}
-
-// memoryHolder returns the holder of the room's broadcasts. It looks the app up in the table only once.
-func (r *Room) memoryHolder() ratelimit.Holder {
-	if !r.holder.Has(ratelimit.Room) {
-		r.holder = r.env.Holder(r.App).InRoom(uint64(r.ID))
-	}
-	return r.holder
 }

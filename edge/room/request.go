@@ -9,6 +9,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -73,7 +74,7 @@ func (q request) Leave(bool) {
 
 func (r *Room) admitRequest(s *Session) {
 	r.Linger()
-	if !s.Info.IsWake {
+	if s.Info.Kind != tunnel.Wake {
 		r.env.Stats.Requests.Add(1)
 		r.env.Stats.OpenRequests.Add(1)
 	}
@@ -83,7 +84,7 @@ func (r *Room) admitRequest(s *Session) {
 }
 
 func (r *Room) removeRequest(s *Session) {
-	if !s.Info.IsWake {
+	if s.Info.Kind != tunnel.Wake {
 		r.env.Stats.OpenRequests.Add(-1)
 	}
 	r.requests = without(r.requests, s)
@@ -127,25 +128,27 @@ func (r *Room) sessionsAndRequests() []*Session { return slices.Concat(r.session
 
 // chargeHead counts a large head against the memory budget, or with sign -1 releases it. A WebSocket keeps its head for the next backend.
 func (s *Session) chargeHead(sign int) {
-	if size := len(s.Info.Join); s.Info.HasHead && size > unchargedSize {
+	if size := len(s.Info.Join); s.Info.Kind != tunnel.Player && size > unchargedSize {
 		s.out.Charge(sign * size)
 	}
 }
 
 // checkBackend returns a refusal if the backend in row cannot serve the session. Only the owner node knows a native backend's features.
 func (s *Session) checkBackend(row Row) *client.Refusal {
-	if s.Info.HasHead && !row.Native {
+	if s.Info.Kind != tunnel.Player && !row.Native {
 		return refusalLegacyBackend
 	}
 	return s.checkVersion(row)
 }
 
 // isExchanging reports whether the session is a request, or an upgrade that awaits its response head. It is lock-free.
-func (s *Session) isExchanging() bool { return s.Info.HasHead && !s.exchange.answered.Load() }
+func (s *Session) isExchanging() bool {
+	return s.Info.Kind != tunnel.Player && !s.exchange.answered.Load()
+}
 
 // isSpent reports whether a session that is exchanging has given its channel all that a backend needs to act on it.
 func (s *Session) isSpent() bool {
-	if s.Info.IsRequest {
+	if s.Info.Kind.IsRequest() {
 		return s.toBackend.Next() > 1 // the handler starts with the body
 	}
 	return s.exchange.opened
@@ -174,7 +177,7 @@ func (s *Session) reopenExchange() {
 
 // passesToClient reports whether a message may reach a client that is exchanging. The first reliable one is the head.
 func (s *Session) passesToClient(message []byte, unreliable bool) bool {
-	if !unreliable && !s.Info.IsRequest {
+	if !unreliable && !s.Info.Kind.IsRequest() {
 		var head wire.ResponseHead
 		_, _ = head.Cut(message) // the client port rejects a malformed head
 		s.exchange.unmarked.Store(head.Flags&wire.ResponseMarked == 0)
@@ -188,7 +191,7 @@ func (s *Session) exchangeEnding(why *client.Refusal) *client.Refusal {
 	switch code := why.Code; {
 	case !s.isExchanging() && (code == wire.CodeUnhandled || code == wire.CodeNoRequests): // the WebSocket is open
 		return &client.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
-	case !s.Info.IsRequest:
+	case !s.Info.Kind.IsRequest():
 	case code == wire.CodeUndelivered && !s.mayBeHandled():
 		return Refusal(wire.CodeUnhandled)
 	case !why.ByBackend && s.mayBeHandled() && (code == wire.CodeNoBackend || code == wire.CodeTryLater || code == wire.CodeRestart):

@@ -30,7 +30,7 @@ type Session struct {
 	roundTrip uint32 // the microseconds that the backend should know, or 0
 
 	agent          *agentPeer // nil unless the transport is wire.AgentTransport
-	exchange       exchange   // unused unless Info.HasHead is set
+	exchange       exchange   // unused unless Info.Kind != tunnel.Player is set
 	backendVersion string     // version that the client requires, or empty
 
 	channel      Channel         // nil until the join completes
@@ -66,7 +66,7 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 		return nil, refusalOldCluster
 	}
 	s := g.newSession(q)
-	if s.Info.IsRequest {
+	if s.Info.Kind.IsRequest() {
 		return g.joinRequest(ctx, s, q)
 	}
 	start, stats := time.Now(), &g.env.Stats
@@ -90,7 +90,7 @@ func (g *Registry) admit(ctx context.Context, s *Session, q *client.JoinRequest)
 		if s.closeReason = g.CheckBan(q.App, q.User); s.closeReason != nil {
 			return
 		}
-		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && !s.Info.IsWake && !g.allowUnknownRoom(q) {
+		if !r.HasClients() && !r.placing && g.Row(key).Backend == 0 && s.Info.Kind != tunnel.Wake && !g.allowUnknownRoom(q) {
 			g.env.Stats.JoinsRateLimited.Add(1)
 			s.closeReason = &client.Refusal{Code: wire.CodeTryLater, Reason: "too many connections to unknown rooms, try later", RateLimited: true}
 			return
@@ -131,7 +131,8 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 		Room: q.Room, User: q.User, Client: q.Client, Resumed: q.Resumed,
 		Conn: wire.ConnID{Node: g.env.Node, Seq: g.lastConn.Add(1)},
 	}
-	if s.Info.Classify(&body); s.Info.HasHead {
+	s.Info.Kind = tunnel.KindOf(&body)
+	if s.Info.Kind != tunnel.Player {
 		s.Info.Join = body.Append(make([]byte, 0, 128+len(q.Data)+len(q.Request)))
 	} else {
 		s.Info.Join = bytes.Clone(body.Append(make([]byte, 0, 128))) // the clone drops the spare capacity
@@ -145,7 +146,7 @@ func (g *Registry) newSession(q *client.JoinRequest) *Session {
 	}
 	s.toBackend.Start(q.Next)
 	s.toClient.Start(s.clientKind(), q.Seen, numbering)
-	if !s.usesSDK && !s.Info.IsRequest {
+	if !s.usesSDK && !s.Info.Kind.IsRequest() {
 		s.kept = &keptMessages{out: q.Out}
 	}
 	return s
@@ -205,7 +206,7 @@ func (r *Room) admitNext(row Row) {
 		return
 	}
 	r.SetNameFromJoin(s.Info.Join)
-	if s.Info.IsRequest {
+	if s.Info.Kind.IsRequest() {
 		r.admitRequest(s)
 		return
 	}
@@ -292,7 +293,7 @@ func (s *Session) close(why *client.Refusal) {
 		return
 	}
 	told := why
-	if s.Info.HasHead {
+	if s.Info.Kind != tunnel.Player {
 		told = s.exchangeEnding(why)
 	}
 	s.room.AfterUnlock(func() { s.closeConnection(told) })
@@ -330,7 +331,7 @@ func (s *Session) remove(why *client.Refusal) {
 }
 
 // hasUser reports whether the session is in Room.users. A route with the server's own login has clients without a user.
-func (s *Session) hasUser() bool { return s.Info.User != "" || !s.Info.HasHead }
+func (s *Session) hasUser() bool { return s.Info.User != "" || s.Info.Kind == tunnel.Player }
 
 func (r *Room) addSession(s *Session) {
 	s.index, r.sessions = len(r.sessions), append(r.sessions, s)
@@ -352,7 +353,7 @@ func without(list []*Session, s *Session) []*Session {
 }
 
 func (r *Room) removeSession(s *Session) {
-	if s.Info.IsRequest {
+	if s.Info.Kind.IsRequest() {
 		r.removeRequest(s)
 		return
 	}

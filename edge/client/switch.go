@@ -1,0 +1,44 @@
+package client
+
+import (
+	"bytes"
+	"io"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the responses that complete the upgrade of a WebSocket.
+
+// switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts no subprotocol but the given one,
+// which may be empty, and reports whether that was negotiated.
+func (hs *handshake) switchProtocols(raw []byte, protocol string) (negotiated, ok bool) {
+	up := ws.Upgrader{}
+	if protocol != "" {
+		up.Protocol = func(p []byte) bool { return string(p) == protocol }
+	}
+	result, err := up.Upgrade(struct {
+		io.Reader
+		io.Writer
+	}{bytes.NewReader(raw), hs.nc})
+	if err != nil {
+		hs.countFailure("bad_upgrade")
+		hs.closeGracefully()
+		return false, false
+	}
+	return result.Protocol != "", true
+}
+
+// switchProtocols queues the response that completes an upgrade which the backend has accepted. headers are the backend's, as the
+// client may see them.
+func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte) {
+	p.t.c.queue(func(b []byte) []byte {
+		p.t.unswitched = false
+		p.t.unmarked = !p.atAgent && flags&wire.ResponseMarked == 0
+		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+headSpace), p.key)
+		return append(append(b, headers...), "\r\n"...)
+	})
+}

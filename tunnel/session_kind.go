@@ -1,0 +1,40 @@
+package tunnel
+
+import "github.com/trunkline-edge/trunkline/wire"
+
+// SessionKind says what a channel carries.
+type SessionKind uint8
+
+// The kinds from Request on are HTTP requests.
+const (
+	Player          SessionKind = iota // a client that joins without a wire.RequestHead
+	Upgrade                            // a WebSocket whose upgrade the backend answers
+	Request                            // a request whose body is one message
+	SafeRequest                        // a Request with the method GET or HEAD
+	Wake                               // a SafeRequest with wire.RequestWake
+	StreamedRequest                    // a request with wire.RequestStreamed
+)
+
+// KindOf returns the kind of the session that a JoinBody opens.
+func KindOf(join *wire.JoinBody) SessionKind {
+	switch {
+	case len(join.Request) == 0:
+		return Player
+	case string(join.Transport) != wire.HTTPTransport:
+		return Upgrade
+	case wire.RequestFlags(join.Request[0])&wire.RequestWake != 0:
+		return Wake
+	case wire.RequestFlags(join.Request[0])&wire.RequestStreamed != 0:
+		return StreamedRequest
+	case wire.IsSafeRequest(join.Request):
+		return SafeRequest
+	}
+	return Request
+}
+
+// IsRequest reports whether the channel carries one HTTP request.
+func (k SessionKind) IsRequest() bool { return k >= Request }
+
+// SendsEarly reports whether the body follows its Open over a link at once. Other requests wait until the owner node has opened
+// them. That costs a round trip, but shows whether a backend can have seen them.
+func (k SessionKind) SendsEarly() bool { return k == SafeRequest || k == Wake }
