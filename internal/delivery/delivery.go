@@ -1,6 +1,6 @@
 // Package delivery decides what happens to a session's reliable messages when a tunnel, a link or a backend fails. ToBackend and
-// ToClient are state machines, one for each direction. Each method is an event, and returns the decision that the caller carries out.
-// docs/internals/design/delivery.md has the reasons for the protocol.
+// ToClient are state machines, one for each direction, and Request is that of an HTTP request. Each method is an event, and returns the
+// decision that the caller carries out. docs/internals/design/delivery.md has the reasons for the protocol.
 //
 // The package has no goroutine, lock, clock or I/O, and never allocates. The caller serializes the events of a session with the
 // room's lock. Methods marked as lock-free are on the message path, and may run concurrently with the others.
