@@ -198,7 +198,7 @@ func TestMessageAboveTheBackendsLimitClosesItsClient(t *testing.T) {
 		ann := edge.join(secret, 7, "ann")
 		ann.send("0123456789")
 		ann.send("0123456789a")
-		checkReceived(t, "client", ann.takeFrames(), "registered; closed 1009 Message too big; send smaller messages")
+		checkReceived(t, "client", ann.takeFrames(), "registered; closed 1009 Message or body exceeds the backend's limit of 10 bytes; raise its option MaxMessage")
 		if received := b.takeFrames(); !strings.Contains(received, `data 7 ann 1 "0123456789"`) || strings.Contains(received, "9a") {
 			t.Errorf("the backend received %s", received)
 		}

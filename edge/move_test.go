@@ -60,7 +60,7 @@ func (m *moveFixture) row() placement.Row {
 
 func (m *moveFixture) join(request func(string, wire.RoomID, string, client.Out) client.JoinRequest, user string) *player {
 	p := &player{fakeOut: &fakeOut{}, w: m.clients}
-	p.session, _ = m.clients.r.Join(m.clients.ctx, request(secret, 7, user, p.fakeOut))
+	p.session, _ = m.clients.enter(m.clients.ctx, request(secret, 7, user, p.fakeOut))
 	synctest.Wait()
 	p.takeFrames()
 	return p

@@ -10,6 +10,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -18,6 +19,7 @@ import (
 func httpRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
 	q := plainJoin(secret, id, user, out)
 	q.Transport, q.Request = wire.HTTPTransport, (&wire.RequestHead{Method: []byte("POST"), Target: []byte("/")}).Append(nil)
+	q.Fate = new(delivery.Request)
 	return q
 }
 
@@ -25,6 +27,49 @@ func upgradeRequest(secret string, id wire.RoomID, user string, out client.Out) 
 	q := httpRequest(secret, id, user, out)
 	q.Transport = wire.AgentTransport
 	return q
+}
+
+// enter joins a session, or begins a request that looks like one to the test.
+func (w *testNode) enter(ctx context.Context, q client.JoinRequest) (client.Session, *client.Refusal) {
+	if q.Transport != wire.HTTPTransport {
+		return w.r.Join(ctx, q)
+	}
+	out := q.Out
+	q.Out = nil
+	out.Registered()
+	attempt, refusal := w.r.Request(ctx, &q, fakeResponder{out, q.Fate})
+	out.Flush()
+	return requestSession{attempt: attempt, ctx: ctx}, refusal
+}
+
+type requestSession struct {
+	client.Session
+	attempt client.Attempt
+	ctx     context.Context
+}
+
+func (s requestSession) Down(body []byte) error {
+	if !s.attempt.Send(s.ctx, body) {
+		return client.ErrConnectionLost
+	}
+	return nil
+}
+
+func (s requestSession) Flush()              { s.attempt.Flush() }
+func (s requestSession) Received(seq uint64) { s.attempt.Received(seq) }
+func (s requestSession) Leave(bool)          { s.attempt.Cancel(wire.CodeGoingAway, "") }
+
+// fakeResponder reports the end of an attempt as its state machine understands it.
+type fakeResponder struct {
+	client.Out
+	fate *delivery.Request
+}
+
+func (r fakeResponder) Deliver(message []byte) { r.Out.Deliver(message, false) }
+
+func (r fakeResponder) End(why *client.Refusal) {
+	_, code := r.fate.Ended(why.Code, why.ByBackend)
+	r.Close(code, why.Reason)
 }
 
 // withRequests is like withMove, with backends that take requests.
@@ -107,7 +152,7 @@ func TestRequestThatABackendMayHaveSeenIsNotRepeated(t *testing.T) {
 
 		held := &player{fakeOut: &fakeOut{}, w: m.clients}
 		go func() {
-			held.session, _ = m.clients.r.Join(m.clients.ctx, httpRequest(secret, 7, "cy", held.fakeOut))
+			held.session, _ = m.clients.enter(m.clients.ctx, httpRequest(secret, 7, "cy", held.fakeOut))
 			_ = held.session.Down([]byte("body"))
 			held.session.Flush()
 		}()
@@ -230,7 +275,7 @@ func TestAbandonedRequestStopsWaiting(t *testing.T) {
 		ctx, cancel := context.WithTimeout(m.clients.ctx, 100*time.Millisecond)
 		defer cancel()
 		start := time.Now()
-		s, _ := m.clients.r.Join(ctx, httpRequest(secret, 7, "ann", &fakeOut{}))
+		s, _ := m.clients.enter(ctx, httpRequest(secret, 7, "ann", &fakeOut{}))
 		if err := s.Down(nil); err == nil || time.Since(start) != 100*time.Millisecond {
 			t.Errorf("Down returned %v after %v", err, time.Since(start))
 		}
@@ -243,7 +288,7 @@ func TestRequestIsNoSuspectInACrash(t *testing.T) {
 		post := func() (info tunnel.Session) {
 			q := httpRequest(secret, 7, "ann", &fakeOut{})
 			q.Client = wire.ClientID{9}
-			s, _ := m.clients.r.Join(m.clients.ctx, q)
+			s, _ := m.clients.enter(m.clients.ctx, q)
 			(&player{session: s, w: m.clients}).send("body")
 			return tunnel.Session{Room: 7, User: q.User, Client: q.Client}
 		}
@@ -273,7 +318,7 @@ func TestOldClustersAndBackendsRefuseRequests(t *testing.T) {
 		withMove(t, func(t *testing.T, m *moveFixture) {
 			join := func(secret string) (*fakeOut, *client.Refusal) {
 				out := &fakeOut{}
-				_, refusal := m.clients.r.Join(m.clients.ctx, request(secret, 7, "ann", out))
+				_, refusal := m.clients.enter(m.clients.ctx, request(secret, 7, "ann", out))
 				synctest.Wait()
 				return out, refusal
 			}
@@ -352,7 +397,7 @@ func TestAnonymousCallersShareNoLimitPerUser(t *testing.T) {
 		b.features = wire.FeatureRequests
 		w.attach(b, secret, "s1")
 		for id := wire.RoomID(1); id <= 9; id++ { // the app's burst is 8
-			s, refusal := w.r.Join(w.ctx, httpRequest(secret, id, "", &fakeOut{}))
+			s, refusal := w.enter(w.ctx, httpRequest(secret, id, "", &fakeOut{}))
 			if (refusal != nil) != (id == 9) {
 				t.Fatalf("room %d: the refusal is %v", id, refusal)
 			} else if refusal == nil {

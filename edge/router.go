@@ -156,14 +156,28 @@ func (r *Router) Run(ctx context.Context) error {
 
 // Join adds a client to its room. It waits up to Config.BackendWait for a backend.
 func (r *Router) Join(ctx context.Context, q client.JoinRequest) (client.Session, *client.Refusal) {
-	// A draining node still answers a request. Its client then reconnects, which costs no request.
-	if r.env.Draining.Load() && (q.Transport != wire.HTTPTransport || r.env.Stopping.Load()) {
+	if r.env.Draining.Load() {
 		return nil, refusalDraining
 	}
 	if !r.Admits(q.App, q.Room) {
 		return nil, refusalDroppedOut
 	}
 	return r.rooms.Join(ctx, &q)
+}
+
+// Request implements client.Router. A draining node still answers a request. Its client then reconnects, which costs no request.
+func (r *Router) Request(ctx context.Context, q *client.JoinRequest, to client.Responder) (client.Attempt, *client.Refusal) {
+	if r.env.Draining.Load() && r.env.Stopping.Load() {
+		return nil, refusalDraining
+	}
+	if !r.Admits(q.App, q.Room) {
+		return nil, refusalDroppedOut
+	}
+	attempt, refusal := r.rooms.Request(ctx, q, to)
+	if refusal != nil {
+		return nil, refusal
+	}
+	return attempt, nil
 }
 
 // ServeTunnels accepts tunnels on ln until ctx is canceled. If tlsConfig is nil, it accepts only plain connections.

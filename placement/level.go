@@ -28,6 +28,9 @@ const CrashesLevel = 4
 // RoundTripsLevel is the feature level from which a node forwards the frames of wire.FeatureRoundTrips.
 const RoundTripsLevel = 4
 
+// UploadsLevel is the feature level from which a node knows wire.RequestStreamed.
+const UploadsLevel = 4
+
 // ErrLevel is returned for an intact log or snapshot with an unsupported feature level.
 var ErrLevel = errors.New("this version of Trunkline is too old")
 

@@ -190,6 +190,7 @@ func (s *Config) appPolicy(table *placement.Table) apps.Policy {
 
 func (s *Config) clientConfig() client.Config {
 	cfg := client.Default()
+	cfg.FinishWithin = s.Drain.Duration()
 	cfg.PlainHTTP, cfg.URLTokens = s.TLS != "on", s.URLTokens
 	cfg.PlainFrom, _ = parseNetworks("--plain-from", s.PlainFrom) // validated by Check
 	cfg.ProxyFrom, _ = parseNetworks("--proxy-from", s.ProxyFrom) // validated by Check

@@ -38,3 +38,7 @@ func (k SessionKind) IsRequest() bool { return k >= Request }
 // SendsEarly reports whether the body follows its Open over a link at once. Other requests wait until the owner node has opened
 // them. That costs a round trip, but shows whether a backend can have seen them.
 func (k SessionKind) SendsEarly() bool { return k == SafeRequest || k == Wake }
+
+// ContinuesUpload reports whether message next belongs to a body whose handler may be running. Such a message passes while its
+// room moves, because the backend waits for that handler.
+func (k SessionKind) ContinuesUpload(next uint64) bool { return k == StreamedRequest && next > 1 }

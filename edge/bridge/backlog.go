@@ -79,7 +79,7 @@ func (rr *remoteRoom) enqueue(q request) {
 	q.payload, q.queuedAt = slices.Clone(q.payload), time.Now()
 	in.charge(len(q.payload), 1)
 	rr.mu.Lock()
-	if s := q.session; s != nil && s.backlog.Add(1)%pauseThreshold == 0 {
+	if s := q.session; s != nil && s.backlog.Add(1)%pauseThreshold == 0 && !s.info.Kind.IsRequest() { // a pause would end an upload
 		s.pauseRequested = true
 		rr.uplink.Pause(s.channel)
 	}

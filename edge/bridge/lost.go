@@ -15,5 +15,5 @@ func (s *remoteSession) Lost(b *room.Batch, seq uint64) {
 
 // Lost implements tunnel.LostSink.
 func (out *Outbound) Lost(number uint32, seq uint64) {
-	out.updateChannel(number, func(c *channel) { c.session.Lost(&out.batch, seq) })
+	out.updateSession(number, func(s *room.Session) { s.Lost(&out.batch, seq) })
 }

@@ -24,6 +24,7 @@ type Outbound struct {
 	protocol owner.Protocol
 	env      *env.Env
 	node     wire.LeaseID
+	level    uint16        // the highest feature level that the peer knows
 	gen      atomic.Uint32 // generation of the backend's latest tunnel to the peer
 
 	opened chan struct{} // closed once flow and near are set
@@ -54,21 +55,23 @@ type Outbound struct {
 	lastRoute *route
 }
 
-// channel is one session on an Outbound flow. It implements room.Channel.
+// channel is one session or request on an Outbound flow. It implements room.Channel.
 type channel struct {
-	route   *route
-	session *room.Session
-	number  uint32
-	next    uint64      // sequence number of the client's next message
-	ready   atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
-	closed  bool
+	route  *route
+	client room.Endpoint
+	info   *tunnel.Session
+	number uint32
+	next   uint64      // sequence number of the client's next message
+	ready  atomic.Bool // whether the channel can carry the client's messages; written under the room's lock
+	closed bool
 }
 
 // Downlink implements room.Channel. It returns nil while the link is disconnected, so that messages are not queued for a
 // peer that may be dead.
 func (c *channel) Downlink() *room.Downlink {
 	out := c.route.out
-	if !c.ready.Load() || c.route.held || !out.flow.Connected() && out.awaitLink() {
+	isHeld := c.route.held && !c.info.Kind.ContinuesUpload(c.next)
+	if !c.ready.Load() || isHeld || !out.flow.Connected() && out.awaitLink() {
 		return nil
 	}
 	return &c.route.downlink
@@ -79,20 +82,20 @@ func (c *channel) Send(seq uint64, payload []byte, unreliable bool) {
 	if !unreliable {
 		c.next = seq + 1
 	}
-	c.route.downlink.Data(&c.session.Info, seq, payload, unreliable)
+	c.route.downlink.Data(c.info, seq, payload, unreliable)
 }
 
 // Ack implements room.Channel.
 func (c *channel) Ack(seq uint64) {
 	if rt := c.route; !rt.closed.Load() {
-		rt.downlink.Ack(&c.session.Info, seq)
+		rt.downlink.Ack(c.info, seq)
 		rt.room.FlushLater(rt.downlink.Conn)
 	}
 }
 
 // Repeat implements room.Channel.
 func (c *channel) Repeat(first uint64) {
-	c.route.downlink.Repeat(&c.session.Info, first)
+	c.route.downlink.Repeat(c.info, first)
 	c.route.room.FlushLater(c.route.downlink.Conn)
 }
 
@@ -142,7 +145,7 @@ func (out *Outbound) ToSession(number uint32, _ uint64, payload []byte, unreliab
 		out.env.Stats.DroppedNoSession.Add(1)
 		return
 	}
-	c.session.Deliver(&out.batch, payload, unreliable)
+	c.client.Deliver(&out.batch, payload, unreliable)
 	out.batch.RecordDelivery(payload, 1)
 }
 
@@ -207,19 +210,19 @@ func (out *Outbound) Acked(number uint32, seq uint64) {
 	if !c.ready.Load() {
 		out.updateChannel(number, (*channel).resume)
 	}
-	c.session.Acked(&out.batch, seq)
+	c.client.Acked(&out.batch, seq)
 }
 
 // Resume marks a new or paused channel as ready for the client's messages.
 func (out *Outbound) Resume(number uint32) {
-	if c := out.channels.Get(number); c != nil && (!c.ready.Load() || c.session.Info.Kind.SendsEarly()) {
+	if c := out.channels.Get(number); c != nil && (!c.ready.Load() || c.info.Kind.SendsEarly()) {
 		out.updateChannel(number, (*channel).resume)
 	}
 }
 
 func (c *channel) resume() {
 	c.ready.Store(true)
-	c.session.ChannelReady()
+	c.client.ChannelReady()
 }
 
 // updateChannel calls change inside Room.Update, unless the channel has closed.
@@ -233,54 +236,64 @@ func (out *Outbound) updateChannel(number uint32, change func(c *channel)) {
 	}
 }
 
+// updateSession is like updateChannel, for a frame that cannot concern a request.
+func (out *Outbound) updateSession(number uint32, change func(s *room.Session)) {
+	out.updateChannel(number, func(c *channel) {
+		if s, ok := c.client.(*room.Session); ok {
+			change(s)
+		}
+	})
+}
+
 // Pause holds a client's messages on this node until Resume or the next acknowledgement.
 func (out *Outbound) Pause(number uint32) {
 	out.updateChannel(number, func(c *channel) {
 		c.ready.Store(false)
-		c.session.Interrupted()
+		c.client.Interrupted()
 	})
 }
 
 // SessionAccepted subscribes a session to the room's broadcasts.
 func (out *Outbound) SessionAccepted(number uint32) {
-	out.updateChannel(number, func(c *channel) { c.session.Accepted(&out.batch) })
+	out.updateSession(number, func(s *room.Session) { s.Accepted(&out.batch) })
 }
 
 // Mute excludes a session from the room's broadcasts.
 func (out *Outbound) Mute(number uint32) {
-	out.updateChannel(number, func(c *channel) { c.session.Mute() })
+	out.updateSession(number, func(s *room.Session) { s.Mute() })
 }
 
 // Repeat asks a client to resend the messages that the backend's previous tunnel lost.
 func (out *Outbound) Repeat(number uint32, first uint64) {
-	out.updateChannel(number, func(c *channel) { c.session.ResendToBackend(first) })
+	out.updateSession(number, func(s *room.Session) { s.ResendToBackend(first) })
 }
 
 // Gap notifies a client that it may have missed messages.
 func (out *Outbound) Gap(number uint32) {
-	out.updateChannel(number, func(c *channel) { c.session.Gap() })
+	out.updateSession(number, func(s *room.Session) { s.Gap() })
 }
 
 // Sequence passes the backend's count to a session.
 func (out *Outbound) Sequence(number uint32, next, first uint64) {
-	out.updateChannel(number, func(c *channel) { c.session.Sequence(next, first) })
+	out.updateSession(number, func(s *room.Session) { s.Sequence(next, first) })
 }
 
 // CloseSession disconnects a client that the owner node has removed.
 func (out *Outbound) CloseSession(number uint32, code wire.Code, reason []byte) {
 	out.updateChannel(number, func(c *channel) {
-		if !c.session.Info.Kind.IsRequest() && code != wire.CodeCloseReply {
+		if !c.info.Kind.IsRequest() && code != wire.CodeCloseReply {
 			out.env.Stats.Kicks.Add(1)
 		}
 		rt, rooms := c.route, out.bridge.rooms
 		// Fall back to the route's copy of the row, because the owner node may have removed the row already.
-		knowsRoom := out.protocol.Traits().Acks && c.session.EverAccepted() // the row's confirmation may still be on its way
+		s, isSession := c.client.(*room.Session)
+		knowsRoom := out.protocol.Traits().Acks && isSession && s.EverAccepted() // the row's confirmation may still be on its way
 		if code == wire.CodeRoomNotFound && !knowsRoom && cmp.Or(rooms.Row(rt.room.Key), rt.row).Tentative {
 			rooms.Deny(rt.room.Key)
 		}
 		c.sendClose(code)
 		c.Discard() // the owner node notifies the backend
-		c.session.Kick(code, string(reason))
+		c.client.Kick(code, string(reason))
 	})
 }
 

@@ -3,7 +3,7 @@ package bridge
 // RoundTrip implements room.Channel.
 func (c *channel) RoundTrip(micros uint32) {
 	if rt := c.route; !rt.closed.Load() {
-		rt.downlink.RoundTrip(&c.session.Info, micros)
+		rt.downlink.RoundTrip(c.info, micros)
 		rt.room.FlushLater(rt.downlink.Conn)
 	}
 }
@@ -23,7 +23,7 @@ func (in *Inbound) RoundTrip(channel, micros uint32) {
 // AckNow implements room.Channel.
 func (c *channel) AckNow(seq uint64) {
 	if rt := c.route; !rt.closed.Load() {
-		rt.downlink.AckNow(&c.session.Info, seq)
+		rt.downlink.AckNow(c.info, seq)
 		rt.room.FlushLater(rt.downlink.Conn)
 	}
 }

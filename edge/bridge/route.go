@@ -69,6 +69,7 @@ func (b *Bridge) openFlow(entry *placement.Backend) *Outbound {
 	out.near = tunnel.NewNear(out.flow, b.env.Tunnel)
 	// The peer's own level counts, because the cluster's follows only an hour after an upgrade.
 	peer, _ := b.env.Table.Lease(entry.Node)
+	out.level = peer.Level
 	if peer.Level >= placement.EntrancesLevel {
 		out.near.AllowRoomRules()
 	}
@@ -266,6 +267,8 @@ func (rt *route) Ready() bool { return !rt.out.peerUnreachable.Load() }
 
 func (rt *route) Isolation() *room.Isolator { return rt.out.isolation }
 
+func (rt *route) StreamsBodies() bool { return rt.out.level >= placement.UploadsLevel }
+
 func (rt *route) ShuttingDown() bool { return rt.out.shuttingDown.Load() }
 
 // Stale implements room.Route. If the room's row changes, the route stays valid while the owner node is reachable, so that
@@ -274,18 +277,19 @@ func (rt *route) Stale(row room.Row) bool {
 	return rt.rejected || rt.out.state.Load() != flowOpen || !rt.Ready() && !row.Assigns(rt.row.Backend, rt.row.Epoch)
 }
 
-func (rt *route) Open(s *room.Session, previous room.Channel) room.Channel {
-	out := rt.out
-	c := &channel{route: rt, session: s, next: s.Info.Next}
-	if old, ok := previous.(*channel); !ok || old.route.out.node != out.node {
+func (rt *route) Open(e room.Endpoint, previous room.Channel) room.Channel {
+	out, info := rt.out, e.Description()
+	c := &channel{route: rt, client: e, info: info, next: info.Next}
+	s, isSession := e.(*room.Session)
+	if old, ok := previous.(*channel); isSession && (!ok || old.route.out.node != out.node) {
 		s.OwnerChanged()
 	}
 	c.number = out.channels.Add(c)
 	rt.channels[c] = struct{}{}
-	s.Info.Channel, s.Info.Gen = c.number, wire.Gen(out.gen.Load())
-	out.protocol.AddSession(out.Process, &s.Info)
-	// Other requests wait for the peer's Resume. That costs a round trip, but shows whether a backend can have seen them.
-	if rt.downlink.Open(&s.Info); s.Info.Kind.SendsEarly() {
+	info.Channel, info.Gen = c.number, wire.Gen(out.gen.Load())
+	out.protocol.AddSession(out.Process, info)
+	rt.downlink.Open(info)
+	if info.Kind.SendsEarly() {
 		c.ready.Store(true)
 	} else {
 		rt.room.FlushLater(out.near)
@@ -306,7 +310,7 @@ func (rt *route) Close() {
 		if out.peerUnreachable.Load() { // the backend reports only recent losses, and such a peer may have lost older messages
 			loss |= delivery.Unreachable
 		}
-		c.session.RouteLost(loss)
+		c.client.RouteLost(loss)
 	}
 	if rt.rejected || inUse {
 		rt.downlink.End()
@@ -325,23 +329,23 @@ func (c *channel) Close(code wire.Code) {
 	case !c.remove():
 	case c.route.closed.Load() || out.state.Load() != flowOpen:
 		if code != wire.CodeAbnormal { // otherwise the backend ends the session if the client does not resume it
-			out.bridge.owner.Leaves.Later(c.route.room, out.Process, &c.session.Info)
+			out.bridge.owner.Leaves.Later(c.route.room, out.Process, c.info)
 		}
 	default: // the owner node needs a CLOSE for every session, even if the user has other sessions
-		out.protocol.Leave(out.Process, &c.session.Info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
+		out.protocol.Leave(out.Process, c.info, owner.Attachment{Backend: out.Backend, Gen: wire.Gen(out.gen.Load())})
 		c.sendClose(code)
 	}
 }
 
 func (c *channel) sendClose(code wire.Code) {
-	c.route.downlink.Close(&c.session.Info, c.next, code)
+	c.route.downlink.Close(c.info, c.next, code)
 	c.route.room.FlushLater(c.route.downlink.Conn)
 }
 
 // Discard implements room.Channel.
 func (c *channel) Discard() {
 	if out := c.route.out; c.remove() {
-		out.protocol.Forget(out.Process, &c.session.Info)
+		out.protocol.Forget(out.Process, c.info)
 	}
 }
 

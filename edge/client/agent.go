@@ -20,7 +20,7 @@ import (
 // browsers expose a close reason but hide an HTTP error.
 func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h *http1.Request, raw []byte) {
 	params, _ := url.ParseQuery(string(h.Query)) // malformed parameters are skipped
-	pending := hs.offerSubprotocols(ctx, h)
+	pending := hs.offerSubprotocols(ctx, h, raw)
 	if pending == nil {
 		if _, ok := hs.switchProtocols(raw, ""); !ok {
 			return
@@ -30,7 +30,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 	t := hs.newAgentClient()
 	c := t.c
 	if pending != nil {
-		defer pending.request.conn.cancel()
+		defer pending.cancel()
 		pending.attach(t)
 	}
 	switch token, version := params.Get("token"), params.Get("backendVersion"); {

@@ -2,106 +2,271 @@ package client
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
-	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file reads the body of a request for a room, and counts it against the memory budget.
+const (
+	// smallBody is the size up to which a body is read in one step.
+	smallBody = 4 << 10
+	// maxBodyRead is the size to which the buffer of a fast upload grows.
+	maxBodyRead = 256 << 10
+	// gatherTime is how long a body of unknown length may take, and still be passed on whole. Many servers take no chunked bodies.
+	gatherTime = 250 * time.Millisecond
+)
 
-const reasonNoMemory = "The node has no memory for the request body (--buffer-memory). Try again."
+var (
+	errReadCanceled = errors.New("the wait for the body has ended")
+	errBodyTooLarge = errors.New("the body exceeds its limit")
 
-// readBody reads the whole body. Each byte extends the deadline as minBodyRate allows, up to handshakeTimeout from now.
-func (r *request) readBody(framing http1.Framing) *http1.Problem {
-	c := r.conn
-	body, p := http1.NewBody(framing.Length, r.maxMessage)
-	if p == nil && framing.Continue && !body.Done() && len(c.rd.Buffered()) == 0 {
-		c.write([]byte(http1.Continue))
+	problemSlowBody      = bodyTimeout(fmt.Sprintf("The request body must arrive at %d bytes per second.", minBodyRate))
+	problemLargeTrailers = &gateway.Problem{
+		Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The trailers exceed the limit of 4 KiB.",
 	}
-	var deadline time.Time
-	for counted := 0; p == nil && !body.Done(); {
-		content, n, problem := body.Next(c.rd.Buffered())
-		p = problem
-		if p == nil && n > 0 {
-			p = r.addToBody(content, framing.Length)
-			c.rd.Discard(n)
-		} else if p == nil {
-			latest := time.Now().Add(handshakeTimeout)
-			deadline = cmp.Or(deadline, latest).Add(time.Duration(len(r.body)-counted) * time.Second / minBodyRate)
-			counted = len(r.body)
-			if deadline.After(latest) {
-				deadline = latest
-			}
-			p = r.fillBody(deadline)
-		}
-	}
-	return p
+)
+
+func bodyTimeout(message string) *gateway.Problem {
+	return &gateway.Problem{Status: http.StatusRequestTimeout, Code: "timeout", Message: message}
 }
 
-func (r *request) fillBody(deadline time.Time) *http1.Problem {
-	c := r.conn
-	_ = c.hs.pc.SetReadDeadline(deadline)
-	var err error
-	if !r.memory.Evicted() { // a later eviction moves the deadline
-		_, err = c.rd.Fill(len(c.rd.Buffered()) + 1)
+// body reads the body of a request. One goroutine at a time uses it. Each read runs on a goroutine of its own, because net/http
+// cannot interrupt one without ending the request, and the next attempt needs its bytes.
+type body struct {
+	request      *request
+	pace         *pace // nil without rate limits
+	settings     AppSettings
+	trailerNames string // as announced
+	invited      bool   // a client that waits for status 100 has got it
+
+	size    int64 // bytes so far
+	kept    keptBody
+	buffer  []byte          // pooled; has the last read's bytes
+	reading chan readResult // nil unless a read is in progress
+
+	done         atomic.Bool // all has been read
+	awaitsClient atomic.Bool // next is waiting
+}
+
+type readResult struct {
+	n   int
+	err error
+}
+
+func (b *body) init(r *request) {
+	b.request, b.kept.request = r, r
+	b.done.Store(r.http.ContentLength == 0)
+	switch {
+	case r.srv.isExempt(r.hs.sourceAddr):
+	case r.http.ProtoMajor == 2 && r.srv.isProxy(r.hs.sourceAddr): // the connection carries the requests of all clients
+		b.pace = new(pace)
+	default:
+		b.pace = &r.conn.pace
 	}
-	if r.memory.Evicted() {
-		return r.refuseForMemory()
+}
+
+// awaitPace counts the request against the rate limits, and waits if they are exceeded. isWanted is false for a refused request.
+func (b *body) awaitPace(isWanted bool) {
+	r := b.request
+	wait := b.pace.charge(r.srv, 1, len(r.http.RequestURI))
+	if wait <= 0 {
+		return
 	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		message := fmt.Sprintf("The request body must arrive at %d bytes per second.", minBodyRate)
-		return &http1.Problem{Status: http.StatusRequestTimeout, Code: "timeout", Message: message}
-	} else if err != nil {
-		return http1.BadRequest("The request body is incomplete.")
+	if !isWanted && r.http.ProtoMajor == 2 {
+		_ = r.http.Body.Close() // net/http would fill the stream's window meanwhile
+	}
+	sleep.For(r.ctx, wait)
+}
+
+// begin reads the body if it fits into one message and is known to, or arrives within gatherTime.
+func (b *body) begin() *gateway.Problem {
+	r, length := b.request, b.request.http.ContentLength
+	if length == 0 {
+		return nil
+	}
+	b.settings = r.srv.settingsOf(r.join.App)
+	if len(r.http.Trailer) > 0 {
+		b.trailerNames = strings.Join(slices.Sorted(maps.Keys(r.http.Trailer)), ", ")
+	}
+	_ = http.NewResponseController(r.w).EnableFullDuplex()
+	switch {
+	case length > b.settings.MaxBody:
+		return b.problemOf(errBodyTooLarge)
+	case length > int64(r.maxMessage):
+		return nil
+	case length < 0:
+		return b.gather()
+	case length <= smallBody && b.trailerNames == "":
+		return b.readSmall()
+	}
+	return b.readWhole()
+}
+
+// isWhole reports whether one message can hold all that the client has sent.
+func (b *body) isWhole() bool {
+	return b.done.Load() && b.size <= int64(b.request.maxMessage) && len(b.request.http.Trailer) == 0
+}
+
+// framing returns the headers that describe the body to the backend.
+func (b *body) framing(streams bool) (lines wire.Headers) {
+	req, length := b.request.http, b.size
+	if streams {
+		length = req.ContentLength
+	}
+	if streams && b.trailerNames != "" {
+		return wire.AppendHeader(nil, "Trailer", b.trailerNames)
+	}
+	if length >= 0 && (streams || req.ContentLength != 0 || req.Header["Content-Length"] != nil) {
+		return wire.AppendHeader(make([]byte, 0, 32), "Content-Length", strconv.FormatInt(length, 10))
 	}
 	return nil
 }
 
-// addToBody reserves memory as the bytes arrive, so that announcing a large body costs nothing.
-func (r *request) addToBody(content []byte, announced int64) *http1.Problem {
-	if size := len(r.body) + len(content); size > cap(r.body) {
-		grown := pipe.TakeBuffer(max(size, min(2*cap(r.body), r.maxMessage)))
-		if cap(grown) > sessionBufferSize && !r.reserve(cap(grown), announced) {
-			pipe.ReturnBuffer(grown)
-			return r.refuseForMemory()
-		}
-		grown = append(grown, r.body...)
-		pipe.ReturnBuffer(r.body)
-		r.body = grown
+// invite sends status 100 if the client waits for it. The first read would too, but could collide with an interim response.
+func (b *body) invite() {
+	if r := b.request; !b.invited && !b.done.Load() && r.http.Header["Expect"] != nil && r.http.ProtoAtLeast(1, 1) {
+		r.w.WriteHeader(http.StatusContinue)
 	}
-	r.body = append(r.body, content...)
+	b.invited = true
+}
+
+func (b *body) readSmall() *gateway.Problem {
+	r := b.request
+	b.size = r.http.ContentLength
+	b.kept.bytes = pipe.TakeBuffer(int(b.size))[:b.size]
+	_ = http.NewResponseController(r.w).SetReadDeadline(time.Now().Add(handshakeTimeout)) // it ends with the body
+	if _, err := io.ReadFull(r.http.Body, b.kept.bytes); err != nil {
+		return b.problemOf(err)
+	}
+	b.done.Store(true)
+	b.pace.charge(r.srv, 0, int(b.size)) // the next request waits
 	return nil
 }
 
-func (r *request) reserve(size int, announced int64) bool {
-	if c := r.conn; r.memory == nil {
-		r.memory = c.hs.srv.deps.Memory.Reserve(c.holder, announced, func() {
-			_ = c.hs.pc.SetReadDeadline(time.Unix(1, 0)) // ends fillBody
-			c.wake()
-		})
+func (b *body) gather() *gateway.Problem {
+	ctx, cancel := context.WithTimeout(b.request.ctx, gatherTime)
+	defer cancel()
+	b.invite()
+	for !b.done.Load() && b.size <= int64(b.request.maxMessage) {
+		part, err := b.next(ctx)
+		if err == errReadCanceled {
+			return b.request.stopped.Load()
+		} else if err != nil {
+			return b.problemOf(err)
+		}
+		if !b.kept.add(part) {
+			return problemNoMemory
+		}
 	}
-	return r.memory.GrowTo(size)
+	return nil
 }
 
-func (r *request) refuseForMemory() *http1.Problem {
-	r.conn.hs.srv.counters.Refused.Add("memory", 1)
-	return gateway.Unavailable("busy", reasonNoMemory)
+// readWhole reads the rest of the body. Each byte extends the deadline as minBodyRate allows, up to handshakeTimeout from now.
+func (b *body) readWhole() *gateway.Problem {
+	r := b.request
+	deadline := time.Now().Add(handshakeTimeout)
+	timer := time.AfterFunc(handshakeTimeout, func() { r.stop(problemSlowBody) })
+	defer timer.Stop()
+	for {
+		switch {
+		case max(b.size, r.http.ContentLength) > int64(r.maxMessage):
+			return gateway.TooLarge(int64(r.maxMessage), "--max-message; larger bodies reach only a current agent, through current nodes")
+		case b.kept.dropped:
+			return problemNoMemory
+		case b.done.Load():
+			return nil
+		}
+		b.invite()
+		part, err := b.next(r.ctx)
+		if err != nil {
+			return cmp.Or(r.stopped.Load(), b.problemOf(err))
+		}
+		b.kept.add(part)
+		left := min(time.Until(deadline)+time.Duration(len(part))*time.Second/minBodyRate, handshakeTimeout)
+		deadline = time.Now().Add(left)
+		timer.Reset(left)
+	}
 }
 
-// dropBody recycles the body. It keeps r.memory, which tells that the body was evicted.
-func (r *request) dropBody() {
-	pipe.ReturnBuffer(r.body)
-	r.body = nil
+// next returns the next bytes, which are valid until the next call. After errReadCanceled, a later call loses nothing.
+func (b *body) next(ctx context.Context) ([]byte, error) {
+	if b.reading == nil {
+		b.startRead()
+	}
+	b.awaitsClient.Store(true)
+	defer b.awaitsClient.Store(false)
+	var result readResult
+	select {
+	case result = <-b.reading:
+	case <-ctx.Done():
+		return nil, errReadCanceled
+	}
+	b.reading = nil
+	b.buffer = b.buffer[:result.n]
+	b.size += int64(result.n)
+	b.pace.charge(b.request.srv, 0, result.n)
+	if b.size > b.settings.MaxBody {
+		return nil, errBodyTooLarge
+	}
+	if result.err == io.EOF {
+		b.done.Store(true)
+		return b.buffer, nil
+	}
+	return b.buffer, result.err
 }
 
-func (r *request) freeBody() {
-	r.dropBody()
-	r.memory.Release()
-	r.memory = nil
+// startRead takes a larger buffer if the last read has filled its own, so that a slow client holds little memory.
+func (b *body) startRead() {
+	size := min(max(len(b.buffer)+1, sessionBufferSize), maxBodyRead)
+	pipe.ReturnBuffer(b.buffer)
+	buffer, result := pipe.TakeBuffer(size), make(chan readResult, 1)
+	b.buffer, b.reading = buffer, result
+	go func() {
+		n, err := b.request.http.Body.Read(buffer[:cap(buffer)])
+		result <- readResult{n, err}
+	}()
+}
+
+func (b *body) problemOf(err error) *gateway.Problem {
+	switch {
+	case err == errBodyTooLarge:
+		return gateway.TooLarge(b.settings.MaxBody, b.settings.MaxBodyFlag)
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return problemSlowBody
+	case strings.Contains(err.Error(), "long trailer"): // net/http has no value for this error
+		return problemLargeTrailers
+	}
+	return gateway.BadRequest("The request body is incomplete or malformed.")
+}
+
+// free returns the memory of a body that has been read and sent.
+func (b *body) free() {
+	pipe.ReturnBuffer(b.buffer)
+	b.buffer = nil
+	b.kept.drop()
+}
+
+// close ends a read in progress, and keeps net/http from waiting for the rest of the body.
+func (b *body) close() {
+	if !b.done.Load() {
+		_ = http.NewResponseController(b.request.w).SetReadDeadline(time.Unix(1, 0))
+	}
+	if b.reading != nil {
+		<-b.reading
+	}
+	b.free()
 }

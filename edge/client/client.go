@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -93,6 +94,30 @@ type Out interface {
 	Queued() int
 }
 
+// Attempt is the channel of an HTTP request to its room's backend. One goroutine at a time may call Send and Flush.
+type Attempt interface {
+	// Send queues the next message of the body, and may block. It returns false if ctx or the attempt has ended first.
+	Send(ctx context.Context, message []byte) bool
+	// Flush writes the messages passed to Send.
+	Flush()
+	// Received confirms that the client has the response's messages up to seq, counting from 1.
+	Received(seq uint64)
+	// Cancel ends the attempt, unless it has ended. The backend learns code and reason.
+	Cancel(code wire.Code, reason string)
+}
+
+// Responder takes what the backend sends in an Attempt. Its methods never block, and are safe for concurrent use.
+type Responder interface {
+	// Deliver queues a copy of the response's next message.
+	Deliver(message []byte)
+	// Flush passes the queued messages on.
+	Flush()
+	// Acked is called when the backend has read the messages of a streamed body up to seq.
+	Acked(seq uint64)
+	// End is called when the attempt has ended. The response is complete only with wire.CodeNormal.
+	End(why *Refusal)
+}
+
 // JoinRequest describes a client that wants to join a room.
 type JoinRequest struct {
 	App     wire.AppID
@@ -118,9 +143,10 @@ type JoinRequest struct {
 	RTT       time.Duration
 	Version   string // version of the client program, if known
 
-	// Request is an encoded wire.RequestHead, or nil. The session keeps the slice. With wire.HTTPTransport, the session is one
-	// request: call Down once with the body, then Flush, and report the response's messages to Received, counting from 1.
+	// Request is an encoded wire.RequestHead, or nil. The session keeps the slice.
 	Request []byte
+	// Fate is set together with Request. The router uses it until Attempt.Cancel or Session.Leave, or until an upgrade is answered.
+	Fate *delivery.Request
 	// RoomRules is the value of wire.JoinBody.RoomRules. It is read-only.
 	RoomRules []byte
 }
@@ -146,6 +172,8 @@ type Router interface {
 	// Join adds a client to a room, and may wait for a backend. It may call methods of r.Out before returning. On success
 	// the caller must eventually call Session.Leave.
 	Join(ctx context.Context, r JoinRequest) (Session, *Refusal)
+	// Request is like Join for an HTTP request, which has no Out. On success the caller must eventually call Attempt.Cancel.
+	Request(ctx context.Context, r *JoinRequest, to Responder) (Attempt, *Refusal)
 	// Create creates a room and returns its ID.
 	Create(ctx context.Context, r CreateRequest) (wire.RoomID, *Refusal)
 }
@@ -255,6 +283,8 @@ type Config struct {
 	RequestsPerRoom int
 	// RequestTimeout is how long a request or an upgrade waits for the head of its response.
 	RequestTimeout time.Duration
+	// FinishWithin is how long an upload or a download may continue after Redirect has sent it away.
+	FinishWithin time.Duration
 	// MessagesPerSecond and BytesPerSecond limit each client's input rate. Zero means unlimited.
 	MessagesPerSecond, BytesPerSecond int
 	// ExemptLoopback exempts loopback addresses from ConnsPerIP, MessagesPerSecond and BytesPerSecond.
@@ -284,6 +314,7 @@ func Default() Config {
 
 		RequestsPerRoom: 4_096,
 		RequestTimeout:  time.Minute,
+		FinishWithin:    10 * time.Second,
 
 		MessagesPerSecond: 10_000,
 		BytesPerSecond:    16 << 20,

@@ -7,15 +7,15 @@
 //	/connect/{appID}, Upgrade    revision D, or native frames with subprotocol trunkline.v1
 //	/{room}?token=, Upgrade     revision E
 //	/agent/{room}, Upgrade       a plain WebSocket
-//	/room/{room}, an app's host  HTTP requests and plain WebSockets, by the rules of packages http1 and gateway
+//	/room/{room}, an app's host  HTTP requests and plain WebSockets, by the rules of package gateway
 //	/tunnel/v1, Upgrade          a backend's tunnel, for Deps.Tunnels
 //	other HTTP requests          Deps.Handler
 //	TCP port, "TRK1"             native frames
 //	TCP port, otherwise          the legacy TCP protocol
 //	ServeStream                  native frames and datagrams, for QUIC, WebTransport and UDP
 //
-// Any request of a connection can be an upgrade. Both ports detect TLS from the first byte. WebSocket compression is
-// unsupported. The node never takes a cookie for a credential, so every Origin is accepted.
+// net/http serves all requests except upgrades, in HTTP/1.1 and, with TLS, in HTTP/2. Any request of HTTP/1.1 can be an upgrade.
+// Both ports detect TLS from the first byte. The node never takes a cookie for a credential, so every Origin is accepted.
 //
 // The client type implements the logic that all protocols share. Each protocol provides its encoding by implementing the
 // transport interface. The code that runs for every native message is in read.go and write.go.
@@ -32,7 +32,8 @@
 // roundtrip.go). Each connection has at most one goroutine at a time, first for the handshake and then for reading. On
 // Linux, a quiet TCP or WebSocket client has none (see quiet.go).
 //
-// While a reader is blocked, a second goroutine answers WebSocket pings, or notices that the client of a request leaves. Run
-// returns after all of them have exited. The caller of ServeStream owns the goroutine that delivers datagrams. A panic closes
+// While a reader is blocked, a second goroutine answers WebSocket pings, or notices that the client of an upgrade leaves. A
+// request has the goroutines of net/http, and two more while its body streams. Run returns after all of them have exited.
+// The caller of ServeStream owns the goroutine that delivers datagrams. A panic closes
 // only the affected connection.
 package client

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -47,7 +48,7 @@ func (s *Server) AskToLeave(matches func(wire.AppID, wire.RoomID) bool) {
 	}
 }
 
-// Clients returns the number of joined clients with and without an SDK. An HTTP stream counts as one without.
+// Clients returns the number of joined clients with and without an SDK. An upload, a download or a stream counts as one without.
 func (s *Server) Clients() (withSDK, withoutSDK int) {
 	for _, c := range s.wheel.all() {
 		if c.isNative() {
@@ -56,20 +57,21 @@ func (s *Server) Clients() (withSDK, withoutSDK int) {
 			withoutSDK++
 		}
 	}
-	return withSDK, withoutSDK + len(s.requests.allStreams())
+	return withSDK, withoutSDK + len(s.requests.allLong())
 }
 
 // Redirect sends up to limit clients to other nodes, in equal batches over the duration spread. A native client gets GoAway.
-// If force is set, Redirect closes the other clients and HTTP streams in their batch, and the remaining native clients
-// after a grace period.
+// If force is set, Redirect closes the other clients and endless streams in their batch, and the remaining native clients
+// after a grace period. Uploads and downloads get Config.FinishWithin.
 func (s *Server) Redirect(ctx context.Context, limit int, spread time.Duration, force bool) error {
 	all := slices.DeleteFunc(s.wheel.all(), func(c *client) bool { return !force && !c.isNative() })
 	// Choose at random, so that clients that ignore GoAway cannot fill every call's limit.
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	all = all[:min(limit, len(all))]
-	var streams []*requestConn
+	var streams []*request
 	if force {
-		streams = s.requests.allStreams()
+		streams = slices.DeleteFunc(s.requests.allLong(), func(r *request) bool { return !r.endless.Load() })
+		s.requests.limitTransfers()
 		streams = streams[:min(limit-len(all), len(streams))]
 	}
 	for i := range redirectBatches {
@@ -109,12 +111,12 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 		return err
 	}
 	s.requests.refusing.Store(true)
-	for s.wheel.len()+s.requests.perRoom.Len() > 0 {
+	for s.wheel.len()+s.requests.perRoom.Len() > 0 || s.owesResponses() {
 		if !sleep.For(ctx, drainPoll) {
 			return ctx.Err()
 		}
 		closeGoingAway(s.wheel.all())
-		sendAway(s.requests.allStreams())
+		sendAway(s.requests.allLong())
 	}
 	return nil
 }
@@ -123,4 +125,26 @@ func closeGoingAway(clients []*client) {
 	for _, c := range clients {
 		c.Close(wire.CodeGoingAway, "")
 	}
+}
+
+func sendAway(requests []*request) {
+	for _, r := range requests {
+		r.sendAway()
+	}
+}
+
+// limitTransfers starts Config.FinishWithin for all uploads and downloads.
+func (o *openRequests) limitTransfers() {
+	sendAway(slices.DeleteFunc(o.allLong(), func(r *request) bool { return r.endless.Load() }))
+}
+
+// owesResponses reports whether the end of a response has yet to reach its client.
+func (s *Server) owesResponses() bool {
+	s.mu.Lock()
+	all := slices.Collect(maps.Keys(s.handshakes))
+	s.mu.Unlock()
+	return slices.ContainsFunc(all, func(hs *handshake) bool {
+		c := hs.http.Load()
+		return c != nil && c.owesResponse()
+	})
 }

@@ -75,6 +75,7 @@ func TestEvictedBodyIsAnswered(t *testing.T) {
 			var session *fakeSession
 			if c.after != nil {
 				session = w.awaitRequest()
+				testenv.WaitFor(t, "the body is sent", func() bool { return w.router.flushes.Load() > 0 })
 			} else if c.blocks != "" {
 				testenv.Receive(t, blocked, "the request does not wait")
 			}

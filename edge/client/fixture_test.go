@@ -66,6 +66,7 @@ type fakeSession struct {
 	gone chan struct{}
 	once sync.Once
 
+	canceled   Refusal       // of a request; set before gone is closed
 	received   atomic.Uint64 // the client's last acknowledgement
 	roundTrips eventlog.Log[uint32]
 }
@@ -120,6 +121,7 @@ type fakeRouter struct {
 	flushes  atomic.Int32
 
 	passesClose bool
+	isProxy     bool // the backend takes streamed requests
 }
 
 func newFakeRouter() *fakeRouter {
@@ -139,6 +141,10 @@ func (f *fakeRouter) Join(ctx context.Context, r JoinRequest) (Session, *Refusal
 		return nil, f.refusal
 	}
 	s := &fakeSession{r: r, out: r.Out, rt: f, got: make(chan string, 10_000), gone: make(chan struct{})}
+	if r.Transport == wire.AgentTransport && r.Fate != nil {
+		r.Fate.Opened()
+		r.Fate.Sent()
+	}
 	r.Out.Registered()
 	r.Out.Flush()
 	f.sessions <- s
@@ -254,7 +260,7 @@ func (w *fixture) stopAndCheckLeaks() {
 		w.t.Errorf("left behind: %d open, %d half-open, %d handshakes, %d sessions",
 			w.srv.openConns, w.srv.halfOpen.Len(), len(w.srv.handshakes), w.srv.wheel.len())
 	}
-	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 || w.srv.requests.perRoom.Len()+len(w.srv.requests.allStreams()) != 0 {
+	if w.srv.perHost.Len() != 0 || w.srv.perApp.Len() != 0 || w.srv.requests.perRoom.Len()+len(w.srv.requests.allLong()) != 0 {
 		w.t.Errorf("limits left behind: %v %v", w.srv.perHost.Len(), w.srv.perApp.Len())
 	}
 	for _, secret := range []string{goodToken, "0123456789012345"} {

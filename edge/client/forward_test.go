@@ -181,7 +181,7 @@ func TestDotSegmentsPassWhereThePathNamesNoRoom(t *testing.T) {
 		}
 	})
 	w.sendRaw("GET /who/a/..%2Fb HTTP/1.1\r\nHost: query\r\n\r\n").expect(200, "/who/a/..%2Fb")
-	w.sendRaw("GET //other/%zz HTTP/1.1\r\nHost: query\r\n\r\n").expect(400, "invalid escape")
+	w.sendRaw("GET //other/%zz HTTP/1.1\r\nHost: query\r\n\r\n").expect(400, "Bad Request")
 	w.sendRaw("GET /who/..%2Fdocs/b HTTP/1.1\r\nHost: path\r\n\r\n").expect(400, "dot segment")
 }
 
@@ -221,11 +221,11 @@ func TestDrainEndsStreamsAndAwaitsOtherRequests(t *testing.T) {
 		var draining atomic.Bool
 		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Draining = draining.Load })
 		stream, s := w.call("GET", "")
-		s.begin(200, 0, "", "")
+		s.begin(200, 0, "Content-Type: text/event-stream\r\n", "")
 		events := stream.response("GET")
 		draining.Store(true)
 		post, handler := w.call("POST", "")
-		time.Sleep(2 * longRequest)
+		time.Sleep(time.Second)
 		if _, others := w.srv.Clients(); others != 1 {
 			t.Errorf("%d streams count as clients", others)
 		}

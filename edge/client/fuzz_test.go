@@ -2,7 +2,6 @@ package client
 
 import (
 	"bytes"
-	"net/http"
 	"testing"
 	"unicode/utf8"
 
@@ -71,7 +70,7 @@ func FuzzFrames(f *testing.F) {
 }
 
 // FuzzHead checks that http1.HeadEnd finds the same offset however the input is split. It also checks that every accepted request
-// has a valid method and path.
+// has a valid path.
 func FuzzHead(f *testing.F) {
 	f.Add([]byte("GET /connect/x?token=y HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nOrigin: null\r\n\r\n"))
 	f.Add([]byte("POST /a HTTP/1.0\nContent-Length: 5\n\nhello"))
@@ -92,11 +91,11 @@ func FuzzHead(f *testing.F) {
 			return
 		}
 		var h http1.Request
-		if status := h.Parse(b[:n]); status != http.StatusOK {
+		if !h.ParseUpgrade(b[:n]) {
 			return
 		}
-		if len(h.Method) == 0 || len(h.Path)+len(h.Query) == 0 || bytes.ContainsAny(h.Path, " \r\n") {
-			t.Fatalf("accepted: %q %q", h.Method, h.Path)
+		if len(h.Path)+len(h.Query) == 0 || bytes.ContainsAny(h.Path, " \r\n") {
+			t.Fatalf("accepted: %q", h.Path)
 		}
 		findRoute(h.Path)
 		tokenFromQuery(h.Query)

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
@@ -31,10 +32,10 @@ type handshake struct {
 	pc         *pipe.Conn
 	nc         net.Conn // pc, or a *tls.Conn that wraps pc
 	rd         *pipe.Reader
-	sourceAddr netip.Addr // address of the client, or of the HTTP proxy in front of the client
-	addr       netip.Addr // address of the client; set by admitAddr
-	handedOver bool       // the session or the HTTP server is now responsible for calling connClosed
-	isHTTP     bool       // the HTTP server owns the connection
+	sourceAddr netip.Addr               // address of the client, or of the HTTP proxy in front of the client
+	addr       netip.Addr               // address of the client; set by admitAddr
+	handedOver bool                     // the session or the HTTP server is now responsible for calling connClosed
+	http       atomic.Pointer[httpConn] // set once an HTTP server owns the connection
 
 	c         *client
 	onMessage func(text bool, payload []byte) bool // handles legacy WebSocket messages until the client joins
@@ -62,7 +63,7 @@ func (hs *handshake) finish() {
 	if hs.rd != nil {
 		hs.rd.Close()
 	}
-	if !hs.isHTTP {
+	if hs.http.Load() == nil {
 		hs.unregister()
 	}
 	if !hs.handedOver {
@@ -248,7 +249,7 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	c.pc.SetHolder(holder)
 	join := s.deps.Router.Join
 	if hs.socket != nil {
-		join = hs.socket.join
+		join = hs.socket.joinRoom
 	}
 	session, refusal := join(ctx, hs.request)
 	if c.ahead != nil {

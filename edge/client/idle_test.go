@@ -12,7 +12,10 @@ import (
 )
 
 // idleRouter allocates nothing per session, so it does not distort memory measurements.
-type idleRouter struct{ joined chan struct{} }
+type idleRouter struct {
+	Router
+	joined chan struct{}
+}
 
 type idleSession struct{}
 

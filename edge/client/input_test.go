@@ -114,7 +114,7 @@ func TestBadHeads(t *testing.T) {
 		"two lengths":        {room + upgrade + "Content-Length: 0\r\nContent-Length: 3\r\n\r\nabc", "400"},
 		"length and chunks":  {room + upgrade + "Content-Length: 0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", "400"},
 		"16 KiB":             {"GET / HTTP/1.1\r\nA: " + strings.Repeat("a", 16<<10), "431"},
-		"101 lines":          {"GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 101) + "\r\n", "431"},
+		"101 lines":          {"GET / HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("A: b\r\n", 100) + "\r\n", "431"},
 		"folded line":        {"GET / HTTP/1.1\r\nA: b\r\n c\r\n\r\n", "400"},
 		"NUL":                {"GET / HTTP/1.1\r\nA: b\x00\r\n\r\n", "400"},
 		"no colon":           {"GET / HTTP/1.1\r\nAbc\r\n\r\n", "400"},

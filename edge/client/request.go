@@ -1,238 +1,270 @@
 package client
 
 import (
-	"cmp"
-	"crypto/subtle"
-	"errors"
-	"math/rand/v2"
+	"context"
+	"fmt"
 	"net/http"
-	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
-	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/ratelimit"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file turns an HTTP request into a JoinRequest and a body. forward.go passes them to the room.
-
-// headSpace is more than the node adds to the head of a request or a response.
-const headSpace = 2 << 10
-
-// request is an HTTP request or an upgrade for a room. Its connection's reader owns it, but lends response and the places in
-// the limits to the current exchange.
+// request is an HTTP request for a room. Its handler's goroutine owns it, and lends the body to an upload.
 type request struct {
-	conn       *requestConn
-	site       gateway.Site
-	join       JoinRequest
-	info       SessionInfo // read-only
-	maxMessage int
-	body       []byte            // pooled
-	memory     *pipe.Reservation // for body; nil if that is small
-	response   http1.Response
-	socket     *pendingSocket // nil unless the request is an upgrade
-	places     places
+	call
+	conn *httpConn
+	w    http.ResponseWriter
+	body body
 
-	safe          bool      // a repeat does no harm
-	keyed         bool      // the request has an Idempotency-Key
-	isEventSource bool      // the client would give up for good after any status other than 200
-	lost          int       // attempts that a backend may have handled
-	status        int       // of the backend's response
-	deadline      time.Time // for the response's head
+	admittedAt  time.Time
+	isPreflight bool        // the node answers the request unless the server does
+	streams     bool        // the attempts have wire.RequestStreamed
+	isLong      bool        // the request is in openRequests.long
+	timeout     *time.Timer // for the response's head; each part of an upload restarts it
+
+	sent     atomic.Bool                // the current attempt needs no copy of the body any more
+	answered atomic.Bool                // the response has begun
+	endless  atomic.Bool                // the response is a stream for whose end a drain does not wait
+	sentAway atomic.Pointer[time.Timer] // see sendAway
 }
 
-// serve answers the request whose head is the first n bytes of input. It reports whether another request may follow.
-func (c *requestConn) serve(h *http1.Request, n int, site gateway.Site) (keep bool) {
-	framing, p := h.Check()
-	r := &request{conn: c, site: site}
-	r.response = http1.Response{ToHead: string(h.Method) == http.MethodHead, Old: h.Old, Close: framing.Close || p != nil}
-	if draining := c.hs.srv.deps.Draining; draining != nil && draining() {
-		r.response.Close = true
+// serveRoom answers a request for a room.
+func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gateway.Site) {
+	r := &request{conn: c, w: w, isPreflight: gateway.IsPreflight(req)}
+	r.init(req.Context(), c.handshake, req)
+	r.body.init(r)
+	defer r.close()
+	c.responding.Store(true)
+	if p := r.prepare(site); p != nil {
+		r.fail(p)
+		return
 	}
-	if p != nil {
-		c.hs.countFailure("bad_request")
-		return r.fail(p)
+	f := r.run()
+	if f != nil && f.verdict == delivery.SendWhole {
+		f = r.runWhole()
 	}
-	if b, ok := site.AppendPreflight(nil, h); ok {
-		r.response.Close = r.response.Close || h.HasBody
-		c.rd.Discard(n)
-		c.write(r.response.EndHead(b, http.StatusNoContent, 0))
-		return !r.response.Close && c.pace(n)
-	}
-	defer r.release()
-	defer r.freeBody()
-	if p = r.read(h, n, framing); p != nil {
-		return r.fail(p) && c.pace(n)
-	}
-	size := n + len(r.body)
-	if _, why := r.forward(); why != nil {
-		r.fail(r.problemOf(why))
-	}
-	return !r.response.Close && c.pace(size)
-}
-
-// fail answers with an error of the node, and reports whether another request may follow.
-func (r *request) fail(p *http1.Problem) (keep bool) {
-	if r.conn.gone {
+	switch {
+	case f == nil:
+	case f.verdict == delivery.Abort:
+		r.abort()
+	case f.problem == nil:
 		r.count(0)
-		return false
-	}
-	r.release()
-	r.count(p.Status)
-	if r.isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
-		r.response.Close = true
-		return false
-	}
-	r.conn.write(r.response.AppendProblem(nil, *p))
-	return !r.response.Close
-}
-
-// pace applies a client's rate limits to its requests. It returns false if the connection has ended.
-func (c *requestConn) pace(size int) bool {
-	s, now := c.hs.srv, time.Now()
-	c.throttle.frames = 1
-	if wait := c.throttle.charge(&s.cfg, now, size); wait > 0 && !s.isExempt(c.hs.sourceAddr) {
-		s.counters.Throttled.Add(1)
-		return c.sleep(now.Add(wait))
-	}
-	return true
-}
-
-// read checks the request, consumes its head and body, and completes r.join.
-func (r *request) read(h *http1.Request, n int, framing http1.Framing) *http1.Problem {
-	c, closes := r.conn, r.response.Close
-	r.response.Close = closes || h.HasBody // until the body has been read
-	head, p := r.admit(h, pipe.TakeBuffer(n+headSpace))
-	defer pipe.ReturnBuffer(head.Method)
-	if c.rd.Discard(n); p != nil {
-		return p
-	}
-	if p = r.readBody(framing); p != nil {
-		return p
-	}
-	if framing.Length != http1.NoBody {
-		head.Headers = gateway.AppendLength(head.Headers, len(r.body))
-	}
-	r.response.Close = closes
-	r.join.Request = head.Append(make([]byte, 0, 8+len(head.Method)+len(head.Target)+len(head.Headers)))
-	return nil
-}
-
-// admit checks the token and the limits. It builds the backend's head in buf, which begins with the method.
-func (r *request) admit(h *http1.Request, buf []byte) (head wire.RequestHead, p *http1.Problem) {
-	hs := r.conn.hs
-	head.Method = append(buf, h.Method...)
-	r.isEventSource = string(h.Method) == http.MethodGet && string(h.Get("Accept")) == "text/event-stream"
-	call, p := hs.srv.sites.Parse(r.site, h)
-	if p != nil {
-		return head, p
-	}
-	claims, p := r.conn.authorize(&call)
-	if p != nil {
-		return head, p
-	}
-	if r.site.Route == nil && hs.srv.closesSharedPaths(&claims) {
-		return head, gateway.Forbidden(reasonExclusive)
-	}
-	peer := r.conn.peerOf(h)
-	if p = r.identify(&claims, call.Room, peer.Addr); p != nil {
-		return head, p
-	}
-	r.join.BackendVersion = call.BackendVersion
-	r.safe = string(h.Method) == http.MethodGet || r.response.ToHead
-	head.Target = call.AppendTarget(head.Method[len(head.Method):])
-	head.Headers = call.AppendHeaders(head.Target[len(head.Target):], peer)
-	r.keyed = !r.safe && len(head.Headers.Get("Idempotency-Key")) > 0
-	if r.site.Route != nil {
-		head.Flags |= wire.RequestOwnHost
-	}
-	if r.site.ServerLogin() {
-		head.Flags |= wire.RequestAnonymous
-	}
-	if claims.Server {
-		head.Flags |= wire.RequestServer
-	}
-	return head, r.acquire()
-}
-
-// authorize returns the claims of the call's token, or only the app if its server checks logins.
-func (c *requestConn) authorize(call *gateway.Call) (claims Claims, p *http1.Problem) {
-	var err error
-	switch {
-	case call.ServerLogin():
-		return Claims{App: call.Route.App}, nil
-	case call.TokenInURL && !c.hs.srv.cfg.URLTokens:
-		err = TokenError("URL tokens are disabled; send the header Authorization: Bearer TOKEN, or start the node with --url-tokens")
-	case len(call.Token) == 0:
-		err = TokenError("The request has no token; log in, and send the header Authorization: Bearer TOKEN or append ?token=TOKEN")
+		r.abort()
 	default:
-		claims, err = c.token.verify(c.hs.srv, call.Token)
+		r.fail(f.problem)
 	}
-	if err == nil && call.Route != nil && claims.App != call.Route.App {
-		err = errOtherApp
-	}
-	if errors.Is(err, ErrKeysOutdated) {
-		return claims, gateway.Unavailable("not_ready", "The node cannot verify the token yet. Try again.")
-	}
-	if err != nil {
-		reason, _ := errors.AsType[TokenError](err)
-		c.hs.countFailure("bad_token")
-		return claims, gateway.Unauthorized(cmp.Or(string(reason), "The token is invalid. Log in again."))
-	}
-	return claims, nil
 }
 
-// rememberedToken is a connection's last valid token. It is checked again after a second, in case its key was removed.
-type rememberedToken struct {
-	token  []byte
-	claims Claims
-	until  time.Time
+// prepare checks the request, and reads its body unless that streams.
+func (r *request) prepare(site gateway.Site) *gateway.Problem {
+	p := r.admit(site, &r.conn.tokens)
+	if p == nil {
+		r.admittedAt = time.Now()
+		r.isPreflight = r.isPreflight && !site.ServerLogin()
+		r.fate.Idempotence = idempotenceOf(r.http)
+		p = r.acquire()
+	}
+	r.body.awaitPace(p == nil)
+	if p != nil {
+		return p
+	}
+	p = r.body.begin()
+	if p != nil && p.Status == http.StatusRequestEntityTooLarge {
+		r.reportToAgent(p.Message)
+	}
+	// An SDK's handler does not expect a preflight, and gets no streamed request.
+	r.streams = !r.body.isWhole() || r.isPreflight
+	return p
 }
 
-func (t *rememberedToken) verify(s *Server, token []byte) (Claims, error) {
-	now := time.Now()
-	if subtle.ConstantTimeCompare(token, t.token) == 1 && now.Before(t.until) && (t.claims.Expires.IsZero() || now.Before(t.claims.Expires)) {
-		return t.claims, nil
-	}
-	claims, err := s.verifyToken(token)
-	if err == nil {
-		*t = rememberedToken{append(t.token[:0], token...), claims, now.Add(time.Second)}
-	}
-	return claims, err
-}
-
-// peerOf describes the client of a request, and believes the headers of a trusted proxy.
-func (c *requestConn) peerOf(h *http1.Request) gateway.Peer {
-	peer := gateway.Peer{Addr: c.hs.clientAddr(h), Local: ratelimit.Addr(c.hs.pc.LocalAddr()), Secure: c.isTLS()}
-	if s := c.hs.srv; len(s.cfg.ProxyFrom) > 0 && s.isProxy(c.hs.peerAddr()) && c.hs.sourceAddr == c.hs.peerAddr() {
-		if scheme := forwardedScheme(h); scheme != "" {
-			peer.Secure = scheme == "https" || scheme == "wss"
-		}
-	}
-	return peer
-}
-
-// identify applies the app's policy and the token's restriction, and fills in r.join and r.info.
-func (r *request) identify(claims *Claims, name string, addr netip.Addr) *http1.Problem {
-	allowed, maxMessage := r.conn.hs.srv.deps.Policy(claims.App)
-	room, err := wire.RoomOf(claims.App, name)
+func idempotenceOf(r *http.Request) delivery.Idempotence {
 	switch {
-	case !allowed:
-		return gateway.ProblemOf(wire.CodeUnknownApp, "App is not served here", false)
-	case err != nil:
-		return &http1.Problem{Status: http.StatusBadRequest, Code: wire.CodeBadRoomID.String(), Message: err.Error()}
-	case !claims.allowsRoom(room):
-		return gateway.Forbidden(reasonWrongRoom)
+	case r.Method == http.MethodGet, r.Method == http.MethodHead, gateway.IsPreflight(r):
+		return delivery.Safe
+	case gateway.HasIdempotencyKey(r):
+		return delivery.Keyed
 	}
-	r.maxMessage = maxMessage
-	r.join = JoinRequest{
-		App: claims.App, Room: room, RoomName: name, User: claims.User, Name: claims.Name, Data: claims.Data, Addr: addr, Next: 1,
-		Transport: wire.HTTPTransport, RoomRules: r.conn.hs.srv.roomRules(claims),
+	return delivery.Unsafe
+}
+
+// run passes the request to its room, as often as its state machine says.
+func (r *request) run() *failure {
+	r.timeout = time.AfterFunc(r.srv.cfg.RequestTimeout, r.expire)
+	defer r.timeout.Stop()
+	return r.forward(r.attempt)
+}
+
+// runWhole is like run, for a backend that takes no streamed request.
+func (r *request) runWhole() *failure {
+	if r.isPreflight {
+		r.allowPreflight(!r.HasCookies(r.From))
+		return nil
 	}
-	r.info = SessionInfo{
-		ID: rand.Uint64(), App: claims.App, Room: name, User: claims.User, Name: claims.Name, Transport: wire.HTTPTransport, JoinedAt: time.Now(),
+	r.streams = false
+	if p := r.body.readWhole(); p != nil {
+		r.stop(p)
+		return r.giveUp(nil)
 	}
-	return nil
+	return r.run()
+}
+
+func (r *request) expire() {
+	switch {
+	case r.answered.Load():
+	case r.body.awaitsClient.Load():
+		r.stop(bodyTimeout(fmt.Sprintf("The request body has paused for %v (--request-timeout).", r.srv.cfg.RequestTimeout)))
+	default:
+		r.timeOut()
+	}
+}
+
+// attempt sends the request to the room's backend once, and passes the response on.
+func (r *request) attempt() *failure {
+	r.sent.Store(false)
+	if r.body.kept.isEvicted() {
+		r.stop(problemNoMemory)
+		return r.giveUp(nil)
+	}
+	r.join.Request = r.head(r.streams)
+	in := newInbox(r.hs.pc)
+	defer in.close()
+	channel, why := r.srv.deps.Router.Request(r.ctx, &r.join, in)
+	if why != nil && why.Code == wire.CodeNoProxy {
+		return r.ended(why)
+	} else if why != nil {
+		return r.giveUp(why)
+	}
+	complete, why := r.exchange(channel, in)
+	if complete {
+		return nil
+	}
+	if r.answered.Load() {
+		r.fate.Answered()
+	}
+	isEvicted := r.body.kept.isEvicted()
+	if r.body.kept.dropped || isEvicted {
+		r.fate.BodyDropped()
+	}
+	f := r.ended(why)
+	if isEvicted && f.verdict == delivery.Refuse && f.why.Code == wire.CodeUnhandled {
+		f.problem = problemNoMemory
+	}
+	return f
+}
+
+func (r *request) head(streams bool) []byte {
+	flags := wire.RequestExtended
+	if streams {
+		flags |= wire.RequestStreamed
+	}
+	if r.fate.MayBeDuplicate() {
+		flags |= wire.RequestRepeated
+	}
+	return r.encodeHead(flags, r.body.framing(streams))
+}
+
+// exchange sends the body and writes the response. Afterwards, no other goroutine uses the body or the state machine.
+func (r *request) exchange(channel Attempt, in *inbox) (complete bool, why *Refusal) {
+	defer func() {
+		if p := r.stopped.Load(); p != nil && p.Status == http.StatusRequestEntityTooLarge {
+			channel.Cancel(wire.CodeTooBig, p.Message)
+		} else {
+			channel.Cancel(wire.CodeGoingAway, "")
+		}
+	}()
+	if r.streams {
+		r.srv.requests.addLong(r)
+		stopUpload := startUpload(r, channel, in)
+		defer stopUpload()
+	} else {
+		r.sent.Store(channel.Send(r.ctx, r.body.kept.bytes)) // the cause of a failure reaches the inbox or r.ctx
+		channel.Flush()
+	}
+	response := response{request: r, channel: channel, in: in}
+	return response.relay()
+}
+
+// reportToAgent lets the room's agent log a body that the node has refused. It does not wait for that.
+func (r *request) reportToAgent(reason string) {
+	s, join := r.srv, r.join
+	if !s.requests.reports.Allow("body", join.App.String()) {
+		return
+	}
+	join.Request, join.Fate = r.head(true), new(delivery.Request)
+	ignored := newInbox(r.hs.pc)
+	ignored.close()
+	s.running.Go(func() {
+		ctx, cancel := context.WithTimeout(r.conn.ctx, time.Second)
+		defer cancel()
+		if channel, why := s.deps.Router.Request(ctx, &join, ignored); why == nil {
+			channel.Cancel(wire.CodeTooBig, reason)
+		}
+	})
+}
+
+// fail answers with an error of the node. A preflight succeeds instead, so that the page can read the error of its request.
+func (r *request) fail(p *gateway.Problem) {
+	r.release()
+	if r.isPreflight {
+		r.allowPreflight(!r.HasCookies(r.From))
+		return
+	}
+	r.count(p.Status)
+	if p == problemNoMemory {
+		r.srv.counters.Refused.Add("memory", 1)
+	}
+	if p.Status == http.StatusRequestEntityTooLarge {
+		r.srv.warnOfSize(r.join.App, p.Message)
+	}
+	isEventSource := r.http.Method == http.MethodGet && r.http.Header.Get("Accept") == "text/event-stream"
+	if isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
+		r.abort() // it would give up for good after any status other than 200
+	}
+	r.decideOnConnection(p.Code == wire.CodeRestart.String())
+	writeProblem(r.w, r.http, p)
+}
+
+func (r *request) allowPreflight(credentials bool) {
+	r.decideOnConnection(false)
+	gateway.AllowPreflight(r.w.Header(), r.http, credentials)
+	r.w.WriteHeader(http.StatusNoContent)
+}
+
+// decideOnConnection makes this response the connection's last if the client should go to another node, or if the rest of the
+// body would precede the next request. In HTTP/2, net/http sends GOAWAY instead of the header.
+func (r *request) decideOnConnection(nodeLeaves bool) {
+	draining := r.srv.deps.Draining
+	if nodeLeaves || draining != nil && draining() || r.http.ProtoMajor == 1 && !r.body.done.Load() {
+		r.w.Header().Set("Connection", "close")
+	}
+}
+
+// abort ends the handler, so that the client cannot take the response for complete.
+func (r *request) abort() {
+	if r.answered.Load() && !r.http.ProtoAtLeast(1, 1) { // an orderly close would end the body
+		r.conn.reset()
+	}
+	panic(http.ErrAbortHandler)
+}
+
+// sendAway ends an endless stream at once, and any other request after Config.FinishWithin. Any goroutine may call it.
+func (r *request) sendAway() {
+	if r.endless.Load() {
+		r.stop(problemNodeStops)
+	} else if r.sentAway.Load() == nil {
+		r.sentAway.Store(time.AfterFunc(r.srv.cfg.FinishWithin, func() { r.stop(problemNodeStops) }))
+	}
+}
+
+func (r *request) close() {
+	r.cancel()
+	r.release()
+	r.srv.requests.removeLong(r)
+	if timer := r.sentAway.Load(); timer != nil {
+		timer.Stop()
+	}
+	r.body.close()
 }

@@ -134,7 +134,7 @@ func TestRequestReachesItsRoom(t *testing.T) {
 		if want, _ := wire.RoomOf(testApp, c.room); id != want || s.r.RoomName != c.room || s.r.User != c.user || s.r.Transport != wire.HTTPTransport {
 			t.Errorf("%.30s: joined as %+v", c.request, s.r)
 		}
-		if body := s.nextMessage(t); body != "hi" || string(head.Target) != c.target || head.Flags != c.flags || string(head.Headers.Get("Content-Length")) != "2" {
+		if body := s.nextMessage(t); body != "hi" || string(head.Target) != c.target || head.Flags != c.flags|wire.RequestExtended || string(head.Headers.Get("Content-Length")) != "2" {
 			t.Errorf("%.30s: got %q with %q", c.request, body, head)
 		}
 		s.answer(201, "X-Own: 1\r\n", "made")
@@ -166,10 +166,8 @@ func TestRequestsThatTheNodeRefuses(t *testing.T) {
 		{"GET /room/abc/%2e%2E/def HTTP/1.1\r\n" + bearer, 400, false},
 		{"HEAD /room/" + strings.Repeat("x", 65) + " HTTP/1.1\r\n" + bearer, 400, false},
 		{post + bearer + "Content-Length: 1048577\r\n", 413, true},
-		{post + bearer + "Transfer-Encoding: chunked\r\n\r\n100001", 413, true},
+		{post + bearer + "Transfer-Encoding: chunked\r\n\r\n100001\r\n" + strings.Repeat("x", 1<<20+1), 413, true},
 		{post + bearer + "Transfer-Encoding: chunked\r\n\r\nzz", 400, true},
-		{post + bearer + "Content-Length: 0\r\nTransfer-Encoding: chunked\r\n", 400, true},
-		{post + bearer + "Host: y\r\n", 400, true},
 		{post + bearer + "X: " + strings.Repeat("x", 16<<10) + "\r\n", 431, true},
 	} {
 		conn := w.sendRaw(c.request + "\r\n")
@@ -376,6 +374,6 @@ func BenchmarkRequest(b *testing.B) {
 // benchRouter keeps no list of its sessions.
 type benchRouter struct{ *fakeRouter }
 
-func (f benchRouter) Join(_ context.Context, r JoinRequest) (Session, *Refusal) {
-	return &fakeSession{out: r.Out, rt: f.fakeRouter, gone: make(chan struct{})}, nil
+func (f benchRouter) Request(_ context.Context, r *JoinRequest, to Responder) (Attempt, *Refusal) {
+	return fakeAttempt{&fakeSession{r: *r, out: responderOut{to: to}, rt: f.fakeRouter, gone: make(chan struct{})}}, nil
 }

@@ -3,12 +3,14 @@ package client
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
-	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -21,85 +23,143 @@ type appRoom struct {
 // openRequests counts the requests whose response has not ended, and the upgrades that await theirs.
 type openRequests struct {
 	perRoom  ratelimit.Places[appRoom]
-	refusing atomic.Bool // the node is about to stop
+	refusing atomic.Bool      // the node is about to stop
+	reports  loglimit.Limiter // for request.reportToAgent
 
-	mu      sync.Mutex
-	streams map[*requestConn]struct{} // those with a long request that a drain ends instead of waiting for it
+	mu   sync.Mutex
+	long map[*request]struct{} // uploads, downloads and streams, which Config.RequestTimeout does not bound
 }
 
-func (o *openRequests) addStream(c *requestConn) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.streams == nil {
-		o.streams = make(map[*requestConn]struct{})
+// addLong may be called repeatedly, by the request's handler.
+func (o *openRequests) addLong(r *request) {
+	if r.isLong {
+		return
 	}
-	o.streams[c] = struct{}{}
-}
-
-func (o *openRequests) removeStream(c *requestConn) {
+	r.isLong = true
+	r.hs.pc.KeepAlive(r.srv.cfg.Ping, 3)
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	delete(o.streams, c)
+	if o.long == nil {
+		o.long = make(map[*request]struct{})
+	}
+	o.long[r] = struct{}{}
 }
 
-func (o *openRequests) allStreams() []*requestConn {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	return slices.Collect(maps.Keys(o.streams))
-}
-
-func sendAway(streams []*requestConn) {
-	for _, c := range streams {
-		c.sentAway.Store(true)
-		c.wake()
+func (o *openRequests) removeLong(r *request) {
+	if r.isLong {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		delete(o.long, r)
 	}
 }
 
-// places records the limits against which a request counts.
+func (o *openRequests) allLong() []*request {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.long))
+}
+
+// sweep ends the long requests whose client has left behind unread input.
+func (o *openRequests) sweep() {
+	for _, r := range o.allLong() {
+		if r.conn.readAhead.Load() && r.hs.pc.PeerHasLeft() {
+			r.cancel()
+		}
+	}
+}
+
+// places records the limits against which a call counts.
 type places struct {
-	addr bool
+	addr addrPlace
 	app  appPlaces
 	room ratelimit.Place
 }
 
-// acquire counts the request against the limits. A connection counts against its address by itself, unless it is a proxy's.
-// An upgrade counts against its address and app as any WebSocket does.
-func (r *request) acquire() *http1.Problem {
-	hs, s, q := r.conn.hs, r.conn.hs.srv, &r.join
+// addrPlace is what a request holds of Config.ConnsPerIP. The zero value holds nothing.
+type addrPlace struct {
+	conn *httpConn
+	addr netip.Addr // invalid if the request uses the place of its connection
+}
+
+// acquireAddr counts a request against its client's address. A connection's own place covers one request at a time, unless the
+// connection is a proxy's.
+func (c *httpConn) acquireAddr(client netip.Addr) (addrPlace, *gateway.Problem) {
+	s := c.handshake.srv
+	switch {
+	case s.isExempt(client):
+		return addrPlace{}, nil
+	case !s.isProxy(c.handshake.sourceAddr) && c.placeInUse.CompareAndSwap(false, true):
+		return addrPlace{conn: c}, nil
+	case s.perHost.Acquire(client, s.cfg.ConnsPerIP):
+		return addrPlace{c, client}, nil
+	}
+	s.counters.Refused.Add("per_ip", 1)
+	return addrPlace{}, gateway.TooMany(fmt.Sprintf("Too many open requests from your address. The limit is %d (--limit-conns-per-ip).", s.cfg.ConnsPerIP))
+}
+
+func (p addrPlace) release() {
+	if p.addr.IsValid() {
+		p.conn.handshake.srv.perHost.Release(p.addr)
+	} else if p.conn != nil {
+		p.conn.placeInUse.Store(false)
+	}
+}
+
+// acquire counts a request against the limits of its address, its app and its room.
+func (r *request) acquire() (p *gateway.Problem) {
+	r.hs.pc.SetHolder(r.holder) // for a response that the client does not read
+	r.places.addr, p = r.conn.acquireAddr(r.join.Addr)
+	if p != nil {
+		return p
+	}
+	var refusal string
+	r.places.app, refusal = r.srv.acquireApp(r.join.App, r.holder)
+	if refusal != "" {
+		r.srv.counters.Refused.Add("per_app", 1)
+		return gateway.Unavailable("busy", refusal)
+	}
+	return r.acquireRoom()
+}
+
+// acquireRoom is all that an upgrade needs, because it counts against its address and app as any WebSocket does.
+func (c *call) acquireRoom() *gateway.Problem {
+	s := c.srv
 	if s.requests.refusing.Load() {
-		r.response.Close = true
-		return gateway.ProblemOf(wire.CodeRestart, reasonNodeStops, false)
+		return problemNodeStops
 	}
-	r.conn.setHolder(s.holderOf(q))
-	if r.socket == nil && s.isProxy(hs.sourceAddr) && !s.isExempt(q.Addr) {
-		if r.places.addr = s.perHost.Acquire(q.Addr, s.cfg.ConnsPerIP); !r.places.addr {
-			s.counters.Refused.Add("per_ip", 1)
-			return gateway.TooMany(fmt.Sprintf("Too many open requests from your address. The limit is %d (--limit-conns-per-ip).", s.cfg.ConnsPerIP))
-		}
-	}
-	if r.socket == nil {
-		var refusal string
-		r.places.app, refusal = s.acquireApp(q.App, r.conn.holder)
-		if refusal != "" {
-			s.counters.Refused.Add("per_app", 1)
-			return gateway.Unavailable("busy", refusal)
-		}
-	}
-	r.places.room = s.requests.perRoom.Acquire(appRoom{q.App, q.Room}, s.cfg.RequestsPerRoom, r.conn.holder.Within(ratelimit.Room))
-	if !r.places.room.Taken() {
+	c.places.room = s.requests.perRoom.Acquire(appRoom{c.join.App, c.join.Room}, s.cfg.RequestsPerRoom, c.holder.Within(ratelimit.Room))
+	if !c.places.room.Taken() {
 		s.counters.Refused.Add("per_room", 1)
 		return gateway.Unavailable("busy", fmt.Sprintf("Too many open requests for this room; the limit is %d (--limit-requests-per-room)", s.cfg.RequestsPerRoom))
 	}
 	return nil
 }
 
-// release frees the request's places. Later calls do nothing.
-func (r *request) release() {
-	s, q, held := r.conn.hs.srv, &r.join, &r.places
-	if held.addr {
-		s.perHost.Release(q.Addr)
+// release frees the call's places. Later calls do nothing.
+func (c *call) release() {
+	c.places.addr.release()
+	c.srv.releaseApp(c.join.App, c.places.app)
+	c.srv.requests.perRoom.Release(appRoom{c.join.App, c.join.Room}, c.places.room)
+	c.places = places{}
+}
+
+// pace applies a client's rate limits to the requests of a connection. A nil pace has no limit.
+type pace struct {
+	mu       sync.Mutex
+	throttle throttle
+}
+
+// charge returns how long the client must wait after these requests and bytes.
+func (p *pace) charge(s *Server, requests, bytes int) time.Duration {
+	if p == nil {
+		return 0
 	}
-	s.releaseApp(q.App, held.app)
-	s.requests.perRoom.Release(appRoom{q.App, q.Room}, held.room)
-	*held = places{}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.throttle.frames = requests
+	wait := p.throttle.charge(&s.cfg, time.Now(), bytes)
+	if wait > 0 && requests+bytes > 0 {
+		s.counters.Throttled.Add(1)
+	}
+	return wait
 }

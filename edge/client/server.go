@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"net/http"
 	"net/netip"
 	"sync"
 	"time"
@@ -24,24 +23,23 @@ import (
 
 // Server accepts clients from listeners and adds them to rooms.
 type Server struct {
-	cfg        Config
-	deps       Deps
-	httpTLS    *tls.Config // nil if TLS is disabled
-	tcpTLS     *tls.Config
-	httpServer *http.Server
-	handoff    *handoffListener
-	wheel      timingWheel
-	probes     probeQueue
-	parking    pipe.Parking
-	pacer      pipe.Pacer // for each step of a handshake
-	created    time.Time
-	perHost    ratelimit.AddrQuota
-	perApp     ratelimit.Places[wire.AppID]
-	unlisted   ratelimit.Places[struct{}] // sessions of all unlisted apps
-	halfOpen   ratelimit.HalfOpen[*handshake]
-	sites      gateway.Sites
-	requests   openRequests
-	counters   metrics.Clients
+	cfg          Config
+	deps         Deps
+	httpTLS      *tls.Config // nil if TLS is disabled
+	tcpTLS       *tls.Config
+	http1, http2 *httpServer
+	wheel        timingWheel
+	probes       probeQueue
+	parking      pipe.Parking
+	pacer        pipe.Pacer // for each step of a handshake
+	created      time.Time
+	perHost      ratelimit.AddrQuota
+	perApp       ratelimit.Places[wire.AppID]
+	unlisted     ratelimit.Places[struct{}] // sessions of all unlisted apps
+	halfOpen     ratelimit.HalfOpen[*handshake]
+	sites        gateway.Sites
+	requests     openRequests
+	counters     metrics.Clients
 
 	proxyWarning *loglimit.Logger
 	sizeWarning  *loglimit.Logger
@@ -51,7 +49,7 @@ type Server struct {
 	openConns  int
 	stopping   bool
 
-	running sync.WaitGroup // counts the HTTP server, the probes, handshake goroutines and open connections; it grows only before shutdown
+	running sync.WaitGroup // counts the HTTP servers and their handlers, the probes, handshake goroutines and open connections; it grows only before shutdown
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -74,23 +72,26 @@ func New(cfg Config, d Deps) (*Server, error) {
 		s.tcpTLS = d.TLS.Clone()
 		s.tcpTLS.DynamicRecordSizingDisabled = true
 		s.httpTLS = s.tcpTLS.Clone()
-		s.httpTLS.NextProtos = []string{"http/1.1"}
+		s.httpTLS.NextProtos = []string{"h2", "http/1.1"}
 	}
-	s.handoff = newHandoffListener()
-	s.httpServer = s.newHTTPServer()
+	s.http1, s.http2 = s.newHTTPServer(false), s.newHTTPServer(true)
+	s.requests.reports.Interval = time.Second
 	return s, nil
 }
 
 // Run runs the HTTP server and the periodic session checks. When ctx ends, it closes all connections and waits for their
 // goroutines to exit.
 func (s *Server) Run(ctx context.Context) error {
-	s.running.Go(func() { _ = s.httpServer.Serve(s.handoff) }) // the listener fails only when the server closes it
+	s.running.Go(s.http1.run)
+	s.running.Go(s.http2.run)
 	s.running.Go(func() { s.probes.run(ctx) })
 	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
+		s.requests.sweep()
 	}
 	s.shutdown()
-	_ = s.httpServer.Close()
+	_ = s.http1.Close()
+	_ = s.http2.Close()
 	s.running.Wait()
 	s.parking.Close()
 	return nil

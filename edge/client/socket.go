@@ -1,118 +1,174 @@
 package client
 
 import (
+	"bufio"
+	"bytes"
 	"context"
-	"fmt"
 	"net/http"
 	"strings"
-	"sync/atomic"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // pendingSocket is a WebSocket whose upgrade the room's backend has to accept.
 type pendingSocket struct {
-	request    *request
+	call
 	t          *agentWS
 	key        string // Sec-WebSocket-Key
 	extensions string // Sec-WebSocket-Extensions
 	atAgent    bool   // the client came to /agent/, where errors are close codes
 	offer      string // its first subprotocol there
 
-	problem  *http1.Problem // the node's answer, if no close code determines it
-	answered bool           // the client has the backend's refusal
+	head    []byte // the wire.RequestHead
+	refusal []byte // the response to the client, if no close code determines it
 }
 
-func (hs *handshake) newPendingSocket(ctx context.Context, h *http1.Request) *pendingSocket {
-	p := &pendingSocket{key: string(h.Get("Sec-WebSocket-Key")), extensions: h.List("Sec-WebSocket-Extensions")}
-	p.request = &request{conn: newRequestConn(ctx, hs), socket: p, safe: true, response: http1.Response{Close: true}}
-	return p
+// newPendingSocket lets net/http parse the head, so that an upgrade reaches a backend by the same rules as a request.
+func (hs *handshake) newPendingSocket(ctx context.Context, raw []byte) (*pendingSocket, *gateway.Problem) {
+	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(raw), len(raw)))
+	if err != nil {
+		return nil, gateway.BadRequest("")
+	}
+	if problem := gateway.CheckUpgrade(r); problem != nil {
+		return nil, problem
+	}
+	p := &pendingSocket{key: r.Header.Get("Sec-Websocket-Key"), extensions: strings.Join(r.Header["Sec-Websocket-Extensions"], ", ")}
+	p.init(ctx, hs, r)
+	p.fate.Idempotence = delivery.Safe
+	return p, nil
 }
 
 // attach makes t hold its upgrade back until the backend has answered.
 func (p *pendingSocket) attach(t *agentWS) {
-	p.t, p.request.conn.rd = t, t.c.rd
+	p.t = t
 	t.c.hs.socket, t.unswitched = p, true
 }
 
-// upgradeForRoom serves a WebSocket at /room/ or on an app's own host. Its head is the first n bytes of input.
-func (hs *handshake) upgradeForRoom(ctx context.Context, h *http1.Request, n int, site gateway.Site) {
-	p := hs.newPendingSocket(ctx, h)
-	r := p.request
-	r.site = site
-	defer r.conn.cancel()
-	defer r.release()
-	_, problem := h.Check()
+// upgradeForRoom serves a WebSocket at /room/ or on an app's own host. Its head is raw, at the start of the input.
+func (hs *handshake) upgradeForRoom(ctx context.Context, raw []byte, site gateway.Site) {
+	p, problem := hs.newPendingSocket(ctx, raw)
+	hs.rd.Discard(len(raw))
 	if problem == nil {
-		problem = r.read(h, n, http1.Framing{Length: http1.NoBody})
+		defer p.cancel()
+		defer p.release()
+		problem = p.admit(site, new(tokenCache))
+	}
+	if problem == nil {
+		problem = p.acquireRoom()
 	}
 	if problem != nil {
-		r.fail(problem)
-		hs.closeGracefully()
+		hs.reject(problem)
 		return
 	}
+	p.head = p.encodeHead(0, nil)
 	t := hs.newAgentClient()
 	p.attach(t)
 	c := t.c
-	c.app, c.user, c.name, c.room, c.maxMessage = r.info.App, r.info.User, r.info.Name, r.info.Room, int32(r.maxMessage)
-	hs.revision, hs.request = "room", r.join
+	c.app, c.user, c.name, c.room, c.maxMessage = p.join.App, p.join.User, p.join.Name, p.Room, int32(p.maxMessage)
+	hs.revision, hs.request = "room", p.join
 	hs.request.Transport, hs.request.RTT, hs.request.Out = wire.AgentTransport, hs.pc.RTT(), agentOut{c, t}
 	hs.join(ctx)
 }
 
 // offerSubprotocols prepares the join of a client at /agent/, so that its server chooses among the subprotocols.
-func (hs *handshake) offerSubprotocols(ctx context.Context, h *http1.Request) *pendingSocket {
+func (hs *handshake) offerSubprotocols(ctx context.Context, h *http1.Request, raw []byte) *pendingSocket {
 	offers := h.List("Sec-WebSocket-Protocol")
 	first, _, _ := strings.Cut(offers, ",")
 	first = strings.TrimSpace(first)
-	head := wire.RequestHead{Flags: wire.RequestAgentPath, Method: h.Method, Headers: wire.AppendHeader(nil, "Sec-WebSocket-Protocol", offers)}
-	if !wire.IsHTTPToken([]byte(first)) || h.CheckUpgrade() != nil || head.Check() != nil {
+	if !wire.IsHTTPToken([]byte(first)) {
 		return nil
 	}
-	p := hs.newPendingSocket(ctx, h)
-	p.atAgent, p.offer, p.request.join.Request = true, first, head.Append(nil)
+	p, problem := hs.newPendingSocket(ctx, raw)
+	if problem != nil {
+		return nil
+	}
+	head := wire.RequestHead{Flags: wire.RequestAgentPath, Method: []byte(http.MethodGet), Headers: wire.AppendHeader(nil, "Sec-WebSocket-Protocol", offers)}
+	if p.extensions != "" {
+		head.Headers = wire.AppendHeader(head.Headers, "Sec-WebSocket-Extensions", p.extensions)
+	}
+	p.atAgent, p.offer, p.head = true, first, head.Append(nil)
 	return p
 }
 
-// join is like Router.Join, but also waits for the backend's answer to the upgrade.
-func (p *pendingSocket) join(ctx context.Context, plain JoinRequest) (Session, *Refusal) {
-	r, c := p.request, p.t.c
-	head := r.join.Request
-	r.join = plain
-	r.join.Request = head
-	session, why := r.forward()
+// joinRoom is like Router.Join, but also waits for the backend's answer to the upgrade.
+func (p *pendingSocket) joinRoom(ctx context.Context, plain JoinRequest) (Session, *Refusal) {
+	session, f := p.run(plain)
 	switch {
-	case why == nil && p.t.unswitched:
-		p.answered = true
-		return nil, refusalOfStatus(r.status)
-	case why == nil:
+	case f == nil:
 		return session, nil
-	case p.atAgent && why.Code == wire.CodeNoRequests: // an older agent or cluster serves the client without a subprotocol
-		p.open(r.site, &wire.ResponseHead{Status: http.StatusSwitchingProtocols})
-		c.Flush()
-		return c.srv.deps.Router.Join(ctx, plain)
+	case p.atAgent && f.why.Code == wire.CodeNoRequests: // an older agent or cluster serves the client without a subprotocol
+		p.switchProtocols(0, nil)
+		p.t.c.Flush()
+		return p.srv.deps.Router.Join(ctx, plain)
+	case f.problem != nil:
+		p.refusal = appendProblem(nil, f.problem)
 	}
-	p.problem = r.problemOf(why)
-	r.release()
-	if why.Code == wire.CodeUnhandled || why.Code == wire.CodeNoRequests {
-		return nil, &Refusal{Code: wire.CodeTryLater, Reason: p.problem.Message}
+	if f.why.Code == wire.CodeUnhandled || f.why.Code == wire.CodeNoRequests {
+		return nil, &Refusal{Code: wire.CodeTryLater, Reason: f.problem.Message}
 	}
-	if p.atAgent && why.ByBackend {
-		p.t.keepExactClose(why.Code, why.Reason)
+	if p.atAgent && f.why.ByBackend {
+		p.t.keepExactClose(f.why.Code, f.why.Reason)
 	}
-	return nil, why
+	return nil, f.why
 }
 
-// refusalOfStatus returns the close code that stands for a server's refusal of an upgrade.
-func refusalOfStatus(status int) *Refusal {
-	why := &Refusal{Code: wire.CodePolicy, Reason: fmt.Sprintf("The server refused the connection with status %d", status), ByBackend: true}
-	if status >= http.StatusInternalServerError || status == http.StatusTooManyRequests {
-		why.Code = wire.CodeTryLater
+// run passes the upgrade to its room, as often as its state machine says.
+func (p *pendingSocket) run(join JoinRequest) (session Session, f *failure) {
+	defer p.release()
+	timeout := time.AfterFunc(p.srv.cfg.RequestTimeout, p.timeOut)
+	defer timeout.Stop()
+	stopWatching := p.watchClient()
+	defer stopWatching()
+	join.Request, join.Fate = p.head, &p.fate
+	f = p.forward(func() (f *failure) {
+		session, f = p.attempt(join)
+		return f
+	})
+	return session, f
+}
+
+func (p *pendingSocket) attempt(join JoinRequest) (Session, *failure) {
+	answer := &upgradeAnswer{socket: p, decided: make(chan struct{})}
+	join.Out = answer.newOut()
+	session, why := p.srv.deps.Router.Join(p.ctx, join)
+	if why != nil {
+		answer.end(nil)
+		return nil, p.giveUp(why)
 	}
-	return why
+	chans.Wait(p.ctx, answer.decided)
+	if answer.end(nil) {
+		return session, nil
+	}
+	session.Leave(false)
+	if answer.refusal != nil {
+		p.refusal = answer.refusal
+		return nil, &failure{verdict: delivery.Refuse, why: answer.why}
+	}
+	return nil, p.ended(answer.why)
+}
+
+// watchClient ends the call if its client leaves. The caller must call stop before it reads.
+func (p *pendingSocket) watchClient() (stop func()) {
+	c, ended := p.t.c, make(chan struct{})
+	_ = c.pc.SetReadDeadline(time.Time{})
+	timer := time.AfterFunc(readAheadDelay, func() {
+		defer close(ended)
+		if _, err := c.rd.Fill(sessionBufferSize); err != nil {
+			p.cancel()
+		}
+	})
+	return func() {
+		if !timer.Stop() {
+			_ = c.pc.SetReadDeadline(time.Unix(1, 0))
+			<-ended
+			_ = c.pc.SetReadDeadline(time.Time{})
+		}
+	}
 }
 
 // appendRefusal appends what a client gets whose connection is closed before its upgrade. At /agent/, a close frame follows,
@@ -121,74 +177,8 @@ func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) [
 	switch {
 	case p.atAgent:
 		return append(wire.AppendHeader(http1.AppendSwitch(b, p.key), "Sec-WebSocket-Protocol", p.offer), "\r\n"...)
-	case p.answered:
-		return b
-	case p.problem == nil:
-		p.problem = gateway.ProblemOf(code, reason, false)
+	case p.refusal != nil:
+		return append(b, p.refusal...)
 	}
-	return p.request.response.AppendProblem(b, *p.problem)
-}
-
-// socketOut is the Out of one attempt at an upgrade. Until the backend has accepted it, the messages go to an exchange.
-type socketOut struct {
-	agentOut
-	pending atomic.Pointer[exchange]
-}
-
-func (p *pendingSocket) newOut(x *exchange) Out {
-	o := &socketOut{agentOut: agentOut{p.t.c, p.t}}
-	o.pending.Store(x)
-	return o
-}
-
-func (o *socketOut) Deliver(payload []byte, unreliable bool) {
-	x := o.pending.Load()
-	if x == nil {
-		o.client.Deliver(payload, unreliable)
-		return
-	}
-	if x.Deliver(payload, unreliable); x.hasUpgraded() {
-		x.Flush()
-		o.pending.Store(nil)
-	}
-}
-
-func (o *socketOut) DeliverShared(m *pipe.Shared, unreliable bool) {
-	if o.pending.Load() == nil {
-		o.client.DeliverShared(m, unreliable)
-	} else {
-		o.Deliver(m.Bytes(), unreliable)
-	}
-}
-
-func (o *socketOut) Flush() {
-	if x := o.pending.Load(); x != nil {
-		x.Flush()
-	}
-	o.client.Flush()
-}
-
-func (o *socketOut) Waiting() {
-	if x := o.pending.Load(); x != nil && o.hs != nil {
-		x.Waiting()
-	} else {
-		o.client.Waiting()
-	}
-}
-
-func (o *socketOut) Close(code wire.Code, reason string) {
-	if x := o.pending.Load(); x == nil || x.close(code, reason, false) {
-		o.agentOut.Close(code, reason)
-	}
-}
-
-func (o *socketOut) Kick(code wire.Code, reason string) {
-	if x := o.pending.Load(); x == nil || x.close(code, reason, true) {
-		o.agentOut.Kick(code, reason)
-	}
-}
-
-func (p *pendingSocket) open(site gateway.Site, head *wire.ResponseHead) {
-	headers, _ := site.AppendResponseHeaders(nil, head)
-	p.switchProtocols(head.Flags, headers)
+	return appendProblem(b, gateway.ProblemOf(code, reason, false))
 }

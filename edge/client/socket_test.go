@@ -38,7 +38,7 @@ func TestBackendAcceptsAnUpgrade(t *testing.T) {
 		conn := w.offer(c.path, c.host)
 		w.awaitSession().out.Close(wire.CodeUndelivered, "")
 		s := w.awaitSession()
-		if h := s.head().Headers; string(h.Get("Sec-WebSocket-Protocol")) != "v2, v1" || h.Get("Sec-WebSocket-Extensions") != nil || s.r.Transport != wire.AgentTransport {
+		if h := s.head().Headers; string(h.Get("Sec-WebSocket-Protocol")) != "v2, v1" || string(h.Get("Sec-WebSocket-Extensions")) != "permessage-deflate" || s.r.Transport != wire.AgentTransport {
 			t.Errorf("%s: joined with %q as %s", c.host, h, s.r.Transport)
 		}
 		s.begin(101, c.flags, "Sec-WebSocket-Protocol: v1\r\nSet-Cookie: a=1\r\nSec-WebSocket-Extensions: x\r\n", "")

@@ -250,7 +250,7 @@ func TestTLSAndPlainOnOnePort(t *testing.T) {
 		return tc
 	}
 	tc := dial(w.http)
-	if p := tc.ConnectionState().NegotiatedProtocol; p != "http/1.1" {
+	if p := tc.ConnectionState().NegotiatedProtocol; p != "h2" { // the client speaks HTTP/1.1 nevertheless
 		t.Errorf("protocol %q", p)
 	}
 	c, status := w.requestUpgrade(tc, "/connect/"+testApp.String())

@@ -6,12 +6,11 @@
 package gateway
 
 import (
-	"bytes"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 
-	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -34,17 +33,26 @@ type Site struct {
 	Route *hostroute.Route // nil on the shared host
 }
 
-// Find reports whether a request is meant for a room.
-func (s Sites) Find(host, path, query []byte) (site Site, ok bool) {
-	if s.Route != nil {
-		all := string(host) + string(path) + string(query)
-		site.Route = s.Route(all[:len(host)], all[len(host):][:len(path)], all[len(host)+len(path):])
+// Target returns the path and the query of a request as the client has spelled them.
+func Target(r *http.Request) (path, query string) {
+	path, query, _ = strings.Cut(r.RequestURI, "?")
+	if _, rest, isURL := strings.Cut(path, "://"); isURL && r.URL.IsAbs() {
+		_, path, _ = strings.Cut(rest, "/")
+		path = "/" + path
 	}
-	return site, site.Route != nil || bytes.HasPrefix(s.withoutPrefix(path), []byte(roomPath))
+	return path, query
 }
 
-func (s Sites) withoutPrefix(path []byte) []byte {
-	if rest, ok := bytes.CutPrefix(path, []byte(s.Prefix)); ok && len(rest) > 0 && rest[0] == '/' {
+// Find reports whether a request is meant for a room.
+func (s Sites) Find(host, path, query string) (site Site, ok bool) {
+	if s.Route != nil {
+		site.Route = s.Route(host, path, query)
+	}
+	return site, site.Route != nil || strings.HasPrefix(s.withoutPrefix(path), roomPath)
+}
+
+func (s Sites) withoutPrefix(path string) string {
+	if rest, ok := strings.CutPrefix(path, s.Prefix); ok && strings.HasPrefix(rest, "/") {
 		return rest
 	}
 	return path
@@ -53,92 +61,112 @@ func (s Sites) withoutPrefix(path []byte) []byte {
 // ServerLogin reports whether the app's server checks logins, and the node no token.
 func (s Site) ServerLogin() bool { return s.Route != nil && s.Route.ServerLogin }
 
-// Call is a request for a room. Its slices point into the request.
+// Peer is what the node knows about a request's client.
+type Peer struct {
+	Addr     netip.Addr
+	Local    netip.Addr // the node's address on the connection
+	Secure   bool       // the client uses TLS, with the node or with its proxy
+	ViaProxy bool       // the request comes from a trusted HTTP proxy
+}
+
+// Call is a request for a room.
 type Call struct {
 	Site
+	From       Peer
 	Room       string // not yet validated
-	Token      []byte
+	Token      string
 	TokenInURL bool
 	// BackendVersion is the version that the room's backend must have, or empty.
 	BackendVersion string
 
-	request     *http1.Request
+	request     *http.Request
 	sites       Sites
-	path, query []byte // for the backend
+	path, query string // for the backend
+	hasQuery    bool   // the query may be empty nevertheless
 }
 
-// Parse finds the room and the token of a request that has passed Check.
-func (s Sites) Parse(site Site, r *http1.Request) (Call, *http1.Problem) {
-	c := Call{Site: site, request: r, sites: s, path: r.Path, query: r.Query}
-	switch method := string(r.Method); {
-	case method == http.MethodConnect || method == http.MethodTrace:
-		return c, &http1.Problem{
-			Status: http.StatusMethodNotAllowed, Code: "method_not_allowed", Headers: "Allow: GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS\r\n",
-		}
-	case !isPlainPath(r.Path, site.Route != nil && !site.Route.HasPathRule()):
-		return c, http1.BadRequest("The path has a dot segment or an invalid escape.")
-	case site.Route == nil && r.Get("Service-Worker") != nil:
+// Parse finds the room and the token of a request.
+func (s Sites) Parse(site Site, r *http.Request, from Peer) (Call, *Problem) {
+	c := Call{Site: site, From: from, request: r, sites: s, hasQuery: strings.Contains(r.RequestURI, "?")}
+	c.path, c.query = Target(r)
+	if p := checkTarget(r, c.path); p != nil {
+		return c, p
+	}
+	switch {
+	case r.Method == http.MethodConnect || r.Method == http.MethodTrace:
+		allowed := http.Header{"Allow": {"GET, HEAD, POST, PUT, PATCH, DELETE, OPTIONS"}}
+		return c, &Problem{Status: http.StatusMethodNotAllowed, Code: "method_not_allowed", Header: allowed}
+	case !isPlainPath(c.path, site.Route != nil && !site.Route.HasPathRule()):
+		return c, BadRequest("The path has a dot segment or an invalid escape.")
+	case site.Route == nil && r.Header["Service-Worker"] != nil:
 		return c, Forbidden("A service worker needs a host of its own; see 'trunkline apps route set'.")
 	case !site.ServerLogin():
 		c.takeToken()
 	}
-	c.BackendVersion = c.requiredVersion()
+	c.BackendVersion = strings.Clone(c.requiredVersion())
 	if len(c.BackendVersion) > wire.MaxVersionText {
-		return c, &http1.Problem{Status: http.StatusBadRequest, Code: "bad_backend_version", Message: "The backendVersion must be at most 64 bytes."}
+		return c, &Problem{Status: http.StatusBadRequest, Code: "bad_backend_version", Message: "The backendVersion must be at most 64 bytes."}
 	}
-	if site.Route == nil {
-		rest := s.withoutPrefix(r.Path)[len(roomPath):]
-		segment, _, _ := bytes.Cut(rest, []byte("/"))
+	name, p := c.takeRoom()
+	c.Room = strings.Clone(name) // a session must not retain the whole URL
+	return c, p
+}
+
+// takeRoom returns the room's name. On the shared host, it removes the name from the path.
+func (c *Call) takeRoom() (name string, p *Problem) {
+	if c.Route == nil {
+		rest := c.sites.withoutPrefix(c.path)[len(roomPath):]
+		segment, _, _ := strings.Cut(rest, "/")
 		c.path = rest[len(segment):]
-		c.Room, _ = url.PathUnescape(string(segment)) // isPlainPath has checked the escapes
-		return c, nil
+		name, _ = url.PathUnescape(segment) // isPlainPath has checked the escapes
+		return name, nil
 	}
-	ambiguous := false
-	name, ok := site.Route.Room(string(r.Path), string(c.query), func(header string) string {
-		ambiguous = ambiguous || isAmbiguous(r, header)
-		return string(r.Get(header))
+	r, ambiguous := c.request, false
+	name, ok := c.Route.Room(c.path, c.query, func(header string) string {
+		if strings.EqualFold(header, "Host") {
+			return r.Host
+		}
+		ambiguous = ambiguous || isAmbiguous(r.Header, header)
+		return r.Header.Get(header)
 	})
 	if ambiguous {
-		return c, http1.BadRequest("The header that names the room must appear once, in its own spelling, and not in Connection.")
+		return "", BadRequest("The header that names the room must appear once, in its own spelling, and not in Connection.")
 	}
 	if !ok {
-		return c, &http1.Problem{Status: http.StatusNotFound, Code: "not_found", Message: "The request matches no rule of this host's route."}
+		return "", &Problem{Status: http.StatusNotFound, Code: "not_found", Message: "The request matches no rule of this host's route."}
 	}
-	c.Room = strings.Clone(name) // a session must not retain the whole URL
-	return c, nil
+	return name, nil
 }
 
 // isPlainPath reports whether every server finds the same segments at the start of a path. Some decode a slash before
 // they resolve "..".
-func isPlainPath(path []byte, allowDots bool) bool {
-	if bytes.IndexByte(path, '%') < 0 && bytes.IndexByte(path, '.') < 0 {
+func isPlainPath(path string, allowDots bool) bool {
+	if !strings.ContainsAny(path, "%.") {
 		return true
 	}
-	decoded, err := url.PathUnescape(string(path))
+	decoded, err := url.PathUnescape(path)
 	return err == nil && (allowDots || !hostroute.HasDotSegment(decoded))
 }
 
 // takeToken removes the token from the query, or else finds it in Authorization, with or without "Bearer".
 func (c *Call) takeToken() {
-	if bytes.Contains(c.query, []byte("token=")) {
-		var others [][]byte
-		for pair := range bytes.SplitSeq(c.query, []byte("&")) {
-			if token, ok := bytes.CutPrefix(pair, []byte("token=")); !ok {
+	if strings.Contains(c.query, "token=") {
+		var others []string
+		for pair := range strings.SplitSeq(c.query, "&") {
+			if token, ok := strings.CutPrefix(pair, "token="); !ok {
 				others = append(others, pair)
 			} else if !c.TokenInURL {
 				c.Token, c.TokenInURL = token, true
 			}
 		}
-		if c.query = nil; len(others) > 0 {
-			c.query = bytes.Join(others, []byte("&"))
-		}
+		c.query, c.hasQuery = strings.Join(others, "&"), len(others) > 0
 	}
 	if c.TokenInURL {
 		return
 	}
-	first, rest, hasScheme := bytes.Cut(c.request.Get("Authorization"), []byte(" "))
-	if bytes.EqualFold(first, []byte("Bearer")) {
-		c.Token = bytes.TrimLeft(rest, " ")
+	first, rest, hasScheme := strings.Cut(c.request.Header.Get("Authorization"), " ")
+	if strings.EqualFold(first, "Bearer") {
+		c.Token = strings.TrimLeft(rest, " ")
 	} else if !hasScheme {
 		c.Token = first
 	}
@@ -146,36 +174,16 @@ func (c *Call) takeToken() {
 
 // requiredVersion takes the version from a header, or else from the query. With the server's own login, the query is the server's.
 func (c *Call) requiredVersion() string {
-	if header := c.request.Get("Trunkline-Backend-Version"); len(header) > 0 {
-		decoded, err := url.PathUnescape(string(header)) // a header cannot hold every text
+	if header := c.request.Header.Get("Trunkline-Backend-Version"); header != "" {
+		decoded, err := url.PathUnescape(header) // a header cannot hold every text
 		if err != nil {
-			return string(header)
+			return header
 		}
 		return decoded
 	}
-	if c.ServerLogin() || !bytes.Contains(c.query, []byte("backendVersion=")) {
+	if c.ServerLogin() || !strings.Contains(c.query, "backendVersion=") {
 		return ""
 	}
-	query, _ := url.ParseQuery(string(c.query)) // the other parameters are the backend's concern
-	return strings.Clone(query.Get("backendVersion"))
-}
-
-// AppendPreflight appends the status and headers that answer a CORS preflight, if the node has to answer r. A preflight has
-// neither a token nor the header that may name its room.
-func (s Site) AppendPreflight(dst []byte, r *http1.Request) (_ []byte, ok bool) {
-	if string(r.Method) != http.MethodOptions || r.Get("Origin") == nil || r.Get("Access-Control-Request-Method") == nil {
-		return dst, false
-	}
-	if s.ServerLogin() {
-		if _, hasRoom := s.Route.Room(string(r.Path), string(r.Query), r.List); hasRoom {
-			return dst, false
-		}
-	}
-	dst = append(http1.AppendStatus(dst, http.StatusNoContent), allowOrigin+"Access-Control-Max-Age: 600\r\n"+
-		"Vary: Access-Control-Request-Method, Access-Control-Request-Headers\r\n"...)
-	dst = append(append(dst, "Access-Control-Allow-Methods: "...), r.Get("Access-Control-Request-Method")...)
-	if asked := r.List("Access-Control-Request-Headers"); asked != "" {
-		dst = append(append(dst, "\r\nAccess-Control-Allow-Headers: "...), asked...)
-	}
-	return append(dst, "\r\n"...), true
+	query, _ := url.ParseQuery(c.query) // the other parameters are the backend's concern
+	return query.Get("backendVersion")
 }

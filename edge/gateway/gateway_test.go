@@ -1,9 +1,13 @@
 package gateway
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"net/http"
 	"net/netip"
+	"net/url"
+	"slices"
 	"strings"
 	"testing"
 
@@ -22,24 +26,39 @@ var sites = Sites{Prefix: "/edge", Route: func(host, _, _ string) *hostroute.Rou
 	return route
 }}
 
-// parse takes a head with plain line breaks. It returns status 0 if the request is invalid or not for a room.
+// parse takes a head with plain line breaks. It returns status 0 if the request is not for a room.
 func parse(head string) (c Call, status int) {
-	r := new(http1.Request)
-	if r.Parse([]byte(head+"\n\n")) != http.StatusOK {
+	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(head + "\n\n")))
+	if err != nil {
+		return c, http.StatusBadRequest
+	}
+	for name := range r.Header {
+		if !wire.IsHTTPToken([]byte(name)) { // net/http's server checks that too
+			return c, http.StatusBadRequest
+		}
+	}
+	path, query := Target(r)
+	site, ok := sites.Find(r.Host, path, query)
+	if !ok {
 		return c, 0
 	}
-	site, ok := sites.Find(r.Host, r.Path, r.Query)
-	if _, p := r.Check(); !ok || p != nil {
-		return c, 0
-	}
-	c, p := sites.Parse(site, r)
-	if p != nil {
+	c, p := sites.Parse(site, r, Peer{})
+	if p = cmp.Or(CheckSize(r), p); p != nil {
 		return c, p.Status
 	}
 	return c, http.StatusOK
 }
 
+func (c Call) headersFrom(from Peer) wire.Headers {
+	c.From = from
+	return c.AppendHeaders(nil)
+}
+
 func lines(b []byte) string { return strings.ReplaceAll(strings.TrimSpace(string(b)), "\r\n", "\n") }
+
+func sorted(lines string) string {
+	return strings.Join(slices.Sorted(strings.SplitSeq(lines, "\n")), "\n")
+}
 
 func TestRoomTargetAndToken(t *testing.T) {
 	for target, want := range map[string]string{
@@ -52,7 +71,7 @@ func TestRoomTargetAndToken(t *testing.T) {
 		"http://open/docs/a?token=its&x=+1": "a /docs/a?token=its&x=+1 ",
 	} {
 		c, status := parse("GET " + target + " HTTP/1.1\nHost: x\nAuthorization: bearer header")
-		if got := c.Room + " " + string(c.AppendTarget(nil)) + " " + string(c.Token); got != want || status != http.StatusOK {
+		if got := c.Room + " " + string(c.AppendTarget(nil)) + " " + c.Token; got != want || status != http.StatusOK {
 			t.Errorf("%s: got %q and status %d", target, got, status)
 		}
 	}
@@ -87,8 +106,8 @@ func TestClientCannotForgeHeaders(t *testing.T) {
 		"http://open/docs/a HTTP/1.1\nHost: else": "Authorization: Bearer t\n" + cookies + "Host: open\nX-Forwarded-Host: open\n" + client,
 	} {
 		c, _ := parse("GET " + start + sent)
-		got := lines(c.AppendHeaders(nil, Peer{Addr: netip.MustParseAddr("192.0.2.1"), Secure: true}))
-		if got != "Origin: https://page\n"+want+"X-Forwarded-Proto: https" {
+		got := lines(c.headersFrom(Peer{Addr: netip.MustParseAddr("192.0.2.1"), Secure: true}))
+		if sorted(got) != sorted("Origin: https://page\nTe: trailers\n"+want+"X-Forwarded-Proto: https") {
 			t.Errorf("%q: the backend gets\n%s", start, got)
 		}
 	}
@@ -104,12 +123,12 @@ func TestClientCannotChooseTheForwardedHost(t *testing.T) {
 		{"localhost:8080", "127.0.0.1", "localhost:8080"},
 	} {
 		c, _ := parse("GET /room/a HTTP/1.1\nHost: " + test.host)
-		headers := c.AppendHeaders(nil, Peer{Local: netip.MustParseAddr(test.local)})
+		headers := c.headersFrom(Peer{Local: netip.MustParseAddr(test.local)})
 		if string(headers.Get("X-Forwarded-Host")) != test.want || string(headers.Get("Host")) != test.host {
 			t.Errorf("%+v: the backend gets\n%s", test, headers)
 		}
 		c.sites.ClusterHost = func(string) string { return "edge.example.com" }
-		headers = c.AppendHeaders(nil, Peer{Local: netip.MustParseAddr(test.local)})
+		headers = c.headersFrom(Peer{Local: netip.MustParseAddr(test.local)})
 		if !strings.HasPrefix(lines(headers), "Host: edge.example.com\nX-Forwarded-Host: edge.example.com\n") {
 			t.Errorf("%+v: in a cluster with a name, the backend gets\n%s", test, headers)
 		}
@@ -118,7 +137,7 @@ func TestClientCannotChooseTheForwardedHost(t *testing.T) {
 
 func TestForwardedPrefixIsOneEscapedPath(t *testing.T) {
 	c, _ := parse(`GET /room/%61,\x"<b>/rest HTTP/1.1` + "\nHost: x")
-	if got := string(c.AppendHeaders(nil, Peer{}).Get("X-Forwarded-Prefix")); got != "/edge/room/a%2C%5Cx%22%3Cb%3E" {
+	if got := string(c.headersFrom(Peer{}).Get("X-Forwarded-Prefix")); got != "/edge/room/a%2C%5Cx%22%3Cb%3E" {
 		t.Errorf("got %s", got)
 	}
 }
@@ -126,8 +145,8 @@ func TestForwardedPrefixIsOneEscapedPath(t *testing.T) {
 func TestBearerIsOptional(t *testing.T) {
 	for value, want := range map[string]string{"t": "t", "Bearer t": "t", "BEARER   t": "t", "Bearer": "", "Basic t": ""} {
 		c, _ := parse("GET /room/a HTTP/1.1\nHost: x\nAuthorization: " + value)
-		passed := c.AppendHeaders(nil, Peer{}).Get("Authorization")
-		if string(c.Token) != want || want != "" && passed != nil {
+		passed := c.headersFrom(Peer{}).Get("Authorization")
+		if c.Token != want || want != "" && passed != nil {
 			t.Errorf("%q: got the token %q, and the backend gets %q", value, c.Token, passed)
 		}
 	}
@@ -136,7 +155,7 @@ func TestBearerIsOptional(t *testing.T) {
 func TestRemovingTheConsolesCookieAddsNoBytes(t *testing.T) {
 	others := "a" + strings.Repeat(";a", 8000)
 	c, _ := parse("GET /docs/a HTTP/1.1\nHost: open\nCookie: trunkline_console=1; " + others)
-	if got := c.AppendHeaders(nil, Peer{}).Get("Cookie"); string(got) != others {
+	if got := c.headersFrom(Peer{}).Get("Cookie"); string(got) != others {
 		t.Errorf("got %d bytes, want %d", len(got), len(others))
 	}
 }
@@ -160,18 +179,11 @@ func TestResponseCannotChangeTheSharedOrigin(t *testing.T) {
 		"own":  ofOrigin + kept + cors,
 		"open": ofOrigin + kept,
 	} {
-		if got, length := (Site{sites.Route(host, "", "")}).AppendResponseHeaders(nil, &head); lines(got) != want || length != 7 {
+		c, header, got := Call{Site: Site{sites.Route(host, "", "")}}, http.Header{}, new(bytes.Buffer)
+		c.SetResponseHeaders(header, &head)
+		_ = header.Write(got)
+		if length := LengthOf(head.Headers); sorted(lines(got.Bytes())) != sorted(want) || length != 7 {
 			t.Errorf("%s: the client gets length %d and\n%s", host, length, got)
-		}
-	}
-}
-
-func TestNodeAnswersPreflightsUnlessTheServerCan(t *testing.T) {
-	for target, want := range map[string]bool{"/room/a": true, "http://own/docs/a": true, "http://open/docs/a": false, "http://open/x": true} {
-		c, _ := parse("OPTIONS " + target + " HTTP/1.1\nHost: x\nOrigin: null\nAccess-Control-Request-Method: PUT\nAccess-Control-Request-Headers: authorization")
-		got, ok := c.AppendPreflight(nil, c.request)
-		if ok != want || ok && !strings.HasSuffix(lines(got), "Access-Control-Allow-Methods: PUT\nAccess-Control-Allow-Headers: authorization") {
-			t.Errorf("%s: got %q", target, got)
 		}
 	}
 }
@@ -185,7 +197,7 @@ func FuzzCall(f *testing.F) {
 		if status != http.StatusOK || len(c.Room) > wire.MaxRoomName {
 			return
 		}
-		head := wire.RequestHead{Method: c.request.Method, Target: c.AppendTarget(nil), Headers: c.AppendHeaders(nil, Peer{})}
+		head := wire.RequestHead{Method: []byte(c.request.Method), Target: c.AppendTarget(nil), Headers: c.headersFrom(Peer{})}
 		all := bytes.ToLower(append([]byte("\n"), head.Headers...))
 		if err := head.Check(); err != nil || bytes.Contains(all, []byte("\ntrunkline-")) || bytes.Count(all, []byte("\nx-forwarded-proto:")) != 1 {
 			t.Fatalf("got %q and %v", head, err)
@@ -210,4 +222,52 @@ func TestRequestRequiresAVersion(t *testing.T) {
 	if _, status := parse("GET /room/a?backendVersion=" + strings.Repeat("v", 65) + " HTTP/1.1\nHost: x"); status != http.StatusBadRequest {
 		t.Errorf("a long version: got status %d", status)
 	}
+}
+
+func TestOnlyATrustedProxyNamesTheUser(t *testing.T) {
+	c, _ := parse("GET /room/a HTTP/1.1\nHost: x\nX-Forwarded-User: ann\nX-Forwarded_Email: forged\nX-Forwarded-Port: forged\nX-Forwarded-Host: forged")
+	for viaProxy, want := range map[bool]string{false: "", true: "ann"} {
+		got := c.headersFrom(Peer{ViaProxy: viaProxy})
+		if string(got.Get("X-Forwarded-User")) != want || bytes.Contains(got, []byte("forged")) {
+			t.Errorf("with a proxy %t, the backend gets\n%s", viaProxy, got)
+		}
+	}
+}
+
+func TestRedirectKeepsTheTokenOnlyOnItsSite(t *testing.T) {
+	c, _ := parse("GET /room/a/b?token=t HTTP/1.1\nHost: x")
+	c.From.Secure = true
+	for location, want := range map[string]string{
+		"/room/a/x%2Fy|z": "/room/a/x%2Fy|z?token=t", "c?d=%zz#e": "c?d=%zz&token=t#e", "?p=2": "?p=2&token=t",
+		"https://X/edge/room/b": "https://X/edge/room/b?token=t", "//x/room/a": "//x/room/a?token=t",
+		"/room/a?token=own": "", "#top": "", "/login": "", "../../login": "", "/room/a/%2e%2e/%2e%2e/login": "", "http://x/room/a": "",
+		"https://other/room/a": "", "//other/room/a": "", "///room/a": "", `\\other`: "", "https:/room/a": "", "https://x@other/room/a": "",
+		" //other/room/a": "", "\t//other/room/a": "", "app://x/room/a": "",
+	} {
+		if got := c.withToken(location, http.StatusFound); got != cmp.Or(want, location) {
+			t.Errorf("%q becomes %q", location, got)
+		}
+	}
+	if got := c.withToken("/room/a/new", http.StatusCreated); got != "/room/a/new" {
+		t.Errorf("the URL of a new resource is %q", got)
+	}
+}
+
+// FuzzResponse checks that no valid head sets a cookie on the shared host, or sends the token to another.
+func FuzzResponse(f *testing.F) {
+	f.Add("Location: //x/room/a?b#c\r\nSet-Cookie: a=1\r\nContent-Length: 3\r\n")
+	f.Fuzz(func(t *testing.T, headers string) {
+		head := wire.ResponseHead{Status: http.StatusFound, Headers: wire.Headers(headers)}
+		if head.Check() != nil || strings.Contains(headers, "secret") {
+			return
+		}
+		c, _ := parse("GET /room/a?token=secret HTTP/1.1\nHost: x")
+		got := http.Header{}
+		c.SetResponseHeaders(got, &head)
+		u, err := url.Parse(strings.TrimSpace(got.Get("Location")))
+		leaks := err == nil && strings.Contains(u.RawQuery, "secret") && u.Host != "" && !strings.EqualFold(u.Host, "x")
+		if leaks || got["Set-Cookie"] != nil || LengthOf(head.Headers) < UnknownLength {
+			t.Fatalf("the client gets %v", got)
+		}
+	})
 }

@@ -10,7 +10,7 @@ import (
 // host returns the Host that the backend gets. Servers build links from it, so it is trusted only if it leads to the app or the
 // cluster. local is the node's address on the client's connection.
 func (c *Call) host(local netip.Addr) (host string, trusted bool) {
-	host = string(c.request.Host)
+	host = c.request.Host
 	name := hostroute.HostOf(host)
 	if c.Route != nil && (c.Route.Host != "" || strings.HasSuffix(name, ".localhost")) { // the route of 'trunkline dev' takes any host
 		return host, true

@@ -2,38 +2,74 @@ package gateway
 
 import (
 	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
 	"net/http"
+	"strconv"
 
-	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-const retrySoon = "Retry-After: 1\r\n"
+// Problem is an error response in the format of the node's API.
+type Problem struct {
+	Status  int         `json:"-"`
+	Code    string      `json:"code"`
+	Message string      `json:"message"` // the default is the status's text
+	Header  http.Header `json:"-"`       // further headers; read-only
+}
+
+// Encode sets the headers of the response, and returns its body. origin is the request's Origin, or empty. A Problem depends on
+// no cookie, so any page may read it.
+func (p Problem) Encode(header http.Header, origin string) (body []byte) {
+	p.Message = cmp.Or(p.Message, http.StatusText(p.Status)+".")
+	body, _ = json.Marshal(p) // strings cannot fail
+	maps.Copy(header, p.Header)
+	header.Set("Content-Type", "application/json")
+	header.Set("Content-Length", strconv.Itoa(len(body)))
+	header.Set("X-Content-Type-Options", "nosniff")
+	header.Set("Cache-Control", "no-store")
+	header.Set(exposeHeaders, "Retry-After")
+	allow(header, origin)
+	return body
+}
+
+var retrySoon = http.Header{"Retry-After": {"1"}}
+
+// BadRequest returns a response with status 400.
+func BadRequest(message string) *Problem {
+	return &Problem{Status: http.StatusBadRequest, Code: "bad_request", Message: message}
+}
+
+// TooLarge returns the response to a body above a limit. setting says where that limit comes from.
+func TooLarge(limit int64, setting string) *Problem {
+	return ProblemOf(wire.CodeTooBig, fmt.Sprintf("The request body exceeds the limit of %d bytes (%s).", limit, setting), false)
+}
 
 // Unauthorized returns the response to a missing or invalid token.
-func Unauthorized(message string) *http1.Problem {
-	return &http1.Problem{Status: http.StatusUnauthorized, Code: "invalid_token", Message: message, Headers: "WWW-Authenticate: Bearer\r\n"}
+func Unauthorized(message string) *Problem {
+	return &Problem{Status: http.StatusUnauthorized, Code: "invalid_token", Message: message, Header: http.Header{"Www-Authenticate": {"Bearer"}}}
 }
 
 // Forbidden returns a response with status 403.
-func Forbidden(message string) *http1.Problem {
-	return &http1.Problem{Status: http.StatusForbidden, Code: "forbidden", Message: message}
+func Forbidden(message string) *Problem {
+	return &Problem{Status: http.StatusForbidden, Code: "forbidden", Message: message}
 }
 
 // TooMany returns the response to a client that has reached a limit of its own.
-func TooMany(message string) *http1.Problem {
-	return &http1.Problem{Status: http.StatusTooManyRequests, Code: "too_many_requests", Message: message, Headers: retrySoon}
+func TooMany(message string) *Problem {
+	return &Problem{Status: http.StatusTooManyRequests, Code: "too_many_requests", Message: message, Header: retrySoon}
 }
 
 // Unavailable returns the response to a request that no handler has seen, and that may succeed later.
-func Unavailable(code, message string) *http1.Problem {
-	return &http1.Problem{Status: http.StatusServiceUnavailable, Code: code, Message: message, Headers: retrySoon}
+func Unavailable(code, message string) *Problem {
+	return &Problem{Status: http.StatusServiceUnavailable, Code: code, Message: message, Header: retrySoon}
 }
 
-// ProblemOf returns the response to a request whose session has ended without one. handled tells whether a handler may have
+// ProblemOf returns the response to a request whose last attempt has ended without one. handled tells whether a handler may have
 // seen the request.
-func ProblemOf(code wire.Code, reason string, handled bool) *http1.Problem {
-	p := &http1.Problem{Status: http.StatusBadGateway, Code: "bad_gateway", Message: cmp.Or(reason, code.Reason())}
+func ProblemOf(code wire.Code, reason string, handled bool) *Problem {
+	p := &Problem{Status: http.StatusBadGateway, Code: "bad_gateway", Message: cmp.Or(reason, code.Reason())}
 	switch code {
 	case wire.CodeNoRequests:
 		p.Status, p.Code = http.StatusNotImplemented, "not_implemented"

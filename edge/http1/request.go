@@ -1,19 +1,18 @@
-// Package http1 has the message rules of HTTP/1.1 (RFC 9112) for a server: it parses the head and the body of a request, and
-// frames a response.
+// Package http1 recognizes and answers the upgrade of a WebSocket, so that such a connection needs none of net/http's buffers and
+// goroutines. Every other request is left to net/http.
 //
-// It works on byte slices, and has no I/O and no goroutine. It accepts no transfer coding but chunked, and discards trailers.
+// It works on byte slices, and has no I/O and no goroutine.
 package http1
 
 import (
 	"bytes"
-	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// These limits apply to the head of a request, which is the request line plus the headers, and also to its trailers.
+// These limits apply to the head of a request, which is the request line plus the headers.
 const (
 	MaxHead    = 16 << 10 // bytes
 	MaxHeaders = 100      // lines
@@ -27,17 +26,14 @@ func (f *Field) Is(name string) bool { return isFold(f.Name, name) }
 
 func isFold(b []byte, s string) bool { return len(b) == len(s) && bytes.EqualFold(b, []byte(s)) }
 
-// Request is the head of a request. Its slices point into the parsed buffer.
+// Request is the head of an upgrade. Its slices point into the parsed buffer.
 type Request struct {
-	Method    []byte
-	Host      []byte // from an absolute target, or else from the first Host header
-	Path      []byte
-	Query     []byte // the part of the target after the first '?', or nil
-	Fields    []Field
-	Absolute  bool // the target is a whole URL
-	Old       bool // the version is HTTP/1.0
-	IsUpgrade bool // the Upgrade header lists "websocket"
-	HasBody   bool
+	Host     []byte // from an absolute target, or else from the first Host header
+	Path     []byte
+	Query    []byte // the part of the target after the first '?', or nil
+	Fields   []Field
+	Absolute bool // the target is a whole URL
+	HasBody  bool
 }
 
 // HeadEnd returns the length of the request head in b, including the final empty line, or 0 if the head is incomplete.
@@ -58,35 +54,43 @@ func HeadEnd(b []byte, from int) int {
 	}
 }
 
-// Parse fills in r from a complete head, and reuses r.Fields. It returns http.StatusOK, or the status with which to reject the
-// request. It tolerates what old WebSocket libraries send, so call Check before a request is passed on.
-func (r *Request) Parse(b []byte) (status int) {
-	*r = Request{Fields: r.Fields[:0]}
+// ParseUpgrade fills in r from a complete head, and reports whether that is well-formed and asks for a WebSocket. It tolerates
+// what old WebSocket libraries send.
+func (r *Request) ParseUpgrade(b []byte) (isUpgrade bool) {
+	*r = Request{}
 	line, b := nextLine(b)
-	if status := r.parseRequestLine(line); status != http.StatusOK {
-		return status
+	if !r.parseRequestLine(line) {
+		return false
 	}
-	r.Fields = slices.Grow(r.Fields, min(bytes.Count(b, []byte("\n")), MaxHeaders))
+	r.Fields = make([]Field, 0, min(bytes.Count(b, []byte("\n")), MaxHeaders))
 	for {
 		if line, b = nextLine(b); len(line) == 0 {
-			return http.StatusOK
-		}
-		if len(r.Fields) == MaxHeaders {
-			return http.StatusRequestHeaderFieldsTooLarge
+			return isUpgrade
 		}
 		f, ok := parseField(line)
 		switch {
-		case !ok:
-			return http.StatusBadRequest
+		case !ok, len(r.Fields) == MaxHeaders:
+			return false
 		case f.Is("Host") && r.Host == nil:
 			r.Host = f.Value
 		case f.Is("Upgrade"):
-			r.IsUpgrade = r.IsUpgrade || HasToken(f.Value, "websocket")
+			isUpgrade = isUpgrade || HasToken(f.Value, "websocket")
 		case f.Is("Transfer-Encoding"), f.Is("Content-Length") && string(f.Value) != "0":
 			r.HasBody = true
 		}
 		r.Fields = append(r.Fields, f)
 	}
+}
+
+func (r *Request) parseRequestLine(line []byte) (ok bool) {
+	method, rest, _ := bytes.Cut(line, []byte(" "))
+	target, version, _ := bytes.Cut(rest, []byte(" "))
+	if !wire.IsHTTPToken(method) || string(version) != "HTTP/1.1" && string(version) != "HTTP/1.0" {
+		return false
+	}
+	r.Host, r.Path, r.Query = splitTarget(target)
+	r.Absolute = r.Host != nil
+	return len(r.Path) > 0 && !slices.ContainsFunc(target, func(c byte) bool { return c <= ' ' || c == 0x7f })
 }
 
 func parseField(line []byte) (f Field, ok bool) {
@@ -95,29 +99,8 @@ func parseField(line []byte) (f Field, ok bool) {
 	return Field{name, trim(value)}, ok
 }
 
-func (r *Request) parseRequestLine(line []byte) (status int) {
-	method, rest, ok := bytes.Cut(line, []byte(" "))
-	target, version, ok2 := bytes.Cut(rest, []byte(" "))
-	if !ok || !ok2 || !wire.IsHTTPToken(method) {
-		return http.StatusBadRequest
-	}
-	if r.Old = string(version) == "HTTP/1.0"; !r.Old && string(version) != "HTTP/1.1" {
-		if bytes.HasPrefix(version, []byte("HTTP/")) {
-			return http.StatusHTTPVersionNotSupported
-		}
-		return http.StatusBadRequest
-	}
-	r.Method = method
-	r.Host, r.Path, r.Query = SplitTarget(target)
-	r.Absolute = r.Host != nil
-	if len(r.Path) == 0 || slices.ContainsFunc(target, func(c byte) bool { return c <= ' ' || c == 0x7f }) {
-		return http.StatusBadRequest
-	}
-	return http.StatusOK
-}
-
-// SplitTarget splits the target of a request line. The host is nil unless the target is an absolute URL.
-func SplitTarget(target []byte) (host, path, query []byte) {
+// splitTarget splits the target of a request line. The host is nil unless the target is an absolute URL.
+func splitTarget(target []byte) (host, path, query []byte) {
 	path, query, _ = bytes.Cut(target, []byte("?"))
 	if len(path) == 0 || path[0] == '/' {
 		return nil, path, query

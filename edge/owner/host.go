@@ -172,10 +172,15 @@ func (l localRoute) Ready() bool               { return l.host.tunnel != nil }
 func (l localRoute) Stale(room.Row) bool       { return l.host.ended.Load() }
 func (l localRoute) Isolation() *room.Isolator { return l.host.tunnel.isolation }
 func (l localRoute) ShuttingDown() bool        { return l.host.backend.shuttingDown.Load() }
+func (l localRoute) StreamsBodies() bool       { return true }
 func (l localRoute) Close()                    { l.host.local = false }
 
-func (l localRoute) Open(s *room.Session, _ room.Channel) room.Channel {
-	m := l.host.owner.NewMember(&s.Info, s)
+func (l localRoute) Open(e room.Endpoint, _ room.Channel) room.Channel {
+	c, isSession := e.(Client)
+	if !isSession {
+		c = requestClient{e}
+	}
+	m := l.host.owner.NewMember(e.Description(), c)
 	l.host.Add(m)
 	return m
 }

@@ -3,6 +3,7 @@ package owner
 import (
 	"github.com/trunkline-edge/trunkline/edge/room"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -25,7 +26,7 @@ type Audience interface {
 
 // Downlink implements room.Channel.
 func (m *Member) Downlink() *room.Downlink {
-	if m.state != memberOpen || m.host.move != nil && m.host.move.saving {
+	if m.state != memberOpen || m.host.move != nil && m.host.move.saving && !m.info.Kind.ContinuesUpload(m.toBackend.Next()) {
 		return nil
 	}
 	return m.host.downlink
@@ -71,6 +72,10 @@ func (m *Member) Repeat(first uint64) {
 func (t *Tunnel) Acked(channel uint32, seq uint64) {
 	m := t.channels.Get(channel)
 	if m == nil {
+		return
+	}
+	if m.info.Kind == tunnel.StreamedRequest { // the acknowledgement only opens the body's window
+		m.client.Acked(&t.batch, seq)
 		return
 	}
 	if action, isNew := m.toBackend.Acked(seq); action == delivery.Send {

@@ -10,10 +10,23 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// This file is the owner node's part in the rules of edge/room/request.go. A request is opened on one tunnel at most.
+// This file is the owner node's part in a request. It opens each attempt on one tunnel at most, and reports with a close code how
+// far the attempt has come. The client's node decides what follows.
 
 // goAwayHold is how long requests wait for a backend's next tunnel after a GoAway. The backend may find no other node.
 const goAwayHold = 2 * time.Second
+
+// requestClient is the Client of a request on this node. It ignores the frames that concern only sessions.
+type requestClient struct{ room.Endpoint }
+
+func (c requestClient) Pause()                 { c.Interrupted() }
+func (c requestClient) Resume()                { c.ChannelReady() }
+func (requestClient) Lost(*room.Batch, uint64) {}
+func (requestClient) Accepted(*room.Batch)     {}
+func (requestClient) Mute()                    {}
+func (requestClient) ResendToBackend(uint64)   {}
+func (requestClient) Gap()                     {}
+func (requestClient) Sequence(_, _ uint64)     {}
 
 // mayOpenExchange reports whether a member with a RequestHead can be opened on its host's tunnel. If not, the member waits or
 // has been closed.
@@ -25,6 +38,10 @@ func (m *Member) mayOpenExchange() bool {
 	}
 	if !tunnel.SupportsRequests(h.tunnel.Conn) {
 		m.Kick(wire.CodeNoRequests, room.NoRequestsReason)
+		return false
+	}
+	if m.info.Kind == tunnel.StreamedRequest && h.tunnel.Conn.Features()&wire.FeatureProxy == 0 {
+		m.Kick(wire.CodeNoProxy, "")
 		return false
 	}
 	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && !h.tunnel.holdsRequests.Load()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -20,9 +21,11 @@ const (
 
 // agentPeer is what a session knows about its agent. The fields are used without the room's lock.
 type agentPeer struct {
-	backend atomic.Uint64
-	mode    atomic.Uint32
-	atRoom  bool // the client came to /room/ or to an app's host
+	backend  atomic.Uint64
+	mode     atomic.Uint32
+	upgrade  atomic.Pointer[delivery.Request] // nil unless the client awaits its response head
+	unmarked atomic.Bool                      // that head lacks wire.ResponseMarked, so no later message is a control message
+	atRoom   bool                             // the client came to /room/ or to an app's host
 }
 
 // agentPath is the key of a mode, because an agent's default differs between /agent/ and the other paths.
@@ -32,57 +35,75 @@ type agentPath struct {
 	atRoom  bool
 }
 
-// newAgentPeer takes the session's encoded RequestHead, which may be empty.
-func newAgentPeer(request []byte) *agentPeer {
-	var head wire.RequestHead
-	return &agentPeer{atRoom: head.Decode(request) == nil && head.Flags&wire.RequestAgentPath == 0}
+func newAgentPeer(q *client.JoinRequest) *agentPeer {
+	p := &agentPeer{atRoom: cameToRoom(q)}
+	p.upgrade.Store(q.Fate)
+	return p
 }
 
-// agentMode returns 0 unless the session's backend is an agent that has sent its hello.
-func (s *Session) agentMode() wire.AgentMode {
-	if s.agent == nil {
+// cameToRoom reports whether a client came to /room/ or to an app's host.
+func cameToRoom(q *client.JoinRequest) bool {
+	var head wire.RequestHead
+	return head.Decode(q.Request) == nil && head.Flags&wire.RequestAgentPath == 0
+}
+
+// knownMode returns 0 unless the session's backend is an agent that has sent its hello. p may be nil.
+func (p *agentPeer) knownMode() wire.AgentMode {
+	if p == nil {
 		return 0
 	}
-	return wire.AgentMode(s.agent.mode.Load())
+	return wire.AgentMode(p.mode.Load())
 }
 
-// meetAgent prepares the session for the room's current backend.
-func (s *Session) meetAgent() {
-	if id := s.room.row.Backend; s.agent.backend.Swap(uint64(id)) != uint64(id) {
-		mode, _ := s.room.registry.agentModes.Get(agentPath{s.room.App, id, s.agent.atRoom})
-		s.agent.mode.Store(uint32(mode))
+// meet prepares the session for the room's current backend.
+func (p *agentPeer) meet(r *Room) {
+	if id := r.row.Backend; p.backend.Swap(uint64(id)) != uint64(id) {
+		mode, _ := r.registry.agentModes.Get(agentPath{r.App, id, p.atRoom})
+		p.mode.Store(uint32(mode))
 	}
 }
 
 // consumeHello reports whether a message from the backend is the agent's hello, which the client must not receive.
-func (s *Session) consumeHello(message []byte) bool {
+func (p *agentPeer) consumeHello(r *Room, message []byte) bool {
 	kind, payload := wire.CutAgentControl(message)
-	if kind != wire.AgentHello || s.exchange.unmarked.Load() {
+	if kind != wire.AgentHello || p.unmarked.Load() {
 		return false
 	}
-	s.agent.mode.Store(uint32(payload[0]))
-	path := agentPath{s.room.App, wire.BackendID(s.agent.backend.Load()), s.agent.atRoom}
-	s.room.registry.agentModes.Add(path, wire.AgentMode(payload[0]), agentModeTTL)
+	p.mode.Store(uint32(payload[0]))
+	r.registry.agentModes.Add(agentPath{r.App, wire.BackendID(p.backend.Load()), p.atRoom}, wire.AgentMode(payload[0]), agentModeTTL)
 	return true
+}
+
+// isCloseWithoutAgent reports whether message is from PassClose, and the room has since moved to a backend that has sent no hello.
+// That backend might take the message for the client's. It learns of the close from Leave instead. p may be nil.
+func (p *agentPeer) isCloseWithoutAgent(message []byte) bool {
+	kind, _ := wire.CutAgentControl(message)
+	return kind == wire.AgentClose && p != nil && !p.unmarked.Load() && p.knownMode() == 0
+}
+
+// codeForClient replaces the node's codes that mean "reconnect", because libraries such as y-websocket treat 4400 to 4499
+// as final. p may be nil.
+func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
+	switch {
+	case p.knownMode() != wire.AgentReconnects, p.isUpgrading():
+	case code == wire.CodeUndelivered:
+		return wire.CodeRestart
+	case code == wire.CodeSlow:
+		return wire.CodeTryLater
+	}
+	return code
 }
 
 // PassClose implements client.ClosePasser.
 func (s *Session) PassClose(payload []byte) bool {
-	return s.agentMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))
-}
-
-// isCloseWithoutAgent reports whether message is from PassClose, and the room has since moved to a backend that has sent no hello.
-// That backend might take the message for the client's. It learns of the close from Leave instead.
-func (s *Session) isCloseWithoutAgent(message []byte) bool {
-	kind, _ := wire.CutAgentControl(message)
-	return kind == wire.AgentClose && s.agent != nil && !s.exchange.unmarked.Load() && s.agentMode() == 0
+	return s.agent.knownMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))
 }
 
 // leftAgentCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
 // room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
 func (s *Session) leftAgentCleanly(previous Row) bool {
 	_, live := s.room.env.LiveBackend(previous.Backend)
-	return !s.toClient.WasUnreachable() && (live || s.room.gracefulShutdown && s.agentMode() != 0)
+	return !s.toClient.WasUnreachable() && (live || s.room.gracefulShutdown && s.agent.knownMode() != 0)
 }
 
 // isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
@@ -95,7 +116,7 @@ func (s *Session) isUntouched() bool {
 // A hold would only let them send messages that no server receives.
 func (r *Room) closeReconnectingClients() (closedAny bool) {
 	for _, s := range slices.Backward(r.sessions) { // a close moves only the last session
-		if s.agentMode() == wire.AgentReconnects && !s.isUntouched() {
+		if s.agent.knownMode() == wire.AgentReconnects && !s.isUntouched() {
 			s.Close(wire.CodeRestart, "The agent has ended; reconnect")
 			closedAny = true
 		}
@@ -104,27 +125,14 @@ func (r *Room) closeReconnectingClients() (closedAny bool) {
 }
 
 // admissionWait returns how long a join waits for a backend. A client that returns after closeReconnectingClients gets the
-// hold that it has missed.
-func (s *Session) admissionWait() time.Duration {
-	g := s.room.registry
-	atRoom := s.Info.Kind.IsRequest() || s.agent != nil && s.agent.atRoom // such a client may return with HTTP requests, as Socket.IO does
-	if mode, _ := g.agentModes.Get(agentPath{s.room.App, g.Row(s.room.Key).Backend, atRoom}); (atRoom || s.agent != nil) && mode == wire.AgentReconnects {
+// hold that it has missed. It may return with HTTP requests, as Socket.IO does.
+func (r *Room) admissionWait(q *client.JoinRequest) time.Duration {
+	g := r.registry
+	isPlain := q.Transport == wire.AgentTransport || q.Transport == wire.HTTPTransport
+	if mode, _ := g.agentModes.Get(agentPath{r.App, g.Row(r.Key).Backend, cameToRoom(q)}); isPlain && mode == wire.AgentReconnects {
 		return max(g.env.Config.Hold, g.env.Config.BackendWait)
 	}
 	return g.env.Config.BackendWait
-}
-
-// codeForAgentClient replaces the node's codes that mean "reconnect", because libraries such as y-websocket treat 4400 to 4499
-// as final.
-func (s *Session) codeForAgentClient(code wire.Code) wire.Code {
-	switch {
-	case s.agentMode() != wire.AgentReconnects, s.isExchanging():
-	case code == wire.CodeUndelivered:
-		return wire.CodeRestart
-	case code == wire.CodeSlow:
-		return wire.CodeTryLater
-	}
-	return code
 }
 
 // recordEnding makes the session's Close frame state how the client's connection has ended.

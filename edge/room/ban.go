@@ -31,8 +31,12 @@ func (r *Room) CloseBanned() {
 			r.users[user].Close(why.Code, why.Reason)
 		}
 	}
-	r.closeBannedRequests()
-	r.joining = slices.DeleteFunc(r.joining, func(s *Session) bool {
+	for _, q := range slices.Backward(r.requests) { // an end moves only the last request
+		if why := r.registry.CheckBan(r.App, q.Info.User); why != nil {
+			q.end(why)
+		}
+	}
+	r.joining = slices.DeleteFunc(r.joining, func(s newcomer) bool {
 		why := r.registry.CheckBan(r.App, s.Info.User)
 		if why != nil {
 			s.closeReason = why

@@ -14,7 +14,7 @@ func (r *Room) ToAll(b *Batch, except uint32, payload []byte, unreliable bool) (
 		defer shared.Release()
 	}
 	for _, s := range r.sessions {
-		if s.accepted && s.Info.Channel != except && !s.isExchanging() {
+		if s.accepted && s.Info.Channel != except && !s.agent.isUpgrading() {
 			s.deliver(b, payload, shared, unreliable)
 			n++
 		}

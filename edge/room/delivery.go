@@ -26,7 +26,7 @@ func (s *Session) ResendToBackend(first uint64) { s.applyToBackend(s.toBackend.R
 
 // RouteLost records that the session's route to a peer has ended.
 func (s *Session) RouteLost(how delivery.Loss) {
-	if !s.isExchanging() {
+	if !s.agent.isUpgrading() {
 		_, count := s.toBackend.InFlight()
 		s.room.env.Stats.Unacked.Add(count)
 		s.toClient.RouteLost(how)

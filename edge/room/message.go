@@ -3,6 +3,7 @@ package room
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
@@ -145,14 +146,6 @@ func (s *Session) send(downlink *Downlink, payload []byte, a *Attempt) bool {
 	return true
 }
 
-// prepareWait lets the session's events interrupt the next call of waitToRetry.
-func (s *Session) prepareWait(a *Attempt) {
-	if s.wake == nil {
-		s.wake = make(chan struct{}, 1)
-	}
-	a.wake = s.wake
-}
-
 // Admit reports whether a reliable message can be sent on downlink now. If not, the caller must close the session when
 // a.Refusal is set, and otherwise wait and retry.
 func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
@@ -163,7 +156,8 @@ func (r *Room) Admit(downlink *Downlink, payload []byte, a *Attempt) bool {
 		return false
 	}
 	if downlink.tooBig(payload) {
-		a.Refusal = Refusal(wire.CodeTooBig)
+		reason := fmt.Sprintf("Message or body exceeds the backend's limit of %d bytes; raise its option MaxMessage", downlink.MaxMessage)
+		a.Refusal = &client.Refusal{Code: wire.CodeTooBig, Reason: reason}
 		return false
 	}
 	if a.Space = downlink.Admit(len(payload)); a.Space == nil {
@@ -207,7 +201,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		case <-heartbeat:
 			s.room.registry.pacer.Wait()
 			s.heartbeatDue = time.Now().Add(heartbeatInterval)
-			if s.out.Heartbeat() != nil && (s.usesSDK && a.Since.IsZero() || s.Info.Kind.IsRequest()) { // a slow backend still gets a player's message
+			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets a player's message
 				return false
 			}
 			continue
@@ -216,8 +210,6 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 			a.awaitedIsolation = a.isolation
 		case <-timeout:
 			a.awaitedIsolation = cmp.Or(a.isolation, a.awaitedIsolation)
-		case <-s.exchange.abandoned:
-			return false
 		case <-a.Space:
 		case <-a.wake:
 		case <-s.room.env.Done():
@@ -265,7 +257,7 @@ func (s *Session) Datagram(payload []byte) {
 func (s *Session) QueueDatagram(payload []byte) Flusher {
 	s.room.Lock()
 	defer s.room.Unlock()
-	if s.agent != nil && s.agentMode() == 0 { // any other backend would mistake a control message for the client's
+	if s.agent != nil && s.agent.knownMode() == 0 { // any other backend would mistake a control message for the client's
 		return nil
 	}
 	return s.room.SendUnreliable(s.channel, payload)
@@ -301,10 +293,7 @@ func (s *Session) deliver(b *Batch, payload []byte, shared *pipe.Shared, unrelia
 			s.out.Gap(d.From, d.To)
 		}
 	}
-	if s.agent != nil && s.consumeHello(payload) {
-		return
-	}
-	if s.isExchanging() && !s.passesToClient(payload, unreliable) {
+	if s.agent != nil && (s.agent.consumeHello(s.room, payload) || !s.agent.passes(payload, unreliable)) {
 		return
 	}
 	if shared != nil {
@@ -346,7 +335,7 @@ func (r *Room) ToUser(b *Batch, user, payload []byte) bool {
 	}
 	head := r.users[string(user)]
 	for s := head; s != nil; s = s.next {
-		if !s.isExchanging() {
+		if !s.agent.isUpgrading() {
 			s.Deliver(b, payload, false)
 		}
 	}

@@ -45,7 +45,8 @@ func TestHeldClientWaitsForItsTurn(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				pacer, out, wake := pipe.NewPacer(1), new(heartbeatCounter), make(chan struct{})
-				s := &Session{out: out, room: &Room{env: env.New(env.Config{}, tablelessPlacer{}, nil), registry: &Registry{pacer: pacer}}}
+				s := &Session{out: out}
+				s.room = &Room{env: env.New(env.Config{}, tablelessPlacer{}, nil), registry: &Registry{pacer: pacer}}
 				var retries atomic.Bool
 				pacer <- struct{}{}
 				go func() { retries.Store(s.waitToRetry(&Attempt{wake: wake}, true)) }()

@@ -3,10 +3,10 @@ package room
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
-	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/placement"
@@ -163,16 +163,28 @@ func (r *Room) tryOpenRoute(row Row) bool {
 	}
 	previous := r.row
 	r.row, r.stuckSince = row, time.Time{}
-	for _, s := range r.sessionsAndRequests() {
+	for _, s := range slices.Clone(r.sessions) {
 		if refusal := s.checkBackend(row); refusal != nil {
 			s.Close(refusal.Code, refusal.Reason)
-		} else if s.isExchanging() {
-			s.reopenExchange()
+		} else if s.agent.isUpgrading() {
+			s.reopenUpgrade()
 		} else {
 			s.reopen(previous)
 		}
 	}
+	for _, q := range slices.Clone(r.requests) {
+		q.reopen(row)
+	}
 	return true
+}
+
+// reopenUpgrade opens a session that awaits its response head as a new one, if it may still wait.
+func (s *Session) reopenUpgrade() {
+	s.Interrupted()
+	if s.closeReason == nil {
+		s.startOver()
+		s.open(nil)
+	}
 }
 
 // reopen moves the session to the room's new route. previous is the table row for which the old route was opened.
@@ -209,17 +221,12 @@ func (s *Session) reopen(previous Row) {
 }
 
 func (s *Session) open(previous Channel) {
-	s.Info.Epoch, s.Info.Next = s.room.row.Epoch, s.toBackend.Next()
 	s.accepted = false
 	if s.agent != nil {
-		s.meetAgent()
+		s.agent.meet(s.room)
 	}
-	s.channel = s.room.route.Open(s, previous)
+	s.openChannel(s, s.toBackend.Next(), previous)
 	s.tellRoundTrip()
-	if s.backendVersion != "" {
-		s.room.recordRequiredVersion()
-	}
-	chans.Wake(s.wake)
 }
 
 // applyToBackend carries out a decision about the client's messages.
@@ -296,7 +303,7 @@ func (s *Session) resendNext(a *Attempt) (conn Flusher, finished bool) {
 	s.room.Lock()
 	defer s.room.Unlock()
 	k := s.kept
-	if len(k.queue) == 0 || s.closeReason != nil || s.isCloseWithoutAgent(k.queue[0]) {
+	if len(k.queue) == 0 || s.closeReason != nil || s.agent.isCloseWithoutAgent(k.queue[0]) {
 		close(k.finished)
 		k.queue, k.finished = nil, nil
 		return nil, true

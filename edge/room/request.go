@@ -2,24 +2,15 @@ package room
 
 import (
 	"context"
-	"crypto/rand"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
-
-// This file has the rules for sessions with a wire.RequestHead: HTTP requests, and WebSockets until their response head.
-//
-// Neither is ever resumed. One that no backend has seen waits for the room's next route. Any other ends with its channel, and the
-// client port decides whether to repeat it. HTTP requests are no players: they are in Room.requests, and never in Room.sessions.
-
-// lingerTime is how long a room keeps its route and host after a request has begun, so that the next request finds them.
-const lingerTime = time.Second
 
 // NoRequestsReason accompanies wire.CodeNoRequests if the backend's SDK or agent is too old.
 const NoRequestsReason = "The room's backend is too old for HTTP requests and for WebSockets at /room/; upgrade its SDK or agent"
@@ -33,169 +24,183 @@ var (
 	}
 )
 
-// exchange is the state of a session that has a RequestHead.
-type exchange struct {
-	abandoned <-chan struct{} // closed when the client port has given up a request; nil for an upgrade
-	opened    bool            // the session has been open on a tunnel
-	answered  atomic.Bool     // the response head of an upgrade has arrived
-	unmarked  atomic.Bool     // that head lacks wire.ResponseMarked, so no later message is a control message
+// Request is one attempt at an HTTP request. It is no player, and is never resumed. It reports what happens to its channel to
+// the request's state machine. The methods that implement client.Attempt must be called without the room's lock.
+type Request struct {
+	caller
+
+	responder client.Responder
+	fate      *delivery.Request // used only until the attempt has ended
+	sent      uint64            // number of the body's last message
+
+	unflushed Flusher // the connection that the next Flush must write to; owned by the caller of Send
 }
 
-// request is the client.Session of an HTTP request.
-type request struct{ *Session }
-
-func (g *Registry) joinRequest(ctx context.Context, s *Session, q *client.JoinRequest) (client.Session, *client.Refusal) {
-	s.exchange.abandoned = ctx.Done()
-	if refusal := g.admit(ctx, s, q); refusal != nil {
+// Request begins an attempt at a request. It waits up to Config.BackendWait for a backend.
+func (g *Registry) Request(ctx context.Context, join *client.JoinRequest, to client.Responder) (*Request, *client.Refusal) {
+	if refusal := g.checkJoin(join); refusal != nil {
 		return nil, refusal
 	}
-	return request{s}, nil
+	q := &Request{responder: to, fate: join.Fate}
+	g.describe(&q.caller, join)
+	q.output.To = to
+	if refusal := g.admit(ctx, newcomer{&q.caller, q.enter}, join); refusal != nil {
+		return nil, refusal
+	}
+	return q, nil
 }
 
-// Received passes the acknowledgement on, which opens the response's window.
-func (q request) Received(seq uint64) {
+func (q *Request) enter() {
+	r := q.room
+	r.Linger()
+	if q.Info.Kind != tunnel.Wake {
+		r.env.Stats.Requests.Add(1)
+		r.env.Stats.OpenRequests.Add(1)
+	}
+	q.index = len(r.requests)
+	r.requests = append(r.requests, q)
+	q.openChannel(q, 1, nil)
+}
+
+// reopen moves the request to the room's new route, if it may still wait.
+func (q *Request) reopen(row Row) {
+	q.Interrupted()
+	if refusal := q.checkBackend(row); refusal != nil {
+		q.end(refusal)
+	}
+	if q.closeReason == nil {
+		q.startOver()
+		q.openChannel(q, 1, nil)
+	}
+}
+
+// Send implements client.Attempt.
+func (q *Request) Send(ctx context.Context, message []byte) bool {
+	var a Attempt
+	for !q.trySend(message, &a) {
+		if why := a.Refusal; why != nil {
+			q.room.Update(func() { q.end(why) })
+			return false
+		}
+		q.Flush()
+		var timeout <-chan time.Time
+		if a.timeout > 0 {
+			timeout = time.After(a.timeout)
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-q.room.env.Done():
+			a.Refusal = Refusal(wire.CodeRestart)
+		case <-timeout:
+		case <-a.Space:
+		case <-a.wake:
+		}
+		a.timeout = 0
+	}
+	return true
+}
+
+func (q *Request) trySend(message []byte, a *Attempt) bool {
+	r := q.room
+	r.Lock()
+	defer r.Unlock()
+	if q.closeReason != nil {
+		a.Refusal = q.closeReason
+		return false
+	}
+	downlink := q.channel.Downlink()
+	a.Space = r.permit.Expired()
+	if a.Space != nil || !r.Admit(downlink, message, a) {
+		q.prepareWait(a)
+		return false
+	}
+	q.sent++
+	q.fate.Sent()
+	q.channel.Send(q.sent, message, false)
+	q.unflushed = downlink.Conn
+	return true
+}
+
+// Flush implements client.Attempt.
+func (q *Request) Flush() {
+	if conn := q.unflushed; conn != nil {
+		q.unflushed = nil
+		conn.Flush()
+	}
+}
+
+// Received implements client.Attempt.
+func (q *Request) Received(seq uint64) {
 	q.room.Update(func() {
-		if q.closeReason == nil && seq <= q.toClient.Delivered() {
+		if q.closeReason == nil {
 			q.channel.Ack(seq)
 		}
 	})
 }
 
-// Leave cancels the request, unless it has ended.
-func (q request) Leave(bool) {
-	q.Flush()
+// Cancel implements client.Attempt.
+func (q *Request) Cancel(code wire.Code, reason string) {
 	q.room.Lock()
 	if q.closeReason != nil {
 		q.room.Unlock()
 		return
 	}
-	q.room.updateAndUnlock(func() { q.remove(Refusal(wire.CodeGoingAway)) })
+	q.room.updateAndUnlock(func() {
+		q.Info.Ending = &tunnel.Ending{Code: code, Reason: wire.ClipReason(reason)}
+		q.remove(Refusal(code))
+	})
 }
 
-func (r *Room) admitRequest(s *Session) {
-	r.Linger()
-	if s.Info.Kind != tunnel.Wake {
-		r.env.Stats.Requests.Add(1)
-		r.env.Stats.OpenRequests.Add(1)
+// Deliver implements Endpoint.
+func (q *Request) Deliver(b *Batch, payload []byte, unreliable bool) {
+	if !unreliable {
+		q.responder.Deliver(payload)
+		b.addMessage(&q.output, len(payload))
 	}
-	s.index, r.requests = len(r.requests), append(r.requests, s)
-	s.out.Registered()
-	s.open(nil)
 }
 
-func (r *Room) removeRequest(s *Session) {
-	if s.Info.Kind != tunnel.Wake {
+// Acked implements Endpoint.
+func (q *Request) Acked(_ *Batch, seq uint64) { q.responder.Acked(seq) }
+
+// ChannelReady implements Endpoint. It is also called for a tunnel on this node.
+func (q *Request) ChannelReady() {
+	q.fate.Opened()
+	chans.Wake(q.wake)
+}
+
+// Interrupted implements Endpoint.
+func (q *Request) Interrupted() {
+	if q.closeReason == nil && q.fate.Interrupted() == delivery.End {
+		q.end(Refusal(wire.CodeUndelivered))
+	}
+}
+
+// RouteLost implements Endpoint.
+func (q *Request) RouteLost(delivery.Loss) { q.Interrupted() }
+
+// Kick implements Endpoint.
+func (q *Request) Kick(code wire.Code, reason string) {
+	q.end(&client.Refusal{Code: code, Reason: reason, ByBackend: true})
+}
+
+// end removes the request, and tells its responder. Only the first call has an effect.
+func (q *Request) end(why *client.Refusal) {
+	if q.closeReason == nil {
+		q.responder.End(why)
+		q.remove(why)
+	}
+}
+
+func (q *Request) remove(why *client.Refusal) {
+	r := q.room
+	q.closeReason = why
+	r.requests = without(r.requests, q)
+	if q.Info.Kind != tunnel.Wake {
 		r.env.Stats.OpenRequests.Add(-1)
 	}
-	r.requests = without(r.requests, s)
-}
-
-// Linger keeps the room, its route and its host for lingerTime, or until the next Sweep after that.
-func (r *Room) Linger() {
-	if !r.lingers {
-		r.lingers = true
-		r.registry.lingering.Store(r, time.Now())
+	chans.Wake(q.wake)
+	if q.channel != nil { // the owner node may refuse a request inside Route.Open
+		q.channel.Close(why.Code)
 	}
-}
-
-// Lingers reports whether a request has used the room recently.
-func (r *Room) Lingers() bool { return r.lingers }
-
-// routeLingers reports whether a route without clients stays open. A peer does not report that such a route is stale.
-func (r *Room) routeLingers(row Row) bool {
-	return r.lingers && row.Assigns(r.row.Backend, r.row.Epoch) && row.Node == r.row.Node
-}
-
-func (g *Registry) endLingering() {
-	for key, since := range g.lingering.Range {
-		if r := key.(*Room); time.Since(since.(time.Time)) >= lingerTime {
-			g.lingering.Delete(r)
-			r.Update(func() { r.lingers = false })
-		}
-	}
-}
-
-func (r *Room) closeBannedRequests() {
-	for _, s := range slices.Backward(r.requests) { // a close moves only the last request
-		if why := r.registry.CheckBan(r.App, s.Info.User); why != nil {
-			s.close(why)
-		}
-	}
-}
-
-// sessionsAndRequests returns a snapshot of all that have a channel.
-func (r *Room) sessionsAndRequests() []*Session { return slices.Concat(r.sessions, r.requests) }
-
-// chargeHead counts a large head against the memory budget, or with sign -1 releases it. A WebSocket keeps its head for the next backend.
-func (s *Session) chargeHead(sign int) {
-	if size := len(s.Info.Join); s.Info.Kind != tunnel.Player && size > unchargedSize {
-		s.out.Charge(sign * size)
-	}
-}
-
-// checkBackend returns a refusal if the backend in row cannot serve the session. Only the owner node knows a native backend's features.
-func (s *Session) checkBackend(row Row) *client.Refusal {
-	if s.Info.Kind != tunnel.Player && !row.Native {
-		return refusalLegacyBackend
-	}
-	return s.checkVersion(row)
-}
-
-// isExchanging reports whether the session is a request, or an upgrade that awaits its response head. It is lock-free.
-func (s *Session) isExchanging() bool {
-	return s.Info.Kind != tunnel.Player && !s.exchange.answered.Load()
-}
-
-// isSpent reports whether a session that is exchanging has given its channel all that a backend needs to act on it.
-func (s *Session) isSpent() bool {
-	if s.Info.Kind.IsRequest() {
-		return s.toBackend.Next() > 1 // the handler starts with the body
-	}
-	return s.exchange.opened
-}
-
-// mayBeHandled reports whether a backend can have acted on a request. Only a safe request is sent before it is known to be open.
-func (s *Session) mayBeHandled() bool { return s.isSpent() && s.exchange.opened }
-
-// Interrupted is called when the session's channel has lost its tunnel or route.
-func (s *Session) Interrupted() {
-	if s.isExchanging() && s.isSpent() {
-		s.closeUndelivered()
-	}
-}
-
-// reopenExchange opens the session as a new one on the room's new route. The old channel's last frames cannot concern that session.
-func (s *Session) reopenExchange() {
-	if s.Interrupted(); s.closeReason != nil {
-		return
-	}
-	s.channel.Close(wire.CodeGoingAway)
-	s.Info.Conn.Seq = s.room.registry.lastConn.Add(1)
-	_, _ = rand.Read(s.Info.Client[:]) // never fails
-	s.open(nil)
-}
-
-// passesToClient reports whether a message may reach a client that is exchanging. The first reliable one is the head.
-func (s *Session) passesToClient(message []byte, unreliable bool) bool {
-	if !unreliable && !s.Info.Kind.IsRequest() {
-		var head wire.ResponseHead
-		_, _ = head.Cut(message) // the client port rejects a malformed head
-		s.exchange.unmarked.Store(head.Flags&wire.ResponseMarked == 0)
-		s.exchange.answered.Store(true)
-	}
-	return !unreliable
-}
-
-// exchangeEnding returns how the client port learns that a session with a RequestHead has ended.
-func (s *Session) exchangeEnding(why *client.Refusal) *client.Refusal {
-	switch code := why.Code; {
-	case !s.isExchanging() && (code == wire.CodeUnhandled || code == wire.CodeNoRequests): // the WebSocket is open
-		return &client.Refusal{Code: wire.CodeRestart, Reason: why.Reason}
-	case !s.Info.Kind.IsRequest():
-	case code == wire.CodeUndelivered && !s.mayBeHandled():
-		return Refusal(wire.CodeUnhandled)
-	case !why.ByBackend && s.mayBeHandled() && (code == wire.CodeNoBackend || code == wire.CodeTryLater || code == wire.CodeRestart):
-		return Refusal(wire.CodeUndelivered) // those codes would invite the client to repeat the request
-	}
-	return why
 }

@@ -1,7 +1,7 @@
-// Package room keeps the sessions of this node's clients, grouped by room.
+// Package room keeps the sessions and the HTTP requests of this node's clients, grouped by room.
 //
-// A [Room] reaches its backend through a [Route], and each [Session] has a [Channel] on that route. The package does not know
-// whether a route leads to a tunnel on this node or to another node. While a channel is not ready, the
+// A [Room] reaches its backend through a [Route], and each [Session] and [Request] has a [Channel] on that route. The package
+// does not know whether a route leads to a tunnel on this node or to another node. While a channel is not ready, the
 // client's reader blocks in [Session.Down]. The package buffers only the unacknowledged messages of clients without an SDK.
 //
 // Every event goes through [Room.Update], which applies the change and then calls reconcile. Only reconcile opens and closes
@@ -19,6 +19,7 @@
 package room
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -54,8 +55,10 @@ type Route interface {
 	Ready() bool
 	// Stale reports whether the room must replace the route.
 	Stale(row Row) bool
-	// Open announces a session to the backend. previous is the session's last channel in the same epoch, or nil.
-	Open(s *Session, previous Channel) Channel
+	// Open announces a session or a request to the backend. previous is a session's last channel in the same epoch, or nil.
+	Open(e Endpoint, previous Channel) Channel
+	// StreamsBodies reports whether the owner node knows wire.RequestStreamed.
+	StreamsBodies() bool
 	// Isolation returns what serializes the resending of messages that may have crashed a previous backend.
 	// The route must be ready.
 	Isolation() *Isolator
@@ -99,9 +102,9 @@ type Room struct {
 	name     string           // empty if clients address the room by ID
 	removed  bool             // the room has left the registry
 
-	joining  []*Session // sessions waiting for a ready route, oldest first
+	joining  []newcomer // oldest first
 	sessions []*Session
-	requests []*Session          // the HTTP requests that have a channel
+	requests []*Request          // the HTTP requests that have a channel
 	users    map[string]*Session // head of each user's list of sessions
 
 	route      Route // nil while the room has no backend to send to
@@ -188,8 +191,11 @@ func (r *Room) CloseAll(why *client.Refusal) {
 }
 
 func (r *Room) closeSessions(why *client.Refusal) {
-	for _, s := range r.sessionsAndRequests() {
+	for _, s := range slices.Clone(r.sessions) {
 		s.Close(why.Code, why.Reason)
+	}
+	for _, q := range slices.Clone(r.requests) {
+		q.end(&client.Refusal{Code: why.Code, Reason: why.Reason})
 	}
 }
 

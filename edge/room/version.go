@@ -18,41 +18,50 @@ const reasonVersionsDisabled = "Backend versions need feature level 2; " + place
 const ReasonOtherStore = "No backend has the room's store; correct the backends' store, or run 'trunkline apps adopt-store'"
 
 // checkVersion returns a refusal if the client requires another version than the backend in row has.
-func (s *Session) checkVersion(row Row) *client.Refusal {
-	if s.backendVersion == "" || s.backendVersion == row.Version {
+func (c *caller) checkVersion(row Row) *client.Refusal {
+	if c.backendVersion == "" || c.backendVersion == row.Version {
 		return nil
 	}
-	reason := fmt.Sprintf("The room's backend has version %q, not %q; update the client or join another room", row.Version, s.backendVersion)
+	reason := fmt.Sprintf("The room's backend has version %q, not %q; update the client or join another room", row.Version, c.backendVersion)
 	if row.Version == "" {
-		reason = fmt.Sprintf("The room's backend has no version; restart the backend with version %q", s.backendVersion)
+		reason = fmt.Sprintf("The room's backend has no version; restart the backend with version %q", c.backendVersion)
 	}
 	return &client.Refusal{Code: wire.CodeBackendVersion, Reason: reason}
 }
 
-// noBackendRefusal explains why the session has waited in vain for a backend. It does not require the room's lock.
-func (s *Session) noBackendRefusal() *client.Refusal {
-	if !s.room.env.Lease.Held() {
+// noBackendRefusal explains why c has waited in vain for a backend. It does not require the room's lock.
+func (c *caller) noBackendRefusal() *client.Refusal {
+	if !c.room.env.Lease.Held() {
 		return refusalNoLease
 	}
-	refusal, r := Refusal(wire.CodeNoBackend), s.room
+	refusal, r := Refusal(wire.CodeNoBackend), c.room
 	switch kept := r.registry.Versions.Kept(r.Key); {
 	case r.env.Table.AwaitsStore(r.App, r.ID):
 		refusal.Reason = ReasonOtherStore
-	case kept.Version != "" && kept.Version != s.backendVersion && (kept.ForPlayers || s.backendVersion == ""):
+	case kept.Version != "" && kept.Version != c.backendVersion && (kept.ForPlayers || c.backendVersion == ""):
 		refusal.Reason = kept.Reason()
-	case s.backendVersion != "":
-		refusal.Reason = fmt.Sprintf("No backend with version %q is reachable; start such a backend or update the client", s.backendVersion)
+	case c.backendVersion != "":
+		refusal.Reason = fmt.Sprintf("No backend with version %q is reachable; start such a backend or update the client", c.backendVersion)
 	}
 	return refusal
 }
 
 // versionToPlace returns the version that the room's next backend must have, or "" for any version.
 func (r *Room) versionToPlace() string {
-	requiresVersion := func(s *Session) bool { return s.backendVersion != "" }
-	if i := slices.IndexFunc(r.sessions, requiresVersion); i >= 0 {
-		return r.sessions[i].backendVersion
+	requiresVersion := func(c *caller) bool { return c.backendVersion != "" }
+	for _, s := range r.sessions {
+		if requiresVersion(&s.caller) {
+			return s.backendVersion
+		}
 	}
-	kept, newcomers := r.registry.Versions.Kept(r.Key), slices.Concat(r.requests, r.joining)
+	var newcomers []*caller
+	for _, q := range r.requests {
+		newcomers = append(newcomers, &q.caller)
+	}
+	for _, c := range r.joining {
+		newcomers = append(newcomers, c.caller)
+	}
+	kept := r.registry.Versions.Kept(r.Key)
 	if kept.ForPlayers || !slices.ContainsFunc(newcomers, requiresVersion) {
 		return kept.Version
 	}

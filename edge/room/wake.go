@@ -1,13 +1,14 @@
 package room
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/internal/chans"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -21,62 +22,39 @@ var (
 
 // Wake has a backend load the room, with one request that carries wire.RequestWake. It returns the epoch in which the room was loaded.
 func (g *Registry) Wake(ctx context.Context, key Key) (wire.Epoch, *client.Refusal) {
-	out := &wakeOut{ctx: ctx, result: make(chan *client.Refusal, 1)}
-	session, why := g.Join(ctx, &client.JoinRequest{App: key.App, Room: key.ID, Next: 1, Out: out, Transport: wire.HTTPTransport, Request: wakeHead})
+	result, fate := make(wakeResult, 1), &delivery.Request{Idempotence: delivery.Safe}
+	q, why := g.Request(ctx, &client.JoinRequest{App: key.App, Room: key.ID, Transport: wire.HTTPTransport, Request: wakeHead, Fate: fate}, result)
 	if why != nil {
 		return 0, why
 	}
-	s := session.(request)
-	defer s.Leave(false)
-	_ = s.Down(nil) // the cause of an error reaches out or ctx
-	s.Flush()
+	q.Send(ctx, nil) // the cause of a failure reaches result or ctx
+	q.Flush()
 	select {
-	case why = <-out.result:
+	case why = <-result:
 	case <-ctx.Done():
 		why = refusalWakeTimeout
 	}
-	s.room.Lock()
-	defer s.room.Unlock()
-	return s.Info.Epoch, why
+	q.Cancel(wire.CodeGoingAway, "")
+	if why != nil && why != refusalWakeTimeout {
+		_, code := fate.Ended(why.Code, why.ByBackend) // the caller has its own schedule for repeats
+		why = &client.Refusal{Code: code, Reason: cmp.Or(why.Reason, code.Reason()), ByBackend: why.ByBackend}
+	}
+	return q.Info.Epoch, why
 }
 
-// wakeOut is the client.Out of a wake. Only the response's head or the session's end counts, whichever comes first.
-type wakeOut struct {
-	ctx    context.Context
-	result chan *client.Refusal // nil for success
-}
+// wakeResult is the client.Responder of a wake. It takes the response's head or the request's end, whichever comes first. Nil
+// stands for success.
+type wakeResult chan *client.Refusal
 
-func (o *wakeOut) Deliver(message []byte, _ bool) {
+func (w wakeResult) Deliver(message []byte) {
 	var head wire.ResponseHead
 	if _, err := head.Cut(message); err != nil || head.Status != http.StatusNoContent {
-		o.Close(wire.CodeProtocol, fmt.Sprintf("The backend has answered with status %d", head.Status))
+		w.End(&client.Refusal{Code: wire.CodeProtocol, Reason: fmt.Sprintf("The backend has answered with status %d", head.Status)})
 		return
 	}
-	chans.TrySend(o.result, nil)
+	w.End(nil)
 }
 
-func (o *wakeOut) Close(code wire.Code, reason string) {
-	chans.TrySend(o.result, &client.Refusal{Code: code, Reason: reason})
-}
-
-func (o *wakeOut) Kick(code wire.Code, reason string) {
-	chans.TrySend(o.result, &client.Refusal{Code: code, Reason: reason, ByBackend: true})
-}
-
-func (o *wakeOut) DeliverShared(m *pipe.Shared, unreliable bool) { o.Deliver(m.Bytes(), unreliable) }
-func (o *wakeOut) Heartbeat() error                              { return o.ctx.Err() }
-
-// A wake has no connection.
-
-func (*wakeOut) Registered()              {}
-func (*wakeOut) Acked(uint64)             {}
-func (*wakeOut) Lost(_, _ uint64)         {}
-func (*wakeOut) Gap(_, _ uint64)          {}
-func (*wakeOut) RequestAck()              {}
-func (*wakeOut) Repeat(uint64)            {}
-func (*wakeOut) RepeatPending() bool      { return false }
-func (*wakeOut) Waiting()                 {}
-func (*wakeOut) Flush()                   {}
-func (*wakeOut) Charge(int)               {}
-func (*wakeOut) Queued() int              { return 0 }
-func (*wakeOut) Info() client.SessionInfo { return client.SessionInfo{} }
+func (w wakeResult) End(why *client.Refusal) { chans.TrySend(w, why) }
+func (wakeResult) Acked(uint64)              {}
+func (wakeResult) Flush()                    {}

@@ -43,3 +43,6 @@ func (c *Conn) PeerHasLeft() bool {
 	info, ok := TCPInfoOf(tc)
 	return ok && info.Closing
 }
+
+// Undelivered returns the number of written bytes that the peer has not acknowledged. Outside Linux, it equals Pending.
+func (c *Conn) Undelivered() int { return c.Pending() + c.unackedBytes() }

@@ -1,0 +1,73 @@
+package client
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+)
+
+const fromPage = "Origin: https://page\r\n"
+
+func (w *fixture) preflight(host, target string) *rawHTTP {
+	return w.sendRaw("OPTIONS " + target + " HTTP/1.1\r\nHost: " + host + "\r\n" + fromPage +
+		"Access-Control-Request-Method: PUT\r\nAccess-Control-Request-Headers: authorization\r\n\r\n")
+}
+
+func allowed(response *http.Response) string {
+	var values []string
+	for _, name := range []string{"Origin", "Credentials", "Methods", "Headers"} {
+		values = append(values, response.Header["Access-Control-Allow-"+name]...)
+	}
+	return strings.Join(values, " ")
+}
+
+func TestNodeAllowsCredentialsOnlyWhereNoCookiePasses(t *testing.T) {
+	const anyone, page = "* PUT authorization", "https://page true PUT authorization"
+	agent, sdk, proxied := newFixture(t, withRoutes, withUploads), newFixture(t, withRoutes), newFixture(t, withHTTPProxy)
+	for _, c := range []struct {
+		w                  *fixture
+		host, target, want string
+	}{
+		{agent, "x", "/room/abc", page},
+		{agent, "own", "/docs/abc", anyone},
+		{agent, "own", "/docs/abc?token=bad", anyone},
+		{agent, "own", "/docs/def?token=bound.bob.x", anyone},
+		{agent, "open", "/no-room", anyone},
+		{sdk, "x", "/room/abc?token=" + goodToken, page},
+		{sdk, "own", "/docs/abc?token=" + goodToken, anyone},
+		{proxied, "x", "/room/abc", anyone},
+	} {
+		if got := allowed(c.w.preflight(c.host, c.target).expect(204, "")); got != c.want || len(c.w.router.sessions) > 0 {
+			t.Errorf("%s%.20s: got %q after %d requests to a room", c.host, c.target, got, len(c.w.router.sessions))
+		}
+	}
+}
+
+func TestServerAnswersAPreflightIfItKnowsCORS(t *testing.T) {
+	const credentials = "Access-Control-Allow-Origin: https://page\r\nAccess-Control-Allow-Credentials: true\r\n"
+	w := newFixture(t, withRoutes, withUploads)
+	for _, c := range []struct {
+		host, headers, want string
+		status, wantStatus  int
+	}{
+		{"own", credentials, "https://page true", 200, 200},
+		{"own", "Access-Control-Allow-Origin: https://other\r\n", "https://other", 200, 200},
+		{"own", "", "* PUT authorization", 200, 204},
+		{"own", "Access-Control-Allow-Origin: *\r\n", "* PUT authorization", 200, 204},
+		{"own", credentials, "* PUT authorization", 404, 204},
+		{"open", "", "", 404, 404},
+	} {
+		conn := w.preflight(c.host, "/docs/abc?token="+goodToken)
+		w.awaitRequest().answer(uint16(c.status), c.headers, "")
+		if got := allowed(conn.expect(c.wantStatus, "")); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}
+
+func TestPageWithCredentialsCanReadTheNodesErrors(t *testing.T) {
+	got := newFixture(t).sendRaw("GET /room/abc HTTP/1.1\r\nHost: x\r\n"+fromPage+"\r\n").expect(401, "no token")
+	if allowed(got) != "https://page true" || got.Header.Get("Vary") != "Origin" {
+		t.Errorf("got %v", got.Header)
+	}
+}

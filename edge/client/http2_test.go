@@ -1,0 +1,216 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// webClient is net/http's client for one version of HTTP, over TLS.
+type webClient struct {
+	*fixture
+	transport *http.Transport
+	version   int
+}
+
+func newWebClient(t *testing.T, version int, options ...option) *webClient {
+	secure, roots := testnet.TLS()
+	transport := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: version == 2}
+	t.Cleanup(transport.CloseIdleConnections)
+	return &webClient{newFixture(t, append(options, withTLS(secure))...), transport, version}
+}
+
+func inBothVersions(t *testing.T, f func(t *testing.T, w *webClient), options ...option) {
+	for _, version := range []int{1, 2} {
+		t.Run(fmt.Sprint("HTTP", version), func(t *testing.T) { f(t, newWebClient(t, version, options...)) })
+	}
+}
+
+func (w *webClient) newRequest(method string, body io.Reader) *http.Request {
+	r, err := http.NewRequestWithContext(w.t.Context(), method, "https://"+w.http.String()+"/room/abc?token="+goodToken, body)
+	testenv.Check(w.t, err)
+	return r
+}
+
+// start sends r. The result waits for the response's head, which must have the status.
+func (w *webClient) start(r *http.Request) (expect func(status int) *http.Response) {
+	var response *http.Response
+	result := make(chan error, 1)
+	go func() {
+		var err error
+		response, err = w.transport.RoundTrip(r)
+		result <- err
+	}()
+	return func(status int) *http.Response {
+		w.t.Helper()
+		testenv.Check(w.t, testenv.Receive(w.t, result, "no response has arrived"))
+		if response.StatusCode != status || response.ProtoMajor != w.version {
+			w.t.Fatalf("got %s %s %q, want %d", response.Proto, response.Status, w.text(response), status)
+		}
+		return response
+	}
+}
+
+func (w *webClient) text(response *http.Response) string {
+	w.t.Helper()
+	body, err := io.ReadAll(response.Body)
+	testenv.Check(w.t, err)
+	return string(body)
+}
+
+func TestStreamsCountAgainstTheLimitsOfConnections(t *testing.T) {
+	for flag, c := range map[string]struct{ perIP, perApp, status int }{"--limit-conns-per-ip": {8, 0, 429}, "--limit-conns-per-app": {0, 8, 503}} {
+		w := newWebClient(t, 2, func(cfg *Config, _ *Deps, _ *fakeRouter) { cfg.ConnsPerIP, cfg.ConnsPerApp = c.perIP, c.perApp })
+		open := func() (*fakeSession, *http.Response) {
+			expect := w.start(w.newRequest("GET", nil))
+			s := w.awaitRequest()
+			s.begin(200, 0, "", "")
+			return s, expect(200)
+		}
+		first, response := open()
+		for range 7 {
+			open()
+		}
+		if got := w.text(w.start(w.newRequest("GET", nil))(c.status)); !strings.Contains(got, flag) || w.metric("client_sockets") != 1 {
+			t.Errorf("got %q on %v connections", got, w.metric("client_sockets"))
+		}
+		first.out.Kick(wire.CodeNormal, "")
+		w.text(response)
+		open()
+	}
+}
+
+func TestHTTP2StreamOutlastsTheTimeoutsUnlessItIsNotRead(t *testing.T) {
+	secure, _ := testnet.TLS()
+	synctest.Test(t, func(t *testing.T) {
+		w := &webClient{fixture: newMemoryFixture(t, withTLS(secure)), version: 2}
+		w.transport = &http.Transport{
+			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10},
+			DialContext: func(context.Context, string, string) (net.Conn, error) { return dialAddr(w.http) },
+		}
+		expect := w.start(w.newRequest("POST", strings.NewReader("hi")))
+		s := w.awaitRequest()
+		s.begin(200, 0, "", "a")
+		response := expect(200)
+		time.Sleep(time.Hour)
+		s.send("b")
+		_, err := io.ReadFull(response.Body, make([]byte, 2))
+		testenv.Check(t, err)
+		s.send(strings.Repeat("x", 30_000))
+		time.Sleep(Default().RequestTimeout)
+		s.awaitLeave(t)
+		time.Sleep(httpIdleTimeout + time.Minute)
+		if open := w.metric("client_sockets"); open != 0 {
+			t.Errorf("%v idle connections are open", open)
+		}
+	})
+}
+
+func TestInterimResponsesAndTrailersPass(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, w *webClient) {
+		for _, announced := range []string{"", "Trailer: Sum\r\nSum: header\r\n"} {
+			var interim string
+			r := w.newRequest("GET", nil)
+			expect := w.start(r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{
+				Got1xxResponse: func(status int, header textproto.MIMEHeader) error {
+					interim = fmt.Sprint(status, header)
+					return nil
+				},
+			})))
+			s := w.awaitRequest()
+			s.begin(103, wire.ResponseInterim, "Link: </a>\r\nSet-Cookie: a=1\r\n", "")
+			s.begin(200, wire.ResponseTrailers, announced, "<html>")
+			s.send("")
+			s.send("Sum: 1\r\nSet-Cookie: a=1\r\n")
+			got := expect(200)
+			if w.text(got) != "<html>" || fmt.Sprint(got.Trailer) != "map[Sum:[1]]" || interim != "103 map[Link:[</a>]]" {
+				t.Errorf("got %q, and the trailers %v", interim, got.Trailer)
+			}
+			if got.Header["Link"] != nil || got.Header["Content-Type"] != nil {
+				t.Errorf("the node has added to the headers %v", got.Header)
+			}
+		}
+	})
+}
+
+func TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection(t *testing.T) {
+	w := newFixture(t, withEcho)
+	post := "POST /room/abc HTTP/1.1\r\n" + bearer
+	chunked := post + "Transfer-Encoding: chunked\r\n"
+	for request, status := range map[string]int{
+		"\r\n" + post:           200,
+		"\r\n\r\n" + post:       200,
+		post + "A: b\r\n c\r\n": 200,
+		post + "Host: y\r\n":    400,
+		post + "A: \x01\r\n":    400,
+		post + "Content-Length: 1\r\nContent-Length: 2\r\n":                       400,
+		post + "Content-Length: +1\r\n":                                           400,
+		post + "Transfer-Encoding : chunked\r\n":                                  400,
+		post + "Transfer-Encoding: gzip, chunked\r\n":                             501,
+		post + "Expect: more\r\n":                                                 417,
+		post + "Upgrade: websocket\r\n":                                           400,
+		post + strings.Repeat("A: b\r\n", 99):                                     431,
+		post + "A: " + strings.Repeat("b", 20_000) + "\r\n":                       431,
+		chunked + "Content-Length: 3\r\n\r\n0\r\n":                                200,
+		chunked + "\r\n0\r\nA: " + strings.Repeat("b", 3000) + "\r\n":             200,
+		chunked + "\r\n0\r\nA: " + strings.Repeat("b", 20_000) + "\r\n":           431,
+		"GET /room/abc HTTP/1.1\r\nHost:\r\n":                                     400,
+		"GET /room/abc HTTP/1.1\r\nHost: a:b\r\n":                                 400,
+		"GET /room/abc#d HTTP/1.1\r\n" + bearer:                                   400,
+		"GET http://user@x/room/abc HTTP/1.1\r\n" + bearer:                        400,
+		"GET /room/abc HTTP/1.2\r\n" + bearer + upgradeHeaders:                    400,
+		"GET /room/abc HTTP/1.1\r\nHost: y\r\n" + bearer + upgradeHeaders:         400,
+		"GET /room/abc/" + strings.Repeat("x", 20_000) + " HTTP/1.1\r\n" + bearer: 414,
+	} {
+		for _, earlier := range []string{"", "/status", "/room/abc"} {
+			c := w.sendRaw("")
+			if earlier != "" {
+				_, _ = io.WriteString(c, "GET "+earlier+" HTTP/1.1\r\n"+bearer+"\r\n")
+				c.expect(200, "")
+			}
+			_, _ = io.WriteString(c, request+"\r\n")
+			if got := c.response("POST"); got.StatusCode != status {
+				t.Errorf("%.180q after %q: got %s, want %d", request, earlier, got.Status, status)
+			}
+			_ = c.Close()
+		}
+	}
+}
+
+func TestDrainLetsADownloadFinishInItsTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t)
+		download := func() (*fakeSession, io.Reader) {
+			c, s := w.call("GET", "")
+			s.begin(200, 0, "", "a")
+			return s, c.response("GET").Body
+		}
+		s, fits := download()
+		_, late := download()
+		start := time.Now()
+		testenv.Check(t, w.srv.Redirect(t.Context(), math.MaxInt, 0, true))
+		time.Sleep(Default().FinishWithin - time.Second)
+		s.send("b")
+		s.out.Kick(wire.CodeNormal, "")
+		if body, err := io.ReadAll(fits); string(body) != "ab" || err != nil {
+			t.Errorf("got %q and %v", body, err)
+		}
+		if _, err := io.ReadAll(late); err == nil || time.Since(start) != Default().FinishWithin {
+			t.Errorf("the late download ended with %v after %v", err, time.Since(start))
+		}
+	})
+}

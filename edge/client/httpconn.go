@@ -1,0 +1,166 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"io"
+	"net"
+	"net/netip"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+)
+
+// httpConn is a connection for net/http. It first replays the bytes that the handshake has read, and its Write blocks.
+type httpConn struct {
+	net.Conn
+	handshake *handshake           // stays in Server.handshakes, so that shutdown closes the connection
+	ctx       context.Context      // the listener's context, for a later upgrade
+	tlsState  *tls.ConnectionState // nil without TLS
+	drained   chan struct{}
+	closeOnce sync.Once
+
+	// Owned by the goroutine that reads.
+	buffered []byte
+	phase    readPhase
+
+	// Shared by the connection's requests.
+	tokens     tokenCache
+	pace       pace
+	placeInUse atomic.Bool // a request has the connection's own place in Config.ConnsPerIP
+	responding atomic.Bool // a request for a room has begun since the connection was last idle
+	readAhead  atomic.Bool // input has followed the current request, so net/http would not notice that the client leaves
+}
+
+// readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it sets two deadlines.
+type readPhase uint8
+
+const (
+	inRequest       readPhase = iota
+	becomingIdle              // the next deadline is the idle timeout
+	awaitingRequest           // the next deadline is that of the head
+)
+
+// passTo transfers ownership of the connection, including the bytes already read, to an HTTP server.
+func (hs *handshake) passTo(ctx context.Context, server *httpServer) {
+	s := hs.srv
+	c := &httpConn{Conn: hs.nc, ctx: ctx, handshake: hs, buffered: bytes.Clone(hs.rd.Buffered()), drained: make(chan struct{}, 1)}
+	if tc, ok := hs.nc.(*tls.Conn); ok {
+		c.tlsState = new(tc.ConnectionState())
+	}
+	s.halfOpen.Remove(hs)
+	hs.reportRTT(hs.pc.RTT())
+	hs.pc.SetLimits(s.pipeOptions(max(s.cfg.Stall, s.cfg.RequestTimeout))) // the window bounds a paused download
+	hs.handedOver = true
+	hs.http.Store(c)
+	if !server.listener.enqueue(c) {
+		_ = c.Close()
+	}
+}
+
+func (c *httpConn) becomeIdle(isHTTP2 bool) {
+	c.responding.Store(false)
+	if !isHTTP2 {
+		c.phase = becomingIdle
+		c.readAhead.Store(false)
+	}
+}
+
+// SetReadDeadline replaces the HTTP server's idle timeout for the connections of a proxy.
+func (c *httpConn) SetReadDeadline(t time.Time) error {
+	switch c.phase {
+	case becomingIdle:
+		c.phase = awaitingRequest
+		if hs := c.handshake; hs.srv.isProxy(hs.sourceAddr) {
+			t = time.Now().Add(proxyIdleTimeout)
+		}
+	case awaitingRequest:
+		c.phase = inRequest
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
+// Read skips the empty lines that old clients send between requests (RFC 9112 §2.2). net/http does so only after a POST.
+func (c *httpConn) Read(p []byte) (n int, err error) {
+	wasBuffered := len(c.buffered) > 0
+	if wasBuffered {
+		n = copy(p, c.buffered)
+		c.buffered = c.buffered[n:]
+	} else {
+		c.buffered = nil
+		n, err = c.Conn.Read(p)
+	}
+	switch {
+	case c.phase == awaitingRequest:
+		return copy(p, bytes.TrimLeft(p[:n], "\r\n")), err
+	case len(p) == 1 && n == 1: // net/http watches for the connection's end during a request, and has found input instead
+		c.readAhead.Store(true)
+		if !wasBuffered && err == nil { // the byte may begin an empty line, so it waits for the next call
+			c.buffered = bytes.Clone(p)
+			return 0, nil
+		}
+	}
+	return n, err
+}
+
+// Write returns when the kernel has taken p. It fails after Config.RequestTimeout without progress.
+func (c *httpConn) Write(p []byte) (n int, err error) {
+	pc := c.handshake.pc
+	if c.tlsState != nil {
+		n, err = pc.WriteLayered(c.Conn, p)
+	} else {
+		n, err = pc.Write(p)
+	}
+	if err != nil || pc.Pending() == 0 {
+		return n, err
+	}
+	pc.OnDrained(func() { chans.Wake(c.drained) })
+	defer pc.OnDrained(nil)
+	for pc.Pending() > 0 && pc.Err() == nil {
+		<-c.drained
+	}
+	return n, pc.Err()
+}
+
+// RemoteAddr returns the address from the PROXY header, or else the peer's address.
+func (c *httpConn) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.handshake.sourceAddr, 0))
+}
+
+// CloseWrite ends the output. The connection closes Config.Linger after the client has received all of it.
+func (c *httpConn) CloseWrite() error {
+	pipe.NewWriter(c.Conn).CloseAfterFlush(c.handshake.srv.cfg.Linger)
+	return nil
+}
+
+// Close waits for the client to close its end, because unread input would reset the connection and discard the last response.
+func (c *httpConn) Close() error {
+	c.closeOnce.Do(func() {
+		hs := c.handshake
+		c.responding.Store(false)
+		_ = c.CloseWrite()
+		_ = hs.pc.SetReadDeadline(time.Time{})
+		_, _ = io.Copy(io.Discard, hs.pc.Conn)
+		_ = hs.pc.Close()
+		hs.unregister()
+		hs.srv.connClosed(hs.addr)
+	})
+	return nil
+}
+
+// reset ends the connection in a way that the client sees as an error.
+func (c *httpConn) reset() {
+	if tc, ok := c.handshake.pc.Conn.(*net.TCPConn); ok {
+		_ = tc.SetLinger(0)
+	}
+	_ = c.handshake.pc.Close()
+}
+
+// owesResponse reports whether closing the connection now could cut a response short.
+func (c *httpConn) owesResponse() bool {
+	return c.responding.Load() || c.handshake.pc.Undelivered() > 0
+}

@@ -1,0 +1,105 @@
+package client
+
+import (
+	"cmp"
+	"encoding/binary"
+	"sync"
+	"sync/atomic"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxInbox is far above what a backend that respects wire.ResponseWindow can queue, even with messages of one byte.
+const maxInbox = 8 * wire.ResponseWindow
+
+var refusalBadResponse = &Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}
+
+// inbox is the Responder of one attempt. It takes the backend's messages from the reader of a tunnel or a link, which must never
+// wait for a client, to the request's handler.
+type inbox struct {
+	conn       *pipe.Conn // pays for large buffers
+	changed    chan struct{}
+	acked      atomic.Uint64 // the last message of the request's body that the backend has read
+	ackArrived chan struct{}
+
+	mu    sync.Mutex
+	queue messageQueue
+	ended *Refusal
+}
+
+// messageQueue is a pooled buffer in which each message follows its length.
+type messageQueue []byte
+
+func (q messageQueue) all(yield func(message []byte) bool) {
+	for len(q) > 0 {
+		end := 4 + binary.BigEndian.Uint32(q)
+		if !yield(q[4:end]) {
+			return
+		}
+		q = q[end:]
+	}
+}
+
+func (q messageQueue) chargedSize() int {
+	if cap(q) <= sessionBufferSize {
+		return 0
+	}
+	return cap(q)
+}
+
+func newInbox(conn *pipe.Conn) *inbox {
+	return &inbox{conn: conn, changed: make(chan struct{}, 1), ackArrived: make(chan struct{}, 1)}
+}
+
+func (in *inbox) Deliver(message []byte) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.ended == nil && len(in.queue) > maxInbox {
+		in.ended = refusalBadResponse
+	}
+	if in.ended != nil {
+		return
+	}
+	before := in.queue.chargedSize()
+	in.queue = binary.BigEndian.AppendUint32(pipe.Grow(in.queue, 4+len(message)), uint32(len(message)))
+	in.queue = append(in.queue, message...)
+	in.conn.Charge(in.queue.chargedSize() - before)
+}
+
+func (in *inbox) Flush() { chans.Wake(in.changed) }
+
+func (in *inbox) Acked(seq uint64) {
+	if seq > in.acked.Load() {
+		in.acked.Store(seq)
+		chans.Wake(in.ackArrived)
+	}
+}
+
+func (in *inbox) End(why *Refusal) {
+	in.mu.Lock()
+	in.ended = cmp.Or(in.ended, why)
+	in.mu.Unlock()
+	in.Flush()
+}
+
+// take returns the queued messages, which the caller must recycle. If ended is not nil, they are the last ones.
+func (in *inbox) take() (queue messageQueue, ended *Refusal) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	queue, in.queue = in.queue, nil
+	return queue, in.ended
+}
+
+func (in *inbox) recycle(queue messageQueue) {
+	in.conn.Charge(-queue.chargedSize())
+	pipe.ReturnBuffer(queue)
+}
+
+// close drops the queued messages and all later ones.
+func (in *inbox) close() {
+	in.End(refusalGone)
+	queue, _ := in.take()
+	in.recycle(queue)
+}

@@ -1,0 +1,215 @@
+package client
+
+import (
+	"bytes"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// messageCost is what a message adds to response.unacked besides its bytes, so that tiny ones are acknowledged too.
+const messageCost = 64
+
+// responsePart says what the backend's next message is.
+type responsePart uint8
+
+const (
+	partHead responsePart = iota
+	partBody
+	partTrailers
+	partNone // the response is complete
+)
+
+// response writes the messages of one attempt to the client.
+type response struct {
+	request *request
+	channel Attempt
+	in      *inbox
+
+	next            responsePart
+	mayHaveTrailers bool
+	left            int64 // bytes of the body, or gateway.UnknownLength
+	messages        uint64
+	unacked         int
+}
+
+// relay returns when the response is complete, or else with the end of the attempt. That is nil if the request has ended first.
+func (s *response) relay() (complete bool, why *Refusal) {
+	r := s.request
+	for {
+		var evicted <-chan struct{}
+		if !r.streams {
+			evicted = r.body.kept.evicted
+		}
+		select {
+		case <-r.ctx.Done():
+			return false, nil
+		case <-evicted:
+			r.body.free()
+			continue
+		case <-s.in.changed:
+		}
+		queue, ended := s.in.take()
+		ok := s.write(queue)
+		s.in.recycle(queue)
+		if ok && (s.next == partNone || s.next != partHead && ended != nil && ended.Code == wire.CodeNormal && s.left <= 0) {
+			return true, nil
+		}
+		if !s.flush() || !ok {
+			return false, refusalBadResponse
+		}
+		if ended != nil {
+			return false, ended
+		}
+		if s.unacked >= wire.ResponseWindow/4 {
+			s.unacked = 0
+			s.channel.Received(s.messages)
+		}
+	}
+}
+
+// write returns false if a message is invalid, or the client does not take it.
+func (s *response) write(queue messageQueue) (ok bool) {
+	ok = true
+	for message := range queue.all {
+		s.messages++
+		s.unacked += len(message) + messageCost
+		s.setDeadline(time.Now().Add(s.request.srv.cfg.RequestTimeout))
+		switch {
+		case s.next == partHead:
+			ok = s.writeHead(message)
+		case s.next == partBody && s.mayHaveTrailers && len(message) == 0:
+			s.next = partTrailers
+		case s.next == partBody:
+			ok = s.writeBody(message)
+		case s.next == partTrailers:
+			ok = s.writeTrailers(message)
+		}
+		if !ok {
+			break
+		}
+	}
+	return ok
+}
+
+// setDeadline limits a write to an HTTP/2 stream whose client does not read. The connection has its own limit.
+func (s *response) setDeadline(t time.Time) {
+	if r := s.request; r.http.ProtoMajor == 2 {
+		_ = http.NewResponseController(r.w).SetWriteDeadline(t)
+	}
+}
+
+// flush sends an unfinished response so far.
+func (s *response) flush() (ok bool) {
+	defer s.setDeadline(time.Time{})
+	r := s.request
+	if s.next == partHead {
+		return true
+	}
+	r.srv.requests.addLong(r)
+	return http.NewResponseController(r.w).Flush() == nil
+}
+
+func (s *response) writeHead(message []byte) (ok bool) {
+	r, header := s.request, s.request.w.Header()
+	var head wire.ResponseHead
+	body, err := head.Cut(message)
+	switch {
+	case err != nil, head.Status == http.StatusSwitchingProtocols:
+		return false
+	case head.Flags&wire.ResponseInterim != 0:
+		s.writeInterim(&head)
+		return true
+	case r.isPreflight && !gateway.AnswersPreflight(&head):
+		s.next = partNone
+		r.allowPreflight(false)
+		return true
+	}
+	r.answered.Store(true)
+	r.count(int(head.Status))
+	if !r.streams {
+		r.body.free()
+	}
+	header["Content-Type"] = nil // keeps net/http from guessing one
+	r.SetResponseHeaders(header, &head)
+	r.decideOnConnection(false)
+	s.setFraming(header, &head, len(body))
+	r.w.WriteHeader(int(head.Status))
+	if r.http.Method == http.MethodHead || head.Status == http.StatusNoContent || head.Status == http.StatusNotModified {
+		s.next = partNone
+		return true
+	}
+	s.next = partBody
+	return s.writeBody(body)
+}
+
+func (s *response) writeInterim(head *wire.ResponseHead) {
+	if r := s.request; r.http.ProtoAtLeast(1, 1) {
+		r.CopyFields(r.w.Header(), head.Headers)
+		r.w.WriteHeader(int(head.Status))
+		clear(r.w.Header())
+	}
+}
+
+// setFraming sets the headers that tell where the body ends. first is the size of its part in the head's message.
+func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first int) {
+	r := s.request
+	isWhole := head.Flags&wire.ResponseWhole != 0
+	s.mayHaveTrailers = head.Flags&wire.ResponseTrailers != 0 && !isWhole
+	if s.mayHaveTrailers {
+		for name, value := range head.Headers.All() {
+			if bytes.EqualFold(name, []byte("Trailer")) {
+				header.Add("Trailer", string(value))
+			}
+		}
+	}
+	switch {
+	case isWhole && (first > 0 || r.http.Method != http.MethodHead):
+		s.left = int64(first)
+	case header["Trailer"] != nil: // in HTTP/1.1, only a chunked body can have them
+		s.left = gateway.UnknownLength
+	default:
+		s.left = gateway.LengthOf(head.Headers)
+	}
+	switch {
+	case head.Status == http.StatusNoContent:
+	case s.left != gateway.UnknownLength:
+		header.Set("Content-Length", strconv.FormatInt(s.left, 10))
+	case !isWhole:
+		header.Set("X-Accel-Buffering", "no") // nginx would hold a stream back
+		r.endless.Store(wire.IsEndless(header.Get("Content-Type")))
+	}
+}
+
+// writeBody writes nothing if part exceeds the announced length, so that the client cannot take a truncated body for a complete one.
+func (s *response) writeBody(part []byte) (ok bool) {
+	if s.left != gateway.UnknownLength {
+		if int64(len(part)) > s.left {
+			return false
+		}
+		s.left -= int64(len(part))
+	}
+	if s.left == 0 {
+		s.next = partNone
+	}
+	_, err := s.request.w.Write(part)
+	return err == nil
+}
+
+func (s *response) writeTrailers(lines wire.Headers) (ok bool) {
+	if !lines.Valid() || len(lines) > wire.MaxHead || s.left > 0 {
+		return false
+	}
+	r, trailers := s.request, http.Header{}
+	r.CopyFields(trailers, lines)
+	ok = http.NewResponseController(r.w).Flush() == nil // or net/http would give a short body a length, and no trailers
+	clear(r.w.Header())
+	for name, values := range trailers {
+		r.w.Header()[http.TrailerPrefix+name] = values
+	}
+	s.next = partNone
+	return ok
+}

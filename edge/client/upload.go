@@ -1,0 +1,156 @@
+package client
+
+import (
+	"context"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/edge/gateway"
+	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// upload sends a streamed body in one attempt, within wire.RequestWindow. It has its own goroutine, so that a client which reads
+// the response only after its last byte still gets there.
+type upload struct {
+	request *request
+	body    *body
+	channel Attempt
+	in      *inbox
+	ctx     context.Context
+
+	sent    uint64            // number of the last message
+	unacked []int             // costs of the last messages
+	used    int               // their sum
+	memory  *pipe.Reservation // nil until the backend has made the upload wait
+}
+
+// startUpload returns when the backend has the first message, so that no client is asked for a body which its backend cannot take.
+// stop waits for the upload's goroutine.
+func startUpload(r *request, channel Attempt, in *inbox) (stop func()) {
+	ctx, cancel := context.WithCancel(r.ctx)
+	u := &upload{request: r, body: &r.body, channel: channel, in: in, ctx: ctx}
+	if !u.send(wire.BodyPart, nil) {
+		return cancel
+	}
+	r.body.invite()
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer u.finish()
+		u.run()
+	}()
+	return func() {
+		cancel()
+		<-ended
+	}
+}
+
+func (u *upload) run() {
+	r, b := u.request, u.body
+	if !u.sendParts(b.kept.bytes) {
+		return
+	}
+	for !b.done.Load() {
+		if wait := b.pace.charge(r.srv, 0, 0); wait > 0 && !sleep.For(u.ctx, wait) {
+			return
+		}
+		part, err := b.next(u.ctx)
+		if err == errReadCanceled {
+			return
+		} else if err != nil {
+			r.stop(b.problemOf(err))
+			b.kept.drop()
+			return
+		}
+		u.keep(part)
+		r.timeout.Reset(r.srv.cfg.RequestTimeout)
+		if !u.sendParts(part) {
+			return
+		}
+	}
+	if trailers := r.AppendTrailers(nil); len(trailers) > http1.MaxHead {
+		r.stop(problemLargeTrailers)
+	} else if !trailers.Valid() {
+		r.stop(gateway.BadRequest("A trailer is malformed."))
+	} else {
+		u.send(wire.BodyEnd, trailers)
+		u.channel.Flush()
+	}
+}
+
+// keep copies a body for as long as it may be repeated. Even a large one is, if the backend has handed it back unread.
+func (u *upload) keep(part []byte) {
+	r, b := u.request, u.body
+	isLarge := max(b.size, r.http.ContentLength) > int64(r.maxMessage)
+	if isLarge && u.in.acked.Load() > 1 || r.answered.Load() {
+		b.kept.drop()
+	} else {
+		b.kept.add(part)
+	}
+}
+
+func (u *upload) sendParts(content []byte) bool {
+	defer u.channel.Flush()
+	for part := range slices.Chunk(content, wire.MaxFragment-1) {
+		if !u.awaitWindow() || !u.send(wire.BodyPart, part) {
+			return false
+		}
+	}
+	return true
+}
+
+func (u *upload) send(kind byte, content []byte) bool {
+	message := append(append(pipe.TakeBuffer(1+len(content)), kind), content...)
+	defer pipe.ReturnBuffer(message)
+	cost := len(message) + wire.RequestMessageCost
+	u.sent++
+	u.unacked = append(u.unacked, cost)
+	u.used += cost
+	return u.channel.Send(u.ctx, message)
+}
+
+// awaitWindow returns false if the attempt has ended.
+func (u *upload) awaitWindow() bool {
+	for {
+		for len(u.unacked) > 0 && u.sent-uint64(len(u.unacked)) < u.in.acked.Load() {
+			u.used -= u.unacked[0]
+			u.unacked = u.unacked[1:]
+		}
+		if u.used < wire.RequestWindow {
+			return true
+		}
+		u.reserveBuffers()
+		u.channel.Flush()
+		if !chans.Wait(u.ctx, u.in.ackArrived) {
+			return false
+		}
+		u.request.timeout.Reset(u.request.srv.cfg.RequestTimeout)
+	}
+}
+
+// reserveBuffers counts what piles up on the node while a client is faster than its server.
+func (u *upload) reserveBuffers() {
+	r, size := u.request, maxBodyRead
+	if u.memory != nil {
+		return
+	}
+	if r.http.ProtoMajor == 2 {
+		size += streamWindow
+	}
+	u.memory = r.srv.deps.Memory.Reserve(r.holder, 0, func() { r.stop(problemNoMemory) })
+	if !u.memory.GrowTo(size) {
+		r.stop(problemNoMemory)
+	}
+}
+
+// finish recovers a panic, so it must be deferred directly.
+func (u *upload) finish() {
+	u.memory.Release()
+	if p := recover(); p != nil {
+		u.request.srv.LogPanic(p)
+		u.request.stop(gateway.ProblemOf(wire.CodeInternal, "", true))
+	}
+}

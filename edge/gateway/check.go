@@ -1,0 +1,93 @@
+package gateway
+
+import (
+	"encoding/base64"
+	"net/http"
+	"strings"
+
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/trunkline-edge/trunkline/edge/http1"
+)
+
+// This file rejects the requests that net/http accepts, but the node does not pass on.
+
+// maxHost is the length of the longest host name, with a final dot and a port.
+const maxHost = 253 + len(".:65535")
+
+// These are the responses to a head above the limits.
+var (
+	LongURL   = &Problem{Status: http.StatusRequestURITooLong, Code: "bad_request", Message: "The URL exceeds the limit of 16 KiB."}
+	LargeHead = &Problem{Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The headers exceed the limit of 16 KiB or 100 lines."}
+)
+
+// CheckSize rejects a head that would exceed the limits of package http1, in whichever version it has arrived.
+func CheckSize(r *http.Request) *Problem {
+	size := len(r.Method) + len(r.RequestURI) + len("  HTTP/1.1\r\n")
+	if size > http1.MaxHead {
+		return LongURL
+	}
+	size += len("Host: \r\n\r\n") + len(r.Host)
+	lines := 1
+	for name, values := range r.Header {
+		for _, value := range values {
+			lines++
+			size += len(name) + len(value) + len(": \r\n")
+		}
+	}
+	for name := range r.Trailer {
+		size += len(name) + len(", ")
+	}
+	if size > http1.MaxHead || lines > http1.MaxHeaders {
+		return LargeHead
+	}
+	return nil
+}
+
+// checkTarget rejects a host or a target that two servers could read differently.
+func checkTarget(r *http.Request, path string) *Problem {
+	switch {
+	case r.Host == "" && r.ProtoAtLeast(1, 1), r.URL.User != nil, !isHost(r.Host):
+		return BadRequest("The request needs one valid Host header.")
+	case !strings.HasPrefix(path, "/"), strings.ContainsAny(r.RequestURI, "# "):
+		return BadRequest("The target must be a path with an optional query.")
+	}
+	return nil
+}
+
+func isHost(host string) bool {
+	_, port, _ := strings.Cut(host[strings.LastIndexByte(host, ']')+1:], ":")
+	bracketsFit := strings.HasPrefix(host, "[") || !strings.Contains(host, "]")
+	return len(host) <= maxHost && !strings.ContainsFunc(host, isNotOfHost) && bracketsFit && strings.Trim(port, "0123456789") == ""
+}
+
+func isNotOfHost(c rune) bool {
+	isLetter := 'a' <= c|0x20 && c|0x20 <= 'z'
+	return !isLetter && (c < '0' || c > ':') && c != '.' && c != '-' && c != '_' && c != '[' && c != ']'
+}
+
+// IsUpgrade reports whether a request asks for a WebSocket.
+func IsUpgrade(r *http.Request) bool {
+	return httpguts.HeaderValuesContainsToken(r.Header["Upgrade"], "websocket")
+}
+
+// CheckUpgrade rejects a request that is no opening handshake of RFC 6455.
+func CheckUpgrade(r *http.Request) *Problem {
+	key, err := base64.StdEncoding.DecodeString(list(r.Header, "Sec-Websocket-Key"))
+	switch {
+	case r.Method != http.MethodGet || !r.ProtoAtLeast(1, 1) || !isInConnection(r.Header, "upgrade"):
+		return BadRequest("An upgrade must be a GET of HTTP/1.1 with Connection: Upgrade.")
+	case list(r.Header, "Sec-Websocket-Version") != "13":
+		return &Problem{http.StatusUpgradeRequired, "bad_request", "Sec-WebSocket-Version must be 13.", http.Header{"Sec-WebSocket-Version": {"13"}}}
+	case err != nil || len(key) != 16:
+		return BadRequest("Sec-WebSocket-Key must be 16 bytes in base64.")
+	}
+	return nil
+}
+
+// list returns the values of a header as one comma-separated list.
+func list(header http.Header, name string) string { return strings.Join(header.Values(name), ", ") }
+
+func isInConnection(header http.Header, name string) bool {
+	return httpguts.HeaderValuesContainsToken(header["Connection"], name)
+}

@@ -1,0 +1,62 @@
+package gateway
+
+import (
+	"net/http"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file has the node's part in CORS. Where cookies pass, only the app's server may allow credentials, because its answer to a
+// preflight is what protects them against other sites.
+
+const (
+	allowOrigin   = "Access-Control-Allow-Origin"
+	allowMethods  = "Access-Control-Allow-Methods"
+	allowHeaders  = "Access-Control-Allow-Headers"
+	exposeHeaders = "Access-Control-Expose-Headers"
+)
+
+var wildcard = []string{"*"}
+
+// allow admits the pages of origin with their credentials, or all pages without credentials if origin is empty.
+func allow(header http.Header, origin string) {
+	if origin == "" {
+		header[allowOrigin] = wildcard
+		return
+	}
+	header.Set(allowOrigin, origin)
+	header.Set("Access-Control-Allow-Credentials", "true")
+	header.Add("Vary", "Origin")
+}
+
+// IsPreflight reports whether a browser asks for the permission to send a request.
+func IsPreflight(r *http.Request) bool {
+	return r.Method == http.MethodOptions && r.Header["Origin"] != nil && r.Header["Access-Control-Request-Method"] != nil
+}
+
+// AnswersPreflight reports whether a server's response is meant for a preflight. Many servers allow "*" in every response, and
+// know no preflights.
+func AnswersPreflight(head *wire.ResponseHead) bool {
+	origin := head.Headers.Get(allowOrigin)
+	isSpecific := string(origin) != "*" || head.Headers.Get(allowMethods) != nil || head.Headers.Get(allowHeaders) != nil
+	return head.Status < http.StatusMultipleChoices && origin != nil && isSpecific
+}
+
+// HasCookies reports whether a cookie can identify the caller to the backend, by itself or through a proxy's login.
+func (s Site) HasCookies(from Peer) bool { return s.Route != nil || from.ViaProxy }
+
+// AllowPreflight sets the headers of the node's own answer to the preflight r. Even with credentials, the page can read the
+// response only if that allows them too.
+func AllowPreflight(header http.Header, r *http.Request, credentials bool) {
+	header.Set("Access-Control-Max-Age", "600")
+	header.Set("Vary", "Access-Control-Request-Method, Access-Control-Request-Headers")
+	header.Set(allowMethods, r.Header.Get("Access-Control-Request-Method"))
+	if asked := list(r.Header, "Access-Control-Request-Headers"); asked != "" {
+		header.Set(allowHeaders, asked)
+	}
+	var origin string
+	if credentials {
+		origin = r.Header.Get("Origin")
+	}
+	allow(header, origin)
+}

@@ -1,0 +1,135 @@
+package gateway
+
+import (
+	"bytes"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file decides which headers of a response the client sees.
+
+// UnknownLength is the length of a response body that is still being produced.
+const UnknownLength = -1
+
+// changesOrigin reports whether a response header has an effect on the responses of other paths.
+func changesOrigin(folded []byte) bool {
+	switch string(folded) {
+	case "set-cookie", "set-cookie2", "set-login", "service-worker-allowed", "clear-site-data", "strict-transport-security", "alt-svc",
+		"nel", "report-to", "reporting-endpoints", "public-key-pins", "public-key-pins-report-only", "expect-ct", "accept-ch",
+		"critical-ch", "origin-agent-cluster", "use-as-dictionary", "secure-session-registration", "x-content-type-options":
+		return true
+	}
+	return false
+}
+
+// CopyFields adds the headers or trailers that the client may see to dst, except those of the framing. The lines must be valid.
+func (s Site) CopyFields(dst http.Header, lines wire.Headers) { s.filter(lines, dst.Add) }
+
+// AppendFields is like CopyFields, but keeps the spelling of the names, on which some WebSocket libraries depend.
+func (s Site) AppendFields(dst, lines wire.Headers) wire.Headers {
+	s.filter(lines, func(name, value string) { dst = wire.AppendHeader(dst, name, value) })
+	return dst
+}
+
+func (s Site) filter(lines wire.Headers, pass func(name, value string)) {
+	var buffer nameBuffer
+	connection := lines.Get("Connection")
+	for line := range strings.Lines(string(lines)) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
+		folded := buffer.fold(name)
+		if isOfConnection(folded) || s.Route == nil && changesOrigin(folded) || http1.HasToken(connection, name) {
+			continue
+		}
+		switch string(folded) {
+		case "x-accel-redirect", "x-sendfile": // a proxy in front of the node would serve its own files
+			continue
+		case "set-cookie":
+			if isConsoleCookie(value) {
+				continue
+			}
+			value = s.Route.ConfineCookie(value)
+		}
+		pass(name, value)
+	}
+}
+
+// SetResponseHeaders is like CopyFields for a final response, and adds the node's own headers.
+func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
+	c.CopyFields(dst, head.Headers)
+	if head.Status == http.StatusUpgradeRequired && c.request.ProtoMajor == 1 {
+		if protocols := head.Headers.Get("Upgrade"); protocols != nil {
+			dst.Set("Upgrade", string(protocols))
+			dst.Set("Connection", "Upgrade")
+		}
+	}
+	if location := dst["Location"]; location != nil && c.TokenInURL {
+		location[0] = c.withToken(location[0], head.Status)
+	}
+	if c.ServerLogin() {
+		return
+	}
+	if dst[allowOrigin] == nil {
+		dst[allowOrigin] = wildcard
+	}
+	if dst[exposeHeaders] == nil {
+		dst[exposeHeaders] = wildcard
+	}
+	if c.Route == nil {
+		dst.Add("Content-Security-Policy", "sandbox")
+		dst.Add("X-Content-Type-Options", "nosniff")
+		dst.Add("Vary", "Authorization")
+	}
+}
+
+// withToken gives a redirect the token that the node has taken from the request's URL, if it leads to the same site.
+func (c *Call) withToken(location string, status uint16) string {
+	target, _, _ := strings.Cut(location, "#")
+	_, query, hasQuery := strings.Cut(target, "?")
+	if status/100 != 3 || target == "" || strings.Contains("&"+query, "&token=") || !c.staysOnSite(target) {
+		return location
+	}
+	separator := "?"
+	if hasQuery {
+		separator = "&"
+	}
+	return target + separator + "token=" + c.Token + location[len(target):]
+}
+
+// staysOnSite reports whether every client resolves a reference to a URL at which the node checks the token and removes it.
+func (c *Call) staysOnSite(reference string) bool {
+	reference, _, _ = strings.Cut(strings.TrimLeft(reference, " "), "?")
+	u, err := url.Parse(reference)
+	if err != nil || strings.Contains(reference, `\`) { // a browser reads a backslash as a slash
+		return false
+	}
+	if u.Scheme != "" || strings.HasPrefix(reference, "//") {
+		host, _ := c.host(c.From.Local)
+		isOwnHost := u.Host != "" && (strings.EqualFold(u.Host, host) || strings.EqualFold(u.Host, c.request.Host))
+		isAsSecure := u.Scheme == "" || u.Scheme == "https" || u.Scheme == "http" && !c.From.Secure
+		if !isOwnHost || !isAsSecure {
+			return false
+		}
+	}
+	path := c.request.URL.ResolveReference(u).EscapedPath()
+	return c.Route != nil || isPlainPath(path, false) && strings.HasPrefix(c.sites.withoutPrefix(path), roomPath)
+}
+
+// LengthOf returns the length that a backend has announced, or UnknownLength if it has announced none, an invalid one or several.
+func LengthOf(lines wire.Headers) int64 {
+	length := int64(UnknownLength)
+	for name, value := range lines.All() {
+		if bytes.EqualFold(name, []byte("Content-Length")) {
+			n, err := strconv.ParseUint(string(value), 10, 63)
+			if err != nil || length != UnknownLength {
+				return UnknownLength
+			}
+			length = int64(n)
+		}
+	}
+	return length
+}

@@ -1,0 +1,88 @@
+package edge
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func uploadRequest(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+	q := httpRequest(secret, id, user, out)
+	q.Request[0] |= byte(wire.RequestStreamed)
+	return q
+}
+
+// withCurrentOwner puts the room on the last node, because the first one states no feature level.
+func withCurrentOwner(t *testing.T, f func(t *testing.T, m *moveFixture)) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		moved := m.start(0)
+		m.release(0, 0)
+		if err := <-moved; err != nil {
+			t.Fatal(err)
+		}
+		awaitTimers()
+		slices.Reverse(m.nodes[:])
+		slices.Reverse(m.backends[:])
+		slices.Reverse(m.ids[:])
+		f(t, m)
+	})
+}
+
+func TestOlderNodeIsSentNoStreamedRequest(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		m.backends[0].features |= wire.FeatureProxy
+		_, why := m.clients.enter(m.clients.ctx, uploadRequest(secret, 7, "ann", &fakeOut{}))
+		if isRefused := why != nil && why.Code == wire.CodeNoProxy; isRefused != (m.clients != m.nodes[0]) {
+			t.Errorf("the refusal is %v", why)
+		}
+	})
+}
+
+func withProxies(t *testing.T, f func(t *testing.T, m *moveFixture)) {
+	withCurrentOwner(t, func(t *testing.T, m *moveFixture) {
+		for _, b := range m.backends {
+			b.features |= wire.FeatureProxy
+		}
+		f(t, m)
+	})
+}
+
+func TestOnlyAProxyGetsAStreamedRequest(t *testing.T) {
+	withCurrentOwner(t, func(t *testing.T, m *moveFixture) {
+		p := &player{fakeOut: &fakeOut{}}
+		m.clients.enter(m.clients.ctx, uploadRequest(secret, 7, "ann", p.fakeOut))
+		synctest.Wait()
+		expectEnd(t, p, "registered; ", wire.CodeNoProxy)
+		m.expect(0, "")
+	})
+}
+
+func TestUploadIsAcknowledgedAndEndsWithItsBackend(t *testing.T) {
+	withProxies(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(uploadRequest, "ann")
+		ann.send("a")
+		ann.send("b")
+		m.fromOldBackend(func(s tunnel.Sink) { s.Acked(1, 1) })
+		m.nodes[0].breakTunnel(m.backends[0])
+		expectEnd(t, ann, "ack 1; ", wire.CodeUndelivered)
+	})
+}
+
+func TestUploadThatHasBegunContinuesWhileItsRoomMoves(t *testing.T) {
+	withProxies(t, func(t *testing.T, m *moveFixture) {
+		begun, opened := m.join(uploadRequest, "ann"), m.join(uploadRequest, "bob")
+		begun.send("a")
+		result := m.start(0)
+		begun.send("b")
+		opened.send("a")
+		m.expect(0, `open 7 ann; open 7 bob; data 7 ann 1 "a"; store 7; data 7 ann 2 "b"`)
+		m.release(0, 0)
+		if err := <-result; err != nil {
+			t.Fatal(err)
+		}
+	})
+}
