@@ -52,6 +52,10 @@ type Settings struct {
 	RoomsEndWithBackend bool `json:"roomsEndWithBackend,omitempty"`
 	// WithoutQuorum is what the app's rooms do on a node whose lease has expired. Responses omit the default.
 	WithoutQuorum string `json:"withoutQuorum,omitempty"`
+	// MaxBody is the size limit of a request body for a server behind an agent, in bytes.
+	MaxBody int `json:"maxBody,omitempty"`
+	// Compression lets the WebSocket clients of SDK backends use permessage-deflate.
+	Compression bool `json:"compression,omitempty"`
 }
 
 // The values of Settings.WithoutQuorum.
@@ -73,6 +77,8 @@ type SettingsChange struct {
 	RoomsEndWithBackend *bool `json:"roomsEndWithBackend,omitempty"`
 
 	WithoutQuorum *string `json:"withoutQuorum,omitempty"`
+	MaxBody       *int    `json:"maxBody,omitempty"`
+	Compression   *bool   `json:"compression,omitempty"`
 }
 
 // Apply returns s with the change applied.
@@ -84,6 +90,8 @@ func (c SettingsChange) Apply(s Settings) Settings {
 	s.FollowPlayers = *cmp.Or(c.FollowPlayers, &s.FollowPlayers)
 	s.RoomsEndWithBackend = *cmp.Or(c.RoomsEndWithBackend, &s.RoomsEndWithBackend)
 	s.WithoutQuorum = *cmp.Or(c.WithoutQuorum, &s.WithoutQuorum)
+	s.MaxBody = *cmp.Or(c.MaxBody, &s.MaxBody)
+	s.Compression = *cmp.Or(c.Compression, &s.Compression)
 	if c.PinnedLogin != nil {
 		s.PinnedLogin = c.PinnedLogin
 	}

@@ -48,6 +48,7 @@ const (
 	KindSetFollowingApp   Kind = 50
 	KindSetAppOptions     Kind = 51
 	KindFillKey           Kind = 52
+	KindSetAppHTTP        Kind = 53
 
 	KindSetProfile    Kind = 13
 	KindFinishProfile Kind = 14

@@ -120,6 +120,8 @@ func (s *SetFollowingApp) apply(c *tableState, index uint64) Result {
 // Command returns the command that stores all of s.Settings.
 func (s *SetApp) Command() Command {
 	switch {
+	case s.Settings.MaxBody != 0 || s.Settings.Compression:
+		return &SetAppHTTP{SetAppOptions{*s}}
 	case s.Settings.RoomsEndWithBackend || s.Settings.ServeWithoutQuorum:
 		return &SetAppOptions{*s}
 	case s.Settings.FollowPlayers:
@@ -145,6 +147,28 @@ func (s *SetAppOptions) layout(c *codec) {
 
 func (s *SetAppOptions) apply(c *tableState, index uint64) Result {
 	if c.level < OptionsLevel {
+		return Result{Outcome: Refused}
+	}
+	return s.SetApp.apply(c, index)
+}
+
+// HTTPSettingsLevel is the feature level from which the table stores AppSettings.MaxBody and Compression.
+const HTTPSettingsLevel = 4
+
+// SetAppHTTP is a SetAppOptions that also stores AppSettings.MaxBody and Compression.
+type SetAppHTTP struct{ SetAppOptions }
+
+func (*SetAppHTTP) Kind() Kind { return KindSetAppHTTP }
+
+func (*SetAppHTTP) NeedsLevel() uint16 { return HTTPSettingsLevel }
+
+func (s *SetAppHTTP) layout(c *codec) {
+	s.SetAppOptions.layout(c)
+	c.u64(&s.Settings.MaxBody).bool(&s.Settings.Compression)
+}
+
+func (s *SetAppHTTP) apply(c *tableState, index uint64) Result {
+	if c.level < HTTPSettingsLevel {
 		return Result{Outcome: Refused}
 	}
 	return s.SetApp.apply(c, index)

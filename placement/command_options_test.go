@@ -20,9 +20,15 @@ func TestAppOptionsNeedTheirLevelAndSurviveASnapshot(t *testing.T) {
 		{ServeWithoutQuorum: true},
 		{ServeWithoutQuorum: true, RoomsEndWithBackend: true, FollowPlayers: true},
 		{FollowPlayers: true},
+		{MaxBody: 5 << 30},
+		{Compression: true, ServeWithoutQuorum: true, RoomsEndWithBackend: true, FollowPlayers: true},
 		{},
 	} {
 		set.Settings = want
+		if want.MaxBody != 0 {
+			w.wantOutcome(Refused, set.Command())
+			w.mustApply(&RaiseLevel{Level: HTTPSettingsLevel})
+		}
 		w.mustApply(set.Command())
 		restored := New()
 		if err := restored.Restore(bytes.NewReader(snapshotOf(t, w.table))); err != nil {

@@ -61,6 +61,7 @@ func sampleCommands() []Command {
 		},
 		&SetFollowingApp{SetApp{App: app, Expect: 12, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{Name: "game"}}},
 		&SetAppOptions{SetApp{App: app, Expect: 12, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{FollowPlayers: true, ServeWithoutQuorum: true}}},
+		&SetAppHTTP{SetAppOptions{SetApp{App: app, Secrets: []Secret{{Hash: [32]byte{13}}}, Settings: AppSettings{MaxBody: 5 << 30, Compression: true}}}},
 		&FillKey{App: app, Secret: Secret{Hash: [32]byte{13}, Key: [32]byte{23}}},
 		&DeleteApp{App: app, Expect: 12},
 		&RegisterStored{RegisterAttempt{RegisterVersioned{Register: Register{App: app, BackendName: "store", Node: 3}, Version: "1.4"}, 7}, 25},

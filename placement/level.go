@@ -13,7 +13,8 @@ import (
 //	   and revocations that wait for the lease
 //	3: apps whose rooms end with their backend, the public keys of secrets from format 1, changes of the profile,
 //	   HTTP requests to rooms, the host names of apps, and the reminders of alarms
-//	4: the stores of backends and apps, the version and store of a released room, and canceled reminders
+//	4: the stores of backends and apps, the version and store of a released room, canceled reminders, and the body limit and
+//	   compression of apps
 const MaxLevel = 4
 
 // ResumeLevel is the feature level from which all nodes forward the frames of wire.FeatureResume.

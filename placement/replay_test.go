@@ -90,7 +90,7 @@ func plausibleCommand(r *rand.Rand, table *Table, index uint32) Command {
 			&Drain{b.ID, r.IntN(2) == 0}, &set, &SetFollowingApp{set}, open, open, &EndLease{lease, 5}, &PutKey{ID: name, Lease: lease},
 			&RemoveKey{name}, &RaiseLevel{uint16(2 + r.IntN(MaxLevel-1))}, &PutRecord{Name: name + "/" + node, Data: []byte(node)}, &DeleteRecords{name},
 			&TakeLock{name, lease}, &DropLock{name, lease}, &PutBan{Ban{App: app, User: name, Expires: int64(r.IntN(9))}},
-			&RemoveBan{app, name}, &ExpireBans{int64(r.IntN(9))}, &SetAppOptions{set}, &FillKey{app, Secret{app, [32]byte{2}}},
+			&RemoveBan{app, name}, &ExpireBans{int64(r.IntN(9))}, &SetAppOptions{set}, &SetAppHTTP{SetAppOptions{set}}, &FillKey{app, Secret{app, [32]byte{2}}},
 			&SetProfile{uint8(r.IntN(2))}, &FinishProfile{}, &PutRoute{Route{Host: name, App: app, Rules: []string{node}}}, &DeleteRoute{app, name},
 			&FillStore{b.ID, store}, &AdoptStore{app, b.ID}, &ReserveVersion{app, room, row.Epoch, 9}, &CancelReminder{app, room})
 	}

@@ -227,6 +227,9 @@ func (a *snapshotApp) layout(c *codec, level uint16) {
 	if level >= MemosLevel {
 		c.store(&a.store).bool(&a.hasRoomsWithoutMemo)
 	}
+	if level >= HTTPSettingsLevel {
+		c.u64(&a.settings.MaxBody).bool(&a.settings.Compression)
+	}
 }
 
 func (s *Snapshot) writeBackends(o *sectionWriter, apps []uint32) []uint32 {

@@ -278,6 +278,7 @@ var commandsByKind = map[Kind]func() Command{
 	KindSetApp:            func() Command { return new(SetApp) },
 	KindSetFollowingApp:   func() Command { return new(SetFollowingApp) },
 	KindSetAppOptions:     func() Command { return new(SetAppOptions) },
+	KindSetAppHTTP:        func() Command { return new(SetAppHTTP) },
 	KindFillKey:           func() Command { return new(FillKey) },
 	KindSetProfile:        func() Command { return new(SetProfile) },
 	KindFinishProfile:     func() Command { return new(FinishProfile) },

@@ -126,10 +126,14 @@ type AppSettings struct {
 	PinnedLogin json.RawMessage
 	// FollowPlayers lets rooms move to the region of their users. A plain SetApp does not store it.
 	FollowPlayers bool
-	// RoomsEndWithBackend ends the rooms of a backend that is gone, instead of moving them. Only SetAppOptions stores it.
+	// RoomsEndWithBackend ends the rooms of a backend that is gone, instead of moving them. It needs SetAppOptions.
 	RoomsEndWithBackend bool
-	// ServeWithoutQuorum keeps the rooms running on a node whose lease has expired. Only SetAppOptions stores it.
+	// ServeWithoutQuorum keeps the rooms running on a node whose lease has expired. It needs SetAppOptions.
 	ServeWithoutQuorum bool
+	// MaxBody is the maximum size of a streamed request body in bytes. Only SetAppHTTP stores it.
+	MaxBody uint64
+	// Compression lets the clients of SDK backends use permessage-deflate. Only SetAppHTTP stores it.
+	Compression bool
 }
 
 // Secret holds the public values derived from an app secret.

@@ -40,6 +40,7 @@ func TestInvalidAdminRequestsAreRejected(t *testing.T) {
 		"odd name":        {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{Name: "a\x1b[2J"}})), 400},
 		"negative":        {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{MaxRooms: -1}})), 400},
 		"too big":         {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{MaxMessage: 16 << 20}})), 400},
+		"negative body":   {errOf(c.CreateApp(ctx, admin.CreateAppRequest{Settings: admin.Settings{MaxBody: -1}})), 400},
 		"bad room":        {errOf(c.FindRoom(ctx, "", strings.Repeat("x", 65))), 400},
 		"bad limit":       {errOf(c.Rooms(ctx, "", "", admin.MaxPage+1)), 400},
 		"bad after":       {errOf(c.Rooms(ctx, "", "x", 1)), 400},

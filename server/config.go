@@ -13,7 +13,7 @@ import (
 
 // Config holds the settings of a node. The flags, environment variables, YAML keys and the tables in docs/reference/configuration.md
 // are derived from its struct tags. A "dev" tag overrides the default for `trunkline dev`. A "zero" tag makes the
-// command line replace 0 with the default.
+// command line replace 0 with the default, or reject it. MaxMessage and MaxBody are 0 unless they are set.
 type Config struct {
 	File string `name:"config" help:"YAML configuration file, with flag names as keys." placeholder:"FILE" group:"Node"`
 
@@ -78,7 +78,8 @@ type Config struct {
 
 	IssuerHosts []string `help:"Hosts of identity providers that the node may contact over plain HTTP or at private IP addresses." placeholder:"HOST[:PORT]" group:"Apps and tokens"`
 
-	MaxMessage           Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence." placeholder:"SIZE" default:"1MiB" group:"Limits"`
+	MaxMessage           Size      `help:"Maximum size of a message from a client, up to 15MiB. An app's own --max-message takes precedence. Default: 1MiB, or 15MiB from a plain WebSocket to a server behind an agent." placeholder:"SIZE" zero:"invalid" group:"Limits"`
+	MaxBody              Size      `help:"Maximum size of a request body for a server behind an agent. An app's own --max-body takes precedence. Default: --max-message if that is set, or else 1GiB." placeholder:"SIZE" zero:"invalid" group:"Limits"`
 	BufferMemory         Size      `help:"Maximum memory for buffered messages, or 0 for the larger of 128MiB and a quarter of the process's memory limit." placeholder:"SIZE" default:"0" group:"Limits"`
 	LimitConnsPerIP      int       `name:"limit-conns-per-ip" help:"Maximum number of client connections that this node accepts from one IP address, or 0 for no limit." placeholder:"N" default:"1000" group:"Limits"`
 	LimitMessages        int       `name:"limit-messages-per-client" help:"Maximum number of messages that each client may send per second, or 0 for no limit." placeholder:"N" default:"10000" group:"Limits"`

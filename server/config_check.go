@@ -119,8 +119,10 @@ func (s *Config) checkLimits() error {
 		return errors.New("--usage-size must be at least 8MiB; use --usage off to record nothing")
 	}
 	switch {
-	case s.MaxMessage < 1 || s.MaxMessage > apps.MaxMessageLimit:
+	case s.MaxMessage < 0 || s.MaxMessage > apps.MaxMessageLimit:
 		return fmt.Errorf("invalid --max-message %s: must be between 1B and 15MiB", s.MaxMessage)
+	case s.MaxBody < 0:
+		return fmt.Errorf("invalid --max-body %s: must be positive", s.MaxBody)
 	case s.Hold.Duration() >= maxHold:
 		return fmt.Errorf("invalid --hold %s: must be less than %s, the client idle timeout", s.Hold, maxHold)
 	case s.LimitConnsPerIP < 0:

@@ -169,6 +169,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Router: p.router.ForClients(), Auth: tokenVerifier{public.Tokens, n.checkClusterReady}, Policy: p.apps.Limits, Handler: p.endpoints,
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
 	}
+	deps.Settings = func(app wire.AppID) client.AppSettings { return client.AppSettings(p.apps.Settings(app)) }
 	deps.Draining = func() bool { return p.router.Ready() != nil }
 	deps.Recorder, cfg.MeasureTraffic = n.events, p.usage != nil
 	deps.Route = func(host, _, _ string) *hostroute.Route { return n.hosts.Find(host) }
@@ -185,7 +186,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 }
 
 func (s *Config) appPolicy(table *placement.Table) apps.Policy {
-	return apps.Policy{Table: table, Open: s.Apps == "open", DefaultMaxMessage: int(s.MaxMessage)}
+	return apps.Policy{Table: table, Open: s.Apps == "open", NodeMaxMessage: int(s.MaxMessage), NodeMaxBody: int(s.MaxBody)}
 }
 
 func (s *Config) clientConfig() client.Config {

@@ -46,9 +46,11 @@ type appSettings struct {
 	Name       *string      `help:"Name of the app, usable in place of the app ID." placeholder:"NAME"`
 	MaxRooms   *int         `help:"Maximum number of rooms in the app, or 0 for the default of 1,000,000." placeholder:"N"`
 	MaxMessage *server.Size `help:"Maximum size of a message from a client, or 0 to use the node's --max-message." placeholder:"SIZE"`
+	MaxBody    *server.Size `help:"Maximum size of a request body for a server behind an agent, or 0 to use the node's --max-body." placeholder:"SIZE"`
 	Greeting   *bool        `help:"Whether to send a greeting frame to legacy backends. Required only by Hathora server-sdk 0.5.0." negatable:""`
 	Login      string       `help:"JSON file with login settings that override those of the app's backends. Use 'none' to remove the override." placeholder:"FILE"`
 
+	Compression         *bool `help:"Whether WebSocket clients may use permessage-deflate. Without it, they may only if a server behind an agent accepts it." negatable:""`
 	FollowPlayers       *bool `help:"Whether rooms move to the region of most of their users." negatable:""`
 	RoomsEndWithBackend *bool `help:"Whether rooms end with their backend, and their clients are closed with 4000. For backends that keep rooms only in memory." negatable:""`
 
@@ -59,6 +61,7 @@ func (s *appSettings) toChange() (admin.SettingsChange, error) {
 	out := admin.SettingsChange{
 		Name: s.Name, MaxRooms: s.MaxRooms, MaxMessage: (*int)(s.MaxMessage), Greeting: s.Greeting,
 		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend, WithoutQuorum: s.WithoutQuorum,
+		MaxBody: (*int)(s.MaxBody), Compression: s.Compression,
 	}
 	switch s.Login {
 	case "":
@@ -166,9 +169,9 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 	if err != nil {
 		return err
 	}
-	if change.Name == nil && change.MaxRooms == nil && change.MaxMessage == nil && change.Greeting == nil && change.PinnedLogin == nil &&
-		change.FollowPlayers == nil && change.RoomsEndWithBackend == nil && change.WithoutQuorum == nil {
-		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --greeting, --follow-players, --rooms-end-with-backend, --without-quorum or --login")
+	if c.appSettings == (appSettings{}) {
+		return usageErrorf("nothing to change; use --name, --max-rooms, --max-message, --max-body, --compression, --greeting, " +
+			"--follow-players, --rooms-end-with-backend, --without-quorum or --login")
 	}
 	app, err := client.SetApp(ctx, id, change)
 	return c.printResult(w, app, err, func(t io.Writer) {
@@ -176,6 +179,8 @@ func (c *appSetCommand) Run(ctx context.Context, w *cli, client *admin.Client, i
 		writeRow(t, "name", orDash(app.Settings.Name))
 		writeRow(t, "max rooms", formatLimit(app.Settings.MaxRooms))
 		writeRow(t, "max message", formatLimit(app.Settings.MaxMessage))
+		writeRow(t, "max body", formatLimit(app.Settings.MaxBody))
+		writeRow(t, "compression", yesNo(app.Settings.Compression))
 		writeRow(t, "greeting", yesNo(app.Settings.Greeting))
 		writeRow(t, "follow players", yesNo(app.Settings.FollowPlayers))
 		writeRow(t, "rooms end with backend", yesNo(app.Settings.RoomsEndWithBackend))

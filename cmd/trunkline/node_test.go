@@ -333,6 +333,7 @@ func TestListedAppLifecycle(t *testing.T) {
 	if status := runCLI(t, term, "apps", "secret", "remove", created.ID, added.Fingerprint); status != exitFailed || !strings.Contains(term.err.String(), "last secret") {
 		t.Errorf("removing the last secret: %d %s", status, term.err.String())
 	}
+	a.mustRun(t, "", "apps", "set", created.ID, "--max-body", "5GiB", "--compression")
 	a.mustRun(t, "", "apps", "set", created.ID, "--max-message", "64KiB", "--greeting")
 	if status := a.stop(t); status != exitOK {
 		t.Fatalf("status %d: %s", status, a.err.String())
@@ -343,6 +344,9 @@ func TestListedAppLifecycle(t *testing.T) {
 	var list admin.AppList
 	if err := json.Unmarshal([]byte(b.mustRun(t, "", "apps", "list", "--json")), &list); err != nil {
 		t.Fatal(err)
+	}
+	if len(list.Apps) != 1 || list.Apps[0].Settings.MaxBody != 5<<30 || !list.Apps[0].Settings.Compression {
+		t.Errorf("a later change has lost --max-body or --compression: %+v", list.Apps)
 	}
 	if len(list.Apps) != 1 || list.Apps[0].Settings.MaxMessage != 64<<10 || !list.Apps[0].Settings.Greeting || len(list.Apps[0].Secrets) != 1 || list.Apps[0].Secrets[0] != added.Fingerprint {
 		t.Errorf("after a restart: %+v", list)

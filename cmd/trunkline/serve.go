@@ -133,8 +133,12 @@ func (c *configCheckCommand) Run(w *cli, k *kong.Context, src *flagResolver) err
 	}
 	var lines []string
 	for _, flag := range k.Flags() {
+		value := flag.Target.Interface()
+		if flag.Tag.Get("zero") == "invalid" && flag.Target.IsZero() { // the default is no single value
+			value = ""
+		}
 		if flag.Name != "help" && flag.Name != "for" {
-			lines = append(lines, describeSetting(flag.Name, src.origin[flag.Name], flag.Target.Interface()))
+			lines = append(lines, describeSetting(flag.Name, src.origin[flag.Name], value))
 		}
 	}
 	slices.Sort(lines)

@@ -19,6 +19,8 @@ const (
 	minSecretLength = 22
 	// maxSecretLength is the length in bytes of the longest secret that a backend can register with.
 	maxSecretLength = 1024
+	// maxBodyLimit is the largest size that the command line accepts.
+	maxBodyLimit = 1 << 40
 )
 
 // ErrInUse is returned when a name or secret already belongs to another app.
@@ -59,13 +61,15 @@ func (p Policy) CheckName(app wire.AppID, name string) error {
 	return nil
 }
 
-// CheckLimits validates an app's room and message size limits.
-func CheckLimits(maxRooms, maxMessage int) error {
+// CheckLimits validates an app's limits for rooms, messages and request bodies.
+func CheckLimits(maxRooms, maxMessage, maxBody int) error {
 	switch {
 	case maxRooms < 0:
 		return fmt.Errorf("max-rooms must not be negative, got %d", maxRooms)
 	case maxMessage < 0 || maxMessage > MaxMessageLimit:
 		return fmt.Errorf("max-message must be between 0 and %d bytes, got %d", MaxMessageLimit, maxMessage)
+	case maxBody < 0 || int64(maxBody) > maxBodyLimit:
+		return fmt.Errorf("max-body must be between 0 and 1024GiB, got %d bytes", maxBody)
 	}
 	return nil
 }

@@ -20,14 +20,15 @@ const MaxMessageLimit = 15 << 20
 type Policy struct {
 	Table *placement.Table
 	// Open allows any app to use the node, even if no operator has created the app.
-	Open              bool
-	DefaultMaxMessage int
+	Open bool
+	// NodeMaxMessage and NodeMaxBody are the node's --max-message and --max-body, or 0 if the operator has not set them.
+	NodeMaxMessage, NodeMaxBody int
 }
 
 // Limits reports whether the app may use the node, and returns its maximum message size in bytes.
 func (p Policy) Limits(app wire.AppID) (allowed bool, maxMessage int) {
 	a, _ := p.Table.App(app)
-	return p.Open || a.Listed, cmp.Or(int(min(a.Settings.MaxMessage, MaxMessageLimit)), p.DefaultMaxMessage)
+	return p.Open || a.Listed, cmp.Or(int(min(a.Settings.MaxMessage, MaxMessageLimit)), p.NodeMaxMessage, defaultMaxMessage)
 }
 
 // Allowed reports whether the app may use the node.

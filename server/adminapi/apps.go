@@ -74,7 +74,7 @@ func (h *appHandler) describe(a placement.App) admin.App {
 func apiSettings(s placement.AppSettings) admin.Settings {
 	out := admin.Settings{
 		Name: s.Name, MaxRooms: int(s.MaxRooms), MaxMessage: int(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
-		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend,
+		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend, MaxBody: int(s.MaxBody), Compression: s.Compression,
 	}
 	if s.ServeWithoutQuorum {
 		out.WithoutQuorum = admin.WithoutQuorumServe
@@ -89,6 +89,7 @@ func tableSettings(s admin.Settings) placement.AppSettings {
 	return placement.AppSettings{
 		Name: s.Name, MaxRooms: uint64(s.MaxRooms), MaxMessage: uint32(s.MaxMessage), Greeting: s.Greeting, PinnedLogin: s.PinnedLogin,
 		FollowPlayers: s.FollowPlayers, RoomsEndWithBackend: s.RoomsEndWithBackend, ServeWithoutQuorum: s.WithoutQuorum == admin.WithoutQuorumServe,
+		MaxBody: uint64(s.MaxBody), Compression: s.Compression,
 	}
 }
 
@@ -108,6 +109,9 @@ func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
 	if s.RoomsEndWithBackend && h.cluster.Table().Level() < placement.OptionsLevel {
 		return fmt.Errorf("--rooms-end-with-backend needs feature level %d; %s", placement.OptionsLevel, placement.LevelAdvice)
 	}
+	if (s.MaxBody != 0 || s.Compression) && h.cluster.Table().Level() < placement.HTTPSettingsLevel {
+		return fmt.Errorf("--max-body and --compression need feature level %d; %s", placement.HTTPSettingsLevel, placement.LevelAdvice)
+	}
 	switch s.WithoutQuorum {
 	case "", admin.WithoutQuorumPause:
 	case admin.WithoutQuorumServe:
@@ -117,7 +121,7 @@ func (h *appHandler) checkSettings(id wire.AppID, s admin.Settings) error {
 	default:
 		return fmt.Errorf("invalid withoutQuorum %.64q: must be %q or %q", s.WithoutQuorum, admin.WithoutQuorumPause, admin.WithoutQuorumServe)
 	}
-	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage), h.policy.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
+	return cmp.Or(apps.CheckLimits(s.MaxRooms, s.MaxMessage, s.MaxBody), h.policy.CheckName(id, s.Name), apps.CheckLogin(tableSettings(s).PinnedLogin))
 }
 
 // secretOrGenerated returns given, or a new secret if given is empty. generated is set only for a new secret, so that

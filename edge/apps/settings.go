@@ -1,0 +1,51 @@
+package apps
+
+import (
+	"cmp"
+
+	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	defaultMaxMessage = 1 << 20
+	defaultMaxBody    = 1 << 30
+)
+
+// Settings are an app's settings, combined with the node's. client.AppSettings describes the fields.
+type Settings struct {
+	MaxBody         int64
+	MaxBodyFlag     string
+	MaxAgentMessage int
+	Compression     bool
+}
+
+// Settings returns the settings that apply to an app on this node.
+func (p Policy) Settings(app wire.AppID) Settings {
+	a, _ := p.Table.App(app)
+	return p.combine(a.Settings)
+}
+
+func (p Policy) combine(own placement.AppSettings) Settings {
+	s := Settings{
+		MaxAgentMessage: cmp.Or(int(min(own.MaxMessage, MaxMessageLimit)), p.NodeMaxMessage, MaxMessageLimit),
+		Compression:     own.Compression,
+	}
+	s.MaxBody, s.MaxBodyFlag = p.maxBody(own)
+	return s
+}
+
+// maxBody falls back to an explicit --max-message, with which operators of older releases have limited bodies.
+func (p Policy) maxBody(own placement.AppSettings) (limit int64, flag string) {
+	switch {
+	case own.MaxBody != 0:
+		return int64(own.MaxBody), "apps set --max-body"
+	case p.NodeMaxBody != 0:
+		return int64(p.NodeMaxBody), "--max-body"
+	case own.MaxMessage != 0:
+		return int64(own.MaxMessage), "apps set --max-message"
+	case p.NodeMaxMessage != 0:
+		return int64(p.NodeMaxMessage), "--max-message"
+	}
+	return defaultMaxBody, "--max-body"
+}
