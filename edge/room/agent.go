@@ -94,6 +94,32 @@ func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
 	return code
 }
 
+// AwaitAgent implements client.AgentAwaiter. An agent sends its hello before it accepts a session.
+func (s *Session) AwaitAgent() bool {
+	r := s.room
+	deadline := time.Now().Add(r.env.Config.Hold)
+	for s.agent.knownMode() == 0 {
+		a := Attempt{timeout: time.Until(deadline)}
+		r.Lock()
+		accepted, why := s.accepted, s.closeReason
+		s.prepareWait(&a)
+		r.Unlock()
+		switch {
+		case why != nil:
+			s.closeConnection(why)
+			return false
+		case accepted:
+			return s.agent.knownMode() != 0
+		case a.timeout <= 0 || r.env.Stopped():
+			r.Update(func() { s.Close(wire.CodeTryLater, StuckReason) })
+		default:
+			s.Flush()
+			s.waitToRetry(&a, true)
+		}
+	}
+	return true
+}
+
 // PassClose implements client.ClosePasser.
 func (s *Session) PassClose(payload []byte) bool {
 	return s.agent.knownMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))

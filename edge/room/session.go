@@ -96,6 +96,7 @@ func (s *Session) enter() {
 func (s *Session) Accepted(*Batch) {
 	s.accepted, s.everAccepted = true, true
 	s.applyToClient(s.toClient.Accepted())
+	chans.Wake(s.wake) // for AwaitAgent
 }
 
 // Pause is called when the session loses its tunnel or route.
