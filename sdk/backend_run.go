@@ -102,6 +102,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if err := checkGrace(cfg.Grace); err != nil {
 		return nil, err
 	}
+	if cfg.ManualUpgrade && cfg.MaxMessage == 0 {
+		cfg.MaxMessage = maxMessage + 1 // a proxy's binary messages end with wire.BinaryMarker
+	}
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	if cfg.RejoinWait <= 0 {
