@@ -79,7 +79,7 @@ func Decode(r *http.Request, v any) error {
 		err = decodeStrictly(body, v)
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return Code{http.StatusRequestEntityTooLarge, "too_big"}.Errorf("request body exceeds %d bytes", maxBodyBytes)
+		return Code{http.StatusRequestEntityTooLarge, "too_big"}.Errorf("request body exceeds the fixed limit of %d bytes", maxBodyBytes)
 	}
 	if err != nil {
 		return BadRequest.Errorf("invalid request body: %v", err)

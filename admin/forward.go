@@ -56,7 +56,8 @@ func (s *Server) ServeForwarded(ctx context.Context, path string) (status int, b
 	}
 	if out.Len() > maxForwardedBytes {
 		out = newResponseBuffer()
-		s.writeError(out, r, Code{http.StatusRequestEntityTooLarge, "too_large"}.Errorf("response is too large to forward; lower the limit or query the node directly"))
+		const text = "response is too large to forward (at most %d bytes); lower the limit or query the node directly"
+		s.writeError(out, r, Code{http.StatusRequestEntityTooLarge, "too_large"}.Errorf(text, maxForwardedBytes))
 	}
 	return out.status, out.Bytes()
 }

@@ -25,9 +25,11 @@ import (
 const (
 	// serverTimeout limits each connect to the server, and each write.
 	serverTimeout = 10 * time.Second
-	// maxServerMessage is the SDK's message limit, minus one byte for wire.BinaryMarker.
-	maxServerMessage = 15<<20 - 1
+	// maxServerMessage is the SDK's message limit, to which it adds a byte for wire.BinaryMarker.
+	maxServerMessage = 15 << 20
 )
+
+var errServerMessageTooBig = &sdk.CloseError{Code: wire.CodeTooBig, Reason: "The server sent a message above the fixed limit of 15 MiB; split the message"}
 
 // serverConn is a WebSocket connection to the server. One goroutine may read, and any goroutine may write.
 //
@@ -135,7 +137,7 @@ func (c *serverConn) readMessage() (m message, err error) {
 		m.data, err = io.ReadAll(&c.reader)
 	}
 	if errors.Is(err, wsutil.ErrMessageTooLarge) {
-		return m, &sdk.CloseError{Code: wire.CodeTooBig, Reason: "The server sent a message of 15 MiB or more; split the message"}
+		return m, errServerMessageTooBig
 	}
 	if _, malformed := errors.AsType[ws.ProtocolError](err); malformed || errors.Is(err, wsutil.ErrInvalidUTF8) {
 		return m, &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server sent an invalid frame: " + err.Error()}

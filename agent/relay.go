@@ -105,7 +105,15 @@ func (r *relay) enqueue(data []byte) {
 func (r *relay) leave(code wire.Code, reason string) {
 	if !chans.IsClosed(r.left) {
 		r.ending = sdk.CloseError{Code: code, Reason: reason}
+		r.warnOfSize(&r.ending)
 		close(r.left)
+	}
+}
+
+// warnOfSize logs a close with 1009, because many clients silently reconnect and send the message again.
+func (r *relay) warnOfSize(end *sdk.CloseError) {
+	if end.Code == wire.CodeTooBig {
+		r.agent.warnings.Warn("a WebSocket was closed because of a size limit", "reason", end.Reason)
 	}
 }
 
@@ -129,6 +137,7 @@ func (r *relay) run() {
 	cause, ok := errors.AsType[*sdk.CloseError](context.Cause(r.ctx))
 	defer useOf(r.session.Room()).end(r.roomTTL(ok && cause.Code != wire.CodeNormal && !chans.IsClosed(r.left)))
 	if ok {
+		r.warnOfSize(cause)
 		<-r.awaitHandlers() // a close during Join would look like a room that the backend does not know
 		r.refuseUpgrade(cause)
 	}
@@ -327,7 +336,11 @@ func (r *relay) copyToClient(conn *serverConn, isRejoin bool) error {
 		if r.usesMarker && m.op == ws.OpBinary {
 			m.data = append(m.data, wire.BinaryMarker)
 		}
-		_ = r.session.Send(m.data) // if the tunnel is down, the SDK reports a gap when the session resumes
+		err = r.session.Send(m.data) // if the tunnel is down, the SDK reports a gap when the session resumes
+		if errors.Is(err, sdk.ErrTooBig) {
+			reason := fmt.Sprintf("The server sent a message above the limit of %d bytes (the agent's Backend.MaxMessage)", r.agent.cfg.Backend.MaxMessage)
+			return &sdk.CloseError{Code: wire.CodeTooBig, Reason: reason}
+		}
 		conn.replies.heard()
 	}
 }

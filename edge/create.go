@@ -256,7 +256,7 @@ func (c clientRouter) Create(ctx context.Context, q client.CreateRequest) (wire.
 	case errors.Is(err, api.ErrTooManyRooms):
 		return 0, room.Refusal(wire.CodeTryLater)
 	case errors.Is(err, api.ErrTooBig):
-		return 0, room.Refusal(wire.CodeTooBig)
+		return 0, &client.Refusal{Code: wire.CodeTooBig, Reason: api.TooBigReason}
 	case errors.As(err, new(api.BanError)):
 		return 0, &client.Refusal{Code: wire.CodeBanned, Reason: err.Error()}
 	}

@@ -15,6 +15,7 @@ import (
 	"net/http"
 	"net/netip"
 
+	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/panics"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -46,6 +47,7 @@ type API struct {
 	loginBuckets ratelimit.AddrBuckets
 	attempts     *idempotencyCache
 	counters     counters
+	sizeWarning  *loglimit.Logger
 }
 
 // holderOf returns the parties against which a request counts in all that it shares with others.
@@ -76,6 +78,7 @@ func New(cfg Config, deps Deps) (*API, error) {
 		mux:          http.NewServeMux(),
 		loginBuckets: ratelimit.NewAddrBuckets(cfg.LoginsPerSecond, int(2*cfg.LoginsPerSecond)),
 		attempts:     newIdempotencyCache(maxIdempotencyEntries),
+		sizeWarning:  loglimit.New(deps.Log, loglimit.Interval),
 	}
 	if cfg.PublicURL != "" {
 		public, err := parsePublicURL(cfg.PublicURL)

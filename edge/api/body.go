@@ -12,6 +12,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -48,12 +49,13 @@ func (m *bodyMemory) growTo(size int) bool {
 
 func (m *bodyMemory) isEvicted() bool { return m != nil && m.Evicted() }
 
-// readBody reads a request body of at most max bytes. If Content-Length exceeds max, the request is rejected unread and its
+// readBody reads a request body within limit. If Content-Length exceeds that, the request is rejected unread and its
 // connection is closed. The buffer grows as bytes arrive, and counts against memory unless that is nil.
-func readBody(w http.ResponseWriter, r *http.Request, max int, memory *bodyMemory) (body []byte, err error) {
+func readBody(w http.ResponseWriter, r *http.Request, limit bodyLimit, memory *bodyMemory) (body []byte, err error) {
+	max := limit.bytes + limit.overhead
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close")
-		return nil, problemBodyLimit(max)
+		return nil, limit.problem()
 	}
 	reader := newMinRateReader(w, r)
 	for err == nil && !memory.isEvicted() {
@@ -69,7 +71,7 @@ func readBody(w http.ResponseWriter, r *http.Request, max int, memory *bodyMemor
 		body = body[:len(body)+n]
 		if len(body) > max {
 			w.Header().Set("Connection", "close")
-			return nil, problemBodyLimit(max)
+			return nil, limit.problem()
 		}
 	}
 	if memory != nil {
@@ -86,8 +88,21 @@ func readBody(w http.ResponseWriter, r *http.Request, max int, memory *bodyMemor
 	return nil, bodyProblem(err)
 }
 
-func problemBodyLimit(limit int) *problem {
-	return problemTooLarge.withMessage("The request body exceeds the limit of %d bytes.", limit)
+// bodyLimit is the size limit of a request's content.
+type bodyLimit struct {
+	bytes    int
+	overhead int // further bytes, for the JSON around the content
+	setting  string
+}
+
+var loginLimit = bodyLimit{bytes: maxLoginBody, setting: "fixed for logins"}
+
+func (a *API) roomDataLimit(app wire.AppID) bodyLimit {
+	return bodyLimit{bytes: a.deps.Apps.MaxMessage(app), setting: "--max-message"}
+}
+
+func (l bodyLimit) problem() *problem {
+	return problemTooLarge.withMessage("The request body exceeds the limit of %d bytes (%s).", l.bytes, l.setting)
 }
 
 // bodyText returns a JSON or form body as UTF-8, without a byte order mark and surrounding white space.

@@ -58,7 +58,7 @@ func (a *API) handleCreate(w http.ResponseWriter, r *http.Request, app wire.AppI
 	}
 	memory := a.reserve(w, r, a.holderOf(r, app, user.ID))
 	defer memory.Release()
-	body, err := readBody(w, r, a.deps.Apps.MaxMessage(app), memory)
+	body, err := readBody(w, r, a.roomDataLimit(app), memory)
 	if err != nil {
 		return err
 	}
@@ -156,10 +156,11 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if err != nil {
 		return err
 	}
-	limit := a.deps.Apps.MaxMessage(app)
+	limit := a.roomDataLimit(app)
+	limit.overhead = lobbyOverhead
 	memory := a.reserve(w, r, a.holderOf(r, app, user.ID))
 	defer memory.Release()
-	body, err := readBody(w, r, limit+lobbyOverhead, memory)
+	body, err := readBody(w, r, limit, memory)
 	if err != nil {
 		return err
 	}
@@ -177,8 +178,8 @@ func (a *API) handleCreateLobby(w http.ResponseWriter, r *http.Request, app wire
 	if in.Visibility != "private" && in.Visibility != "public" && in.Visibility != "local" || !validRegion(in.Region) {
 		return problemVisibility
 	}
-	if len(in.InitialConfig) > limit {
-		return problemBodyLimit(limit)
+	if len(in.InitialConfig) > limit.bytes {
+		return limit.problem()
 	}
 	if in.InitialConfig == nil {
 		in.InitialConfig = json.RawMessage("{}")

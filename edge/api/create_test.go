@@ -106,7 +106,11 @@ func TestCreateRefuses(t *testing.T) {
 		checkResponse(t, c.code, r.do("POST", path, "payload-canary", "Authorization", good), c.status, c.code)
 	}
 	log := r.log.String()
-	if strings.ContainsAny(log, "\x1b") || strings.Count(log, "\n") != 1 || len(log) > 600 {
+	warning, failure, _ := strings.Cut(log, "\n")
+	if !strings.Contains(warning, "1048576 bytes (--max-message)") {
+		t.Errorf("the log does not name the limit and its setting: %q", warning)
+	}
+	if strings.ContainsAny(log, "\x1b") || strings.Count(failure, "\n") != 1 || len(failure) > 600 {
 		t.Errorf("the log is not one short quoted line: %q", log)
 	}
 	if strings.Contains(log, "payload-canary") || strings.Contains(log, good) {

@@ -31,7 +31,7 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if !q.Config.Enabled(q.Method) {
 		return problemDisabled
 	}
-	body, err := readBody(w, r, maxLoginBody, nil)
+	body, err := readBody(w, r, loginLimit, nil)
 	if err != nil {
 		return err
 	}

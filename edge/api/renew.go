@@ -20,7 +20,7 @@ func (a *API) handleRenew(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if err != nil {
 		return err
 	}
-	body, err := readBody(w, r, maxLoginBody, nil)
+	body, err := readBody(w, r, loginLimit, nil)
 	if err != nil {
 		return err
 	}

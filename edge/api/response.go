@@ -45,7 +45,7 @@ var (
 	problemForbidden   = &problem{403, "forbidden", "The Authorization header must contain a valid token for this app. Log in first.", 0}
 	problemToken       = &problem{401, "unauthorized", "The Authorization header must contain a valid token for this app. Log in first.", 0}
 	problemSecret      = &problem{401, "unauthorized", "The Authorization header must contain the app's secret or a valid token.", 0}
-	problemTooLarge    = &problem{413, "body_too_large", "The request body exceeds the limit of the endpoint or the app.", 0}
+	problemTooLarge    = &problem{413, "body_too_large", TooBigReason + ".", 0}
 	problemSlow        = &problem{408, "body_too_slow", "The request body arrived too slowly. Send at least 1 KiB per second.", 0}
 	problemBody        = &problem{400, "body_cut", "The request body is truncated.", 0}
 	problemKeyLength   = &problem{400, "bad_idempotency_key", "The Idempotency-Key must be at most 64 bytes.", 0}
@@ -103,6 +103,9 @@ func writeRaw(w http.ResponseWriter, status int, body []byte) {
 	_, _ = w.Write(body) // fails only if the client has disconnected
 }
 
+// TooBigReason explains ErrTooBig to a client.
+const TooBigReason = "The room's data exceeds the limit that the app's backends have set with their option MaxMessage"
+
 // writeError writes the error response that matches err. If err is unexpected, it logs err and responds with status 500.
 func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	var p *problem
@@ -131,6 +134,9 @@ func (a *API) writeError(w http.ResponseWriter, name string, err error) {
 	default:
 		p = problemInternal
 		a.deps.Log.Error("a request failed", "endpoint", name, "err", truncateForLog(err.Error()))
+	}
+	if p.status == http.StatusRequestEntityTooLarge {
+		a.sizeWarning.Warn("refused input above a size limit", "endpoint", name, "reason", p.message)
 	}
 	writeProblem(w, p)
 }

@@ -42,6 +42,7 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 		c.Close(wire.CodeProtocol, wire.ErrBackendVersion.Error())
 	default:
 		hs.requestAgentRoom(token, escapedRoom)
+		t.maxAgentMessage = int32(hs.srv.settingsOf(c.app).MaxAgentMessage)
 		hs.request.Out = agentOut{c, t}
 		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
 	}
@@ -133,8 +134,9 @@ type agentWS struct {
 	awaitsClose atomic.Bool                  // the client has sent its close frame; set after client.leaveCode
 
 	// These fields change only before the client has joined, under the lock of its Writer.
-	unswitched bool // the client awaits the response to its upgrade
-	unmarked   bool // the backend uses neither markers nor control messages
+	unswitched      bool  // the client awaits the response to its upgrade
+	unmarked        bool  // the backend uses neither markers nor control messages
+	maxAgentMessage int32 // replaces client.maxMessage if the backend is an agent; 0 if it cannot be one
 }
 
 // observeControl passes a client's control frame on. The reader replies to the frame afterwards, unless the reply is postponed.
@@ -185,11 +187,26 @@ func (t *agentWS) read(b []byte) (used, need int, ok bool) {
 	if t.c.leaveCode != 0 { // nothing may follow a close frame
 		return len(b), 1, true
 	}
-	return t.readMessages(b, int(t.c.maxMessage), t.handleMessage)
+	return t.readMessages(b, int(cmp.Or(t.maxAgentMessage, t.c.maxMessage)), t.handleMessage)
+}
+
+// AgentAwaiter is a Session that can tell an agent from an SDK backend.
+type AgentAwaiter interface {
+	// AwaitAgent reports whether the backend is an agent. It blocks like Down until that is known, or the session has ended.
+	AwaitAgent() bool
+}
+
+func (t *agentWS) reachesAgent() bool {
+	session, ok := t.c.session.(AgentAwaiter)
+	return ok && session.AwaitAgent()
 }
 
 func (t *agentWS) handleMessage(text bool, payload []byte) bool {
 	t.c.throttle.frames++
+	if limit := int(t.c.maxMessage); len(payload) > limit && !t.reachesAgent() {
+		t.c.rejectMessage(wire.CodeTooBig, limit)
+		return false
+	}
 	if text || t.unmarked {
 		return t.c.forward(payload)
 	}

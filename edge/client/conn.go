@@ -173,6 +173,9 @@ func (c *client) mayResume() bool {
 func (c *client) teardown() {
 	c.ahead.close()
 	c.recordDisconnect()
+	if closed := c.closed.Load(); closed != nil && closed.code == wire.CodeTooBig && closed.label != labelClient {
+		c.srv.warnOfSize(c.app, closed.reason)
+	}
 	for c.closed.Load() != nil {
 		c.Flush() // Flush also enforces MaxDelay, so a slow client cannot block teardown
 		_ = c.pc.SetReadDeadline(time.Now().Add(c.srv.cfg.Linger))

@@ -42,7 +42,7 @@ func (t *legacyTCP) read(b []byte) (used, need int, ok bool) {
 	for {
 		body, n, err := hathora.SplitFrame(b[used:], int(t.c.maxMessage)+5)
 		if err != nil {
-			t.c.Close(wire.CodeTooBig, "")
+			t.c.rejectMessage(wire.CodeTooBig, int(t.c.maxMessage))
 			return used, 0, false
 		}
 		if n == 0 {

@@ -81,7 +81,7 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 		in, n, more, code := s.decoder.next(b[used:], limit)
 		switch {
 		case code != 0:
-			s.c.Close(code, "")
+			s.reject(code, limit)
 			return used, 0, false
 		case n == 0:
 			return used, more, true
@@ -295,7 +295,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 func (n *native) handleData(f *wire.Frame) bool {
 	if f.Flags&wire.Unreliable != 0 {
 		if len(f.Payload) > int(n.c.maxMessage) {
-			n.c.rejectMessage(wire.CodeTooBig)
+			n.c.rejectMessage(wire.CodeTooBig, int(n.c.maxMessage))
 			return false
 		}
 		if n.acceptUnreliableSeq(f.Seq) {
@@ -321,7 +321,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 	n.repeatSent = false
 	payload, code := n.assemble(f, int(n.c.maxMessage))
 	if code != 0 {
-		n.c.rejectMessage(code)
+		n.c.rejectMessage(code, int(n.c.maxMessage))
 		return false
 	}
 	if f.Flags&(wire.More|wire.Cont) != 0 {

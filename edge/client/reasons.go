@@ -29,13 +29,29 @@ func (c *client) rejectToken(err error) {
 
 var errTokenSize = TokenError(fmt.Sprintf("The token exceeds the limit of %d bytes; put less data in it", wire.MaxToken))
 
-// rejectMessage closes the connection after an invalid message. The reason for an oversized message names the app's limit.
-func (c *client) rejectMessage(code wire.Code) {
-	reason := ""
-	if code == wire.CodeTooBig && c.user == "" { // only the token can make a first message that large
-		reason = string(errTokenSize)
-	} else if code == wire.CodeTooBig {
-		reason = fmt.Sprintf("Message exceeds the limit of %d bytes; send smaller messages, or run 'trunkline apps set --max-message'", c.maxMessage)
+// highestMessageLimit is the largest value of --max-message.
+const highestMessageLimit = 15 << 20
+
+// rejectMessage closes the connection after an invalid message. The reason for an oversized message names limit and its setting.
+func (c *client) rejectMessage(code wire.Code, limit int) {
+	if code != wire.CodeTooBig {
+		c.Close(code, "")
+		return
 	}
-	c.Close(code, reason)
+	advice := "send smaller messages, or run 'trunkline apps set --max-message'"
+	if c.hs != nil && c.user == "" {
+		advice = "it is fixed before the login, so put less data in the token"
+	} else if limit >= highestMessageLimit {
+		advice = "send smaller messages, because --max-message can be no higher"
+	}
+	c.Close(code, fmt.Sprintf("Message exceeds the limit of %d bytes; %s", limit, advice))
+}
+
+// reject is like rejectMessage, for a WebSocket message. That of a native client holds frames, to which the app's limit applies.
+func (s *webSocket) reject(code wire.Code, limit int) {
+	if _, isNative := s.c.transport.(*native); isNative && code == wire.CodeTooBig {
+		s.c.Close(code, fmt.Sprintf("WebSocket message exceeds the fixed limit of %d bytes; put fewer frames in each", limit))
+		return
+	}
+	s.c.rejectMessage(code, limit)
 }

@@ -35,9 +35,13 @@ func (hs *handshake) switchProtocols(raw []byte, protocol string) (negotiated, o
 // switchProtocols queues the response that completes an upgrade which the backend has accepted. headers are the backend's, as the
 // client may see them.
 func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte) {
+	settings := p.t.c.srv.settingsOf(p.t.c.app)
 	p.t.c.queue(func(b []byte) []byte {
 		p.t.unswitched = false
 		p.t.unmarked = !p.atAgent && flags&wire.ResponseMarked == 0
+		if !p.t.unmarked {
+			p.t.maxAgentMessage = int32(settings.MaxAgentMessage)
+		}
 		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+headSpace), p.key)
 		return append(append(b, headers...), "\r\n"...)
 	})

@@ -41,6 +41,8 @@ func TestAgentAcrossTwoNodes(t *testing.T) {
 	for name, test := range map[string]func(agentFixture){
 		"headers":             agentFixture.testHeaders,
 		"message types":       agentFixture.testMessageTypes,
+		"largest messages":    agentFixture.testLargestMessages,
+		"limit of an SDK":     agentFixture.testLimitOfAnSDKBackend,
 		"close codes":         agentFixture.testCloseCodes,
 		"shutdown":            agentFixture.testShutdown,
 		"shutdown backlog":    agentFixture.testShutdownWithBacklog,
