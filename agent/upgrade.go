@@ -116,7 +116,7 @@ func (r *relay) respond(status int, header http.Header, protocol string, body []
 	}
 	for _, name := range slices.Sorted(maps.Keys(header)) {
 		for _, value := range header[name] {
-			if line := wire.AppendHeader(nil, name, value); line.Valid() && !slices.Contains(connectionHeaders, name) {
+			if line := wire.AppendHeader(nil, name, value); line.Valid() && passesInResponse(status, name) {
 				head.Headers = append(head.Headers, line...)
 			}
 		}
@@ -131,4 +131,9 @@ func (r *relay) respond(status int, header http.Header, protocol string, body []
 	r.upgrade.isPending = false
 	_ = r.session.Send(append(head.Append(nil), body...)) // fails only if the session has ended
 	return nil
+}
+
+// passesInResponse reports whether the client gets a header of the server. Status 426 names the protocol that it requires.
+func passesInResponse(status int, name string) bool {
+	return !slices.Contains(connectionHeaders, name) || status == http.StatusUpgradeRequired && name == "Upgrade"
 }
