@@ -102,6 +102,7 @@ func Dial(ctx context.Context, u *url.URL, o Options) (*Conn, error) {
 	if u.Scheme == "wss" { // the first write performs the handshake
 		config := cmp.Or(o.TLS, new(tls.Config)).Clone()
 		config.ServerName = cmp.Or(config.ServerName, u.Hostname())
+		config.NextProtos = []string{"http/1.1"} // net/http adds h2 to a configuration that it shares
 		nc = tls.Client(nc, config)
 	}
 	return Upgrade(ctx, nc, u, o)

@@ -108,3 +108,16 @@ func FuzzReadResponse(f *testing.F) {
 		}
 	})
 }
+
+func TestDialNeverOffersHTTP2(t *testing.T) {
+	server := httptest.NewUnstartedServer(http.NotFoundHandler())
+	server.EnableHTTP2 = true
+	server.StartTLS()
+	defer server.Close()
+	config := server.Client().Transport.(*http.Transport).TLSClientConfig
+	config.NextProtos = []string{"h2", "http/1.1"}
+	_, err := Dial(t.Context(), &url.URL{Scheme: "wss", Host: server.Listener.Addr().String()}, Options{TLS: config})
+	if !errors.Is(err, StatusError(http.StatusNotFound)) {
+		t.Errorf("got %v, want the server's response", err)
+	}
+}
