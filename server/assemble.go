@@ -172,12 +172,12 @@ func (n *node) initTLS() (err error) {
 func (n *node) startCertificates(ctx context.Context) error {
 	run, acme := n.components, n.certs.ACME
 	run.start(ctx, "certificate files", func(ctx context.Context) error { return n.certs.Run(ctx, n.cluster.Secrets()) })
+	startEach(ctx, run, "plain http", n.sockets.tcp["http"], func(ctx context.Context, ln net.Listener) error {
+		return serveShortRequests(ctx, ln, n.certs.PlainHandler(), maxACMEConns, n.log)
+	})
 	if acme == nil {
 		return nil
 	}
 	run.start(ctx, "certificates", acme.Run)
-	startEach(ctx, run, "acme http", n.sockets.tcp["http"], func(ctx context.Context, ln net.Listener) error {
-		return serveShortRequests(ctx, ln, acme.Handler(), maxACMEConns, n.log)
-	})
 	return acme.WaitLoaded(ctx)
 }

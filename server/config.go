@@ -59,7 +59,7 @@ type Config struct {
 	ACMEDomain   []string `name:"acme-domain" help:"Host names (at most 100) to obtain ACME certificates for. Wildcards must be inside --dns-zone." placeholder:"NAME" group:"TLS"`
 	ACMEEmail    string   `name:"acme-email" help:"Email address of the ACME account. By setting this flag, you accept the ACME server's terms of service." placeholder:"ADDRESS" group:"TLS"`
 	ACMEServer   string   `name:"acme-server" help:"Directory URL of the ACME server." placeholder:"URL" default:"https://acme-v02.api.letsencrypt.org/directory" group:"TLS"`
-	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address, such as :80, for ACME HTTP-01 challenges and redirects to HTTPS. Default: disabled." placeholder:"[HOST]:PORT" group:"TLS"`
+	ACMEHTTPAddr string   `name:"acme-http-addr" help:"Listen address, such as :80, for ACME HTTP-01 challenges and redirects to HTTPS. The redirects also work with --tls-cert. Default: disabled." placeholder:"[HOST]:PORT" group:"TLS"`
 
 	DNSZone    string   `name:"dns-zone" help:"DNS zone to serve, such as play.example.com. If omitted, the name server is disabled." placeholder:"NAME" group:"DNS"`
 	DNSAddr    string   `name:"dns-addr" help:"Listen address for DNS (UDP and TCP). Used only with --dns-zone." placeholder:"[HOST]:PORT" default:":53" dev:":8053" group:"DNS"`

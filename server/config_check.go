@@ -80,8 +80,8 @@ func (s *Config) checkTLS() error {
 		return s.checkACME()
 	case s.ACMEEmail != "":
 		return errors.New("--acme-email requires --acme-domain")
-	case s.ACMEHTTPAddr != "":
-		return errors.New("--acme-http-addr requires --acme-domain")
+	case s.ACMEHTTPAddr != "" && len(s.TLSCert) == 0:
+		return errors.New("--acme-http-addr requires --acme-domain or --tls-cert")
 	}
 	return nil
 }

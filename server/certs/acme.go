@@ -295,20 +295,8 @@ func (a *ACME) challengeConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) 
 	return &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{challengeALPN}, GetCertificate: r.config.GetCertificate}, nil
 }
 
-// Handler serves HTTP-01 challenges, and redirects other requests for the managed domains to HTTPS.
-func (a *ACME) Handler() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
-		host := req.Host
-		if name, _, err := net.SplitHostPort(host); err == nil {
-			host = name
-		}
-		r := a.state.Load()
-		switch {
-		case !a.managesName(host):
-			http.NotFound(w, req)
-		case r != nil && r.issuer.HandleHTTPChallenge(w, req):
-		default:
-			http.Redirect(w, req, "https://"+host+req.URL.RequestURI(), http.StatusPermanentRedirect)
-		}
-	})
+// serveChallenge reports whether req was an HTTP-01 challenge, which it has then answered.
+func (a *ACME) serveChallenge(w http.ResponseWriter, req *http.Request) bool {
+	r := a.state.Load()
+	return r != nil && r.issuer.HandleHTTPChallenge(w, req)
 }

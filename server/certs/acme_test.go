@@ -178,7 +178,7 @@ func TestUnknownNamesCostNoLookUp(t *testing.T) {
 		t.Error("accepted a challenge for an unknown name")
 	}
 	response := httptest.NewRecorder()
-	w.Handler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://unknown.test/.well-known/acme-challenge/x", nil))
+	NewSet(nil, w.ACME).PlainHandler().ServeHTTP(response, httptest.NewRequest(http.MethodGet, "http://unknown.test/.well-known/acme-challenge/x", nil))
 	if response.Code != http.StatusNotFound {
 		t.Errorf("status %d", response.Code)
 	}

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -137,5 +138,21 @@ func TestMismatchedKeyIsRejected(t *testing.T) {
 	}
 	if _, err := Load(filepath.Join(dir, "missing"), key, discardLog); err == nil {
 		t.Error("accepted a missing file")
+	}
+}
+
+func TestPlainHTTPIsRedirectedWithCertificateFiles(t *testing.T) {
+	cert, key := filepath.Join(t.TempDir(), "cert.pem"), filepath.Join(t.TempDir(), "key.pem")
+	writePair(t, cert, key)
+	files, err := LoadFiles([]string{cert}, []string{key}, discardLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for from, want := range map[string]string{"http://localhost:80/a%2Fb?c": "https://localhost/a%2Fb?c", "http://other.test/": ""} {
+		w := httptest.NewRecorder()
+		NewSet(files, nil).PlainHandler().ServeHTTP(w, httptest.NewRequest("GET", from, nil))
+		if got := w.Header().Get("Location"); got != want {
+			t.Errorf("%s leads to %q, want %q", from, got, want)
+		}
 	}
 }

@@ -3,7 +3,10 @@ package certs
 import (
 	"context"
 	"crypto/tls"
+	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -46,6 +49,22 @@ func (s *Set) Certificates() []Info {
 func (s *Set) Covers(host string) bool {
 	matches := func(r *Reloader) bool { return r.pair.Load().Leaf.VerifyHostname(host) == nil }
 	return slices.ContainsFunc(s.Files, matches) || s.ACME != nil && s.ACME.leaf(host) != nil || s.devCA != nil && slices.Contains(s.devCA.hosts, host)
+}
+
+// PlainHandler serves HTTP-01 challenges, and redirects other requests for the set's host names to HTTPS.
+func (s *Set) PlainHandler() http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		authority := url.URL{Host: req.Host}
+		isManaged := s.ACME != nil && s.ACME.managesName(authority.Hostname())
+		switch {
+		case !isManaged && !s.Covers(authority.Hostname()):
+			http.NotFound(w, req)
+		case isManaged && s.ACME.serveChallenge(w, req):
+		default:
+			host := strings.TrimSuffix(req.Host, ":"+authority.Port())
+			http.Redirect(w, req, "https://"+host+req.URL.RequestURI(), http.StatusPermanentRedirect)
+		}
+	})
 }
 
 // DevHash returns the hash that browsers need to trust the dev certificate. It returns "" for other certificates.
