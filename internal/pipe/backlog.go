@@ -40,6 +40,7 @@ type insert struct {
 	offset int
 	p      []byte
 	msg    *Shared
+	encode Encoder // nil if p is written as it is
 }
 
 var backlogPool = sync.Pool{New: func() any { return new(backlog) }}
@@ -63,7 +64,7 @@ func (l *backlog) seal(m *Shared) {
 	own := func(to int) {
 		if to > from {
 			m.refs.Add(1)
-			l.nextInserts = append(l.nextInserts, insert{0, m.b[from:to], m})
+			l.nextInserts = append(l.nextInserts, insert{p: m.b[from:to], msg: m})
 			from = to
 		}
 	}
@@ -119,13 +120,13 @@ func (l *backlog) advance(n int) {
 func (l *backlog) takePiece() (p []byte, copied bool) {
 	releaseInserts(l.inserts[l.released:l.next])
 	l.released = l.next
-	if s := l.peekSpan(); len(s) >= pieceSize/2 || len(s) == l.remaining {
+	if s := l.peekSpan(); len(s) >= pieceSize/2 || len(s) == l.remaining || l.nextEncoder() != nil {
 		p = s[:min(len(s), pieceSize)]
 		l.advance(len(p))
 		return p, false
 	}
 	p = TakeBuffer(min(l.remaining, pieceSize))
-	for l.remaining > 0 && len(p) < pieceSize {
+	for l.remaining > 0 && len(p) < pieceSize && l.nextEncoder() == nil {
 		s := l.peekSpan()
 		n := min(len(s), pieceSize-len(p))
 		p = append(p, s[:n]...)

@@ -292,19 +292,14 @@ func (w *Writer) writeAndUnlock() error {
 		if w.base != nil && w.base.pauseIfPending(w) {
 			return w.pauseAndUnlock()
 		}
-		out, pooled := w.takeNextWrite()
+		out, pooled, encode := w.takeNextWrite()
 		w.inFlight = len(out)
 		w.mu.Unlock()
-		err := w.send(out)
-		if pooled {
-			ReturnBuffer(out)
+		if encode != nil {
+			go w.encodeAndContinue(encode, out)
+			return nil
 		}
-		w.mu.Lock()
-		w.inFlight = 0
-		w.writes++
-		if err != nil && w.err == nil {
-			w.err = err
-		}
+		w.sendAndLock(out, pooled)
 	}
 	w.flushing = false
 	if w.err != nil {
@@ -323,12 +318,26 @@ func (w *Writer) writeAndUnlock() error {
 	return err
 }
 
+// sendAndLock completes the write that is in flight.
+func (w *Writer) sendAndLock(out []byte, pooled bool) {
+	err := w.send(out)
+	if pooled {
+		ReturnBuffer(out)
+	}
+	w.mu.Lock()
+	w.inFlight = 0
+	w.writes++
+	if err != nil && w.err == nil {
+		w.err = err
+	}
+}
+
 // takeNextWrite returns the bytes for the next write. If pooled is true, the caller must pass out to ReturnBuffer after
-// writing.
-func (w *Writer) takeNextWrite() (out []byte, pooled bool) {
+// writing. If encode is not nil, out is its input.
+func (w *Writer) takeNextWrite() (out []byte, pooled bool, encode Encoder) {
 	if w.backlog == nil && (len(w.buf) <= pieceSize || w.base == nil || w.base.maxDelay == 0) {
 		out, w.buf = w.buf, nil
-		return out, true
+		return out, true, nil
 	}
 	return w.nextFromBacklog()
 }

@@ -48,7 +48,7 @@ func (w *Writer) Append(b, p []byte, m *Shared) []byte {
 	}
 	l := w.ensureBacklog()
 	m.refs.Add(1)
-	l.nextInserts = append(l.nextInserts, insert{len(b), p, m})
+	l.nextInserts = append(l.nextInserts, insert{offset: len(b), p: p, msg: m})
 	w.addBacklogged(len(p))
 	return b
 }
@@ -60,16 +60,17 @@ func (w *Writer) ensureBacklog() *backlog {
 	return w.backlog
 }
 
-func (w *Writer) nextFromBacklog() (out []byte, pooled bool) {
+func (w *Writer) nextFromBacklog() (out []byte, pooled bool, encode Encoder) {
 	l := w.ensureBacklog()
 	if l.remaining == 0 {
 		l.startBatch(w.buf)
 		w.addBacklogged(len(w.buf))
 		w.buf = nil
 	}
+	encode = l.nextEncoder()
 	out, pooled = l.takePiece()
 	w.addBacklogged(-len(out))
-	return out, pooled
+	return out, pooled, encode
 }
 
 func (w *Writer) addBacklogged(n int) {
