@@ -1,0 +1,141 @@
+package wsdeflate
+
+import (
+	"bytes"
+	"encoding/binary"
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/gobwas/ws"
+	"github.com/klauspost/compress/flate"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// MaxPiece is the size of the pieces in which a message is compressed. Each piece is independent of the others.
+	MaxPiece = wire.MaxFragment
+	// CompressedBit marks a compressed message, in the first byte of its first frame.
+	CompressedBit = 0x40
+	finalBit      = 0x80
+
+	// level favours speed, because a tunnel's reader compresses the small messages.
+	level = 2
+	// maxCached lets a Cache hold the pieces of the largest message.
+	maxCached = wire.MaxMessage / MaxPiece
+	// cacheTime is how long a Cache keeps a piece at most.
+	cacheTime = 10 * time.Second
+)
+
+var compressors = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, level) // the level is valid
+	return w
+}}
+
+// Cache compresses equal pieces once. It recognizes them by their content, because the broadcast of a server behind an agent
+// arrives as one message for each client. It is safe for concurrent use, and the zero value is ready.
+type Cache struct {
+	mu     sync.Mutex
+	pieces map[pieceKey]*piece
+	order  []pieceKey // oldest first
+}
+
+// pieceKey includes the app, so that the time of a call tells no app what another one sends.
+type pieceKey struct {
+	app  wire.AppID
+	hash uint64
+}
+
+var seed = maphash.MakeSeed()
+
+type piece struct {
+	once            sync.Once
+	content, blocks []byte
+}
+
+// Deflate returns the DEFLATE blocks for at most MaxPiece bytes. The caller must not modify them.
+func (c *Cache) Deflate(app wire.AppID, content []byte) (blocks []byte) {
+	p := c.findOrAdd(pieceKey{app, maphash.Bytes(seed, content)})
+	p.once.Do(func() {
+		p.content = bytes.Clone(content)
+		p.blocks = deflate(content)
+	})
+	if !bytes.Equal(p.content, content) { // the hashes collide
+		return deflate(content)
+	}
+	return p.blocks
+}
+
+func (c *Cache) findOrAdd(key pieceKey) *piece {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p := c.pieces[key]; p != nil {
+		return p
+	}
+	switch len(c.order) {
+	case 0:
+		c.pieces = map[pieceKey]*piece{}
+		time.AfterFunc(cacheTime, c.clear)
+	case maxCached:
+		delete(c.pieces, c.order[0])
+		c.order = c.order[1:]
+	}
+	p := new(piece)
+	c.pieces[key] = p
+	c.order = append(c.order, key)
+	return p
+}
+
+func (c *Cache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pieces, c.order = nil, nil
+}
+
+func deflate(content []byte) []byte {
+	w := compressors.Get().(*flate.Writer)
+	defer compressors.Put(w)
+	space := pipe.TakeBuffer(MaxCompressed(len(content)))
+	defer pipe.ReturnBuffer(space)
+	out := bytes.NewBuffer(space)
+	w.Reset(out)
+	_, _ = w.Write(content) // a buffer never fails
+	_ = w.Flush()
+	return bytes.Clone(out.Bytes())
+}
+
+// Frame describes a server's WebSocket frame with one piece of a compressed message.
+type Frame struct {
+	Op    ws.OpCode // ws.OpContinuation after the message's first frame
+	Final bool
+	// Prefix precedes the piece in the inflated message. It gets an uncompressed block, so it may differ between clients.
+	Prefix []byte
+}
+
+// Append appends the frame to a buffer of package pipe. blocks come from Cache.Deflate.
+func (f Frame) Append(dst, blocks []byte) []byte {
+	const storedHeaderSize = 5
+	if f.Final {
+		blocks = blocks[:len(blocks)-len(flushTail)]
+	}
+	start, size := len(dst), len(blocks)
+	if len(f.Prefix) > 0 {
+		size += storedHeaderSize + len(f.Prefix)
+	}
+	dst = wsframe.AppendHeader(pipe.Grow(dst, ws.MaxHeaderSize+size), f.Op, size)
+	if f.Op != ws.OpContinuation {
+		dst[start] |= CompressedBit
+	}
+	if !f.Final {
+		dst[start] &^= finalBit
+	}
+	if n := uint16(len(f.Prefix)); n > 0 { // RFC 1951 §3.2.4
+		dst = binary.LittleEndian.AppendUint16(append(dst, 0), n)
+		dst = binary.LittleEndian.AppendUint16(dst, ^n)
+		dst = append(dst, f.Prefix...)
+	}
+	return append(dst, blocks...)
+}
