@@ -284,10 +284,20 @@ func (hs *handshake) rejectAppFull(reason string) {
 
 // authenticate verifies the client's token and applies the app's policy. On failure it closes the client.
 func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
+	return hs.applyLogin(hs.login(token))
+}
+
+// login verifies the client's token, and records how long that took.
+func (hs *handshake) login(token []byte) (Claims, error) {
 	hs.srv.pacer.Wait()
 	start := time.Now()
 	claims, err := hs.srv.verifyToken(token)
 	hs.loginTime = time.Since(start)
+	return claims, err
+}
+
+// applyLogin applies the result of login to the client.
+func (hs *handshake) applyLogin(claims Claims, err error) (_ Claims, ok bool) {
 	if err == nil && !hs.c.app.IsZero() && claims.App != hs.c.app {
 		err = errOtherApp
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -37,6 +38,7 @@ type Server struct {
 	perApp       ratelimit.Places[wire.AppID]
 	unlisted     ratelimit.Places[struct{}] // sessions of all unlisted apps
 	halfOpen     ratelimit.HalfOpen[*handshake]
+	deflated     wsdeflate.Cache
 	sites        gateway.Sites
 	requests     openRequests
 	counters     metrics.Clients
