@@ -12,28 +12,38 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
-	"github.com/trunkline-edge/trunkline/internal/wsframe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// upgradeForAgent serves a plain WebSocket client at /agent/{room}?token=. It upgrades before it checks the URL, because
+// upgradeForAgent serves a plain WebSocket client at /agent/{room}?token=. It upgrades even if the URL is invalid, because
 // browsers expose a close reason but hide an HTTP error.
 func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h *http1.Request, raw []byte) {
 	params, _ := url.ParseQuery(string(h.Query)) // malformed parameters are skipped
+	token := params.Get("token")
+	var claims Claims
+	var loginErr error
+	if token != "" && hs.srv.cfg.URLTokens {
+		claims, loginErr = hs.login([]byte(token))
+	}
+	settings := hs.srv.settingsOf(claims.App)
 	pending := hs.offerSubprotocols(ctx, h, raw)
+	var extension string
 	if pending == nil {
-		if _, ok := hs.switchProtocols(raw, ""); !ok {
+		extension = settings.acceptDeflate(h)
+		if _, ok := hs.switchProtocols(raw, "", extension); !ok {
 			return
 		}
 	}
 	hs.rd.Discard(len(raw))
 	t := hs.newAgentClient()
+	t.decoder.deflate = extension != ""
+	t.maxAgentMessage = int32(settings.MaxAgentMessage)
 	c := t.c
 	if pending != nil {
 		defer pending.cancel()
 		pending.attach(t)
 	}
-	switch token, version := params.Get("token"), params.Get("backendVersion"); {
+	switch version := params.Get("backendVersion"); {
 	case !hs.srv.cfg.URLTokens:
 		c.Close(wire.CodeBadToken, "URL tokens are disabled; start the node with --url-tokens")
 	case token == "":
@@ -41,8 +51,9 @@ func (hs *handshake) upgradeForAgent(ctx context.Context, escapedRoom string, h 
 	case len(version) > wire.MaxVersionText:
 		c.Close(wire.CodeProtocol, wire.ErrBackendVersion.Error())
 	default:
-		hs.requestAgentRoom(token, escapedRoom)
-		t.maxAgentMessage = int32(hs.srv.settingsOf(c.app).MaxAgentMessage)
+		if _, ok := hs.applyLogin(claims, loginErr); ok {
+			hs.requestAgentRoom(claims, escapedRoom)
+		}
 		hs.request.Out = agentOut{c, t}
 		hs.request.BackendVersion = strings.Clone(version) // the session must not retain the whole query
 	}
@@ -55,12 +66,8 @@ func (hs *handshake) newAgentClient() *agentWS {
 	return t
 }
 
-// requestAgentRoom records the join request, or closes the client if the token or the room name is invalid.
-func (hs *handshake) requestAgentRoom(token, escapedRoom string) {
-	claims, ok := hs.authenticate([]byte(token))
-	if !ok {
-		return
-	}
+// requestAgentRoom records the join request, or closes the client if it may not join such a room.
+func (hs *handshake) requestAgentRoom(claims Claims, escapedRoom string) {
 	if hs.srv.closesSharedPaths(&claims) {
 		hs.c.Close(wire.CodePolicy, reasonExclusive)
 		return
@@ -232,5 +239,5 @@ func (t *agentWS) appendMessage(b, payload []byte, m *pipe.Shared, unreliable bo
 	} else if message, isBinary := wire.CutBinaryMarker(payload); isBinary {
 		op, payload = ws.OpBinary, message
 	}
-	return t.c.w.Append(wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
+	return t.appendData(b, op, payload, m)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 )
 
 // FuzzFrames checks that the WebSocket decoder uses bounded memory, and that its output does not depend on how the input is
@@ -18,9 +19,10 @@ func FuzzFrames(f *testing.F) {
 	f.Add(appendMasked(nil, 0x88, []byte("\x03\xe8bye")), uint8(7))
 	f.Add([]byte{0x82, 0xff, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1, 2, 3, 4}, uint8(2))
 	f.Add(appendMasked(nil, 0x82, bytes.Repeat([]byte("x"), 70_000)), uint8(255))
+	f.Add(appendMasked(appendMasked(nil, 0x41, []byte("\xf2")), 0x80, []byte{0}), uint8(2))
 	const limit = 4096
-	read := func(b []byte, piece int) (messages []string, code int) {
-		var fr wsDecoder
+	read := func(b []byte, piece int, deflate bool) (messages []string, code int) {
+		fr := wsDecoder{deflate: deflate}
 		defer fr.release()
 		var have []byte
 		need := 1
@@ -38,7 +40,7 @@ func FuzzFrames(f *testing.F) {
 				return messages, int(code)
 			case n == 0 && more <= len(have):
 				panic("decoder requests bytes that it already has")
-			case n == 0 && more > limit+14:
+			case n == 0 && more > limit+14 && !fr.compressed, more > wsdeflate.MaxCompressed(limit)+14:
 				panic("asks for more than a message")
 			case cap(fr.part) > 4*limit+64<<10:
 				panic("keeps too much")
@@ -47,7 +49,7 @@ func FuzzFrames(f *testing.F) {
 				continue
 			}
 			if in.op != opIncomplete {
-				if in.op == ws.OpText && !utf8.Valid(in.payload) {
+				if in.op == ws.OpText && !fr.compressed && !utf8.Valid(in.payload) {
 					panic("decoder accepted invalid UTF-8")
 				}
 				messages = append(messages, string(rune(in.op))+string(in.payload))
@@ -56,8 +58,8 @@ func FuzzFrames(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte, piece uint8) {
-		all, code := read(bytes.Clone(b), len(b)+1)
-		cut, cutCode := read(bytes.Clone(b), int(piece)+1)
+		all, code := read(bytes.Clone(b), len(b)+1, piece%2 == 0)
+		cut, cutCode := read(bytes.Clone(b), int(piece)+1, piece%2 == 0)
 		if code != cutCode || len(all) != len(cut) {
 			t.Fatalf("whole: %d messages, %d; cut: %d messages, %d", len(all), code, len(cut), cutCode)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -109,7 +110,12 @@ func (s *webSocket) readMessages(b []byte, limit int, handle func(text bool, pay
 			return used, 0, false
 		default:
 			s.c.handled = int32(used)
-			if !handle(in.op == ws.OpText, in.payload) {
+			if s.decoder.compressed {
+				ok = s.handleDeflated(in, limit, handle)
+			} else {
+				ok = handle(in.op == ws.OpText, in.payload)
+			}
+			if !ok {
 				return used, 0, false
 			}
 		}
@@ -126,7 +132,15 @@ func (f *wsDecoder) next(b []byte, limit int) (in wsMessage, n, need int, code w
 	}
 	op, fin := ws.OpCode(b[0]&0x0f), b[0]&0x80 != 0
 	size, headSize := int(b[1]&0x7f), 6
-	if b[0]&0x70 != 0 || b[1]&0x80 == 0 || !f.opAllowed(op, fin, size) {
+	reserved := b[0] & 0x70
+	if f.deflate && (op == ws.OpText || op == ws.OpBinary) {
+		f.compressed = reserved&wsdeflate.CompressedBit != 0
+		reserved &^= wsdeflate.CompressedBit
+	}
+	if f.compressed {
+		limit = wsdeflate.MaxCompressed(limit)
+	}
+	if reserved != 0 || b[1]&0x80 == 0 || !f.opAllowed(op, fin, size) {
 		return in, 0, 0, wire.CodeProtocol
 	}
 	switch size {
@@ -192,7 +206,7 @@ func (f *wsDecoder) assemble(op ws.OpCode, fin bool, payload []byte) (wsMessage,
 		}
 		op, payload = f.op, f.part
 	}
-	if op == ws.OpText && !utf8.Valid(payload) {
+	if op == ws.OpText && !f.compressed && !utf8.Valid(payload) {
 		return wsMessage{}, wire.CodeBadData
 	}
 	return wsMessage{op, payload}, 0

@@ -48,7 +48,8 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 	if r == routeConnect {
 		protocol = subprotocol
 	}
-	isNative, ok := hs.switchProtocols(raw, protocol)
+	extension := hs.srv.settingsOf(app).acceptDeflate(h)
+	isNative, ok := hs.switchProtocols(raw, protocol, extension)
 	if !ok {
 		return
 	}
@@ -57,6 +58,7 @@ func (hs *handshake) upgrade(ctx context.Context, h *http1.Request, raw []byte) 
 	c := hs.newClient("websocket", sessionBufferSize)
 	c.app, c.maxMessage = app, hathora.MaxConnect
 	t := &legacyWS{webSocket: webSocket{c: c}}
+	t.decoder.deflate = extension != ""
 	c.transport = t
 	if isNative {
 		n := newNative(c)

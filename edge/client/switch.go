@@ -8,15 +8,27 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file has the responses that complete the upgrade of a WebSocket.
 
+// acceptDeflate returns the answer to the extensions of an upgrade that no backend sees, or "" for no compression.
+func (s AppSettings) acceptDeflate(h *http1.Request) string {
+	if !s.Compression {
+		return ""
+	}
+	return wsdeflate.Accept(h.List(wsdeflate.Header))
+}
+
 // switchProtocols completes or rejects the WebSocket upgrade request in raw. It accepts no subprotocol but the given one,
-// which may be empty, and reports whether that was negotiated.
-func (hs *handshake) switchProtocols(raw []byte, protocol string) (negotiated, ok bool) {
+// which may be empty, and reports whether that was negotiated. extension is the result of acceptDeflate.
+func (hs *handshake) switchProtocols(raw []byte, protocol, extension string) (negotiated, ok bool) {
 	up := ws.Upgrader{}
+	if extension != "" {
+		up.Header = ws.HandshakeHeaderBytes(wire.AppendHeader(nil, wsdeflate.Header, extension))
+	}
 	if protocol != "" {
 		up.Protocol = func(p []byte) bool { return string(p) == protocol }
 	}
@@ -36,6 +48,10 @@ func (hs *handshake) switchProtocols(raw []byte, protocol string) (negotiated, o
 // client may see them.
 func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte) {
 	settings := p.t.c.srv.settingsOf(p.t.c.app)
+	var extension string
+	if settings.Compression || flags&wire.ResponseDeflate != 0 {
+		extension = wsdeflate.Accept(p.extensions)
+	}
 	p.t.c.queue(func(b []byte) []byte {
 		p.t.unswitched = false
 		p.t.unmarked = !p.atAgent && flags&wire.ResponseMarked == 0
@@ -43,6 +59,10 @@ func (p *pendingSocket) switchProtocols(flags wire.ResponseFlags, headers []byte
 			p.t.maxAgentMessage = int32(settings.MaxAgentMessage)
 		}
 		b = http1.AppendSwitch(pipe.Grow(b, len(headers)+headSpace), p.key)
+		if extension != "" {
+			p.t.decoder.deflate = true
+			b = wire.AppendHeader(b, wsdeflate.Header, extension)
+		}
 		return append(append(b, headers...), "\r\n"...)
 	})
 }

@@ -54,7 +54,7 @@ func (hs *handshake) upgradeForTunnel(h *http1.Request, raw []byte) {
 }
 
 func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
-	if _, ok := hs.switchProtocols(raw, wire.TunnelSubprotocol); !ok {
+	if _, ok := hs.switchProtocols(raw, wire.TunnelSubprotocol, ""); !ok {
 		return
 	}
 	input := io.MultiReader(bytes.NewReader(bytes.Clone(hs.rd.Buffered()[len(raw):])), hs.nc)

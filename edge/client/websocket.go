@@ -20,6 +20,8 @@ const (
 type wsDecoder struct {
 	op         ws.OpCode // opcode of the message being reassembled
 	fragmented bool      // the last data frame did not complete its message
+	deflate    bool      // permessage-deflate was negotiated; does not change once the client has joined
+	compressed bool      // the current message is compressed, so its size and its text are still unchecked
 	part       []byte    // pooled reassembly buffer
 }
 
@@ -121,8 +123,7 @@ func (t *legacyWS) appendJoined(b []byte) []byte { return append(b, t.joinAck...
 func (t *legacyWS) appendPing(b []byte) []byte   { return wsframe.AppendHeader(b, ws.OpPing, 0) }
 
 func (t *legacyWS) appendMessage(b, payload []byte, m *pipe.Shared, _ bool) []byte {
-	b = wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), ws.OpBinary, len(payload))
-	return t.c.w.Append(b, payload, m)
+	return t.appendData(b, ws.OpBinary, payload, m)
 }
 
 func (t *legacyWS) appendClose(b []byte, code wire.Code, reason string) []byte {

@@ -56,10 +56,13 @@ func (n *native) appendMessage(b, payload []byte, m *pipe.Shared, unreliable boo
 		if payload = payload[len(part):]; len(payload) == 0 {
 			f.Flags &^= wire.More
 		}
-		if m == nil {
+		switch {
+		case n.ws.deflates(part) && n.helloSent:
+			b = n.ws.appendDeflatedNative(b, f, part, m)
+		case m == nil:
 			f.Payload = part
 			b = n.appendFrame(b, &f)
-		} else {
+		default:
 			b = n.c.w.Append(n.appendFramePrefix(b, &f, len(part)), part, m)
 		}
 		if len(payload) == 0 {

@@ -1,0 +1,112 @@
+package client
+
+import (
+	"encoding/binary"
+	"errors"
+	"time"
+	"unicode/utf8"
+
+	"github.com/gobwas/ws"
+
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
+	"github.com/trunkline-edge/trunkline/internal/wsframe"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file applies permessage-deflate to the messages of a WebSocket that has negotiated it.
+
+// minDeflateSize is the size of the smallest message that is compressed. Without the earlier messages, less gains little.
+const minDeflateSize = 256
+
+// deflates reports whether to compress a message. s may be nil.
+func (s *webSocket) deflates(payload []byte) bool {
+	return len(payload) >= minDeflateSize && s != nil && s.decoder.deflate
+}
+
+// appendData appends a text or binary message. See transport.appendMessage for m.
+func (s *webSocket) appendData(b []byte, op ws.OpCode, payload []byte, m *pipe.Shared) []byte {
+	if !s.deflates(payload) {
+		return s.c.w.Append(wsframe.AppendHeader(pipe.Grow(b, maxWSHeader), op, len(payload)), payload, m)
+	}
+	for len(payload) > wsdeflate.MaxPiece {
+		b = s.appendDeflated(b, wsdeflate.Frame{Op: op}, payload[:wsdeflate.MaxPiece], m)
+		payload = payload[wsdeflate.MaxPiece:]
+		op = ws.OpContinuation
+	}
+	return s.appendDeflated(b, wsdeflate.Frame{Op: op, Final: true}, payload, m)
+}
+
+// appendDeflatedNative appends a native frame with the given payload as one compressed message.
+func (s *webSocket) appendDeflatedNative(b []byte, f wire.Frame, payload []byte, m *pipe.Shared) []byte {
+	f.Payload = nil
+	header := wire.AppendFrame(make([]byte, 0, 32), &f)
+	binary.BigEndian.PutUint32(header, uint32(len(header)-4+len(payload)))
+	return s.appendDeflated(b, wsdeflate.Frame{Op: ws.OpBinary, Final: true, Prefix: header}, payload, m)
+}
+
+// appendDeflated appends one piece. It leaves the pieces of a large message to the Writer, because the caller is the reader of
+// a tunnel or link, for which other rooms wait.
+func (s *webSocket) appendDeflated(b []byte, frame wsdeflate.Frame, piece []byte, m *pipe.Shared) []byte {
+	c := s.c
+	if m == nil || len(m.Bytes()) < minSharedSize {
+		return frame.Append(b, c.srv.deflated.Deflate(c.app, piece))
+	}
+	return c.w.AppendEncoded(b, piece, m, func(piece []byte) []byte {
+		return frame.Append(nil, c.srv.deflated.Deflate(c.app, piece))
+	})
+}
+
+// handleDeflated inflates a message and passes it to handle. It returns false if the reader must stop.
+func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text bool, payload []byte) bool) bool {
+	c := s.c
+	out := inflated{conn: c.pc}
+	err := new(wsdeflate.Inflater).Inflate(&out, in.payload, limit)
+	ok := false
+	switch {
+	case errors.Is(err, wsdeflate.ErrTooBig):
+		s.reject(wire.CodeTooBig, limit)
+	case errors.Is(err, wsdeflate.ErrCorrupt):
+		c.Close(wire.CodeBadData, "The message has invalid compressed data")
+	case err != nil: // the memory budget has closed the connection
+	case in.op == ws.OpText && !utf8.Valid(out.content):
+		c.Close(wire.CodeBadData, "")
+	default:
+		ok = handle(in.op == ws.OpText, out.content)
+	}
+	gained := len(out.content) - len(in.payload)
+	out.release()
+	if ok && c.rateLimited && gained > 0 { // not once for each read, which can inflate to a thousand times its size
+		if wait := c.throttle.charge(&c.srv.cfg, time.Now(), gained); wait > 0 {
+			c.flushAfterRead()
+			c.pauseReading(wait)
+		}
+	}
+	return ok && c.closed.Load() == nil
+}
+
+// inflated collects a message, and counts it against the memory budget while it grows.
+type inflated struct {
+	conn    *pipe.Conn
+	content []byte // pooled
+	charged int
+}
+
+func (m *inflated) Write(p []byte) (int, error) {
+	m.content = append(pipe.Grow(m.content, len(p)), p...)
+	size := cap(m.content)
+	if size <= sessionBufferSize {
+		return len(p), nil
+	}
+	m.conn.Charge(size - m.charged)
+	m.charged = size
+	if err := m.conn.Err(); errors.Is(err, pipe.ErrMemory) {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+func (m *inflated) release() {
+	m.conn.Charge(-m.charged)
+	pipe.ReturnBuffer(m.content)
+}
