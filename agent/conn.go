@@ -2,6 +2,7 @@ package agent
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -10,13 +11,17 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsflate"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -38,6 +43,8 @@ type serverConn struct {
 	net.Conn
 	response *wsdial.Conn
 	reader   wsutil.Reader
+	inflater *wsdeflate.Inflater // nil unless the server has accepted compression
+	deflate  wsflate.MessageState
 	// onKeepAlive receives the server's pings and unsolicited pongs. It must be set before the first read.
 	onKeepAlive func(kind wire.AgentControl, payload []byte)
 	unanswered  atomic.Int32 // pings of the client that await their pong
@@ -66,10 +73,30 @@ func dialServer(ctx context.Context, u *url.URL, options wsdial.Options) (*serve
 	}
 	c := &serverConn{Conn: conn.Conn, response: conn, pongs: make(chan struct{}, 1)}
 	c.reader = wsutil.Reader{
-		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, CheckUTF8: true, MaxMessageSize: maxServerMessage,
+		Source: bufio.NewReader(conn.Reader), State: ws.StateClientSide, MaxMessageSize: maxServerMessage,
 		OnIntermediate: c.handleControl,
 	}
+	if err := c.acceptExtensions(); err != nil {
+		_ = c.Close()
+		return nil, err
+	}
 	return c, nil
+}
+
+// acceptExtensions prepares for compressed messages. The agent itself sends none, because its server is nearby.
+func (c *serverConn) acceptExtensions() error {
+	answer := strings.Join(c.response.Header.Values(wsdeflate.Header), ",")
+	if answer == "" {
+		return nil
+	}
+	c.inflater = wsdeflate.ParseAnswer(answer)
+	if c.inflater == nil {
+		return &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server chose an extension that was not offered, or invalid parameters"}
+	}
+	c.reader.State |= ws.StateExtended
+	c.reader.Extensions = []wsutil.RecvExtension{&c.deflate}
+	c.reader.MaxMessageSize = int64(wsdeflate.MaxCompressed(maxServerMessage))
+	return nil
 }
 
 func isTemporary(status wsdial.StatusError) bool {
@@ -134,15 +161,36 @@ func (c *serverConn) readMessage() (m message, err error) {
 	}
 	if err == nil {
 		m.op = header.OpCode
-		m.data, err = io.ReadAll(&c.reader)
+		m.data, err = c.readContent(header)
 	}
-	if errors.Is(err, wsutil.ErrMessageTooLarge) {
+	if errors.Is(err, wsutil.ErrMessageTooLarge) || errors.Is(err, wsdeflate.ErrTooBig) {
 		return m, errServerMessageTooBig
 	}
-	if _, malformed := errors.AsType[ws.ProtocolError](err); malformed || errors.Is(err, wsutil.ErrInvalidUTF8) {
+	if _, malformed := errors.AsType[ws.ProtocolError](err); malformed || errors.Is(err, wsutil.ErrInvalidUTF8) || errors.Is(err, wsdeflate.ErrCorrupt) {
 		return m, &sdk.CloseError{Code: wire.CodeInternal, Reason: "The server sent an invalid frame: " + err.Error()}
 	}
 	return m, err
+}
+
+// readContent reads, inflates and checks the message that begins with header.
+func (c *serverConn) readContent(header ws.Header) ([]byte, error) {
+	data, err := io.ReadAll(&c.reader)
+	if err == nil && c.deflate.IsCompressed() {
+		var content bytes.Buffer
+		err = c.inflater.Inflate(&content, data, maxServerMessage)
+		data = content.Bytes()
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case header.Rsv != 0:
+		return nil, ws.ErrProtocolNonZeroRsv
+	case len(data) > maxServerMessage:
+		return nil, wsutil.ErrMessageTooLarge
+	case header.OpCode == ws.OpText && !utf8.Valid(data):
+		return nil, wsutil.ErrInvalidUTF8
+	}
+	return data, nil
 }
 
 // handleControl replies to a ping or a close frame. It ignores write errors, because unread frames may still hold the

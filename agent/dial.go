@@ -27,6 +27,7 @@ func (r *relay) dial() (*serverConn, error) {
 	r.agent.hang.beginWait()
 	conn, err := dialServer(ctx, r.url, wsdial.Options{
 		Header: r.header, Host: r.host, Protocol: strings.Join(r.upgrade.offered, ", "), ReadRefusal: r.upgrade.passesRefusal(),
+		Extensions: r.upgrade.extensions,
 	})
 	r.agent.hang.endWait(isAnswer(err))
 	if err == nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/trunkline-edge/trunkline/internal/wsdeflate"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -29,12 +30,14 @@ var (
 // upgrade answers a client that waits for its server's response. The relay's goroutine owns it. A session without a RequestHead
 // has the zero value.
 type upgrade struct {
-	flags     wire.RequestFlags
-	paths     *pathMap // nil at /agent/
-	offered   []string // subprotocols
-	isPending bool     // the client has no response yet
-	chosen    *string  // the subprotocol in this agent's response
-	refusal   *wsdial.Refusal
+	flags      wire.RequestFlags
+	paths      *pathMap // nil at /agent/
+	offered    []string // subprotocols
+	extensions string   // the agent's offer; it asks for compression only if the client can get it
+	isPending  bool     // the client has no response yet
+	chosen     *string  // the subprotocol in this agent's response
+	deflates   bool     // the server has accepted compression
+	refusal    *wsdial.Refusal
 }
 
 // forwardUpgrade makes the relay's connections repeat the client's request.
@@ -44,6 +47,9 @@ func (r *relay) forwardUpgrade(req *http.Request) {
 		if name = strings.TrimSpace(name); name != "" {
 			r.upgrade.offered = append(r.upgrade.offered, name)
 		}
+	}
+	if wsdeflate.Accept(strings.Join(req.Header.Values(wsdeflate.Header), ",")) != "" {
+		r.upgrade.extensions = wsdeflate.Offer
 	}
 	if r.upgrade.flags&wire.RequestAgentPath != 0 {
 		return
@@ -88,6 +94,7 @@ func (r *relay) acceptUpgrade(conn *wsdial.Conn) error {
 		u.offered = slices.Concat(u.offered[i:i+1], u.offered[:i], u.offered[i+1:])
 	}
 	u.chosen = &conn.Protocol
+	u.deflates = conn.Header.Get(wsdeflate.Header) != ""
 	return r.respond(http.StatusSwitchingProtocols, header, conn.Protocol, nil)
 }
 
@@ -126,6 +133,9 @@ func (r *relay) respond(status int, header http.Header, protocol string, body []
 	}
 	if status == http.StatusSwitchingProtocols {
 		head.Flags = wire.ResponseMarked
+		if r.upgrade.deflates {
+			head.Flags |= wire.ResponseDeflate
+		}
 		r.sendHello() // no earlier, because another agent can take over a session only until its first message
 	}
 	r.upgrade.isPending = false

@@ -60,8 +60,10 @@ type Options struct {
 	Header   http.Header
 	Host     string // replaces the URL's host in the header Host
 	Protocol string // the subprotocols to offer, separated by commas
-	TLS      *tls.Config
-	Addr     string // replaces the host and the port that are dialed, but not the name that TLS verifies
+	// Extensions are the extensions to offer. The caller must then check those in Conn.Header.
+	Extensions string
+	TLS        *tls.Config
+	Addr       string // replaces the host and the port that are dialed, but not the name that TLS verifies
 	// ConnectTimeout, if set, limits the TCP connect, but not the wait for the server.
 	ConnectTimeout time.Duration
 	// Dial, if set, opens the TCP connection, without ConnectTimeout.
@@ -142,7 +144,7 @@ func upgrade(nc net.Conn, u *url.URL, o Options) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	protocol, err := checkResponse(header, key, o.Protocol)
+	protocol, err := checkResponse(header, key, o)
 	early, _ := r.Peek(r.Buffered())
 	return &Conn{nc, io.MultiReader(bytes.NewReader(early), nc), protocol, header}, err
 }
@@ -153,6 +155,9 @@ func request(u *url.URL, key string, o Options) []byte {
 	fmt.Fprintf(&b, "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n", key)
 	if o.Protocol != "" {
 		fmt.Fprintf(&b, "Sec-WebSocket-Protocol: %s\r\n", o.Protocol)
+	}
+	if o.Extensions != "" {
+		fmt.Fprintf(&b, "Sec-WebSocket-Extensions: %s\r\n", o.Extensions)
 	}
 	_ = o.Header.Write(&b) // a buffer never fails
 	return append(b.Bytes(), "\r\n"...)
@@ -221,7 +226,7 @@ func splitList(lists ...string) []string {
 }
 
 // checkResponse applies RFC 6455 §4.1, and returns the chosen subprotocol.
-func checkResponse(header http.Header, key, offered string) (protocol string, err error) {
+func checkResponse(header http.Header, key string, o Options) (protocol string, err error) {
 	accept, protocol := sha1.Sum([]byte(key+acceptSuffix)), append(splitList(header.Values("Sec-WebSocket-Protocol")...), "")[0]
 	switch {
 	case !hasToken(header, "Upgrade", "websocket"):
@@ -230,9 +235,9 @@ func checkResponse(header http.Header, key, offered string) (protocol string, er
 		err = HandshakeError("the header Connection must contain Upgrade")
 	case header.Get("Sec-WebSocket-Accept") != base64.StdEncoding.EncodeToString(accept[:]):
 		err = HandshakeError("the header Sec-WebSocket-Accept is missing or wrong")
-	case header.Get("Sec-WebSocket-Extensions") != "":
+	case header.Get("Sec-WebSocket-Extensions") != "" && o.Extensions == "":
 		err = HandshakeError("the server chose an extension that was not offered")
-	case protocol != "" && !slices.Contains(splitList(offered), protocol):
+	case protocol != "" && !slices.Contains(splitList(o.Protocol), protocol):
 		err = HandshakeError("the server chose a subprotocol that was not offered")
 	}
 	return protocol, err
