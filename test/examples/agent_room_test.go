@@ -95,6 +95,9 @@ func (f agentFixture) startProtocolServer(prefers *atomic.Int32) (accept func() 
 		if strings.HasSuffix(r.URL.Path, "/refuse") {
 			w.Header().Set("Retry-After", "7")
 			http.Error(w, "not now", http.StatusTooManyRequests)
+		} else if strings.HasSuffix(r.URL.Path, "/other") {
+			w.Header().Set("Upgrade", "chat/2")
+			w.WriteHeader(http.StatusUpgradeRequired)
 		} else if strings.HasSuffix(r.URL.Path, "/drop") {
 			panic(http.ErrAbortHandler)
 		} else if conn, buffered, _, err := upgrader.Upgrade(r, w); err == nil {
@@ -115,6 +118,8 @@ func (f agentFixture) testUpgradeAtRoom() {
 	accept := f.startProtocolServer(&prefers)
 	header, _ := f.expectResponse(f.upgrade("/room/one/refuse"), 429, "not now")
 	f.expectHeaders(header, map[string]string{"Retry-After": "7"})
+	header, _ = f.expectResponse(f.upgrade("/room/four/other"), 426, "")
+	f.expectHeaders(header, map[string]string{"Upgrade": "chat/2"})
 	f.expectResponse(f.upgrade("/room/two/drop"), 502, "The server closed")
 	f.expectResponse(f.begin("POST", "/room/three/refuse", "x"), 429, "not now")
 	harness.WaitFor(f.T, "the rejected rooms to end", func() bool { return len(f.clientNode.Rooms(f.app)) == 0 })
