@@ -22,8 +22,8 @@ const (
 	CompressedBit = 0x40
 	finalBit      = 0x80
 
-	// level favours speed, because a tunnel's reader compresses the small messages.
-	level = 2
+	// level is a compromise: a tunnel's reader compresses small messages, but lower levels miss many repeats in JSON.
+	level = 5
 	// maxCached lets a Cache hold the pieces of the largest message.
 	maxCached = wire.MaxMessage / MaxPiece
 	// cacheTime is how long a Cache keeps a piece at most.
