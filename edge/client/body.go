@@ -55,8 +55,9 @@ type body struct {
 
 	size    int64 // bytes so far
 	kept    keptBody
-	buffer  []byte          // pooled; has the last read's bytes
-	reading chan readResult // nil unless a read is in progress
+	buffer  []byte            // pooled; has the last read's bytes
+	reading chan readResult   // nil unless a read is in progress
+	backlog *pipe.Reservation // see reserveBacklog
 
 	done         atomic.Bool // all has been read
 	awaitsClient atomic.Bool // next is waiting
@@ -86,7 +87,10 @@ func (b *body) awaitPace(isWanted bool) {
 	if wait <= 0 {
 		return
 	}
-	if !isWanted && r.http.ProtoMajor == 2 {
+	if isWanted {
+		b.reserveBacklog()
+		defer b.releaseBacklog()
+	} else if r.http.ProtoMajor == 2 {
 		_ = r.http.Body.Close() // net/http would fill the stream's window meanwhile
 	}
 	sleep.For(r.ctx, wait)
@@ -204,6 +208,7 @@ func (b *body) readWhole() *gateway.Problem {
 
 // next returns the next bytes, which are valid until the next call. After errReadCanceled, a later call loses nothing.
 func (b *body) next(ctx context.Context) ([]byte, error) {
+	b.releaseBacklog()
 	if b.reading == nil {
 		b.startRead()
 	}
@@ -241,6 +246,28 @@ func (b *body) startRead() {
 	}()
 }
 
+// reserveBacklog counts what can pile up on the node until the next read. A request that waits for its client holds none of it.
+func (b *body) reserveBacklog() {
+	r, size := b.request, int64(cap(b.buffer))
+	if length := r.http.ContentLength; r.http.ProtoMajor == 2 && length < 0 {
+		size += streamWindow
+	} else if r.http.ProtoMajor == 2 {
+		size += min(length-b.size, streamWindow)
+	}
+	if b.backlog != nil || b.done.Load() || size <= sessionBufferSize {
+		return
+	}
+	b.backlog = r.srv.deps.Memory.Reserve(r.holder, 0, func() { r.stop(problemNoMemory) })
+	if !b.backlog.GrowTo(int(size)) {
+		r.stop(problemNoMemory)
+	}
+}
+
+func (b *body) releaseBacklog() {
+	b.backlog.Release()
+	b.backlog = nil
+}
+
 func (b *body) problemOf(err error) *gateway.Problem {
 	switch {
 	case err == errBodyTooLarge:
@@ -258,6 +285,7 @@ func (b *body) free() {
 	pipe.ReturnBuffer(b.buffer)
 	b.buffer = nil
 	b.kept.drop()
+	b.releaseBacklog()
 }
 
 // close ends a read in progress, and keeps net/http from waiting for the rest of the body.

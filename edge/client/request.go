@@ -126,6 +126,9 @@ func (r *request) attempt() *failure {
 	r.sent.Store(false)
 	if r.body.kept.isEvicted() {
 		r.stop(problemNoMemory)
+	}
+	r.body.reserveBacklog()
+	if r.stopped.Load() != nil {
 		return r.giveUp(nil)
 	}
 	r.join.Request = r.head(r.streams)

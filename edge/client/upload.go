@@ -21,10 +21,9 @@ type upload struct {
 	in      *inbox
 	ctx     context.Context
 
-	sent    uint64            // number of the last message
-	unacked []int             // costs of the last messages
-	used    int               // their sum
-	memory  *pipe.Reservation // nil until the backend has made the upload wait
+	sent    uint64 // number of the last message
+	unacked []int  // costs of the last messages
+	used    int    // their sum
 }
 
 // startUpload returns when the backend has the first message, so that no client is asked for a body which its backend cannot take.
@@ -39,7 +38,7 @@ func startUpload(r *request, channel Attempt, in *inbox) (stop func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		defer u.finish()
+		defer u.stopOnPanic()
 		u.run()
 	}()
 	return func() {
@@ -65,6 +64,7 @@ func (u *upload) run() {
 			b.kept.drop()
 			return
 		}
+		b.reserveBacklog()
 		u.keep(part)
 		r.timeout.Reset(r.srv.cfg.RequestTimeout)
 		if !u.sendParts(part) {
@@ -122,7 +122,6 @@ func (u *upload) awaitWindow() bool {
 		if u.used < wire.RequestWindow {
 			return true
 		}
-		u.reserveBuffers()
 		u.channel.Flush()
 		if !chans.Wait(u.ctx, u.in.ackArrived) {
 			return false
@@ -131,24 +130,8 @@ func (u *upload) awaitWindow() bool {
 	}
 }
 
-// reserveBuffers counts what piles up on the node while a client is faster than its server.
-func (u *upload) reserveBuffers() {
-	r, size := u.request, maxBodyRead
-	if u.memory != nil {
-		return
-	}
-	if r.http.ProtoMajor == 2 {
-		size += streamWindow
-	}
-	u.memory = r.srv.deps.Memory.Reserve(r.holder, 0, func() { r.stop(problemNoMemory) })
-	if !u.memory.GrowTo(size) {
-		r.stop(problemNoMemory)
-	}
-}
-
-// finish recovers a panic, so it must be deferred directly.
-func (u *upload) finish() {
-	u.memory.Release()
+// stopOnPanic must be deferred directly.
+func (u *upload) stopOnPanic() {
 	if p := recover(); p != nil {
 		u.request.srv.LogPanic(p)
 		u.request.stop(gateway.ProblemOf(wire.CodeInternal, "", true))

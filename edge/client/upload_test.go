@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -166,5 +167,16 @@ func TestStalledUploadsHoldUpNoOtherStream(t *testing.T) {
 	w.start(w.newRequest("PUT", bytes.NewReader(large)))
 	if got, _ := w.awaitSession().readUpload(math.MaxInt); len(got) != len(large) || w.metric("client_sockets") != 1 {
 		t.Errorf("got %d bytes, on %v connections", len(got), w.metric("client_sockets"))
+	}
+}
+
+func TestWindowOfAWaitingStreamCountsAgainstTheMemoryBudget(t *testing.T) {
+	events := make(chan string, 2)
+	w := newWebClient(t, 2, withUploads, blocksInJoin(events), func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(3 * streamWindow) })
+	large := make([]byte, 4<<20)
+	w.start(w.newRequest("PUT", bytes.NewReader(large)))
+	testenv.Receive(t, events, "the first upload does not wait")
+	if got := w.text(w.start(w.newRequest("PUT", bytes.NewReader(large)))(503)); !strings.Contains(got, "--buffer-memory") {
+		t.Errorf("got %q", got)
 	}
 }
