@@ -51,7 +51,7 @@ var allMutants = slices.Concat(
 
 // `make test` runs only this test, so that a change of a rule's code also updates its mutant.
 func TestEveryMutantMatchesItsFile(t *testing.T) {
-	for _, m := range slices.Concat(allMutants, modelMutants) {
+	for _, m := range slices.Concat(allMutants, modelMutants, simulatedRequestMutants) {
 		m.writeOverlay(t, "../..")
 	}
 }

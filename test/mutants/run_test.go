@@ -26,8 +26,8 @@ func TestEveryRuleIsNoticedWhenItIsSwitchedOff(t *testing.T) {
 
 // The simulation uses every timing that the node would accept at its start. So without an inequality, it runs unsafe timings.
 func TestSimulationNoticesTheRulesThatItRuns(t *testing.T) {
-	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|alarms|versions|stores|progress): .*`)
-	chosen := slices.Clone(modelMutants)
+	violation := regexp.MustCompile(`schedule \d+ fails at \S+ (I\d|leases|stability|replies|alarms|requests|versions|stores|progress): .*`)
+	chosen := slices.Concat(modelMutants, simulatedRequestMutants)
 	for _, rule := range simulated {
 		i := slices.IndexFunc(allMutants, func(m mutant) bool { return m.rule == rule })
 		if i < 0 {

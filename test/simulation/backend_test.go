@@ -44,6 +44,8 @@ type hostedRoom struct {
 	content  []byte
 	handled  [clientCount]uint64
 	outboxes [clientCount]*outbox
+	keys     []store.Request
+	begun    []*exchange // the requests whose handlers have started
 	roomCommits
 	roomAlarm
 }
@@ -276,6 +278,7 @@ func (b *backend) readStore(r *hostedRoom) error {
 	}
 	b.w.checkOpened(r, state.Content, committed)
 	r.writer, r.content, r.alarm, r.committed = writer, slices.Clip(state.Content), state.Alarm, state.Alarm
+	r.keys = slices.Clip(state.Requests)
 	for _, m := range state.Handled {
 		r.handled[m.Client[0]] = m.Seq
 	}
@@ -313,8 +316,10 @@ func (b *backend) release(r *hostedRoom) {
 		b.rooms[r.id] = nil
 		return
 	}
-	rest := b.restTime(r)
-	t.atBackend.send(func() { t.node.roomReleased(t, r.id, r.epoch, rest) })
+	for _, x := range r.begun {
+		x.closeAtBackend(wire.CodeUndelivered)
+	}
+	t.sendRelease(r.id, r.epoch, b.restTime(r))
 }
 
 func (b *backend) storeAndRelease(t *tunnel, room wire.RoomID, epoch wire.Epoch) {
@@ -322,7 +327,7 @@ func (b *backend) storeAndRelease(t *tunnel, room wire.RoomID, epoch wire.Epoch)
 		b.saveAndRelease(r)
 	} else {
 		b.reach("a room moves without being loaded")
-		t.atBackend.send(func() { t.node.roomReleased(t, room, epoch, nil) })
+		t.sendRelease(room, epoch, nil)
 	}
 }
 

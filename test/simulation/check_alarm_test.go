@@ -25,13 +25,18 @@ func parseRecord(data []byte) (state store.State, changes bool) {
 	if kind == 1 {
 		return state, base == 0
 	}
-	const messageSize, sectionHeaders = 16 + 8 + 2, 1 + 1 + 4
+	const messageSize, alarmTag = 16 + 8 + 2, 2
 	for range 2 {
 		in.Take(messageSize * uint64(in.U32()))
 	}
 	if string(magic) == "TRS2" {
-		section := in.Take(sectionHeaders + 8 + 1)[sectionHeaders:]
-		state.Alarm = store.Alarm{Time: int64(binary.BigEndian.Uint64(section)), Retries: section[8]}
+		for range in.U8() {
+			tag := in.U8()
+			section := in.Take(uint64(in.U32()))
+			if tag == alarmTag {
+				state.Alarm = store.Alarm{Time: int64(binary.BigEndian.Uint64(section)), Retries: section[8]}
+			}
+		}
 	}
 	state.Content = in.Rest
 	return state, true

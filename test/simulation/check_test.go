@@ -27,10 +27,12 @@ import (
 //	replies     See replies_test.go.
 //	alarms      While the store has an alarm, the table has a reminder that is not later. A stored alarm stays until it fires or
 //	            a handler replaces it. It changes its room once, and never before its time by the backend's clock.
+//	requests    An unsafe request reaches at most one handler, and a keyed one changes its stored room at most once. No handler
+//	            sees either kind if it is refused. No request is repeated after its response has begun, or without its body.
 //	versions    While a room has a row or a reminder, only backends with its required version are chosen for it.
 //	stores      No backend with another store is chosen for a stored room.
-//	progress    Within progressLimit after the last fault, every message is acknowledged, every alarm has fired, and every node
-//	            has a lease.
+//	progress    Within progressLimit after the last fault, every message is acknowledged, every alarm has fired, every request
+//	            has ended, and every node has a lease.
 
 const progressLimit = 40 * time.Second
 
@@ -148,6 +150,10 @@ func (w *world) extendHistory(room wire.RoomID, content []byte) {
 	}
 	for i := shared; i < len(content); i += 2 {
 		from, seq := content[i], uint64(content[i+1])
+		if from == requestMark {
+			w.requests[seq].checkStored()
+			continue
+		}
 		if from == firedMark {
 			continue
 		}
@@ -188,6 +194,11 @@ func (w *world) awaitProgress() {
 }
 
 func (w *world) unrecovered() *process {
+	for _, q := range w.requests {
+		if !q.ended && !q.node.dead {
+			return q.node.process
+		}
+	}
 	for _, c := range w.clients {
 		if c.acked < c.sent || !c.hasAllReplies() {
 			return c.process

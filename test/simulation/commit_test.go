@@ -29,7 +29,7 @@ type checkpoint struct {
 	deletes bool
 }
 
-// waiter is an acknowledgement that waits for the commit of a change.
+// waiter is an acknowledgement or a response that waits for the commit of a change.
 type waiter struct {
 	change  int
 	channel *channel
@@ -39,7 +39,7 @@ type waiter struct {
 func (r *hostedRoom) uncommitted() bool { return r.changes > r.saved }
 
 func (r *hostedRoom) capture() checkpoint {
-	state := store.State{Content: r.content, Alarm: r.alarm, Handled: make([]store.Message, 0, clientCount)}
+	state := store.State{Content: r.content, Alarm: r.alarm, Requests: r.keys, Handled: make([]store.Message, 0, clientCount)}
 	for i, seq := range r.handled {
 		if seq > 0 {
 			state.Handled = append(state.Handled, store.Message{Client: wire.ClientID{byte(i)}, Seq: seq})

@@ -12,6 +12,7 @@
 //   - edge and tunnel: Config.Validate, the length and renewal interval of a backend's lease, and the timeouts for silence
 //   - edge/owner: the decision which rooms a returning backend keeps
 //   - internal/delivery: ToBackend and ToClient, which decide what a node sends, skips, has resent or reports as a gap
+//   - delivery.Request, which decides whether an HTTP request waits, is repeated, is refused or fails
 //   - sdk/store: Open, Commit and Delete, over a bucket in memory
 //
 // Schedules also draw random timings, and use those that the Validate methods accept. A missing inequality therefore admits a
@@ -34,6 +35,8 @@
 //   - alarm_test.go models the SDK's alarms, resting and deleting, and reminder_test.go the owner node's part and the waker.
 //     One schedule in four has alarms. No hold is refused, and no handler fails often enough for its alarm to be dropped.
 //   - deploy_test.go models two backend versions, and deploys with the wrong store. Such a backend fails each load.
+//   - request_test.go models HTTP requests on the client's node, and exchange_test.go on the owner node and the backend. Every eighth
+//     schedule is followed by an additional one with requests. There are no upgrades, and no close codes of the app.
 //   - seize_test.go models how a node takes a room from a backend that cannot save it.
 //
 // All clients and backends use an SDK, and all rooms use a store. check_test.go has the invariants.

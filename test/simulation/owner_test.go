@@ -119,7 +119,7 @@ func (n *node) detach(t *tunnel) {
 	}
 	n.forget(t)
 	for _, c := range t.channels {
-		c.atOwner.close()
+		c.closeAtOwner()
 	}
 	if n.isCurrent(t.id, t.gen) {
 		n.startGrace(t.id, t.gen, t.grace, t.silent)
@@ -193,7 +193,7 @@ func (n *node) reconcileTunnels() {
 		}
 		for _, c := range t.channels {
 			if !c.atOwner.closed && !n.serves(t, c.room, c.epoch) {
-				c.atOwner.close()
+				c.closeAtOwner()
 			}
 		}
 	}
@@ -245,7 +245,7 @@ func (n *node) roomLoaded(room wire.RoomID, epoch wire.Epoch) {
 func (t *tunnel) closeChannels(room wire.RoomID) {
 	for _, c := range t.channels {
 		if c.room == room {
-			c.atOwner.close()
+			c.closeAtOwner()
 		}
 	}
 }

@@ -43,12 +43,13 @@ type session struct {
 
 // channel is the path of a session through the owner node to a backend, for one epoch and one tunnel.
 type channel struct {
-	session *session
-	room    wire.RoomID
-	epoch   wire.Epoch
-	owner   wire.LeaseID
-	serial  int
-	resumed bool // the client has had an earlier channel
+	session  *session
+	exchange *exchange // takes the place of session for a request
+	room     wire.RoomID
+	epoch    wire.Epoch
+	owner    wire.LeaseID
+	serial   int
+	resumed  bool // the client has had an earlier channel
 
 	atSession, atOwner *socket
 	tunnel             *tunnel
@@ -207,6 +208,10 @@ func (c *channel) toNode(handle func(s *session)) {
 }
 
 func (c *channel) acknowledge(seq uint64) {
+	if c.exchange != nil {
+		c.exchange.respond()
+		return
+	}
 	c.toNode(func(s *session) {
 		if action, _ := s.toBackend.Acked(seq); action == delivery.Send {
 			s.atNode.send(func() {

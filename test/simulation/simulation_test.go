@@ -22,6 +22,23 @@ import (
 
 var schedules = flag.Int("schedules", 2000, "number of schedules; from 100,000 on, the test also requires every path")
 
+const (
+	// withRequests is the bit of a seed that adds HTTP requests. They have seeds of their own, so that a change of their model
+	// alters no other schedule.
+	withRequests = 1 << 40
+	// requestsEvery is the number of schedules for each additional one with requests.
+	requestsEvery = 8
+)
+
+// seedsOf returns the seeds to run for the schedule with a number.
+func seedsOf(first, number uint64) []uint64 {
+	seed := first + number
+	if number%requestsEvery == 0 {
+		return []uint64{seed, seed | withRequests}
+	}
+	return []uint64{seed}
+}
+
 // run runs one schedule. It returns the hash of the trace, and the first violation of an invariant.
 func run(seed uint64, reached map[string]int, trace io.Writer) (hash uint64, err error) {
 	w := &world{reached: reached, trace: trace, queue: make([]event, 0, 64)}
@@ -44,6 +61,9 @@ func run(seed uint64, reached map[string]int, trace io.Writer) (hash uint64, err
 	w.startClients()
 	if w.hasAlarms {
 		w.startVisits()
+	}
+	if seed&withRequests != 0 {
+		w.startRequests()
 	}
 	w.after(w.lastFaultAt, w.awaitProgress)
 	w.runUntil(time.Hour)
@@ -106,12 +126,14 @@ func TestSchedulesKeepTheInvariants(t *testing.T) {
 	// Collecting garbage only between schedules avoids the cost of write barriers.
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed := range uint64(*schedules) {
-		if seed%200 == 0 {
+	for number := range uint64(*schedules) {
+		if number%200 == 0 {
 			runtime.GC()
 		}
-		if _, err := run(first+seed, reached, nil); err != nil {
-			t.Fatalf("schedule %d fails %v\nreplay it with TRUNKLINE_SEED=%d", seed+1, err, first+seed)
+		for _, seed := range seedsOf(first, number) {
+			if _, err := run(seed, reached, nil); err != nil {
+				t.Fatalf("schedule %d fails %v\nreplay it with TRUNKLINE_SEED=%d", number+1, err, seed)
+			}
 		}
 	}
 	for _, path := range pathsInSource(t) {
@@ -141,7 +163,11 @@ func pathsInSource(t *testing.T) []string {
 
 func TestSeedReplaysExactly(t *testing.T) {
 	hashes := map[uint64]bool{}
-	for seed := range uint64(200) {
+	var seeds []uint64
+	for number := range uint64(200) {
+		seeds = append(seeds, seedsOf(0, number)...)
+	}
+	for _, seed := range seeds {
 		var first, second strings.Builder
 		untraced, _ := run(seed, map[string]int{}, nil)
 		a, _ := run(seed, map[string]int{}, &first)

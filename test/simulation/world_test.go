@@ -49,6 +49,7 @@ type world struct {
 
 	alarms     [alarmIDs]alarmHistory
 	alarmCount int
+	requests   []*request // by ID
 }
 
 // An event calls run at a point in time. The process is nil for an event of the world itself.
