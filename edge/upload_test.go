@@ -86,3 +86,15 @@ func TestUploadThatHasBegunContinuesWhileItsRoomMoves(t *testing.T) {
 		}
 	})
 }
+
+func TestUploadThatGetsStuckMayHaveBeenHandled(t *testing.T) {
+	withProxies(t, func(t *testing.T, m *moveFixture) {
+		ann := m.join(uploadRequest, "ann")
+		ann.send("a")
+		m.backends[0].block(make(chan struct{}), 7)
+		ann.send("b")
+		time.Sleep(Default().Hold + 2*tableTimeout)
+		synctest.Wait()
+		expectEnd(t, ann, "", wire.CodeUndelivered)
+	})
+}

@@ -79,7 +79,8 @@ func (q *Request) Send(ctx context.Context, message []byte) bool {
 	var a Attempt
 	for !q.trySend(message, &a) {
 		if why := a.Refusal; why != nil {
-			q.room.Update(func() { q.end(why) })
+			// The backend has not got this message, so the refusal is not its answer to one.
+			q.room.Update(func() { q.end(&client.Refusal{Code: why.Code, Reason: why.Reason}) })
 			return false
 		}
 		q.Flush()

@@ -23,7 +23,8 @@ const (
 // Invariants:
 //   - An Unsafe request is never repeated after an attempt that a handler may have seen.
 //   - No request is repeated once its response has begun, or without its whole body.
-//   - A request that may have changed something never gets Refuse, which invites its client to send it again.
+//   - A request that may have changed something gets Refuse only with a code that its backend has chosen, or that is final. The
+//     node's other codes would invite the client to send it again.
 type Request struct {
 	Idempotence Idempotence
 
