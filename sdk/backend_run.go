@@ -53,6 +53,8 @@ type Backend struct {
 	dialer       *tunnel.Dialer
 	store        *storeMonitor // nil without BackendConfig.Store
 	graceWarning sync.Once
+	warnings     *loglimit.Logger // about requests
+	uploads      uploadBudget
 
 	lease           lease.Deadline // handlers start only while it is valid
 	sampledLoad     atomic.Uint32  // the last result of BackendConfig.Load, in permille
@@ -96,6 +98,9 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Keep < 0 || cfg.Keep > maxKeep {
 		return nil, fmt.Errorf("sdk: BackendConfig.Keep must be between 0 and 32 MiB, got %d bytes", cfg.Keep)
 	}
+	if cfg.Proxy && cfg.Store != nil {
+		return nil, errors.New("sdk: BackendConfig.Proxy and BackendConfig.Store are both set; a proxy has no rooms to store, so remove one")
+	}
 	if err := cfg.checkStoreOptions(&h); err != nil {
 		return nil, err
 	}
@@ -118,6 +123,7 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.Store != nil {
 		b.store = &storeMonitor{bucket: cfg.Store, log: cfg.Log}
 	}
+	b.warnings = loglimit.New(cfg.Log, loglimit.Interval)
 	b.handoff, b.nodes.connect = make(chan *Room), b.dial
 	b.tunnelConfig.Log, b.tunnelConfig.MaxMessage = cfg.Log, cfg.MaxMessage
 	b.reg = tunnel.Registration{

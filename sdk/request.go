@@ -28,7 +28,8 @@ type Caller struct {
 }
 
 // ErrUnhandled is a panic value for a detached handler that has had no effect and has sent nothing, such as a proxy that
-// cannot reach its server. The client's node then repeats the request, whatever its method.
+// cannot reach its server. The client's node then repeats the request, whatever its method. The request fails instead if the
+// handler has read from a streamed body.
 var ErrUnhandled = errors.New("the request was not handled")
 
 // Detach lets handler write the response to req, or the rest of it, without blocking the room. Call Detach at most once,
@@ -75,6 +76,9 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	}
 	q.response.isHead = string(q.head.Method) == http.MethodHead
 	q.readOnly = q.response.isHead || string(q.head.Method) == http.MethodGet
+	if q.has(wire.RequestStreamed) {
+		q.upload = newUpload(&q.exchange, q.head.Headers)
+	}
 	return q
 }
 
@@ -163,7 +167,9 @@ func (q *request) callHandler() error {
 		}
 	}()
 	req := newHTTPRequest((*requestContext)(q), &q.head, string(q.join.Addr))
-	if len(q.body) > 0 {
+	if q.upload != nil {
+		q.upload.attachTo(req)
+	} else if len(q.body) > 0 {
 		req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(q.body)), nil }
 		req.Body, _ = req.GetBody()
 		req.ContentLength = int64(len(q.body))
@@ -193,7 +199,7 @@ func (q *request) respondDetached() {
 	defer func() {
 		switch p := recover(); {
 		case returned:
-		case p == ErrUnhandled && !w.headSent:
+		case p == ErrUnhandled && !w.headSent && !q.upload.wasRead():
 			q.forgetKey()
 			q.awaitCommit() // without the commit, the repeated request counts as a duplicate
 			q.end(wire.CodeUnhandled)
@@ -210,7 +216,11 @@ func (q *request) respondDetached() {
 		q.end(wire.CodeUndelivered)
 		return
 	}
-	if w.streaming = true; q.detached != nil {
+	w.streaming = true
+	if q.detached != nil {
+		if q.upload != nil {
+			q.upload.detached.Store(true)
+		}
 		if w.flushWanted {
 			w.Flush()
 		}

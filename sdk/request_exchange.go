@@ -3,6 +3,7 @@ package sdk
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"sync/atomic"
 	"time"
@@ -32,6 +33,7 @@ type exchange struct {
 	readOnly  bool // GET or HEAD
 	admits    bool // a status below 400 admits an anonymous caller to the room
 	mayDetach atomic.Bool
+	upload    *upload // nil unless the body is streamed
 
 	// Guarded by room.mu.
 	state       exchangeState
@@ -54,25 +56,31 @@ func (x *exchange) send(message []byte, last bool) error {
 			return err
 		}
 		x.att.tun.Flush()
-		var expired <-chan time.Time
-		if !deadline.IsZero() {
-			expired = time.After(time.Until(deadline))
-		}
 		select {
 		case <-tunnelFull:
 		case <-x.changed:
-		case <-expired:
+		case <-expiryOf(deadline):
 		case <-x.ctx.Done():
 		}
 	}
 }
+
+// expiryOf returns a channel that is ready at the deadline, or never if that is zero.
+func expiryOf(deadline time.Time) <-chan time.Time {
+	if deadline.IsZero() {
+		return nil
+	}
+	return time.After(time.Until(deadline))
+}
+
+func hasExpired(deadline time.Time) bool { return !deadline.IsZero() && !time.Now().Before(deadline) }
 
 var errMustWait = errors.New("the response must wait")
 
 func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{}, deadline time.Time, err error) {
 	x.room.mu.Lock()
 	defer x.room.mu.Unlock()
-	if !x.deadline.IsZero() && !time.Now().Before(x.deadline) {
+	if hasExpired(x.deadline) {
 		x.endLocked(wire.CodeInternal)
 		return nil, deadline, os.ErrDeadlineExceeded
 	} else if x.state == exchangeEnded {
@@ -145,5 +153,8 @@ func (x *exchange) drop() {
 		x.room.requests.remove(x)
 		x.state = exchangeEnded
 		x.cancel()
+		if x.upload != nil {
+			x.upload.fail(io.ErrUnexpectedEOF)
+		}
 	}
 }

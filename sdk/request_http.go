@@ -85,3 +85,19 @@ func (c *requestContext) Value(key any) any {
 	}
 	return c.ctx.Value(key)
 }
+
+// announcedTrailers returns the valid names in the header Trailer, in canonical form.
+func announcedTrailers(header http.Header) (names []string) {
+	for _, list := range header["Trailer"] {
+		for name := range strings.SplitSeq(list, ",") {
+			name = http.CanonicalHeaderKey(strings.TrimSpace(name))
+			if wire.IsHTTPToken([]byte(name)) && !framingHeaders[name] {
+				names = append(names, name)
+			}
+		}
+	}
+	return names
+}
+
+// framingHeaders cannot be trailers.
+var framingHeaders = map[string]bool{"Content-Length": true, "Transfer-Encoding": true, "Trailer": true}

@@ -58,9 +58,20 @@ func (q *request) answerAtOnce(status uint16, headers, body string) {
 	q.endLocked(wire.CodeNormal)
 }
 
-// receiveBody queues the request for its handler. The body keeps its credit while it waits, which limits the bytes in a room
-// that hangs.
-func (q *request) receiveBody(body []byte) {
+// receiveBody takes a message of the body. A whole body keeps its credit while it waits, which limits the bytes in a room that
+// hangs. An upload has a window of its own, and must not hold up its room.
+func (q *request) receiveBody(message []byte) {
+	if q.upload != nil {
+		q.up.Consumed(len(message))
+		q.upload.receive(message)
+		q.queue(nil)
+	} else if !q.queue(message) {
+		q.up.Consumed(len(message))
+	}
+}
+
+// queue passes the request to the room's worker at its first message, and reports whether it has taken the body.
+func (q *request) queue(body []byte) bool {
 	r := q.room
 	r.mu.Lock()
 	expected := q.state == exchangeOpened
@@ -68,19 +79,23 @@ func (q *request) receiveBody(body []byte) {
 	if queued {
 		q.state, q.body = exchangeWaiting, bytes.Clone(body)
 		r.requests.waiting++
-	} else if q.up.Consumed(len(body)); expected {
+	} else if expected {
 		q.answerAtOnce(http.StatusServiceUnavailable, busyHeaders, "too many requests are waiting for the room\n")
 	}
 	r.mu.Unlock()
 	if queued && !q.att.enqueue(r, event{kind: evRequest, request: q}, nil) {
 		q.end(wire.CodeUnhandled)
 	}
+	return queued
 }
 
 const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
 
 // closedByNode cancels the request and replies to the node's Close.
-func (q *request) closedByNode(_ wire.Code, _ []byte) {
+func (q *request) closedByNode(code wire.Code, reason []byte) {
+	if code == wire.CodeTooBig && len(reason) > 0 {
+		q.room.b.warnings.Warn("a node has refused a request's body", "room", q.room.id, "reason", string(reason))
+	}
 	q.room.mu.Lock()
 	if q.sent > 0 && q.room.phase != phaseGone { // the reply must follow the queued messages
 		q.endLocked(wire.CodeNormal)
@@ -106,7 +121,9 @@ func (rs *requestSet) begin(q *request) bool {
 
 func (rs *requestSet) stopWaiting(q *request) {
 	rs.waiting--
-	q.up.Consumed(len(q.body))
+	if q.upload == nil {
+		q.up.Consumed(len(q.body))
+	}
 }
 
 // remove forgets a request that ends. The caller holds room.mu.

@@ -125,8 +125,14 @@ func (w *responseWriter) FlushError() error {
 }
 
 func (w *responseWriter) SetWriteDeadline(t time.Time) error { w.out.setDeadline(t); return nil }
-func (w *responseWriter) SetReadDeadline(time.Time) error    { return nil } // the body is in memory
 func (w *responseWriter) EnableFullDuplex() error            { return nil }
+
+func (w *responseWriter) SetReadDeadline(t time.Time) error {
+	if w.out.upload != nil { // any other body is in memory
+		w.out.upload.setDeadline(t)
+	}
+	return nil
+}
 
 // fail replaces the response with an error, or breaks it off if it has begun.
 func (w *responseWriter) fail(status int, text string) {

@@ -1,0 +1,119 @@
+package sdk
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file holds the bytes of uploads that no handler has read yet.
+
+const (
+	// maxUploadMemory limits the buffers of a backend's uploads. It holds about 500 full windows.
+	maxUploadMemory = 256 << 20
+	uploadBlockSize = wire.MaxFragment
+)
+
+type uploadBlock struct {
+	data []byte
+	next *uploadBlock
+}
+
+var uploadBlocks = sync.Pool{New: func() any { return &uploadBlock{data: make([]byte, 0, uploadBlockSize)} }}
+
+// uploadBuffer is a queue of bytes, which holds no memory while it is empty.
+type uploadBuffer struct {
+	memory      *atomic.Int64 // of all buffers of the backend
+	first, last *uploadBlock
+	offset      int       // of the next byte in first
+	idleSince   time.Time // the last read, or the arrival of the oldest byte if that is later
+}
+
+func (b *uploadBuffer) isEmpty() bool { return b.first == nil }
+
+func (b *uploadBuffer) write(p []byte) {
+	for len(p) > 0 {
+		if b.isEmpty() || len(b.last.data) == uploadBlockSize {
+			b.addBlock()
+		}
+		n := min(len(p), uploadBlockSize-len(b.last.data))
+		b.last.data = append(b.last.data, p[:n]...)
+		p = p[n:]
+	}
+}
+
+// read fills p. The buffer must have enough bytes.
+func (b *uploadBuffer) read(p []byte) {
+	b.idleSince = time.Now()
+	for len(p) > 0 {
+		n := copy(p, b.first.data[b.offset:])
+		p = p[n:]
+		b.offset += n
+		if b.offset == len(b.first.data) {
+			b.removeBlock()
+		}
+	}
+}
+
+func (b *uploadBuffer) discard() {
+	for !b.isEmpty() {
+		b.removeBlock()
+	}
+}
+
+func (b *uploadBuffer) addBlock() {
+	block := uploadBlocks.Get().(*uploadBlock)
+	b.memory.Add(uploadBlockSize)
+	if b.isEmpty() {
+		b.first = block
+		b.idleSince = time.Now()
+	} else {
+		b.last.next = block
+	}
+	b.last = block
+}
+
+func (b *uploadBuffer) removeBlock() {
+	block := b.first
+	b.first, b.offset = block.next, 0
+	if b.isEmpty() {
+		b.last = nil
+	}
+	*block = uploadBlock{data: block.data[:0]}
+	b.memory.Add(-uploadBlockSize)
+	uploadBlocks.Put(block)
+}
+
+// uploadBudget limits the memory of a backend's uploads.
+type uploadBudget struct {
+	memory atomic.Int64
+	open   sync.Map // set of *upload
+}
+
+// enforce ends the uploads that have not been read for the longest time, until the others fit. The caller holds no lock.
+func (b *uploadBudget) enforce() {
+	for b.memory.Load() > maxUploadMemory {
+		u := b.longestIdle()
+		if u == nil {
+			return
+		}
+		u.exchange.room.b.warnings.Warn("ending a stalled upload, because unread uploads hold 256 MiB; check that the server reads request bodies")
+		u.exchange.end(wire.CodeInternal)
+	}
+}
+
+// longestIdle ignores the uploads that hold no memory.
+func (b *uploadBudget) longestIdle() (longest *upload) {
+	var since time.Time
+	for key := range b.open.Range {
+		u := key.(*upload)
+		u.mu.Lock()
+		if !u.buffer.isEmpty() && (longest == nil || u.buffer.idleSince.Before(since)) {
+			longest, since = u, u.buffer.idleSince
+		}
+		u.mu.Unlock()
+	}
+	return longest
+}
