@@ -44,6 +44,7 @@ type hangWatch struct {
 	dataAt  atomic.Int64 // the same, except for pings and pongs
 
 	upgradeURL atomic.Pointer[url.URL] // where the server last accepted an upgrade
+	uploads    sync.Map                // set of *upload, which count neither as waiting nor as open
 
 	mu           sync.Mutex
 	waiting      int       // requests and upgrades without a response
@@ -195,6 +196,11 @@ func (w *hangWatch) ping() {
 }
 
 func (w *hangWatch) isSuspect() bool {
+	for u := range w.uploads.Range {
+		if u.(*upload).isStalled() {
+			return true
+		}
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isStalled := !w.waitingSince.IsZero() && time.Since(w.waitingSince) >= stallTime

@@ -18,22 +18,11 @@ import (
 )
 
 const (
-	maxIdleConns = 256
-	// idleConnTimeout is below the servers' own, such as Gunicorn's 2 s. A request fails if the server closes its connection just then.
-	idleConnTimeout = 1500 * time.Millisecond
 	// flushInterval is how long a part of a response with a known length may wait for more. Other responses never wait.
 	flushInterval = 10 * time.Millisecond
 	// hungServerWait is how long a request waits for its room to leave a server that hangs, before it tries that server.
 	hungServerWait = 2 * probeTimeout
 )
-
-// newTransport returns a transport that uses no proxy, and adds no header.
-func newTransport() *http.Transport {
-	return &http.Transport{
-		DialContext: (&net.Dialer{Timeout: serverTimeout}).DialContext, TLSHandshakeTimeout: serverTimeout, DisableCompression: true,
-		MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleConnTimeout, MaxResponseHeaderBytes: 256 << 10,
-	}
-}
 
 // quietLog replaces the proxy's log, which has a line for each response that breaks off.
 var quietLog = log.New(io.Discard, "", 0)
@@ -59,6 +48,7 @@ type exchange struct {
 	caller  sdk.Caller
 	paths   *pathMap
 	leaving <-chan struct{} // closed when the room begins to move
+	upload  *upload         // nil unless the body is streamed
 
 	answered bool
 	roomTTL  time.Duration
@@ -86,6 +76,10 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 			x.agent.server.disconnected(shortGrace)
 		}
 	}()
+	if isUpload(req) {
+		x.upload = &upload{body: req.Body, watch: x.agent.hang}
+		defer x.upload.end()
+	}
 	proxy := httputil.ReverseProxy{
 		Rewrite: x.rewrite, Transport: x, FlushInterval: flushInterval, BufferPool: &x.agent.buffers, ErrorLog: quietLog,
 		ModifyResponse: func(response *http.Response) error {
@@ -126,6 +120,7 @@ func respondWithFailure(w http.ResponseWriter, err error) {
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	r.Out.URL = x.paths.toServer(sdk.RequestTarget(r.In))
 	r.Out.URL.Scheme = strings.Replace(r.Out.URL.Scheme, "ws", "http", 1)
+	r.Out.Trailer = r.In.Trailer // a copy would miss the values, which follow the body
 	header := r.Out.Header
 	for name, values := range r.In.Header {
 		switch {
@@ -139,7 +134,8 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	describeCaller(header, x.room, x.caller.User, x.caller.Info, sdk.RequestFlags(r.In))
 }
 
-// RoundTrip waits for a server that is down. It repeats only GET, HEAD and a request that has not reached the server.
+// RoundTrip waits for a server that is down. It repeats only a request that has not reached the server, and GET and HEAD
+// without a streamed body.
 func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 	a, ctx, start := x.agent, req.Context(), time.Now()
 	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
@@ -147,11 +143,8 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if a.server.hangs() && x.leavesSoon(ctx, recovery) {
 			return nil, sdk.ErrUnhandled
 		}
-		a.hang.beginWait()
-		response, err := a.transport.RoundTrip(req)
-		a.hang.endWait(err == nil)
+		response, err := x.attempt(req)
 		if err == nil {
-			response.Body = a.hang.watch(response.Body, nil)
 			a.server.dialed(nil)
 			x.answered, x.roomTTL = true, x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
@@ -164,7 +157,8 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if !isUnreached(err) && a.server.isRunning(ctx) {
 			return nil, err
 		}
-		if a.server.dialed(err); !isUnreached(err) && !isReadOnly(req) {
+		a.server.dialed(err)
+		if !isUnreached(err) && (!isReadOnly(req) || x.upload != nil) {
 			return nil, err
 		}
 		if time.Since(start) >= a.cfg.ServerWait {
@@ -178,6 +172,21 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 			req.Body, _ = req.GetBody() // the body is in memory
 		}
 	}
+}
+
+// attempt sends the request once, under the hang watch.
+func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
+	a := x.agent
+	if x.upload != nil {
+		return x.upload.roundTrip(a.transport, req)
+	}
+	a.hang.beginWait()
+	response, err := a.transport.RoundTrip(req)
+	a.hang.endWait(err == nil)
+	if err == nil {
+		response.Body = a.hang.watch(response.Body, nil)
+	}
+	return response, err
 }
 
 // leavesSoon waits for the room to move. A request that has reached a hung server could not be repeated.

@@ -1,0 +1,81 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	maxIdleConns = 256
+	// idleConnTimeout is below the servers' own, such as Gunicorn's 2 s. A request fails if the server closes its connection just then.
+	idleConnTimeout = 1500 * time.Millisecond
+	// bodyBatchSize is the largest write of a request's body.
+	bodyBatchSize = wire.RequestWindow / 4
+)
+
+// newTransport returns a transport that uses no proxy, and adds no header.
+func newTransport() *http.Transport {
+	return &http.Transport{
+		DialContext: dialHTTP, TLSHandshakeTimeout: serverTimeout, DisableCompression: true,
+		MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleConnTimeout, MaxResponseHeaderBytes: 256 << 10,
+	}
+}
+
+// httpConn is a connection of the transport to the server.
+type httpConn struct {
+	net.Conn
+	ctx    context.Context // ends with Close
+	cancel context.CancelFunc
+}
+
+func dialHTTP(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: serverTimeout}).DialContext(ctx, network, addr)
+	if err != nil {
+		return nil, err
+	}
+	c := &httpConn{Conn: conn}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c, nil
+}
+
+// httpConnOf unwraps a connection that the transport reports.
+func httpConnOf(conn net.Conn) *httpConn {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	return conn.(*httpConn)
+}
+
+// Write leaves it to Read to report a broken connection. A server that refuses a body responds and closes, and after a failed
+// write the transport would discard that response.
+func (c *httpConn) Write(p []byte) (int, error) {
+	if n, err := c.Conn.Write(p); errors.Is(err, net.ErrClosed) {
+		return n, err
+	}
+	return len(p), nil
+}
+
+// ReadFrom copies a body of known length for the transport.
+func (c *httpConn) ReadFrom(body io.Reader) (int64, error) { return copyBody(c, body) }
+
+func (c *httpConn) Close() error {
+	defer c.cancel()
+	return c.Conn.Close()
+}
+
+var bodyBatches = sync.Pool{New: func() any { return new([bodyBatchSize]byte) }}
+
+// copyBody is like io.Copy with larger writes. It calls neither ReadFrom nor WriteTo.
+func copyBody(w io.Writer, body io.Reader) (int64, error) {
+	batch := bodyBatches.Get().(*[bodyBatchSize]byte)
+	defer bodyBatches.Put(batch)
+	return io.CopyBuffer(struct{ io.Writer }{w}, struct{ io.Reader }{body}, batch[:])
+}

@@ -1,0 +1,85 @@
+package agent
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+	"time"
+)
+
+// maxSocketBuffers exceeds what a connection takes by default while the server reads nothing.
+const maxSocketBuffers = 8 << 20
+
+// upload passes a streamed request body to the transport, and tells the hangWatch whether it waits for client or server.
+type upload struct {
+	body   io.ReadCloser
+	watch  *hangWatch
+	passed int64
+	unbind func() bool // detaches the body from its connection; nil until there is one
+
+	awaitsClient atomic.Bool
+	readAt       atomic.Int64 // time since the watch's start at which the transport last got a part
+}
+
+// isUpload reports whether a request has a body that is not in memory.
+func isUpload(req *http.Request) bool { return req.ContentLength != 0 && req.GetBody == nil }
+
+// roundTrip sends req with the upload as its body. It can be repeated after a failed dial. Call end afterwards.
+func (u *upload) roundTrip(transport *http.Transport, req *http.Request) (*http.Response, error) {
+	req = req.WithContext(httptrace.WithClientTrace(req.Context(), &httptrace.ClientTrace{GotConn: u.bind}))
+	req.Body = u
+	if len(req.Trailer) > 0 {
+		req.ContentLength = -1 // unlike HTTP/2, HTTP/1.1 has trailers only after chunks
+		req.TransferEncoding = []string{"chunked"}
+	}
+	u.readAt.Store(int64(time.Since(u.watch.start)))
+	u.watch.uploads.Store(u, nil)
+	response, err := transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	u.watch.noteAnswer()
+	body := u.watch.watch(response.Body, nil)
+	body.forget() // the response may be silent because the client is, so isStalled decides
+	response.Body = body
+	return response, nil
+}
+
+// bind interrupts Read when the connection ends, because the transport reports no failure until Read has returned.
+func (u *upload) bind(info httptrace.GotConnInfo) {
+	u.unbind = context.AfterFunc(httpConnOf(info.Conn).ctx, func() { u.body.Close() })
+}
+
+func (u *upload) end() {
+	u.watch.uploads.Delete(u)
+	if u.unbind != nil {
+		u.unbind()
+	}
+}
+
+func (u *upload) Read(p []byte) (int, error) {
+	u.awaitsClient.Store(true)
+	defer u.awaitsClient.Store(false)
+	n, err := u.body.Read(p)
+	now := int64(time.Since(u.watch.start))
+	u.readAt.Store(now)
+	u.passed += int64(n)
+	if u.passed > maxSocketBuffers { // the server reads
+		u.watch.dataAt.Store(now)
+	}
+	return n, err
+}
+
+// WriteTo copies a chunked body for the transport.
+func (u *upload) WriteTo(w io.Writer) (int64, error) { return copyBody(w, u) }
+
+// Close keeps the body for the next attempt. The SDK ends it with its request.
+func (u *upload) Close() error { return nil }
+
+// isStalled reports whether the upload has waited too long for a silent server.
+func (u *upload) isStalled() bool {
+	w := u.watch
+	return !u.awaitsClient.Load() && min(w.age(&u.readAt), w.age(&w.heardAt)) >= stallTime
+}
