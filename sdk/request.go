@@ -76,6 +76,9 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	}
 	q.response.isHead = string(q.head.Method) == http.MethodHead
 	q.readOnly = q.response.isHead || string(q.head.Method) == http.MethodGet
+	if q.has(wire.RequestExtended) {
+		q.response.extras.limit = min(q.chunkSize(), wire.MaxHead)
+	}
 	if q.has(wire.RequestStreamed) {
 		q.upload = newUpload(&q.exchange, q.head.Headers)
 	}
@@ -187,7 +190,7 @@ func (q *request) respond() {
 	switch w := &q.response; {
 	case q.aborted:
 		q.end(wire.CodeInternal)
-	case q.detached == nil && w.size() <= q.chunkSize():
+	case q.detached == nil && w.isOneMessage():
 		w.finish()
 	default:
 		q.room.b.wg.Go(q.respondDetached)
@@ -217,6 +220,7 @@ func (q *request) respondDetached() {
 		return
 	}
 	w.streaming = true
+	w.extras.sendInterim(w.out)
 	if q.detached != nil {
 		if q.upload != nil {
 			q.upload.detached.Store(true)

@@ -86,7 +86,7 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 	} else if x.state == exchangeEnded {
 		return nil, deadline, context.Canceled
 	}
-	if len(message) > 0 {
+	if len(message) > 0 || !last { // an empty message precedes trailers
 		if tunnelFull = x.up.Admit(len(message)); tunnelFull != nil || x.unackedSize >= wire.ResponseWindow {
 			if x.changed == nil {
 				x.changed = make(chan struct{}, 1)

@@ -16,7 +16,7 @@ const maxBufferedResponse = 64 << 20
 
 var errResponseTooBig = errors.New("the response exceeds 64 MiB; use sdk.Detach to stream it")
 
-// droppedHeaders concern the framing, which is the node's job. Trailers are not supported.
+// droppedHeaders concern the framing, which is the node's job. WriteHeader restores Trailer if trailers can follow.
 var droppedHeaders = map[string]bool{"Transfer-Encoding": true, "Trailer": true}
 
 // responseWriter behaves like the http.ResponseWriter of net/http's server. It buffers everything until streaming is set.
@@ -24,6 +24,7 @@ type responseWriter struct {
 	out       *exchange
 	isHead    bool // the request's method is HEAD
 	streaming bool
+	extras    responseExtras
 
 	header      http.Header
 	status      int         // 0 until WriteHeader
@@ -60,7 +61,11 @@ func (w *responseWriter) WriteHeader(status int) {
 		return
 	} else if status < 100 || status > 999 {
 		panic(fmt.Sprintf("invalid WriteHeader code %v", status))
-	} else if status < http.StatusOK { // the protocol has no informational responses
+	} else if status < http.StatusOK {
+		w.extras.addInterim(status, w.header)
+		if w.streaming {
+			w.extras.sendInterim(w.out)
+		}
 		return
 	}
 	w.status, w.length = status, -1
@@ -79,6 +84,10 @@ func (w *responseWriter) WriteHeader(status int) {
 	w.sniffs = !hasType && w.header.Get("Content-Encoding") == ""
 	w.lines = make(headerLines, 0, 128)
 	_ = w.header.WriteSubset(&w.lines, droppedHeaders) // headerLines cannot fail
+	if w.isHead || !w.allowsBody() {
+		w.extras.limit = 0
+	}
+	w.extras.announce(w.header, &w.lines)
 }
 
 func (w *responseWriter) allowsBody() bool {
@@ -152,10 +161,14 @@ func (w *responseWriter) complete() {
 	}
 	w.WriteHeader(http.StatusOK)
 	w.completed, w.broken = true, w.broken || w.written < w.length && !w.isHead
+	if !w.extras.collectTrailers(w.header) {
+		w.fail(http.StatusInternalServerError, "the room's response has an invalid trailer, or its trailers are too large")
+		return
+	}
 	if w.headSent {
 		return
 	}
-	if w.length < 0 && w.allowsBody() && (w.written > 0 || !w.isHead) {
+	if w.length < 0 && len(w.extras.trailers) == 0 && w.allowsBody() && (w.written > 0 || !w.isHead) {
 		w.lines.add("Content-Length", strconv.FormatInt(w.written, 10))
 	}
 	w.completeHead()
@@ -180,12 +193,20 @@ const (
 	minResponseHead = 256
 )
 
-// size returns the number of bytes to send.
-func (w *responseWriter) size() int { return responseHeadSize + len(w.lines) + len(w.body) }
+// isOneMessage reports whether a completed response fits into one message.
+func (w *responseWriter) isOneMessage() bool {
+	return w.extras.isEmpty() && responseHeadSize+len(w.lines)+len(w.body) <= w.out.chunkSize()
+}
 
 // finish sends the rest of the response, and ends the request.
 func (w *responseWriter) finish() {
-	if w.complete(); w.send(!w.broken) != nil || w.broken {
+	w.complete()
+	hasTrailers := len(w.extras.trailers) > 0
+	err := w.send(!w.broken && !hasTrailers)
+	if err == nil && !w.broken && hasTrailers {
+		err = w.extras.sendTrailers(w.out)
+	}
+	if err != nil || w.broken {
 		w.out.end(wire.CodeInternal)
 	}
 }
@@ -231,6 +252,8 @@ func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (messag
 	n := min(len(body), max(limit-headSize, 0))
 	if last && n == len(body) {
 		head.Flags = wire.ResponseWhole
+	} else if w.extras.reserveTrailers(w.length < 0 && !w.completed) {
+		head.Flags = wire.ResponseTrailers
 	}
 	if w.headSent = true; w.streaming {
 		w.out.describe(w.status, !last && strings.HasPrefix(string(head.Headers.Get("Content-Type")), "text/event-stream"))

@@ -1,0 +1,86 @@
+package sdk
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// maxBufferedInterim limits the interim responses of Handlers.Request, which wait for the commit. Further ones are dropped.
+const maxBufferedInterim = 8
+
+// responseExtras holds the interim responses and the trailers of a response. The zero value drops them, as a request without
+// wire.RequestExtended requires.
+type responseExtras struct {
+	limit     int      // of each one's size, or 0 if no more can be sent
+	interim   [][]byte // not sent yet
+	announced []string // the names in the header Trailer
+	trailers  headerLines
+}
+
+func (e *responseExtras) isEmpty() bool { return len(e.interim) == 0 && len(e.trailers) == 0 }
+
+// addInterim drops a response that cannot be sent, since it is only a hint. Status 100 is the node's job.
+func (e *responseExtras) addInterim(status int, header http.Header) {
+	var lines headerLines
+	_ = header.WriteSubset(&lines, framingHeaders) // headerLines cannot fail
+	head := wire.ResponseHead{Flags: wire.ResponseInterim, Status: uint16(status), Headers: wire.Headers(lines)}
+	if head.Check() == nil && responseHeadSize+len(lines) <= e.limit && len(e.interim) < maxBufferedInterim {
+		e.interim = append(e.interim, head.Append(nil))
+	}
+}
+
+func (e *responseExtras) sendInterim(out *exchange) {
+	for _, message := range e.interim {
+		_ = out.send(message, false) // the final response fails too
+		out.att.flushOutput(true)
+	}
+	e.interim = nil
+}
+
+// announce copies the header Trailer to the lines of the final head.
+func (e *responseExtras) announce(header http.Header, lines *headerLines) {
+	if e.limit == 0 {
+		return
+	}
+	e.announced = announcedTrailers(header)
+	if len(e.announced) > 0 {
+		lines.add("Trailer", strings.Join(e.announced, ", "))
+	}
+}
+
+// reserveTrailers reports whether the head that leaves now needs wire.ResponseTrailers. If not, later trailers are dropped.
+func (e *responseExtras) reserveTrailers(hasUnknownLength bool) bool {
+	if !hasUnknownLength && len(e.announced) == 0 && len(e.trailers) == 0 {
+		e.limit = 0
+	}
+	return e.limit > 0
+}
+
+// collectTrailers takes the trailers after the handler has returned. It reports whether they are valid and small enough.
+func (e *responseExtras) collectTrailers(header http.Header) bool {
+	if e.limit == 0 {
+		return true
+	}
+	trailers := http.Header{}
+	for key, values := range header {
+		name, hasPrefix := strings.CutPrefix(key, http.TrailerPrefix)
+		if hasPrefix || slices.Contains(e.announced, name) {
+			name = http.CanonicalHeaderKey(name)
+			trailers[name] = append(trailers[name], values...)
+		}
+	}
+	_ = trailers.WriteSubset(&e.trailers, framingHeaders) // headerLines cannot fail
+	return len(e.trailers) <= e.limit && wire.Headers(e.trailers).Valid()
+}
+
+// sendTrailers completes a response whose body has been sent.
+func (e *responseExtras) sendTrailers(out *exchange) error {
+	defer out.att.flushOutput(true)
+	if err := out.send(nil, false); err != nil {
+		return err
+	}
+	return out.send(e.trailers, true)
+}
