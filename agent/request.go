@@ -51,6 +51,7 @@ type exchange struct {
 	upload  *upload         // nil unless the body is streamed
 
 	answered bool
+	upgrades []string // the header Upgrade of the response, which the proxy removes
 	roomTTL  time.Duration
 }
 
@@ -84,6 +85,9 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		Rewrite: x.rewrite, Transport: x, FlushInterval: flushInterval, BufferPool: &x.agent.buffers, ErrorLog: quietLog,
 		ModifyResponse: func(response *http.Response) error {
 			x.paths.rewriteLocation(response.Header)
+			if response.StatusCode == http.StatusUpgradeRequired {
+				response.Header["Upgrade"] = x.upgrades
+			}
 			w.Header()["Content-Type"] = nil // prevents a guess
 			return nil
 		},
@@ -120,11 +124,14 @@ func respondWithFailure(w http.ResponseWriter, err error) {
 func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	r.Out.URL = x.paths.toServer(sdk.RequestTarget(r.In))
 	r.Out.URL.Scheme = strings.Replace(r.Out.URL.Scheme, "ws", "http", 1)
+	if r.In.GetBody != nil {
+		r.Out.Body = r.In.Body // without the proxy's wrapper, the transport sends head and body in one write
+	}
 	r.Out.Trailer = r.In.Trailer // a copy would miss the values, which follow the body
 	header := r.Out.Header
 	for name, values := range r.In.Header {
 		switch {
-		case strings.HasPrefix(name, "X-Forwarded-"): // the node has set them, and the proxy has removed them
+		case strings.HasPrefix(name, "X-Forwarded-"), name == "Forwarded": // the node vouches for them, and the proxy has removed them
 			header[name] = values
 		case strings.HasSuffix(name, "Idempotency-Key"): // the transport would repeat the request, but the server may ignore the key
 			header[strings.ToLower(name)] = values
@@ -146,6 +153,7 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		response, err := x.attempt(req)
 		if err == nil {
 			a.server.dialed(nil)
+			x.upgrades = response.Header["Upgrade"]
 			x.answered, x.roomTTL = true, x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
 		}
