@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/rawurl"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 )
 
@@ -38,7 +39,8 @@ func parameterName(pair string) string {
 	return name
 }
 
-// toServer returns the server's URL for a RequestHead's target. It does not change the target's encoding.
+// toServer returns the server's URL for a RequestHead's target. It keeps the target's bytes, except that net/http needs invalid
+// ones escaped in a path that begins with two slashes.
 func (m *pathMap) toServer(target string) *url.URL {
 	rest, query, hasQuery := strings.Cut(target, "?")
 	path := m.server.EscapedPath()
@@ -46,8 +48,9 @@ func (m *pathMap) toServer(target string) *url.URL {
 		path = strings.TrimSuffix(path, "/") + rest
 	}
 	u := &url.URL{Scheme: m.server.Scheme, Host: m.server.Host, Opaque: path, RawQuery: m.mergeQuery(query), ForceQuery: hasQuery}
-	if decoded, err := url.PathUnescape(path); err == nil && strings.HasPrefix(path, "//") { // as Opaque, it would name a host
-		u.Opaque, u.Path, u.RawPath = "", decoded, path
+	if strings.HasPrefix(path, "//") { // as Opaque, it would name a host
+		u.Opaque, u.RawPath = "", rawurl.Escape(path)
+		u.Path, _ = url.PathUnescape(u.RawPath) // it is validly encoded
 	}
 	return u
 }
@@ -69,27 +72,26 @@ func (m *pathMap) isPinned(pair string) bool {
 	return slices.ContainsFunc(m.pinned, func(name string) bool { return len(hostroute.ValuesOf(pair, name)) > 0 })
 }
 
-// rewriteLocation makes a redirect within the server lead through the node.
+// rewriteLocation makes a redirect within the server lead through the node. It changes only the origin and the path's prefix.
 func (m *pathMap) rewriteLocation(header http.Header) {
-	location := header.Get("Location")
-	u, err := url.Parse(location)
-	if err != nil || u.Host == "" && !strings.HasPrefix(location, "/") {
+	location, u := rawurl.ParseLocation(header.Get("Location"))
+	if u == nil {
 		return
 	}
 	switch {
 	case u.Host == "" || strings.EqualFold(u.Host, m.host) && m.prefix == "":
 	case strings.EqualFold(u.Host, m.host) || m.isServer(u) && m.host != "":
 		u.Scheme, u.Host = m.scheme, m.host
+		location.Origin = u.String()
 	default:
 		return
 	}
-	path := u.EscapedPath()
-	_, knowsPrefix := cutSegments(path, m.prefix) // the server has used X-Forwarded-Prefix
-	if rest, inside := cutSegments(path, strings.TrimSuffix(m.server.EscapedPath(), "/")); inside && !knowsPrefix {
-		u.RawPath = m.prefix + rest
-		u.Path, _ = url.PathUnescape(u.RawPath) // both parts are validly encoded
+	_, knowsPrefix := rawurl.CutSegments(location.Path, m.prefix) // the server has used X-Forwarded-Prefix
+	rest, inside := rawurl.CutSegments(location.Path, strings.TrimSuffix(m.server.EscapedPath(), "/"))
+	if inside && !knowsPrefix {
+		location.Path = m.prefix + rest
 	}
-	header.Set("Location", u.String())
+	header["Location"][0] = location.String()
 }
 
 // isServer reports whether u has the server's own address.
@@ -100,9 +102,3 @@ func (m *pathMap) isServer(u *url.URL) bool {
 
 // localAliases unifies the names that a server has for its own machine.
 var localAliases = strings.NewReplacer("127.0.0.1:", "localhost:", "[::1]:", "localhost:", "0.0.0.0:", "localhost:", "[::]:", "localhost:")
-
-// cutSegments removes a prefix that consists of whole segments.
-func cutSegments(path, prefix string) (rest string, found bool) {
-	rest, found = strings.CutPrefix(path, prefix)
-	return rest, found && (rest == "" || rest[0] == '/')
-}

@@ -23,6 +23,9 @@ func TestTargetIsAppendedToTheAgentsURL(t *testing.T) {
 		{"/", "/a%2Fb|%zz?c=%zz;d", "/a%2Fb|%zz?c=%zz;d"},
 		{"/docs/{room}", "", "/docs/a%20b"},
 		{"/docs/{room}", "/", "/docs/a%20b/"},
+		{"", "//a%2Fb|c", "//a%2Fb%7Cc"},
+		{"", "//a/%zz", "//a/%25zz"},
+		{"/a%2Fb|c", "/d", "/a%2Fb%7Cc/d"},
 		{"/docs/", "?a", "/docs/?a"},
 		{"/socket.io/?EIO=4&transport=websocket", "/?transport=polling&t=1", "/socket.io/?EIO=4&transport=polling&t=1"},
 		{"/?doc={room}", "?d%6Fc=other&doc&a=1", "/?doc=a%20b&a=1"},
@@ -39,6 +42,10 @@ func TestRedirectsLeadThroughTheNode(t *testing.T) {
 	const prefix, public = "/room/a%20b", "https://edge.example.com"
 	for _, test := range []struct{ server, prefix, location, want string }{
 		{"", prefix, "/next%2F?a=/b#c", prefix + "/next%2F?a=/b#c"},
+		{"", prefix, "/a%2Fb|c é%zz?|#%2F|", prefix + "/a%2Fb|c é%zz?|#%2F|"},
+		{"", "", "/a%2Fb|c#", "/a%2Fb|c#"},
+		{"", "", "http://localhost:3000/a%2Fb|c", public + "/a%2Fb|c"},
+		{"/docs/{room}", prefix, "/d%6fcs/a b/%2f", prefix + "/%2f"},
 		{"", prefix, "next", "next"},
 		{"", prefix, prefix + "/next", prefix + "/next"},
 		{"", prefix, "http://127.0.0.1:3000/next", public + prefix + "/next"},

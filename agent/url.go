@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+
+	"github.com/trunkline-edge/trunkline/internal/rawurl"
 )
 
 const roomPlaceholder = "{room}"
@@ -47,6 +49,7 @@ func webSocketScheme(scheme string) string {
 func roomURL(serverURL, room string) (*url.URL, error) {
 	u, err := url.Parse(strings.ReplaceAll(serverURL, roomPlaceholder, strings.ReplaceAll(url.QueryEscape(room), "+", "%20")))
 	if err == nil {
+		u.RawPath = rawurl.EscapedPath(u)
 		u.Scheme = webSocketScheme(u.Scheme)
 	}
 	return u, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/outbound"
+	"github.com/trunkline-edge/trunkline/internal/rawurl"
 )
 
 // serverTokenLifetime leaves time for clocks that differ.
@@ -68,7 +69,7 @@ func (cfg FetchConfig) address(room string, req *http.Request) (*http.Request, e
 	if err != nil {
 		return nil, err
 	}
-	out, path := req.Clone(req.Context()), req.URL.EscapedPath()
+	out, path := req.Clone(req.Context()), rawurl.EscapedPath(req.URL)
 	if path != "" && path[0] != '/' {
 		path = "/" + path
 	}

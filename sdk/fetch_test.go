@@ -23,7 +23,7 @@ func TestFetchRoomSendsAServerToken(t *testing.T) {
 	}))
 	defer node.Close()
 	for _, authorization := range []string{"", "Basic x"} {
-		req := httptest.NewRequest("POST", "/a%2Fb?c=d", strings.NewReader("hi"))
+		req := httptest.NewRequest("POST", "/a%2Fb|?c=d", strings.NewReader("hi"))
 		req.Header.Set("Authorization", authorization)
 		resp, err := FetchRoom(FetchConfig{URL: node.URL + "/base/", Secret: "s", HTTPClient: node.Client()}, "x/é", req)
 		testenv.Check(t, err)
@@ -36,7 +36,7 @@ func TestFetchRoomSendsAServerToken(t *testing.T) {
 		} else if header != authorization {
 			t.Errorf("Authorization is %q", header)
 		}
-		if target != "/base/room/x%2F%C3%A9/a%2Fb?c=d" || resp.StatusCode != http.StatusFound || string(body) != "hi" {
+		if target != "/base/room/x%2F%C3%A9/a%2Fb%7C?c=d" || resp.StatusCode != http.StatusFound || string(body) != "hi" {
 			t.Errorf("sent %s, and got %d %s", target, resp.StatusCode, body)
 		}
 		parts := strings.Split(token, ".")
