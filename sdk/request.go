@@ -76,6 +76,9 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	}
 	q.response.isHead = string(q.head.Method) == http.MethodHead
 	q.readOnly = q.response.isHead || string(q.head.Method) == http.MethodGet
+	if isProxy := r.b.cfg.Proxy || r.b.cfg.ManualUpgrade; !isProxy && !q.has(wire.RequestOwnHost) { // a proxy maps paths itself
+		q.response.request = q.head.Headers
+	}
 	if q.has(wire.RequestExtended) {
 		q.response.extras.limit = min(q.chunkSize(), wire.MaxHead)
 	}

@@ -24,6 +24,7 @@ type responseWriter struct {
 	out       *exchange
 	isHead    bool // the request's method is HEAD
 	streaming bool
+	request   wire.Headers // nil unless a Location must stay in the room
 	extras    responseExtras
 
 	header      http.Header
@@ -79,6 +80,9 @@ func (w *responseWriter) WriteHeader(status int) {
 	}
 	if status == http.StatusNotModified {
 		delete(w.header, "Content-Type")
+	}
+	if location := w.header.Get("Location"); location != "" && w.request != nil {
+		w.header.Set("Location", locationInRoom(location, w.request))
 	}
 	_, hasType := w.header["Content-Type"]
 	w.sniffs = !hasType && w.header.Get("Content-Encoding") == ""
