@@ -80,7 +80,7 @@ func (q *request) queue(body []byte) bool {
 		q.state, q.body = exchangeWaiting, bytes.Clone(body)
 		r.requests.waiting++
 	} else if expected {
-		q.answerAtOnce(http.StatusServiceUnavailable, busyHeaders, "too many requests are waiting for the room\n")
+		q.refuseAsBusy()
 	}
 	r.mu.Unlock()
 	if queued && !q.att.enqueue(r, event{kind: evRequest, request: q}, nil) {
@@ -90,6 +90,16 @@ func (q *request) queue(body []byte) bool {
 }
 
 const busyHeaders = "Content-Type: text/plain; charset=utf-8\r\nRetry-After: 1\r\n"
+
+// refuseAsBusy asks the client to try later. An EventSource would give up after a status, but returns when the node has dropped
+// its connection. The caller holds room.mu.
+func (q *request) refuseAsBusy() {
+	if string(q.head.Method) == http.MethodGet && string(q.head.Headers.Get("Accept")) == "text/event-stream" {
+		q.endLocked(wire.CodeTryLater)
+		return
+	}
+	q.answerAtOnce(http.StatusServiceUnavailable, busyHeaders, "too many requests are waiting for the room\n")
+}
 
 // closedByNode cancels the request and replies to the node's Close.
 func (q *request) closedByNode(code wire.Code, reason []byte) {

@@ -78,6 +78,7 @@ func TestHungRoomKeepsFewRequestsAndSkipsAbandonedOnes(t *testing.T) {
 		waiting[i] = f.queue(post("/", ""))
 	}
 	f.send(post("/", "x")).expect("503")
+	f.send(testRequest{line: "GET /", headers: "Accept: text/event-stream\r\n"}).expect(closedWith(wire.CodeTryLater))
 	r := f.backend.findRoom(2, 1)
 	r.mu.Lock()
 	queued := len(r.inbox.events)
