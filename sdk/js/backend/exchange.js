@@ -8,7 +8,7 @@ import { Queue } from "./queue.js";
 
 /** The codes that end a request. After UNHANDLED the node repeats any request, and after UNDELIVERED only one that is safe to repeat. */
 export const UNHANDLED = 998, UNDELIVERED = 4409;
-const COMPLETE = 1000, BROKEN = 1011;
+const COMPLETE = 1000, BROKEN = 1011, TRY_LATER = 1013;
 /** The size of a response's unacknowledged messages at which the backend waits. */
 const RESPONSE_WINDOW = 512 << 10;
 
@@ -81,6 +81,8 @@ export class Exchange {
   send() {
     const { reply } = this;
     if (this.ended || !reply) return;
+    // An EventSource would give up after a status, but returns when the node has dropped its connection.
+    if (reply.temporary && this.head.isEventSource) return this.close(TRY_LATER);
     const head = encodeResponseHead(reply.status, reply.headers, reply.whole);
     if (reply.whole) {
       this.#write(Buffer.concat([head, reply.body]));

@@ -1,7 +1,7 @@
 // Converts between the heads of HTTP messages on a tunnel and the standard classes. wire/http.go has the layouts.
 
 /** The flags of a request's head. */
-const ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
+const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
 /** The flag of a response whose first message holds the whole body. */
 const WHOLE = 1;
 const MAX_HEAD = 20 << 10, FIXED_SIZE = 5;
@@ -40,6 +40,7 @@ export class RequestHead {
     let at = 1;
     const [method, target, lines] = Array.from({ length: 3 }, () => bytes.subarray(at + 2, at += 2 + bytes.readUInt16BE(at)));
     if (at !== bytes.length) throw new Error("the head of a request has the wrong length");
+    this.ownHost = Boolean(bytes[0] & OWN_HOST);
     this.anonymous = Boolean(bytes[0] & ANONYMOUS);
     this.server = Boolean(bytes[0] & SERVER);
     /** Whether a backend may have handled the request already. */
@@ -59,6 +60,16 @@ export class RequestHead {
     return /^(GET|HEAD)$/i.test(this.method);
   }
 
+  get isEventSource() {
+    return this.method === "GET" && this.values("accept")[0] === "text/event-stream";
+  }
+
+  /** The origin of the client's URL. */
+  get #origin() {
+    const scheme = this.values("x-forwarded-proto")[0] === "https" ? "https://" : "http://", named = scheme + (this.values("host")[0] ?? "");
+    return URL.canParse(named) ? new URL(named).origin : `${scheme}localhost`;
+  }
+
   /** Whether the class Request accepts the method. */
   get supported() {
     return !/^(CONNECT|TRACE|TRACK)$/i.test(this.method);
@@ -71,10 +82,22 @@ export class RequestHead {
 
   /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
   toRequest(body, signal) {
-    const scheme = this.values("x-forwarded-proto")[0] === "https" ? "https://" : "http://", named = scheme + (this.values("host")[0] ?? "");
-    const origin = URL.canParse(named) ? new URL(named).origin : `${scheme}localhost`;
     const content = body?.length && !this.onlyReads ? /** @type {BodyInit} */ (body) : null;
-    return watchParsing(new Request(origin + this.target, { method: this.method, headers: this.headers, body: content, signal }));
+    return watchParsing(new Request(this.#origin + this.target, { method: this.method, headers: this.headers, body: content, signal }));
+  }
+
+  /**
+   * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a Location that is
+   * relative, or names a room or another host. The class URL would change the path's bytes.
+   * @param {string} location
+   */
+  locationInRoom(location) {
+    const [prefix] = this.values("x-forwarded-prefix");
+    if (!prefix || this.ownHost) return location;
+    const origin = /^([a-z]+:)?\/\/[^/?#]*/i.exec(location)?.[0] ?? "", rest = location.slice(origin.length), own = this.#origin;
+    const isHere = origin ? URL.canParse(origin, own) && new URL(origin, own).host === new URL(own).host : rest.startsWith("/");
+    const namesRoom = rest.startsWith("/room/") || rest.startsWith(prefix.slice(0, prefix.lastIndexOf("/") + 1));
+    return isHere && !namesRoom ? origin + prefix + rest : location;
   }
 
   /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */

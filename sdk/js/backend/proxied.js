@@ -3,7 +3,7 @@
 
 import http from "node:http";
 import { Readable, pipeline } from "node:stream";
-import zlib from "node:zlib";
+import { decodersOf } from "./codings.js";
 import { Outbound, endpointOf, secure } from "./outbound.js";
 /** @import { Socket } from "node:net" */
 
@@ -11,8 +11,6 @@ const MAX_REDIRECTS = 20;
 const REDIRECTS = [301, 302, 303, 307, 308], WITHOUT_BODY = [204, 205, 304];
 /** Ends a dial that the proxy never answers, and lets a process forget an idle connection before the proxy does. */
 const DIAL_TIMEOUT_MS = 10_000, IDLE_TIMEOUT_MS = 4000;
-/** @type {Map<string | null, () => import("node:stream").Transform>} */
-const DECODERS = new Map([["gzip", zlib.createGunzip], ["deflate", zlib.createInflate], ["br", zlib.createBrotliDecompress]]);
 
 /** Keeps the connections through the proxy, by host and port. */
 class ProxyAgent extends http.Agent {
@@ -94,7 +92,8 @@ function toResponse(incoming, method) {
     incoming.resume();
     return new Response(null, { status, headers });
   }
-  const decoder = DECODERS.get(headers.get("content-encoding"));
-  const body = decoder ? pipeline(incoming, decoder(), () => {}) : incoming; // the body's reader gets the error
+  /** @type {Readable} */
+  let body = incoming;
+  for (const decoder of decodersOf(headers)) body = pipeline(body, decoder(), () => {}); // the body's reader gets the error
   return new Response(/** @type {ReadableStream} */ (Readable.toWeb(body)), { status, headers });
 }

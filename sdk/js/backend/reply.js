@@ -1,25 +1,20 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { checkMessage } from "./checks.js";
+import { wasDecoded } from "./codings.js";
 import { encodeHeaders } from "./heads.js";
 
 /** The limits for a body that leaves in one message with its head. */
 const MAX_WHOLE = 64 << 10, MAX_WHOLE_CHUNKS = 256;
 const HOP_BY_HOP = ["connection", "keep-alive", "proxy-connection", "te", "trailer", "transfer-encoding", "upgrade"];
-/** The content codings that `fetch` decodes. Node added zstd to `fetch` with version 7.11 of undici. */
-const DECODED = ["gzip", "x-gzip", "deflate", "br"];
-if ((process.versions.undici ?? "").localeCompare("7.11", "en", { numeric: true }) >= 0) DECODED.push("zstd");
 
 const ignore = () => {};
-
-/** Reports whether a response comes from `fetch`, which decodes a body but keeps the headers of the encoded one. @param {Response} response */
-function wasDecoded({ url, headers }) {
-  return Boolean(url && headers.get("content-encoding")?.toLowerCase().split(",").every((coding) => DECODED.includes(coding.trim())));
-}
 
 /** A response on its way to a node: the head, the part of the body that was ready at once, and a stream with the rest. */
 export class Reply {
   /** Whether the body is an event stream, which is not expected to end. */
   endless = false;
+  /** Whether the SDK itself refuses the request, for a cause that passes. */
+  temporary = false;
   /** It is undefined if `body` is the whole body. @type {ReadableStreamDefaultReader | undefined} */
   #reader;
   /** The read that is under way. @type {Promise<Uint8Array | undefined> | undefined} */
@@ -37,11 +32,19 @@ export class Reply {
     return new Reply(status, encodeHeaders([["content-type", "text/plain; charset=utf-8"], ...headers]), Buffer.from(`${text}\n`));
   }
 
+  /** Returns the SDK's own status 503. @param {string} text @param {[string, string][]} headers */
+  static tryLater(text, ...headers) {
+    const reply = Reply.text(503, text, ...headers);
+    reply.temporary = true;
+    return reply;
+  }
+
   /**
    * Takes a handler's result, or throws if that is no usable response. It waits for the body for one turn of the event loop at most.
    * @param {Response} response may come from another implementation of the class @param {string} method
+   * @param {(location: string) => string} [locate] translates the header Location
    */
-  static async from(response, method) {
+  static async from(response, method, locate = String) {
     if (!response?.headers?.get || !(response.status >= 200 && response.status <= 999)) {
       throw new TypeError("the handler request must return a Response, such as Response.json(value) or new Response(null, { status: 204 })");
     }
@@ -54,7 +57,8 @@ export class Reply {
     if (wasDecoded(response)) omitted.push("content-encoding", "content-length");
     else if (reply.whole && method !== "HEAD") omitted.push("content-length"); // the node counts
     try {
-      reply.headers = encodeHeaders([...response.headers].filter(([name]) => !omitted.includes(name)));
+      const kept = [...response.headers].filter(([name]) => !omitted.includes(name));
+      reply.headers = encodeHeaders(kept.map(([name, value]) => [name, name === "location" ? locate(value) : value]));
     } catch (error) {
       reply.cancel();
       throw error;

@@ -77,7 +77,7 @@ export class RoomRequests {
     const task = () => this.#run(exchange, caller);
     if (this.#room.stored && hasKey(head)) this.#keyedTasks.add(task);
     if (this.#waiting.size + this.#uncommitted < MAX_WAITING) return void this.#waiting.set(exchange, task);
-    exchange.prepare(Reply.text(503, "too many requests wait for this room; try later", ["retry-after", "1"])).send();
+    exchange.prepare(Reply.tryLater("too many requests wait for this room; try later", ["retry-after", "1"])).send();
   }
 
   /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */
@@ -186,7 +186,7 @@ export class RoomRequests {
     if (!replayed) stored?.markChanged();
     let reply;
     try {
-      reply = replayed ?? await this.#call(exchange.request = head.toRequest(body, exchange.signal), caller);
+      reply = replayed ?? await this.#call(exchange.request = head.toRequest(body, exchange.signal), caller, head);
     } catch (error) {
       if (!await this.#recover(exchange, error)) return undefined;
       if (!head.anonymous) expiry.admitRequest();
@@ -207,15 +207,15 @@ export class RoomRequests {
     stored?.addKeyed(identity, reply);
   }
 
-  /** @param {Request} request @param {Caller} caller */
-  async #call(request, caller) {
+  /** @param {Request} request @param {Caller} caller @param {RequestHead} head */
+  async #call(request, caller, head) {
     try {
       const response = await this.#router.handlers.request?.(this.#room.api, request, caller);
-      return await Reply.from(/** @type {Response} */ (response), request.method);
+      return await Reply.from(/** @type {Response} */ (response), request.method, (location) => head.locationInRoom(location));
     } catch (error) {
       if (isParseError(error)) return Reply.text(400, "cannot parse the request's body");
       if (!(error instanceof CloseError)) throw error;
-      return Reply.text(error.code >= 4100 && error.code < 4400 ? 503 : 403, error.message);
+      return error.code >= 4100 && error.code < 4400 ? Reply.tryLater(error.message) : Reply.text(403, error.message);
     }
   }
 

@@ -4,7 +4,7 @@ import { CLOSE, DATA, OPEN } from "../codec.js";
 import { until } from "./node.js";
 import { startRouter } from "./router.js";
 
-export const ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
+export const OWN_HOST = 1, ANONYMOUS = 2, SERVER = 4, REPEATED = 8, WAKE = 32;
 
 /** Returns a value with its length prefix. */
 function field(value = "") {

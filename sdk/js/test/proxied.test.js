@@ -70,12 +70,14 @@ test("a bucket keeps its connection through the proxy", async (t) => {
 test("a proxied request follows redirects, decodes and aborts as fetch does", async (t) => {
   await useProxy(t, "http_proxy", await listen(t, http.createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url, "http://a"), body = await text(request);
+    if (pathname === "/twice") return response.writeHead(200, { "content-encoding": "GZIP, x-gzip" }).end(gzipSync(gzipSync("plain")));
     if (pathname === "/stream") return response.write("start");
     if (pathname === "/") return response.writeHead(Number(searchParams.get("status")), { location: searchParams.get("to") }).end();
     response.writeHead(200, { "content-encoding": "gzip" }).end(gzipSync([request.method, request.headers.authorization, body].join()));
   })));
   const post = (query, init) => fetchThroughProxy(new URL(`http://a.test/?${query}`), { method: "POST", body: "b", headers: { authorization: "t" }, ...init });
   assert.equal(await (await post("status=307&to=/echo")).text(), "POST,t,b");
+  assert.equal(await (await post("status=307&to=/twice")).text(), "plain");
   assert.equal(await (await post("status=302&to=http://b.test/echo")).text(), "GET,,");
   assert.equal((await post("status=307&to=/echo", { redirect: "manual" })).status, 307);
   await assert.rejects(post("status=307&to=%23"), ({ cause }) => /redirect/.test(cause.message));

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -7,10 +8,11 @@ import { gzipSync } from "node:zlib";
 import { CloseError } from "../backend/backend.js";
 import { ROOM_STORE } from "../backend/bodies.js";
 import { ACCEPT, ACK, CLOSE, CREDIT, DATA, NOT_OWNER, RESUMED, ROOM_RELEASE } from "../codec.js";
-import { ANONYMOUS, REPEATED, SERVER, startRequests } from "./http.js";
+import { ANONYMOUS, OWN_HOST, REPEATED, SERVER, startRequests } from "./http.js";
 import { until } from "./node.js";
 
 const UNHANDLED = 998, UNDELIVERED = 4409, EVENTS = { headers: { "content-type": "text/event-stream" } };
+const TRY_LATER = 1013, EVENT_SOURCE = { headers: ["Accept: text/event-stream"] };
 const answer = (request, method = "GET") => startRequests({ request }).ask(method, "/");
 
 /** Returns a promise with the method `open`, which resolves it. */
@@ -53,6 +55,27 @@ test("a fetched response loses the headers of its encoding, and a compressed one
   const fetched = await answer(() => fetch(`http://127.0.0.1:${server.address().port}`));
   assert.deepEqual([fetched.body, fetched.headers.filter((line) => !line.startsWith("date"))], ["decoded", []]);
   assert.deepEqual((await answer(() => new Response(zipped, { headers }))).headers, ["content-encoding: gzip"]);
+});
+
+test("a redirect stays in its room", async () => {
+  async function redirect(request, flags) {
+    const headers = ["Host: edge.test", "X-Forwarded-Proto: https", "X-Forwarded-Prefix: /base/room/a%20b"];
+    return (await startRequests({ request }).ask("GET", "/", { headers, flags })).headers.join();
+  }
+  const locations = JSON.parse(readFileSync(new URL("testdata/locations.json", import.meta.url)));
+  for (const [location, want] of Object.entries(locations)) {
+    assert.equal(await redirect(() => new Response(null, { status: 302, headers: { location } })), `location: ${want}`);
+  }
+  const toX = (_, { url }) => Response.redirect(new URL("/x", url));
+  assert.equal(await redirect(toX), "location: https://edge.test/base/room/a%20b/x");
+  assert.equal(await redirect(toX, OWN_HOST), "location: https://edge.test/x");
+});
+
+test("an EventSource gets the handler's 503, but not the SDK's", async () => {
+  const listen = (request) => startRequests({ request }).ask("GET", "/", EVENT_SOURCE);
+  assert.deepEqual(await listen(() => Promise.reject(new CloseError(4100))), { code: TRY_LATER });
+  assert.equal((await listen(() => Promise.reject(new CloseError(4600)))).status, 403);
+  assert.equal((await listen(() => new Response("", { status: 503 }))).status, 503);
 });
 
 test("a failed handler gives its status, and a room without a store goes on", async () => {
@@ -137,6 +160,7 @@ test("a room with a hung handler holds 1,024 requests, and skips those whose cli
   await until(() => handled.length);
   const waiting = Array.from({ length: 1024 }, () => send("GET", "/left"));
   assert.equal((await ask("GET", "/refused")).status, 503);
+  assert.deepEqual(await ask("GET", "/refused", EVENT_SOURCE), { code: TRY_LATER });
   for (const response of waiting) response.cancel();
   const last = send("GET", "/last");
   hung.open();

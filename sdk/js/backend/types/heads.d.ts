@@ -2,6 +2,8 @@
 export declare const isParseError: (error: unknown) => boolean;
 /** An HTTP request, or a WebSocket upgrade, without its body. The node has validated it. */
 export declare class RequestHead {
+    #private;
+    ownHost: boolean;
     anonymous: boolean;
     server: boolean;
     /** Whether a backend may have handled the request already. */
@@ -16,12 +18,19 @@ export declare class RequestHead {
     constructor(bytes: Buffer);
     /** Whether the method is GET or HEAD. */
     get onlyReads(): boolean;
+    get isEventSource(): boolean;
     /** Whether the class Request accepts the method. */
     get supported(): boolean;
     /** Returns all values of a header. @param {string} name in lowercase */
     values(name: string): string[];
     /** @param {Buffer} [body] @param {AbortSignal} [signal] @returns {Request} */
     toRequest(body?: Buffer, signal?: AbortSignal): Request;
+    /**
+     * Adds /room/{room} to a handler's Location, because the handler sees its paths without that prefix. It keeps a Location that is
+     * relative, or names a room or another host. The class URL would change the path's bytes.
+     * @param {string} location
+     */
+    locationInRoom(location: string): string;
     /** Returns the message that accepts a WebSocket upgrade, with the first subprotocol that the client offers. */
     acceptUpgrade(): Buffer;
 }

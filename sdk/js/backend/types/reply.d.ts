@@ -6,15 +6,20 @@ export declare class Reply {
     body: Buffer;
     /** Whether the body is an event stream, which is not expected to end. */
     endless: boolean;
+    /** Whether the SDK itself refuses the request, for a cause that passes. */
+    temporary: boolean;
     /** @param {number} status @param {Buffer} headers encoded lines @param {Buffer} body */
     constructor(status: number, headers?: Buffer, body?: Buffer);
     /** Returns a response of the SDK itself. @param {number} status @param {string} text @param {[string, string][]} headers */
     static text(status: number, text: string, ...headers: [string, string][]): Reply;
+    /** Returns the SDK's own status 503. @param {string} text @param {[string, string][]} headers */
+    static tryLater(text: string, ...headers: [string, string][]): Reply;
     /**
      * Takes a handler's result, or throws if that is no usable response. It waits for the body for one turn of the event loop at most.
      * @param {Response} response may come from another implementation of the class @param {string} method
+     * @param {(location: string) => string} [locate] translates the header Location
      */
-    static from(response: Response, method: string): Promise<Reply>;
+    static from(response: Response, method: string, locate?: (location: string) => string): Promise<Reply>;
     get whole(): boolean;
     /** Returns the next chunk after `body`, or undefined at the end. @returns {Promise<Uint8Array | undefined>} */
     read(): Promise<Uint8Array | undefined>;

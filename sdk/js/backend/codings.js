@@ -1,0 +1,30 @@
+// `fetch` decodes a body but keeps the headers of the encoded one, and each runtime decodes other content codings.
+
+import zlib from "node:zlib";
+/** @import { Transform } from "node:stream" */
+
+const { bun, deno, undici = "" } = process.versions;
+
+/** @param {string} version @param {string} first */
+const isAtLeast = (version, first) => version.localeCompare(first, "en", { numeric: true }) >= 0;
+
+/** The codings that Node's `fetch` decodes. It got zstd with version 7.11 of undici. @type {Map<string, () => Transform>} */
+const DECODERS = new Map([["gzip", zlib.createGunzip], ["x-gzip", zlib.createGunzip], ["deflate", zlib.createInflate], ["br", zlib.createBrotliDecompress]]);
+if (isAtLeast(undici, "7.11")) DECODERS.set("zstd", Reflect.get(zlib, "createZstdDecompress"));
+
+/** Returns the decoders that Node's `fetch` applies, in order. One unknown coding disables all. @param {Headers} headers */
+export function decodersOf(headers) {
+  const codings = headers.get("content-encoding")?.toLowerCase().split(",").reverse() ?? [];
+  const decoders = codings.flatMap((coding) => DECODERS.get(coding.trim()) ?? []);
+  return decoders.length === codings.length ? decoders : [];
+}
+
+/** Reports whether a response comes from `fetch`, and no longer has the coding that its headers name. @param {Response} response */
+export function wasDecoded({ url, status, headers }) {
+  const coding = url && headers.get("content-encoding");
+  if (!coding) return false;
+  if (bun) return (isAtLeast(bun, "1.4") ? /^(identity, *)?(gzip|x-gzip|deflate|br|zstd)$/i : /^(gzip|deflate|br|zstd)$/).test(coding);
+  // Deno decodes no range. Before version 2.9, it removed the headers of what it decoded.
+  if (deno) return isAtLeast(deno, "2.9") && /^(gzip|br)$/i.test(coding) && status !== 206;
+  return decodersOf(headers).length > 0;
+}
