@@ -32,6 +32,7 @@ AZURE       := $(PROVIDERS)/registry.opentofu.org/hashicorp/azurerm/4.74.0
 MOTO        := $(TOOLS)/moto-5.1.22/bin/moto_server
 KUBERNETES  := $(TOOLS)/kubernetes-1.34.3/bin
 MINIO       := $(TOOLS)/minio-2025.01.20.14.49.07/bin
+RUNTIMES    := $(TOOLS)/bun-1.3.11-deno-2.8.0-node-24.13.0/bin
 DOTNET      := $(TOOLS)/dotnet-8.0.408/lib/dotnet
 OLD_PACKAGE := $(TOOLS)/trunkline-a99d6306.deb
 
@@ -84,7 +85,7 @@ test-nodes:
 	@MAKEFLAGS= $(MAKE) -sk node compat-clustered compat faults released
 
 test-installs:
-	@MAKEFLAGS= $(MAKE) -sk packages real s3 postgres examples
+	@MAKEFLAGS= $(MAKE) -sk packages real s3 runtimes postgres examples
 
 test-nightly: ## run the full simulation, all fault scenarios, repeated tests, fuzzing, mutants, Terraform, Helm and soaks; takes hours (needs root)
 	@test/steps.sh 'simulation fuzz race-all hundred-nodes runbooks repeat scenarios mutants terraform-test helm-test soak-faults soak-messages soak'
@@ -183,6 +184,9 @@ real: build npm ## test with real proxies, clients and servers on both sides of 
 
 s3: $(MINIO) ## test the stores of both backend SDKs against MinIO (needs micromamba)
 	@$(LOGGED) $(WITH_MINIO) $(GO_TEST) -run TestRealS3Server ./sdk/store
+
+runtimes: $(RUNTIMES) ## test fetched responses of the JavaScript backend on Bun, Deno and a newer Node (needs micromamba)
+	@$(LOGGED) env TRUNKLINE_RUNTIMES=$(RUNTIMES) node --test $(JS)/test/codings.test.js
 
 postgres: build npm ## test the stores of both backend SDKs against PostgreSQL and PgBouncer
 	@$(LOGGED) $(WITH_BINARY) $(GO_TEST) -parallel 4 ./test/postgres
@@ -332,6 +336,9 @@ $(TOOLS)/kubernetes-%/bin:
 $(TOOLS)/dotnet-%/lib/dotnet:
 	@command -v micromamba >/dev/null || { echo "micromamba is missing: it installs the .NET SDK"; exit 1; }
 	micromamba create -qy -p $(TOOLS)/dotnet-$* -c conda-forge dotnet-sdk=$*
+
+$(RUNTIMES):
+	micromamba create -qy -p $(@D) -c conda-forge bun=1.3.11 deno=2.8.0 nodejs=24.13.0
 
 $(TOOLS)/minio-%/bin:
 	micromamba create -qy -p $(@D) -c conda-forge minio-server=$*
