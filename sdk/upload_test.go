@@ -94,13 +94,13 @@ func TestBrokenUploadNeverLooksComplete(t *testing.T) {
 		"bad trailer": {"", bodyEnd + "x", "3"},
 	} {
 		u := f.upload("/", "Content-Length: "+test.length+"\r\n", bodyPart+"abc")
-		first := testenv.Receive(t, results, name)
+		first := testenv.Receive(t, results, "%s: no result", name)
 		if test.next == "leave" {
 			u.leave()
 		} else {
 			u.write(test.next).expect(closedWith(wire.CodeInternal))
 		}
-		if err := testenv.Receive(t, results, name); first != test.firstRead || err != io.ErrUnexpectedEOF.Error() {
+		if err := testenv.Receive(t, results, "%s: no result", name); first != test.firstRead || err != io.ErrUnexpectedEOF.Error() {
 			t.Errorf("%s: read %s bytes, and then %s", name, first, err)
 		}
 	}
