@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/sdk/store"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -163,15 +164,9 @@ func TestRefusedBodyIsLoggedOnce(t *testing.T) {
 	for range 3 {
 		u := f.upload("/", "", bodyPart)
 		f.sync()
-		for open := range f.backend.uploads.open.Range {
-			x := open.(*upload).exchange
-			x.room.mu.Lock()
-			q := x.room.requests.open[x]
-			x.room.mu.Unlock()
-			q.closedByNode(wire.CodeTooBig, []byte("The body exceeds 1 GiB (--max-body)"))
-		}
+		u.session.Ending = &tunnel.Ending{Code: wire.CodeTooBig, Reason: "The body exceeds 1 GiB (--max-body)"}
+		u.leave()
 		f.sync()
-		u.next()
 	}
 	testenv.Check(t, f.stop())
 	if strings.Count(log.String(), "--max-body") != 1 {
