@@ -3,6 +3,7 @@ package tunnel
 import (
 	"errors"
 	"runtime"
+	"sync"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -25,9 +26,14 @@ type Carrier interface {
 type carrierMux struct{ *mux }
 
 // carrierTransport adapts a Carrier to the transport and io.WriteCloser interfaces.
-type carrierTransport struct{ Carrier }
+type carrierTransport struct {
+	Carrier
+	writing sync.RWMutex // locked during Write
+}
 
-func (c carrierTransport) Write(b []byte) (int, error) {
+func (c *carrierTransport) Write(b []byte) (int, error) {
+	c.writing.Lock()
+	defer c.writing.Unlock()
 	if err := c.Send(b); err != nil {
 		return 0, err
 	}
@@ -35,25 +41,31 @@ func (c carrierTransport) Write(b []byte) (int, error) {
 }
 
 // Close does nothing. The Carrier's owner is responsible for closing the Carrier.
-func (c carrierTransport) Close() error { return nil }
+func (c *carrierTransport) Close() error { return nil }
 
 // Full reports whether the Carrier is congested, which makes pipe.Writer delay its batch. This keeps Carriers that share a
 // link from overflowing the link by all sending at once.
-func (c carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
+func (c *carrierTransport) Full() bool { return c.Pending() >= highWater/2 }
 
 // flushWhenWritable implements transport. A full Carrier needs no action, because its owner calls Flush when the congestion
-// ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable yields before the
-// caller retries.
-func (c carrierTransport) flushWhenWritable() bool {
-	if c.Full() {
+// ends. If the Carrier has space, another goroutine is about to send the batch, so flushWhenWritable waits for its
+// current write, which does not block, and yields before the caller retries.
+func (c *carrierTransport) flushWhenWritable() bool {
+	if c.Full() || c.isFullAfterWrite() {
 		return true
 	}
 	runtime.Gosched()
 	return false
 }
 
+func (c *carrierTransport) isFullAfterWrite() bool {
+	c.writing.RLock()
+	defer c.writing.RUnlock()
+	return c.Full()
+}
+
 func newCarrierMux(c Carrier, cfg Config) carrierMux {
-	b := carrierTransport{c}
+	b := &carrierTransport{Carrier: c}
 	own := newCore(Native, pipe.NewWriter(b), cfg)
 	return carrierMux{mux: newMux(&own, b, window)}
 }
