@@ -20,6 +20,7 @@ type Attachment struct {
 	backend  wire.BackendID
 	gen      wire.Gen
 	features wire.Features
+	finished atomic.Bool // the node has sent wire.FinishDone
 
 	learnNodes func([]netip.AddrPort) // nil unless WatchNodes has asked for the list
 
@@ -52,7 +53,7 @@ func Attach(ctx context.Context, nc net.Conn, reg *Registration, load func() Loa
 func attach(ctx context.Context, nc net.Conn, reg *Registration, cfg Config) (*Attachment, error) {
 	c := newConn(Native, nc, pipe.NewReader(nc, readBuffer), cfg)
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms
+	ours.Features |= wire.FeatureLeave | wire.FeatureNodes | wire.FeatureRequests | wire.FeatureAlarms | wire.FeatureFinish
 	ours.Features |= wire.FeatureRoomRules | wire.FeatureOutcomes | wire.FeatureTrace | wire.FeatureGrace | wire.FeatureRoundTrips
 	if reg.IsProxy {
 		ours.Features |= wire.FeatureProxy
@@ -158,6 +159,8 @@ func (a *Attachment) handleFrame(f *wire.Frame, h Handler) error {
 	case wire.GoAway:
 		a.mustProbe.Store(f.Code == wire.CodeTryLater)
 		h.GoAway()
+	case wire.Finish:
+		a.finished.Store(f.Index == wire.FinishDone)
 	case wire.Nodes:
 		return a.handleNodes(f)
 	case wire.HeartbeatAck:

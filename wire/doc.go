@@ -127,6 +127,9 @@
 //	36 AckNow         │ channel u32 │ seq u64 │
 //	                  E to O to B, with FeatureRoundTrips. C waits for the acknowledgement of message seq, and has said so
 //	                  in the index of a Heartbeat.
+//	37 Finish         │ index u64 │ size u32 │
+//	                  With FeatureFinish. B states its FinishTime after Registered. Before it stops, it sends FinishAsk, and
+//	                  serves its rooms until O sends FinishDone. O may move rooms meanwhile.
 //
 // In a body, each field without a fixed size has a u16 length prefix:
 //

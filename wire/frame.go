@@ -315,6 +315,7 @@ var layouts = [typeEnd]layout{
 	Trace:        {"trace", fRoom | fEpoch | fClient | fCode | fIndex | fSize | fUser, 0},
 	RoundTrip:    {"round_trip", fChannel | fSize, 0},
 	AckNow:       {"ack_now", fChannel | fSeq, 0},
+	Finish:       {"finish", fIndex | fSize, 0},
 }
 
 // fieldsOf returns the set of fields that a frame with the given type and flags encodes.

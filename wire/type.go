@@ -43,6 +43,7 @@ const (
 	Trace
 	RoundTrip
 	AckNow
+	Finish
 	typeEnd
 )
 
