@@ -38,6 +38,8 @@ type Method[Req, Resp any] struct {
 	Join bool
 	// Fresh gives each call its own connection, for a caller that suspects the shared one.
 	Fresh bool
+	// ExtraTime raises the limit on the handler's time, which is one minute.
+	ExtraTime time.Duration
 	// Failures, if not nil, marks a method whose Resp is struct{} and whose response is a JSON string: the text of the handler's
 	// error, or "". The caller gets a [Failure]. The map gives codes to the errors that errors.Is must recognize in it.
 	Failures map[Code]error

@@ -64,6 +64,7 @@ func (s *Server) find(method string) (Handler, error) {
 type Handler struct {
 	name  string
 	join  bool
+	limit time.Duration
 	typed any // the function behind run, for CallLocal
 	run   func(ctx context.Context, from nodeport.Peer, body []byte) ([]byte, error)
 }
@@ -84,7 +85,7 @@ func (m Method[Req, Resp]) Handler(f func(ctx context.Context, from nodeport.Pee
 		}
 		return encode(resp, MaxBody)
 	}
-	return Handler{name: m.Name, join: m.Join, typed: f, run: run}
+	return Handler{name: m.Name, join: m.Join, limit: maxTimeout + m.ExtraTime, typed: f, run: run}
 }
 
 // Answer is like Handler for a function that cannot fail and does not care who calls.
@@ -148,8 +149,8 @@ func (c *serverConn) handle(r *http.Request) (_ []byte, err error) {
 		return nil, wrapNotSent(err)
 	}
 	timeout, err := time.ParseDuration(r.Header.Get(timeoutHeader))
-	if err != nil || timeout > maxTimeout {
-		timeout = maxTimeout
+	if err != nil || timeout > handler.limit {
+		timeout = handler.limit
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
