@@ -121,6 +121,9 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	return nil
 }
 
+// CancelDrain accepts requests again after Drain.
+func (s *Server) CancelDrain() { s.requests.refusing.Store(false) }
+
 func closeGoingAway(clients []*client) {
 	for _, c := range clients {
 		c.Close(wire.CodeGoingAway, "")
