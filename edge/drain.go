@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -26,10 +27,10 @@ func (r *Router) AttachedBackends() (list []AttachedBackend) {
 	return list
 }
 
-// RedirectTunnel sends a backend to another node, and waits until its tunnel has ended or ctx is done. If force is set, it
-// closes the tunnel. Otherwise it skips a backend without CanRedirect.
-func (r *Router) RedirectTunnel(ctx context.Context, id wire.BackendID, force bool) {
+// RedirectTunnel sends a backend to another node, and waits until its tunnel has ended or ctx is done. Without how.Force,
+// it skips a backend without CanRedirect.
+func (r *Router) RedirectTunnel(ctx context.Context, id wire.BackendID, how owner.Redirection) {
 	if t := r.owner.Tunnel(id); t != nil {
-		t.Redirect(ctx, force)
+		t.Redirect(ctx, how)
 	}
 }

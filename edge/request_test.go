@@ -186,6 +186,7 @@ func TestMoveCostsNoRequest(t *testing.T) {
 		channel, epoch := m.channel, m.row().Epoch
 		ignored := m.post("bob")
 		result := m.start(0)
+		elapse(tunnel.DefaultFinishTime)
 		held := m.post("cy")
 		m.expect(0, `open 7 ann; data 7 ann 1 "body"; open 7 bob; data 7 bob 1 "body"; store 7`)
 		m.fromOldBackend(func(s tunnel.Sink) {
@@ -253,6 +254,7 @@ func TestSafeRequestCrossesALinkOnce(t *testing.T) {
 		m.expect(0, `goaway; open 7 ann; data 7 ann 1 ""; open 7 bob; data 7 bob 1 ""`)
 
 		result, epoch := m.start(0), m.row().Epoch
+		elapse(tunnel.DefaultFinishTime)
 		m.fromOldBackend(func(s tunnel.Sink) { s.CloseSession(1, wire.CodeUndelivered, nil) })
 		expectEnd(t, get, "", wire.CodeUndelivered)
 		m.fromOldBackend(func(s tunnel.Sink) { s.RoomReleased(7, epoch) })

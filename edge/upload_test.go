@@ -78,6 +78,7 @@ func TestUploadThatHasBegunContinuesWhileItsRoomMoves(t *testing.T) {
 		begun, opened := m.join(uploadRequest, "ann"), m.join(uploadRequest, "bob")
 		begun.send("a")
 		result := m.start(0)
+		elapse(tunnel.DefaultFinishTime)
 		begun.send("b")
 		opened.send("a")
 		m.expect(0, `open 7 ann; open 7 bob; data 7 ann 1 "a"; store 7; data 7 ann 2 "b"`)

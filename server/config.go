@@ -94,7 +94,7 @@ type Config struct {
 	Grace       Duration `help:"Grace period for a native backend to reconnect and keep its rooms, at least 500ms. A backend can ask for less." placeholder:"TIME" default:"1s" group:"Failure"`
 	LegacyGrace Duration `help:"Grace period for a legacy backend to reconnect and keep its rooms." placeholder:"TIME" default:"3s" group:"Failure"`
 	TunnelStall Duration `help:"Time to wait before disconnecting a backend that has stopped reading from its tunnel." placeholder:"TIME" default:"10s" dev:"24h" group:"Failure"`
-	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
+	Drain       Duration `help:"Time allowed for clients and backends to move to other nodes during shutdown, and for HTTP requests to finish then, at 'drain' and at 'leave'." placeholder:"TIME" default:"10s" dev:"1s" group:"Failure"`
 
 	FollowAfter    Duration `help:"Time for which most users of a room must be in another region before the room moves there. Applies to apps with --follow-players." placeholder:"TIME" default:"1m" group:"Operating"`
 	Usage          string   `help:"Recording of usage and events for the console, 'trunkline usage' and webhooks." enum:"on,off" placeholder:"MODE" default:"on" group:"Operating"`

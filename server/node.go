@@ -151,6 +151,8 @@ func (n *node) leaveCluster(ctx context.Context) error {
 	if err := n.checkReady(); err == nil || errors.Is(err, errWrongClock) {
 		cancelDrain = n.joined.Load().drain.ForLeave(ctx)
 	}
+	ctx, cancel := context.WithTimeout(ctx, adminapi.MembershipTimeout)
+	defer cancel()
 	err := n.cluster.Leave(ctx)
 	if n.cluster.Left() {
 		n.leaveOnce.Do(func() { close(n.left) })
@@ -169,7 +171,7 @@ func (n *node) shutdown(ctx, drainCtx context.Context) error {
 		n.log.Warn("failed to announce the shutdown to other nodes", "err", err)
 	}
 	if p := n.joined.Load(); p != nil {
-		p.drain.ForShutdown(drainCtx, n.cfg.Drain.Duration())
+		p.drain.ForShutdown(drainCtx)
 	}
 	// Transfer leadership and leave gossip now, so that other nodes need not wait for a timeout.
 	handOverCtx, cancel := context.WithTimeout(ctx, drain.TransferTimeout)

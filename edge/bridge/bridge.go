@@ -159,6 +159,14 @@ func (b *Bridge) AnnounceShutdown(id wire.BackendID) {
 	}
 }
 
+// HasQueued implements owner.Remote.
+func (b *Bridge) HasQueued(id wire.BackendID) bool {
+	return slices.ContainsFunc(b.Inbound(), func(in *Inbound) bool {
+		_, toPeer := in.QueuedBytes()
+		return in.target.Backend == id && toPeer > 0
+	})
+}
+
 // UnreachablePeers returns the peers that this node needs but cannot connect to.
 func (b *Bridge) UnreachablePeers() []wire.LeaseID { return b.Links.Unreachable(unreachableAfter) }
 

@@ -40,6 +40,7 @@ type Outbound struct {
 	peerUnreachable   atomic.Bool
 	shuttingDown      atomic.Bool // the backend has announced its shutdown
 	gone              atomic.Bool // the table has marked the backend as gone
+	moved             atomic.Bool // the table has the backend on another node
 	hasBlockedClients atomic.Bool // a client waits for the link to reconnect
 
 	wait atomic.Pointer[announcedWait]

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,8 +23,9 @@ import (
 const (
 	// reopenDelay is how long the node waits before it replaces a broken flow.
 	reopenDelay = 200 * time.Millisecond
-	// lastFramesWait is how long a flow stays open after its backend is gone.
+	// lastFramesWait is how long a flow stays open after its backend is gone, or at most after it has changed its node.
 	lastFramesWait = time.Second
+	responsePoll   = 5 * time.Millisecond
 	// idleTimeout is how long an unused flow stays open.
 	idleTimeout = 30 * time.Second
 )
@@ -101,6 +103,10 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 	switch {
 	case live && entry.Node == out.node && !out.gone.Load():
 		out.gen.Store(uint32(entry.Gen))
+	case live && entry.Node != out.node && b.IsPeer(out.node) && out.awaitsResponses():
+		if !out.moved.Swap(true) {
+			b.env.Go(out.closeAfterResponses)
+		}
 	case live:
 		out.close()
 	case !out.gone.Swap(true):
@@ -119,6 +125,40 @@ func (b *Bridge) Reconcile(id wire.BackendID) {
 func (out *Outbound) closeAfterLastFrames(ctx context.Context) {
 	sleep.For(ctx, lastFramesWait)
 	out.close()
+}
+
+// closeAfterResponses closes the flow to a backend that has changed its node. The table's change can overtake the end of a response,
+// which the backend cannot send again.
+func (out *Outbound) closeAfterResponses(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, lastFramesWait)
+	defer cancel()
+	for out.awaitsResponses() {
+		if !sleep.For(ctx, responsePoll) {
+			break
+		}
+	}
+	out.close()
+	out.env.BackendChanged(out.Process.App, out.Backend)
+}
+
+// awaitsResponses reports whether the flow carries a request, and can still deliver its response.
+func (out *Outbound) awaitsResponses() bool {
+	out.mu.Lock()
+	routes := slices.Collect(maps.Values(out.routes))
+	out.mu.Unlock()
+	return out.flow.Connected() && slices.ContainsFunc(routes, (*route).hasRequest)
+}
+
+// hasRequest locks the room.
+func (rt *route) hasRequest() bool {
+	rt.room.Lock()
+	defer rt.room.Unlock()
+	for c := range rt.channels {
+		if c.info.Kind.IsRequest() {
+			return true
+		}
+	}
+	return false
 }
 
 func (out *Outbound) close() {

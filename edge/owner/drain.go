@@ -15,14 +15,33 @@ const goAwayInterval = time.Second
 // their tunnel first.
 func (t *Tunnel) CanRedirect() bool { return tunnel.SupportsMoves(t.Conn) }
 
-// Redirect sends the backend to another node, and waits until t has ended or ctx is done. If force is set, it closes t.
-// Otherwise it does nothing unless CanRedirect is true.
-func (t *Tunnel) Redirect(ctx context.Context, force bool) {
-	if force {
+// Redirection says how a backend is sent to another node.
+type Redirection struct {
+	Requests StopTime      // for the requests on the tunnel
+	Wait     time.Duration // how long the backend may take to leave after that
+	Force    bool          // the tunnel is closed at once
+}
+
+// FinishRequests lets the tunnel's requests finish. New ones then wait for a short time, in which the tunnel should end.
+func (t *Tunnel) FinishRequests(ctx context.Context, stop StopTime) {
+	t.finisher().finish(ctx, stop)
+	t.awaitTails(ctx)
+	t.env.Go(t.resumeAfterGoAway)
+}
+
+// Redirect sends the backend to another node, and waits until t has ended or ctx is done. Without how.Force, it does nothing
+// unless CanRedirect is true.
+func (t *Tunnel) Redirect(ctx context.Context, how Redirection) {
+	switch {
+	case how.Force:
 		t.Conn.Close(wire.CodeGoingAway.String())
-	} else if !t.CanRedirect() {
+	case !t.CanRedirect():
 		return
+	default:
+		t.FinishRequests(ctx, how.Requests)
 	}
+	ctx, cancel := context.WithTimeout(ctx, how.Wait)
+	defer cancel()
 	for tick := time.Tick(goAwayInterval); ; {
 		t.GoAway(tunnel.Tunnel.GoAway)
 		select {

@@ -20,6 +20,8 @@ type Host struct {
 	tentative atomic.Bool // the backend has not confirmed the room yet
 	ended     atomic.Bool
 
+	requestHolds atomic.Int32 // see finisher
+
 	tunnel    *Tunnel        // nil while the members are paused
 	downlink  *room.Downlink // nil while the members are paused
 	driver    RoomDriver     // nil while the members are paused

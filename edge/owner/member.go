@@ -57,6 +57,7 @@ type Member struct {
 	announced bool          // the member was open on this or an earlier tunnel
 	holdsBody bool          // see HoldEmptyBody
 	roundTrip atomic.Uint32 // see KeepRoundTrip
+	response  responseProgress
 	toBackend delivery.ToBackend
 
 	turn      *turn // nil until a suspect message has waited on the current tunnel

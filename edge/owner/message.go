@@ -94,6 +94,9 @@ func (t *Tunnel) ToSession(channel uint32, _ uint64, payload []byte, unreliable 
 		return
 	}
 	m.host.confirmRow()
+	if m.info.Kind.IsRequest() && !unreliable {
+		m.response.observe(payload)
+	}
 	m.client.Deliver(&t.batch, payload, unreliable)
 	t.batch.RecordDelivery(payload, 1)
 }

@@ -43,6 +43,7 @@ type MoveRequest struct {
 	// DiscardState allows the move even if the backend cannot save the room, or if the target has another store.
 	DiscardState bool
 	// Force takes the room from a backend that fails to save it, as DiscardState does, and lets ctx cancel the move at any step.
+	// Such a move does not wait for requests.
 	Force bool
 }
 
@@ -67,17 +68,31 @@ func newMove(t *Tunnel, forced bool) *move {
 	return &move{tunnel: t, forced: forced, decided: make(chan struct{}), saveFailed: make(chan struct{}, 1)}
 }
 
-// Move makes a room's backend save and release the room, and then assigns the room to q.To. handOver must call
+// Move lets a room's requests finish, makes its backend save and release it, and then assigns it to q.To. handOver must call
 // AcceptHandover on the target's owner node. The caller must not hold the room's lock.
 func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.Context, Handover) error) (err error) {
 	defer func() { o.countMove(q.Cause, err) }()
 	handover := Handover{Key: q.Key, To: q.To, Probe: true}
-	if source := o.Tunnel(o.rooms.Row(q.Key).Backend); source != nil && !q.DiscardState {
+	source := o.Tunnel(o.rooms.Row(q.Key).Backend)
+	if source != nil && !q.DiscardState {
 		handover.Store = source.store
 	}
 	// An empty handover checks the target before any client waits.
-	if err := o.try(func() error { return handOver(ctx, handover) }); err != nil {
+	checkTarget := func() error { return handOver(ctx, handover) }
+	if err := o.try(checkTarget); err != nil {
 		return err
+	}
+	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // startMove refuses a move that loses state
+		start := time.Now()
+		resume := source.finishBeforeMove(ctx, q.ID)
+		defer resume()
+		err := ctx.Err()
+		if err == nil && time.Since(start) > quickRequests { // the target may have failed meanwhile
+			err = o.try(checkTarget)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	h, m, held, err := o.startMove(q, handover.Store)
 	if err != nil {

@@ -50,6 +50,8 @@ type Remote interface {
 	Reachable(entry *placement.Backend) bool
 	// SendLeaves reports ended sessions to a backend on another node.
 	SendLeaves(entry *placement.Backend, sessions []tunnel.Session)
+	// HasQueued reports whether messages of a backend on this node wait for space on a link.
+	HasQueued(id wire.BackendID) bool
 	// AnnounceShutdown notifies peers that a backend on this node is shutting down.
 	AnnounceShutdown(id wire.BackendID)
 	// AnnounceInFlight sends all peers the messages that a backend had not acknowledged when its tunnel ended.

@@ -44,7 +44,7 @@ func (m *Member) mayOpenExchange() bool {
 		m.Kick(wire.CodeNoProxy, "")
 		return false
 	}
-	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && !h.tunnel.holdsRequests.Load()
+	return !m.info.Kind.IsRequest() || !h.backend.shuttingDown.Load() && h.tunnel.requestHolds.Load() == 0 && h.requestHolds.Load() == 0
 }
 
 // HoldEmptyBody reports whether m is a request that has yet to be opened. If so, Open sends its empty body. The body thus stays out of
@@ -75,24 +75,13 @@ func (h *Host) returnRequests(t *Tunnel) {
 // GoAway asks the backend to reconnect to another node. New requests wait meanwhile, so that few end with the tunnel.
 func (t *Tunnel) GoAway(send func(tunnel.Tunnel)) {
 	if !t.askedToLeave.Swap(true) { // a backend that stays is asked again, and must serve requests meanwhile
-		t.holdsRequests.Store(true)
-		t.env.Go(func(ctx context.Context) {
-			sleep.For(ctx, goAwayHold)
-			t.holdsRequests.Store(false)
-			t.openWaitingRequests()
-		})
+		t.requestHolds.Add(1)
+		t.env.Go(t.resumeAfterGoAway)
 	}
 	send(t.Conn)
 }
 
-func (t *Tunnel) openWaitingRequests() {
-	for _, h := range t.backend.allHosts() {
-		h.room.Update(func() {
-			for _, m := range h.Members() {
-				if h.tunnel == t && h.move == nil && m.info.Kind.IsRequest() && m.state == memberWaiting {
-					m.Open(true)
-				}
-			}
-		})
-	}
+func (t *Tunnel) resumeAfterGoAway(ctx context.Context) {
+	sleep.For(ctx, goAwayHold)
+	t.finisher().resume()
 }

@@ -40,7 +40,10 @@ type Tunnel struct {
 	ended       chan struct{} // closed when the reader has returned and the rooms are paused
 	holdsLeaves atomic.Bool   // see HoldLeaves
 
-	askedToLeave, holdsRequests atomic.Bool // see GoAway
+	askedToLeave atomic.Bool  // see GoAway
+	stopping     atomic.Bool  // see PrepareStop
+	finishTime   atomic.Int64 // see SetFinishTime
+	requestHolds atomic.Int32 // see finisher
 
 	// Only the goroutine that reads the tunnel uses these fields.
 	batch    room.Batch

@@ -99,7 +99,7 @@ func (h *clusterHandler) setProfile(r *http.Request, req admin.ProfileRequest) (
 	if profile < 0 {
 		return nil, admin.BadRequest.Errorf("invalid profile %.64q; use one-region or multi-region", req.Profile)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), membershipTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), MembershipTimeout)
 	defer cancel()
 	if err := cluster.ProfileOf(h.cluster).Set(ctx, uint8(profile)); err != nil {
 		return nil, apiError(err)

@@ -14,10 +14,10 @@ import (
 	"github.com/trunkline-edge/trunkline/server/drain"
 )
 
-// membershipTimeout is the time limit for a membership change, including the wait for a leader.
-const membershipTimeout = 30 * time.Second
+// MembershipTimeout is the time limit for a membership change, including the wait for a leader.
+const MembershipTimeout = 30 * time.Second
 
-// drainStepTimeout exceeds the sum of a step's timeouts.
+// drainStepTimeout exceeds the sum of a step's timeouts, without its wait for requests.
 const drainStepTimeout = 15 * time.Second
 
 // NodeName matches the valid names of nodes.
@@ -53,8 +53,7 @@ func (h *clusterHandler) invite(r *http.Request, req admin.InviteRequest) (any, 
 
 func (h *clusterHandler) leave(r *http.Request) (any, error) {
 	// Finish leaving the cluster even if the operator disconnects.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), membershipTimeout)
-	defer cancel()
+	ctx := context.WithoutCancel(r.Context())
 	return admin.RemovedNode{NodeID: h.node}, apiError(h.leaveCluster(ctx))
 }
 
@@ -65,7 +64,7 @@ func removeNode(remove func(ctx context.Context, node string) error) admin.Endpo
 		if !NodeName.MatchString(name) {
 			return nil, admin.BadRequest.Errorf("invalid node name %.64q; see 'trunkline members'", name)
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), membershipTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), MembershipTimeout)
 		defer cancel()
 		return admin.RemovedNode{NodeID: name}, apiError(remove(ctx, name))
 	}
@@ -78,7 +77,7 @@ func (h *clusterHandler) drainNode(r *http.Request, req admin.NodeDrainRequest) 
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout)
+	ctx, cancel := context.WithTimeout(r.Context(), drainStepTimeout+drain.Method.ExtraTime)
 	defer cancel()
 	response, err := peers.Call(ctx, h.cluster.Nodes(), lease, drain.Method, req)
 	switch {

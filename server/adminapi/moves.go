@@ -25,8 +25,6 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	if req.Cause = cmp.Or(req.Cause, "move"); !slices.Contains([]string{"move", "drain", "rebalance"}, req.Cause) {
 		return nil, admin.BadRequest.Errorf("invalid cause %.64q: must be move, drain or rebalance", req.Cause)
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), moves.Timeout)
-	defer cancel()
 	if err := h.cluster.Barrier(r.Context()); err != nil { // without a leader, the room would pause in vain
 		return nil, admin.Unavailable.Errorf("move room %q: %v; check 'trunkline status'", f.Room, err)
 	}
@@ -47,17 +45,19 @@ func (h *roomHandler) moveRoom(r *http.Request, f sessionFilter) (any, error) {
 	}
 	q := owner.MoveRequest{Epoch: row.Epoch, To: to.ID, Cause: req.Cause, DiscardState: req.DiscardState}
 	q.App, q.ID = f.App, id
-	err = h.mover.Move(ctx, from.ID, q)
+	err = h.mover.Move(r.Context(), from.ID, q)
 	for tried := []wire.BackendID{to.ID}; req.To == "" && isUnfitTarget(err); tried = append(tried, to.ID) {
 		if to, _ = h.mover.ChooseTarget(from, row, tried...); to.ID == 0 {
 			break
 		}
 		q.To = to.ID
-		err = h.mover.Move(ctx, from.ID, q)
+		err = h.mover.Move(r.Context(), from.ID, q)
 	}
 	if err != nil {
 		return nil, admin.Unavailable.Errorf("move room %q: %v", f.Room, err)
 	}
+	ctx, cancel := context.WithTimeout(r.Context(), moves.Timeout)
+	defer cancel()
 	err = h.mover.AwaitArrival(ctx, q)
 	took := time.Since(start)
 	_ = h.cluster.Barrier(ctx) // lets the next request see the move; a failure only leaves this node's table behind

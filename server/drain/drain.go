@@ -21,6 +21,8 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster/rpc"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/owner"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -29,7 +31,7 @@ const (
 	TransferTimeout = 3 * time.Second
 	// redirectTimeout is how long a step waits for a tunnel to leave. It exceeds a backend's timeout for one dead address.
 	redirectTimeout = 5 * time.Second
-	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. It waits shutdownTunnelWait at most.
+	// A shutdown redirects one tunnel per shutdownTunnelGap, or faster if there are many. Each has shutdownTunnelWait to leave.
 	shutdownTunnelGap  = 20 * time.Millisecond
 	shutdownTunnelWait = 2 * time.Second
 	// leaveClientWait is how long a leaving node keeps its lease for SDK clients that have not moved yet.
@@ -39,7 +41,7 @@ const (
 var errLastNode = errors.New("no other node is ready for its clients and backends; start another node, or cancel another node's drain")
 
 // Method calls [Drainer.Step] on a node.
-var Method = rpc.Method[admin.NodeDrainRequest, Response]{Name: "drain", Bulk: true}
+var Method = rpc.Method[admin.NodeDrainRequest, Response]{Name: "drain", Bulk: true, ExtraTime: tunnel.MaxFinishTime}
 
 // Response is the state of a drain after a step, or the reason why the node refused the step.
 type Response struct {
@@ -55,6 +57,8 @@ type Drainer struct {
 	Router  *edge.Router
 	Clients *client.Server
 	Log     *slog.Logger
+	// StopTime is how long requests may take to finish.
+	StopTime time.Duration
 	// AnyNodeIsReady answers from gossip, so that a shutdown waits for no call.
 	AnyNodeIsReady func() bool
 }
@@ -69,34 +73,40 @@ func (d *Drainer) PublishMark() {
 	})
 }
 
-// ForShutdown sends all clients and backends to other nodes, within timeout.
-func (d *Drainer) ForShutdown(ctx context.Context, timeout time.Duration) {
+// ForShutdown sends all clients and backends to other nodes, and lets requests finish, within StopTime. A tunnel whose
+// requests use that time up still gets shutdownTunnelWait to leave.
+func (d *Drainer) ForShutdown(ctx context.Context) {
 	defer d.Router.Drain()
 	if _, held := d.Cluster.LeaseUntil(); !held { // the node passes no messages, so waiting would only extend the clients' pause
 		_ = d.Clients.Redirect(ctx, math.MaxInt, 0, true) // cannot fail without a spread
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	stop := owner.StopWithin(d.StopTime)
+	clientCtx, cancel := context.WithTimeout(ctx, d.StopTime)
 	defer cancel()
-	// Spread the reconnects over half of the timeout to avoid a burst at the other nodes.
-	if err := d.Clients.Drain(ctx, timeout/2); err != nil && ctx.Err() == nil {
-		d.Log.Warn("failed to drain clients", "err", err)
-	}
+	// Spread the reconnects over half of the time to avoid a burst at the other nodes.
+	_ = d.Clients.Redirect(clientCtx, math.MaxInt, d.StopTime/2, true) // fails only if the context ends
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	requests.Go(func() { _ = d.Clients.Drain(clientCtx, 0) }) // likewise
 	// Drain backends last, so that they keep serving the clients that have not moved yet.
 	if d.AnyNodeIsReady() {
-		d.redirectTunnels(ctx)
+		d.redirectTunnels(ctx, stop)
+		return
+	}
+	for _, t := range d.Router.Owner().Tunnels() { // other nodes that stop or drain may have requests on them
+		requests.Go(func() { t.FinishRequests(ctx, stop) })
 	}
 }
 
-// redirectTunnels overlaps its waits, so that a backend without another address delays no other backend.
-func (d *Drainer) redirectTunnels(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, shutdownTunnelWait)
-	defer cancel()
+// redirectTunnels overlaps its waits, so that a backend with a slow request or without another address delays no other backend.
+func (d *Drainer) redirectTunnels(ctx context.Context, stop owner.StopTime) {
+	how := owner.Redirection{Requests: stop, Wait: shutdownTunnelWait}
 	var redirects sync.WaitGroup
 	defer redirects.Wait()
 	backends := d.Router.AttachedBackends()
 	for _, b := range backends {
-		redirects.Go(func() { d.Router.RedirectTunnel(ctx, b.ID, false) })
+		redirects.Go(func() { d.Router.RedirectTunnel(ctx, b.ID, how) })
 		select {
 		case <-time.After(min(shutdownTunnelGap, shutdownTunnelWait/time.Duration(2*len(backends)))):
 		case <-ctx.Done():
@@ -105,20 +115,29 @@ func (d *Drainer) redirectTunnels(ctx context.Context) {
 	}
 }
 
-// ForLeave asks the SDKs to move while the node still has its lease, so that they keep their sessions. It does nothing if no other
-// node is ready. The returned function cancels the drain.
+// ForLeave asks the SDKs to move while the node still has its lease, so that they keep their sessions, and lets requests finish.
+// It does nothing if no other node is ready. The returned function cancels the drain.
 func (d *Drainer) ForLeave(ctx context.Context) (cancel func()) {
 	if !d.hasReadyPeer(ctx) {
 		return func() {}
 	}
 	d.Mark.SetByOperator(true)
+	stop := owner.StopWithin(d.StopTime)
 	deadline := time.Now().Add(leaveClientWait)
 	_ = d.Clients.Redirect(ctx, math.MaxInt, 0, false) // cannot fail without a spread
 	for left, _ := d.Clients.Clients(); left > 0 && time.Now().Before(deadline); left, _ = d.Clients.Clients() {
 		time.Sleep(leaveClientWait / 50)
 	}
-	d.redirectTunnels(ctx)
-	return func() { d.Mark.SetByOperator(false) }
+	var tunnels sync.WaitGroup
+	defer tunnels.Wait()
+	tunnels.Go(func() { d.redirectTunnels(ctx, stop) })
+	clientCtx, endDrain := context.WithTimeout(ctx, d.StopTime)
+	defer endDrain()
+	_ = d.Clients.Drain(clientCtx, 0) // fails only if the context ends
+	return func() {
+		d.Clients.CancelDrain()
+		d.Mark.SetByOperator(false)
+	}
 }
 
 // Step does one step of an operator's drain. The command line paces the drain, with one request per step.
@@ -163,9 +182,8 @@ func (d *Drainer) redirectSome(ctx context.Context, req admin.NodeDrainRequest) 
 		count = min(count, req.Clients)
 		_ = d.Clients.Redirect(ctx, count, time.Second*time.Duration(count)/time.Duration(req.Clients), req.Force) // fails only if ctx ends
 	} else if req.Backend != 0 {
-		ctx, cancel := context.WithTimeout(ctx, redirectTimeout)
-		defer cancel()
-		d.Router.RedirectTunnel(ctx, wire.BackendID(req.Backend), req.Force)
+		how := owner.Redirection{Requests: owner.StopWithin(d.StopTime), Wait: redirectTimeout, Force: req.Force}
+		d.Router.RedirectTunnel(ctx, wire.BackendID(req.Backend), how)
 	}
 }
 

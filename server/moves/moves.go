@@ -18,11 +18,12 @@ import (
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/placement"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
-	// Timeout exceeds the sum of the owner node's timeouts.
+	// Timeout exceeds the sum of the owner node's timeouts, without its wait for requests.
 	Timeout         = 45 * time.Second
 	handoverTimeout = 3 * time.Second
 )
@@ -31,7 +32,7 @@ const (
 var unfitTarget = map[rpc.Code]error{"other-store": owner.ErrOtherStore, "target-silent": owner.ErrTargetSilent}
 
 var (
-	methodMove     = rpc.Method[owner.MoveRequest, struct{}]{Name: "move", Bulk: true, Failures: unfitTarget}
+	methodMove     = rpc.Method[owner.MoveRequest, struct{}]{Name: "move", Bulk: true, ExtraTime: tunnel.MaxFinishTime, Failures: unfitTarget}
 	methodHandover = rpc.Method[owner.Handover, struct{}]{Name: "handover", Bulk: true, Failures: unfitTarget}
 	methodArrival  = rpc.Method[owner.MoveRequest, struct{}]{Name: "arrival", Bulk: true, Failures: unfitTarget}
 )
@@ -51,6 +52,8 @@ func (m *Mover) Handlers() []rpc.Handler {
 // Move makes the owner node of the backend from move a room. If it fails with [owner.ErrOtherStore] or [owner.ErrTargetSilent],
 // another target may succeed.
 func (m *Mover) Move(ctx context.Context, from wire.BackendID, q owner.MoveRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, Timeout+methodMove.ExtraTime)
+	defer cancel()
 	return peers.CallOwner(ctx, m.Cluster.Nodes(), from, methodMove, q)
 }
 
@@ -104,7 +107,9 @@ func (m *Mover) Follow(ctx context.Context, q owner.FollowRequest) error {
 }
 
 func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
-	if err := m.Cluster.Table().WaitIndex(ctx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
+	tableCtx, cancel := context.WithTimeout(ctx, Timeout)
+	defer cancel()
+	if err := m.Cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
 		return err
 	}
 	if err := m.Router.Owner().Move(ctx, q, m.HandOver); err != nil {

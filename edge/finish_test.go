@@ -1,0 +1,142 @@
+package edge
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+func elapse(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func (m *moveFixture) setFinishTime(d time.Duration) {
+	m.fromOldBackend(func(s tunnel.Sink) { s.(tunnel.FinishSink).SetFinishTime(d) })
+}
+
+func (m *moveFixture) prepareStop() <-chan struct{} {
+	done := make(chan struct{})
+	m.fromOldBackend(func(s tunnel.Sink) { s.(tunnel.FinishSink).PrepareStop(func() { close(done) }) })
+	return done
+}
+
+func (m *moveFixture) completeResponse(channel uint32) {
+	m.fromOldBackend(func(s tunnel.Sink) { s.CloseSession(channel, wire.CodeNormal, nil) })
+}
+
+func TestRoomRunsWhileItsMoveWaitsForARequest(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		m.setFinishTime(5 * time.Minute)
+		player := m.join(plainJoin, "ann")
+		m.post("slow")
+		m.backends[0].takeFrames()
+		result := m.start(0)
+
+		elapse(289 * time.Second)
+		m.post("bob")
+		m.completeResponse(m.channel)
+		m.expect(0, `open 7 bob; data 7 bob 1 "body"; close 7 bob`)
+
+		elapse(2 * time.Second) // a request might no longer finish
+		m.post("cy")
+		player.send("shot")
+		m.expect(0, `data 7 ann 1 "shot"`)
+
+		elapse(10 * time.Second)
+		m.expect(0, "store 7")
+		epoch := m.row().Epoch
+		m.fromOldBackend(func(s tunnel.Sink) { s.SaveFailed(7, epoch) })
+		m.expectResult(result, "the room stays")
+		m.expect(0, `open 7 cy; data 7 cy 1 "body"`)
+	})
+}
+
+func TestStopUnderOverlappingRequestsCutsNone(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		m.post("ann")
+		done := m.prepareStop()
+		for previous := uint32(0); previous != m.channel; {
+			previous = m.channel
+			elapse(4 * time.Second)
+			m.post("ann")
+			if chans.IsClosed(done) {
+				t.Fatal("the backend may stop although a request is open")
+			}
+			m.completeResponse(previous)
+		}
+		elapse(100 * time.Millisecond)
+		if !chans.IsClosed(done) {
+			t.Error("the backend waits although no request is open")
+		}
+	})
+}
+
+func TestWhichGetRequestsDelayAStop(t *testing.T) {
+	head := func(contentType string) *wire.ResponseHead {
+		return &wire.ResponseHead{Status: 200, Headers: wire.AppendHeader(nil, "Content-Type", contentType)}
+	}
+	for name, c := range map[string]struct {
+		target         string
+		head           *wire.ResponseHead
+		isLast, delays bool
+	}{
+		"a download":                   {head: head("video/mp4"), delays: true},
+		"an event stream":              {head: head("text/event-stream"), isLast: true},
+		"a camera":                     {head: head("multipart/x-mixed-replace; boundary=x")},
+		"no response":                  {},
+		"only early hints":             {head: &wire.ResponseHead{Flags: wire.ResponseInterim, Status: 103}},
+		"no response and no successor": {isLast: true, delays: true},
+		"Socket.IO and no successor":   {target: "/socket.io/?EIO=4&transport=polling", isLast: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTargets(t, func(t *testing.T, m *moveFixture) {
+				if c.isLast {
+					m.nodes[0].r.owner.Targets = nil
+				}
+				m.join(func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+					q := httpRequest(secret, id, user, out)
+					q.Request = (&wire.RequestHead{Method: []byte("GET"), Target: []byte(c.target)}).Append(nil)
+					return q
+				}, "ann").send("")
+				done := m.prepareStop()
+				if c.head != nil {
+					m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 1, c.head.Append(nil), false) })
+				}
+				elapse(900 * time.Millisecond)
+				if waits := !chans.IsClosed(done); waits != c.delays {
+					t.Errorf("the stop waits: %t", waits)
+				}
+				<-done
+			})
+		})
+	}
+}
+
+func TestEndOfAResponseArrivesAfterItsBackendHasChangedItsNode(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		if m.clients == m.nodes[0] {
+			return
+		}
+		ann := m.post("ann")
+		ann.onFlush = func() { time.Sleep(100 * time.Millisecond) } // the link's reader falls behind the table
+		m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 1, []byte("head"), false) })
+		m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 2, []byte("tail"), false) })
+		m.completeResponse(m.channel)
+		next := newFakeTunnel(tunnel.Native)
+		next.features = m.backends[0].features
+		m.nodes[1].attach(next, secret, "s0")
+		elapse(500 * time.Millisecond)
+		expectEnd(t, ann, "head; tail; ", wire.CodeNormal)
+		m.post("bob")
+		if got := next.takeFrames(); !strings.Contains(got, "data 7 bob") {
+			t.Errorf("the new tunnel received %q", got)
+		}
+	})
+}

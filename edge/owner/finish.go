@@ -1,0 +1,164 @@
+package owner
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/tunnel"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file lets requests finish before a room moves, a tunnel moves or a backend stops. Sessions are not affected.
+
+const (
+	// maxRequestHold is how long new requests wait for earlier ones at most, however long the stop time is.
+	maxRequestHold = 10 * time.Second
+	// quickRequests is the time within which the open requests must end, before new ones are made to wait.
+	quickRequests = time.Second
+	// answerWait is how long a GET may take to begin its response, before it counts as a long poll.
+	answerWait = 250 * time.Millisecond
+	finishPoll = 10 * time.Millisecond
+)
+
+// StopTime is the time that a planned stop gives to requests. The zero value gives none.
+type StopTime struct {
+	lastAdmission time.Time // a request that began later would have too little time
+	end           time.Time
+}
+
+// StopWithin returns a stop time that begins now.
+func StopWithin(d time.Duration) StopTime {
+	end := time.Now().Add(min(d, tunnel.MaxFinishTime))
+	return StopTime{lastAdmission: end.Add(-min(d/2, maxRequestHold)), end: end}
+}
+
+// responseProgress is what the node has seen of a response. Only the tunnel's reader changes it.
+type responseProgress struct{ begun, endless atomic.Bool }
+
+func (p *responseProgress) observe(message []byte) {
+	if p.begun.Load() || len(message) == 0 {
+		return
+	}
+	flags := wire.ResponseFlags(message[0])
+	if flags&(wire.ResponseWhole|wire.ResponseInterim) == 0 {
+		var head wire.ResponseHead
+		_, err := head.Cut(message) // the client's node rejects a malformed head
+		p.endless.Store(err == nil && wire.IsEndless(string(head.Headers.Get("Content-Type"))))
+	}
+	p.begun.Store(flags&wire.ResponseInterim == 0)
+}
+
+// finisher waits for the requests of one room, or of all rooms of a tunnel.
+type finisher struct {
+	hosts func() []*Host
+	holds *atomic.Int32 // the hosts open no request while it is above 0
+	// cannotRepeat, if set, reports whether a GET without a response would be lost. Other such requests are not waited for.
+	cannotRepeat func(*Member) bool
+}
+
+func (h *Host) finisher() finisher {
+	return finisher{hosts: func() []*Host { return []*Host{h} }, holds: &h.requestHolds}
+}
+
+func (t *Tunnel) finisher() finisher {
+	return finisher{hosts: t.backend.allHosts, holds: &t.requestHolds}
+}
+
+// finish returns when no request needs more time, when the stop time is over, or when ctx ends. New requests then wait for resume.
+// Before that, they are served for as long as slow requests are open, so that one download does not halt a site.
+func (f finisher) finish(ctx context.Context, stop StopTime) {
+	for {
+		start := time.Now()
+		f.awaitOpenRequests(ctx, stop.lastAdmission)
+		if time.Since(start) < quickRequests {
+			break
+		}
+	}
+	f.holds.Add(1)
+	ctx, cancel := context.WithTimeout(ctx, maxRequestHold)
+	defer cancel()
+	f.awaitOpenRequests(ctx, stop.end)
+}
+
+// resume ends one hold, and opens the requests that have waited.
+func (f finisher) resume() {
+	f.holds.Add(-1)
+	for _, h := range f.hosts() {
+		h.room.Update(func() {
+			for _, m := range h.Members() {
+				if h.tunnel != nil && h.move == nil && m.info.Kind.IsRequest() && m.state == memberWaiting {
+					m.Open(true)
+				}
+			}
+		})
+	}
+}
+
+// awaitOpenRequests waits for the requests that are open now.
+func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time) {
+	var open []*Member
+	for _, h := range f.hosts() {
+		open = append(open, h.openRequests()...)
+	}
+	start := time.Now()
+	mustWait := func(m *Member) bool { return time.Since(start) < answerWait || f.needsTime(m) }
+	for time.Now().Before(until) {
+		open = slices.DeleteFunc(open, func(m *Member) bool {
+			m.host.room.Lock()
+			defer m.host.room.Unlock()
+			return !m.isFiniteRequest()
+		})
+		if !slices.ContainsFunc(open, mustWait) || !sleep.For(ctx, finishPoll) {
+			return
+		}
+	}
+}
+
+// needsTime reports whether an open request would fail if it were ended now.
+func (f finisher) needsTime(m *Member) bool {
+	return m.info.Kind != tunnel.SafeRequest || m.response.begun.Load() || f.cannotRepeat != nil && f.cannotRepeat(m)
+}
+
+// openRequests returns the room's open requests, except for wakes and endless streams. It locks the room.
+func (h *Host) openRequests() (open []*Member) {
+	h.room.Lock()
+	defer h.room.Unlock()
+	for _, m := range h.members {
+		if m.isFiniteRequest() {
+			open = append(open, m)
+		}
+	}
+	return open
+}
+
+func (m *Member) isFiniteRequest() bool {
+	return m.state == memberOpen && m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake && !m.response.endless.Load()
+}
+
+// finishBeforeMove lets a room's requests finish while its sessions go on. New requests then wait for resume.
+func (t *Tunnel) finishBeforeMove(ctx context.Context, id wire.RoomID) (resume func()) {
+	h := t.backend.host(id)
+	if h == nil {
+		return func() {}
+	}
+	f := h.finisher()
+	f.finish(ctx, t.stopTime())
+	return f.resume
+}
+
+// tailWait is how long the ends of responses may take to leave for their clients' nodes.
+const tailWait = time.Second
+
+// awaitTails waits for the responses that have ended on the tunnel, but still wait for a link.
+func (t *Tunnel) awaitTails(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, tailWait)
+	defer cancel()
+	for t.owner.Remote.HasQueued(t.Backend) {
+		if !sleep.For(ctx, finishPoll) {
+			return
+		}
+	}
+}
