@@ -96,7 +96,7 @@ func New(cfg Config) (*Agent, error) {
 	return a, nil
 }
 
-// Run relays sessions until ctx is canceled, and then flushes their queues.
+// Run relays sessions until ctx is canceled. It then lets requests finish within Backend.FinishWithin, and flushes the sessions' queues.
 // It returns an error if a node permanently rejects the tunnel.
 func (a *Agent) Run(ctx context.Context) error {
 	defer a.goroutines.Wait()
@@ -104,6 +104,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	tunnelCtx, closeTunnel := context.WithCancel(context.WithoutCancel(ctx))
 	defer closeTunnel()
 	defer context.AfterFunc(ctx, func() {
+		close(a.stopping)
+		a.backend.FinishRequests()
 		a.flushAll()
 		closeTunnel()
 	})()

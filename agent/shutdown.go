@@ -37,7 +37,6 @@ var (
 // It must run before the tunnel closes, because acknowledgements and close codes travel through the tunnel.
 func (a *Agent) flushAll() {
 	a.backend.StopMessages()
-	close(a.stopping)
 	ctx, cancel := context.WithTimeout(context.Background(), flushTimeout)
 	defer cancel()
 	var flushes sync.WaitGroup

@@ -29,7 +29,8 @@ type attachment struct {
 
 	requests        map[uint32]*request // by channel, until the node has closed it
 	hadRequests     atomic.Bool
-	refusesRequests atomic.Bool // the tunnel is about to close
+	refusesRequests atomic.Bool               // the tunnel is about to close
+	stopAt          atomic.Pointer[time.Time] // the end of the stop time; nil before Backend.FinishRequests
 }
 
 // inboundChannel tracks the incoming messages of one session on one tunnel channel.
@@ -95,7 +96,7 @@ func (att *attachment) controlLoop(ctx context.Context, ended <-chan struct{}) {
 			att.b.lease.End() // the rooms may move as soon as the tunnel has closed
 			att.tun.AnnounceShutdown()
 			awaitCommits := att.b.commitRooms()
-			att.finishRequests(finishTimeout, true)
+			att.finishRequests(att.lastWait(), true)
 			awaitCommits()
 			att.b.restRooms()
 			att.tun.Close("going_away")

@@ -63,6 +63,9 @@ type BackendConfig struct {
 	// moves the rooms sooner after a crash. It needs a round trip to the node of less than half that time, or the rooms pause
 	// repeatedly. The minimum is 200 milliseconds, and the default is the node's.
 	Grace time.Duration
+	// FinishWithin is how long HTTP requests may take to finish when the backend stops, or when their room moves or is released.
+	// Event streams are not waited for. The default is 20 seconds, and the maximum is one hour.
+	FinishWithin time.Duration
 	// Keep is the size of each session's send buffer in bytes. The buffer holds unacknowledged messages for resending. A client
 	// that misses more is notified of a gap. The default is 1 MiB, and the maximum is 32 MiB.
 	Keep int

@@ -60,6 +60,7 @@ type Backend struct {
 	sampledLoad     atomic.Uint32  // the last result of BackendConfig.Load, in permille
 	health          atomic.Uint32
 	messagesStopped atomic.Bool
+	attached        atomic.Pointer[attachment] // nil without a tunnel
 	sessions        atomic.Int64
 	busyRooms       atomic.Int64 // number of rooms with running handlers
 	wg              sync.WaitGroup
@@ -110,6 +111,10 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	if cfg.ManualUpgrade && cfg.MaxMessage == 0 {
 		cfg.MaxMessage = maxMessage + 1 // a proxy's binary messages end with wire.BinaryMarker
 	}
+	cfg.FinishWithin = cmp.Or(cfg.FinishWithin, tunnel.DefaultFinishTime)
+	if cfg.FinishWithin < time.Millisecond || cfg.FinishWithin > tunnel.MaxFinishTime {
+		return nil, fmt.Errorf("sdk: BackendConfig.FinishWithin must be between 1 ms and 1 hour, got %v", cfg.FinishWithin)
+	}
 	cfg.MaxMessage = cmp.Or(cfg.MaxMessage, maxMessage)
 	cfg.Keep = cmp.Or(cfg.Keep, defaultKeep)
 	if cfg.RejoinWait <= 0 {
@@ -139,13 +144,26 @@ func NewBackend(cfg BackendConfig, h Handlers) (*Backend, error) {
 	return b, nil
 }
 
-// Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run closes the tunnel,
-// calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an error if BackendConfig.Store is
-// unusable at the start, or if the node permanently rejects the backend.
+// Run attaches the backend to a node and reconnects whenever the tunnel closes. When ctx is canceled, Run calls
+// [Backend.FinishRequests], closes the tunnel, calls Handlers.Gone for each room, waits for all handlers and returns nil. Run returns an
+// error if BackendConfig.Store is unusable at the start, or if the node permanently rejects the backend.
 func (b *Backend) Run(ctx context.Context) error {
-	if err := b.checkStore(ctx); err != nil && ctx.Err() == nil {
+	if err := b.checkStore(ctx); ctx.Err() != nil {
+		return nil
+	} else if err != nil {
 		return err
 	}
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	defer context.AfterFunc(ctx, func() {
+		b.FinishRequests()
+		stop()
+	})()
+	return b.run(serving)
+}
+
+// run keeps the backend attached until ctx ends.
+func (b *Backend) run(ctx context.Context) error {
 	b.stopped = make(chan struct{}) // safe to replace, because the workers of any earlier Run have exited
 	defer b.wg.Wait()
 	defer b.evictAll()
@@ -258,6 +276,9 @@ func (b *Backend) serve(ctx context.Context, a *registered, retry *backoff) (nex
 	att := newAttachment(b, a.Attachment)
 	att.remote = a.remote
 	b.resumeRooms(att)
+	b.attached.Store(att)
+	defer b.attached.Store(nil)
+	a.SetFinishTime(b.cfg.FinishWithin)
 	a.Renew(&b.lease)
 	b.cfg.Log.Info("attached to "+a.addr, "backend", uint64(a.Backend()))
 	b.warnIfGraceIsIgnored(a)

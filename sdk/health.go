@@ -27,12 +27,13 @@ func (b *Backend) SetHealth(h Health) { b.health.Store(uint32(h)) }
 // backend becomes Degraded. The remaining messages stay unacknowledged, so the rooms' next backends receive them. The exception is
 // a client that leaves meanwhile: no one would resend its messages, so Handlers.Message receives them before Handlers.Leave.
 // A backend that queues work in its handlers can thus finish that work before it cancels the context of Run. HTTP requests
-// wait too, and the node repeats them on the next backends.
+// wait too, and the node repeats them on the next backends. Call [Backend.FinishRequests] first.
 func (b *Backend) StopMessages() { b.messagesStopped.Store(true) }
 
 // reportedHealth returns the state for the next heartbeat.
 func (b *Backend) reportedHealth() Health {
-	if b.messagesStopped.Load() {
+	att := b.attached.Load()
+	if b.messagesStopped.Load() || att != nil && att.stopAt.Load() != nil {
 		return Degraded
 	}
 	return max(Health(b.health.Load()), b.store.Health())

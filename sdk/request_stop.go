@@ -11,12 +11,36 @@ import (
 // This file lets requests finish before their room or tunnel ends.
 
 const (
-	// finishTimeout is how long a release or a shutdown waits for the responses that have begun.
+	// finishTimeout is how long a move, a shutdown or a failed room waits for the responses that have begun. It is short, because
+	// the sessions wait too. The longer wait of BackendConfig.FinishWithin is the node's, and comes first.
 	finishTimeout = 3 * time.Second
 	finishPoll    = 5 * time.Millisecond
 	// roundTripTimeout is how long a tunnel that ends waits for its node to confirm the last responses.
 	roundTripTimeout = time.Second
 )
+
+// FinishRequests begins the backend's stop, and waits up to BackendConfig.FinishWithin for its HTTP requests. The backend becomes
+// Degraded. Its rooms keep running, and those without a slow request may move. Afterwards, new requests wait for the next backend.
+//
+// [Backend.Run] calls it when its context ends. It has no effect after [Backend.StopMessages], so a caller of that calls it first.
+func (b *Backend) FinishRequests() {
+	att := b.attached.Load()
+	if att == nil || !att.hadRequests.Load() || b.messagesStopped.Load() {
+		return
+	}
+	att.stopAt.CompareAndSwap(nil, new(time.Now().Add(b.cfg.FinishWithin)))
+	ctx, cancel := context.WithDeadline(context.Background(), *att.stopAt.Load())
+	defer cancel()
+	att.tun.PrepareStop(ctx)
+}
+
+// lastWait returns the time that requests get while the sessions wait.
+func (att *attachment) lastWait() time.Duration {
+	if end := att.stopAt.Load(); end != nil {
+		return min(finishTimeout, time.Until(*end))
+	}
+	return min(finishTimeout, att.b.cfg.FinishWithin)
+}
 
 // interrupt ends the requests that need no time to finish, or all requests, and reports whether none remains. The node repeats
 // a GET whose response has not begun, and the client reopens an event stream. Unless cut is set, the requests that have begun

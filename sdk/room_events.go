@@ -192,8 +192,12 @@ func (r *Room) handleRelease(att *attachment) {
 		r.withUplink(att, release)
 		return
 	}
+	timeout := r.b.cfg.FinishWithin
+	if r.moving || r.stored.isAbandoned() {
+		timeout = min(timeout, finishTimeout)
+	}
 	r.b.wg.Go(func() { // a detached handler may need the worker to finish
-		finishRequests([]*Room{r}, finishTimeout, true)
+		finishRequests([]*Room{r}, timeout, true)
 		r.withUplink(att, release)
 	})
 }

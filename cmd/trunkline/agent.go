@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/agent"
 	"github.com/trunkline-edge/trunkline/internal/usertext"
@@ -26,6 +27,7 @@ type agentCommand struct {
 	Name           string          `help:"Backend name, unique within the app. Default: a random name." placeholder:"NAME"`
 	BackendVersion string          `help:"Backend version that clients can require." placeholder:"VERSION"`
 	ServerWait     server.Duration `help:"Maximum time to keep clients and requests waiting while the server is unreachable." placeholder:"TIME" default:"30s"`
+	FinishWithin   server.Duration `help:"Maximum time for HTTP requests to finish when the agent stops or their room moves. Event streams are not waited for." placeholder:"TIME" default:"20s" zero:"invalid"`
 	OnRestart      string          `help:"What clients notice when their server or agent changes. 'keep' leaves them connected. 'reconnect' closes them with 1012, for protocols that begin with a handshake, a login or a subscription. 'auto' is 'keep' at /agent/ and for SDK clients, and otherwise 'reconnect'." enum:"auto,keep,reconnect" default:"auto"`
 	Binary         bool            `help:"Whether to forward all messages from SDK clients as binary. By default, valid UTF-8 is forwarded as text."`
 	rawSecretFlag
@@ -62,7 +64,18 @@ func (c *agentCommand) Run(ctx context.Context, w *cli) error {
 	ctx, cancel := w.signalContext(ctx)
 	defer cancel()
 	backend.Log.Info("starting the agent; clients connect to /room/ROOM?token=TOKEN on a node's client port")
-	if err := a.Run(ctx); err != nil {
+	ended := make(chan error, 1)
+	go func() {
+		ended <- a.Run(ctx)
+		cancel()
+	}()
+	<-ctx.Done()
+	select {
+	case err = <-ended:
+	case <-w.signals:
+		err = errors.New("stopped by a second signal, before all requests and messages had finished")
+	}
+	if err != nil {
 		return errors.New(sdkFieldsToFlags.Replace(err.Error()))
 	}
 	return nil
@@ -75,6 +88,10 @@ func (c *agentCommand) backendConfig() (sdk.BackendConfig, error) {
 	}
 	if len(c.BackendVersion) > wire.MaxVersionText {
 		return cfg, usageErrorf("invalid --backend-version %.64q: must be at most %d bytes", c.BackendVersion, wire.MaxVersionText)
+	}
+	cfg.FinishWithin = c.FinishWithin.Duration()
+	if cfg.FinishWithin < time.Millisecond || cfg.FinishWithin > tunnel.MaxFinishTime {
+		return cfg, usageErrorf("invalid --finish-within %s: must be between 1ms and 1h", c.FinishWithin)
 	}
 	allLoopback := true
 	for _, addr := range c.Node {

@@ -15,8 +15,10 @@ import { FEATURE_GRACE, NODES, encodeRegistration } from "./bodies.js";
 import { CloseError, MAX_MESSAGE, checkInteger, checkKeys, checkText } from "./checks.js";
 import { parseAddress } from "./dial.js";
 import { explain } from "./explain.js";
+import { DEGRADED } from "./monitor.js";
 import { NodeDialer, waitAtMost } from "./nodes.js";
 import { DialError } from "./outbound.js";
+import { LAST_WAIT_MS } from "./requests.js";
 import { Router } from "./router.js";
 import { warnIfVersioned } from "./s3.js";
 import { SecretSearch, trim } from "./secret.js";
@@ -60,6 +62,8 @@ export { issueToken } from "./token.js";
  * @property {number} [rejoinWait] the milliseconds that a session has to resume after a broken connection, 10,000 by default
  * @property {number} [grace] the milliseconds for which the backend keeps its rooms after its tunnel breaks, if that is less than the
  *   node's `--grace`. It is at least 200, and should be more than twice the round trip to the node
+ * @property {number} [finishWithin] the milliseconds that HTTP requests may take to finish when the backend closes, or when their room
+ *   moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
  * @property {number} [keep] the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
  * @property {import("./store.js").Bucket} [store] the bucket for the content of the app's rooms. It requires the handler `save`
  * @property {number} [saveEvery] the least milliseconds between two commits of a room. Requests, alarms, moves and stops commit at once. It requires `store`
@@ -96,7 +100,7 @@ export { issueToken } from "./token.js";
 
 const OPTION_NAMES = [
   "nodes", "fixedNodes", "secret", "exactSecret", "plain", "tls", "name", "region", "version", "capacity", "login", "maxMessage", "keep",
-  "rejoinWait", "grace", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
+  "rejoinWait", "grace", "finishWithin", "store", "saveEvery", "pauseAfter", "releaseAfter", "log",
 ];
 const HANDLER_NAMES = [
   "create", "load", "join", "leave", "disconnect", "reconnect", "rejoined", "message", "request", "alarm", "save", "error", "release",
@@ -175,13 +179,15 @@ export class Backend {
   /** @type {Map<string, number>} */
   #quietUntil = new Map();
   #settling = Promise.resolve();
+  /** @type {Promise<void> | undefined} */
+  #closing;
   #attempts = 0;
   #warnedOfGrace = false;
   #onAttached = () => {};
 
   /** @param {Options} options @param {Handlers} handlers */
   constructor(options, handlers) {
-    const { nodes, plain, tls = {}, rejoinWait = 10_000, keep = 1 << 20, log = console } = options;
+    const { nodes, plain, tls = {}, rejoinWait = 10_000, finishWithin = 20_000, keep = 1 << 20, log = console } = options;
     const targets = [nodes ?? []].flat().map((node) => trim(String(node))).filter(Boolean).map(parseAddress);
     if (!targets.length) throw new TypeError('missing nodes: set a tunnel address, such as "localhost:7147"');
     this.#secret = new SecretSearch(options.secret, options.exactSecret);
@@ -194,6 +200,7 @@ export class Backend {
       grace: this.#registration.grace,
       keep: checkInteger("keep", keep, 1, 32 << 20),
       rejoinWait: checkInteger("rejoinWait", rejoinWait, 1, 3_600_000),
+      finishWithin: checkInteger("finishWithin", finishWithin, 1, 3_600_000),
       saveEvery: checkStoreTime(options, "saveEvery", 0),
       pauseAfter: checkStoreTime(options, "pauseAfter", 1),
       releaseAfter: checkStoreTime(options, "releaseAfter", 1),
@@ -217,15 +224,26 @@ export class Backend {
     return [...this.#router.rooms.values()].filter((room) => room.phase === "active").map((room) => room.api);
   }
 
-  /** Handles the waiting messages for up to five seconds, and then lets the rooms move to other backends. */
+  /**
+   * Lets HTTP requests finish within `finishWithin`, while the rooms keep running. It then handles the waiting messages for up to five
+   * seconds, and lets the rooms move to other backends.
+   */
   async close() {
+    this.#closing ??= this.#close();
+    await this.#closing;
+  }
+
+  async #close() {
+    const { finishWithin } = this.#router.limits, stopAt = performance.now() + finishWithin;
     this.#stop.abort();
+    if (this.#tunnel && this.#router.handlers.request) await waitAtMost(finishWithin, this.#tunnel.prepareStop());
     const flush = () => Promise.race([this.#router.flush(), this.#tunnel?.closed]); // without a tunnel, the rooms stay paused
     await waitAtMost(DRAIN_MS, flush());
     this.#router.stopping = true;
     const committed = waitAtMost(FINISH_MS, Promise.race([this.#router.commitRooms(), this.#tunnel?.closed]));
     this.#router.intake = "held";
-    const rested = waitAtMost(FINISH_MS, this.#router.restEmptyRooms()), settled = this.#router.settleRequests();
+    const lastWait = Math.max(Math.min(LAST_WAIT_MS, stopAt - performance.now()), 0);
+    const rested = waitAtMost(FINISH_MS, this.#router.restEmptyRooms()), settled = this.#router.settleRequests(lastWait);
     await Promise.all([committed, settled, rested, waitAtMost(FINISH_MS, settled.then(flush))]);
     this.#router.intake = "refused";
     this.#router.rooms.forEach((room) => room.requests.closeAll());
@@ -368,6 +386,7 @@ export class Backend {
         this.#nodes.accepted();
         if (dialed && tunnel.listsNodes && !this.#fixedNodes) tunnel.send({ type: NODES, payload: Buffer.from(dialed.remote) });
         else this.#nodes.learn(target, []);
+        tunnel.setFinishTime(router.limits.finishWithin);
         router.resume(tunnel);
         rejoinTimer = setTimeout(() => router.rooms.forEach((room) => room.members.expire()), router.limits.rejoinWait);
         router.log.info(`trunkline: attached to ${address}`);
@@ -380,7 +399,7 @@ export class Backend {
       },
       nodes: (addresses) => this.#nodes.learn(dialed?.origin ?? target, addresses),
       frame: (frame) => router.handle(tunnel, frame),
-      health: () => router.store?.health ?? 0,
+      health: () => this.#stop.signal.aborted ? DEGRADED : router.store?.health ?? 0,
       heartbeat: () => {
         router.rooms.forEach((room) => room.warnIfStuck());
         const sessions = router.sessionCount;

@@ -24,8 +24,8 @@ import { Reply } from "./reply.js";
 
 /** The number of a room's requests that can wait for their handler or for their commit. */
 const MAX_WAITING = 1024;
-/** The time that begun requests get before their room leaves or their backend stops. */
-const FINISH_MS = 3000;
+/** The time that begun requests get in a move or a stop, while the sessions wait. The node's wait of `finishWithin` comes first. */
+export const LAST_WAIT_MS = 3000;
 const TRY_LATER = [429, 503];
 
 const failedReply = () => Reply.text(500, "the room's handler has failed; see the backend's log");
@@ -85,8 +85,8 @@ export class RoomRequests {
     return this.#waiting.size > 0 && this.#keyedTasks.has(task);
   }
 
-  /** Waits a short time for the requests that have begun, except for event streams. */
-  async settle(ms = FINISH_MS) {
+  /** Waits for the requests that have begun, except for event streams. @param {number} ms */
+  async settle(ms) {
     const isSettled = () => !this.#uncommitted && [...this.#begun].every((exchange) => exchange.reply?.endless);
     if (isSettled()) return;
     let watcher = () => {};

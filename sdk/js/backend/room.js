@@ -12,7 +12,7 @@ import { RoomMembers } from "./members.js";
 import { Queue } from "./queue.js";
 import { Rejoins } from "./rejoins.js";
 import { Reminder } from "./reminder.js";
-import { RoomRequests } from "./requests.js";
+import { LAST_WAIT_MS, RoomRequests } from "./requests.js";
 import { StoredRoom } from "./stored.js";
 import { RoomTrace } from "./trace.js";
 import { Uplink } from "./uplink.js";
@@ -277,7 +277,8 @@ export class RoomState {
     this.enqueue(async () => {
       if (this.commits) await this.commits.saveForRelease();
       if (!this.stored?.abandoned) this.deletion?.forEach((session) => this.members.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted")));
-      if (this.requests.size && !this.stored?.abandoned) await this.requests.settle();
+      const wait = Math.min(this.#router.limits.finishWithin, this.#moving ? LAST_WAIT_MS : Infinity);
+      if (this.requests.size && !this.stored?.abandoned) await this.requests.settle(wait);
       if (this.uplink.ended) this.evict();
       else this.#sendRelease();
     });

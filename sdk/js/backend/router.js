@@ -11,7 +11,7 @@ import { Uplink } from "./uplink.js";
 /** @import { Bucket } from "./store.js" */
 /** @import { Tunnel } from "./tunnel.js" */
 
-/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
+/** @typedef {{ maxMessage: number, keep: number, rejoinWait: number, finishWithin: number, grace?: number, releaseAfter?: number, saveEvery?: number, pauseAfter?: number }} Limits */
 
 /** The code with which a node closes a channel after it has lost the client's connection. */
 const ABNORMAL = 1006;
@@ -109,7 +109,7 @@ export class Router {
     for (const room of empty) while (this.rooms.get(room.id) === room) await new Promise((resolve) => this.#onRemove = () => resolve(null));
   }
 
-  /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} [ms] */
+  /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} ms */
   async settleRequests(ms) {
     this.intake = "held";
     await Promise.all([...this.rooms.values()].filter((room) => room.requests.size).map((room) => room.requests.settle(ms)));

@@ -1,5 +1,5 @@
 import { CLOSE, FRAGMENT, GO_AWAY, HEARTBEAT, HEARTBEAT_ACK, HELLO, REGISTERED, decode, encode } from "./codec.js";
-import { FEATURE_ALARMS, FEATURE_NODES, FEATURE_RESUME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
+import { FEATURE_ALARMS, FEATURE_FINISH, FEATURE_NODES, FEATURE_RESUME, FINISH, FINISH_ASK, FINISH_TIME, NODES, decodeRegistered, encodeProbe } from "./bodies.js";
 import { CloseError } from "./checks.js";
 import { now } from "./lease.js";
 /** @import { Duplex } from "node:stream" */
@@ -81,6 +81,7 @@ export class Tunnel {
   #resolveGoAway = () => {};
   /** @type {((seq: number) => void) | undefined} */
   #onHeartbeatAck;
+  #onFinished = () => {};
   #helloRead = false;
   #load = { sessions: 0, permille: 0 };
   #silentHeartbeats = 0;
@@ -127,6 +128,19 @@ export class Tunnel {
   /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
   nextGoAway() {
     return new Promise((resolve) => this.#resolveClosed ? this.#resolveGoAway = resolve : resolve(false));
+  }
+
+  /** Tells the node how long requests may take before a move or a stop. @param {number} ms */
+  setFinishTime(ms) {
+    if (this.features & FEATURE_FINISH) this.send({ type: FINISH, index: FINISH_TIME, size: ms });
+  }
+
+  /** Resolves when the node has let the requests finish, or when the tunnel has ended. An older node is not asked. */
+  async prepareStop() {
+    if (!this.window || !(this.features & FEATURE_FINISH)) return;
+    this.#sendLoad(++this.#sentHeartbeat); // the load keeps new rooms away
+    this.send({ type: FINISH, index: FINISH_ASK });
+    await Promise.race([this.closed, new Promise((resolve) => this.#onFinished = () => resolve(null))]);
   }
 
   /** Ends the lease, and tells the node that the backend stops. */
@@ -254,6 +268,8 @@ export class Tunnel {
       case HEARTBEAT_ACK:
         this.#onHeartbeatAck?.(frame.seq);
         return this.#extendLease(frame);
+      case FINISH:
+        return this.#onFinished();
       case NODES:
         return this.#events.nodes(String(frame.payload).split(" ").filter(Boolean));
       case GO_AWAY:

@@ -76,6 +76,11 @@ export type Options = {
      */
     grace?: number;
     /**
+     * the milliseconds that HTTP requests may take to finish when the backend closes, or when their room
+     * moves or is released. Event streams are not waited for. It is 20,000 by default, and at most one hour
+     */
+    finishWithin?: number;
+    /**
      * the bytes of unacknowledged messages that each session keeps for resending, 1 MiB by default
      */
     keep?: number;
@@ -178,6 +183,9 @@ export declare class Backend<RoomData = any, SessionData = any> {
     constructor(options: Options, handlers: Handlers);
     /** The rooms on this backend. @returns {Room<RoomData, SessionData>[]} */
     get rooms(): Room<RoomData, SessionData>[];
-    /** Handles the waiting messages for up to five seconds, and then lets the rooms move to other backends. */
+    /**
+     * Lets HTTP requests finish within `finishWithin`, while the rooms keep running. It then handles the waiting messages for up to five
+     * seconds, and lets the rooms move to other backends.
+     */
     close(): Promise<void>;
 }

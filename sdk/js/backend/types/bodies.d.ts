@@ -17,6 +17,8 @@ export declare const FEATURE_GRACE: number;
 export declare const ROUND_TRIP = 35, ACK_NOW = 36, FEATURE_ROUND_TRIPS: number;
 /** The round trip of a client that has stopped answering. */
 export declare const SILENT: number;
+/** The frame with which a backend lets its requests finish, two values of its index, and its feature. */
+export declare const FINISH = 37, FINISH_TIME = 0, FINISH_ASK = 1, FEATURE_FINISH: number;
 /** The credit in bytes that the backend grants each room. */
 export declare const WINDOW: number;
 export type Registration = {

@@ -23,6 +23,8 @@ export type Caller = {
     joinedByID: boolean;
     info: Info;
 };
+/** The time that begun requests get in a move or a stop, while the sessions wait. The node's wait of `finishWithin` comes first. */
+export declare const LAST_WAIT_MS = 3000;
 /** The HTTP requests of one room. It runs their handlers as tasks of the room, and sends each response after its commit. */
 export declare class RoomRequests {
     #private;
@@ -36,8 +38,8 @@ export declare class RoomRequests {
     open(frame: Required<Frame>, { roomName, userName, info }: Join, head: RequestHead): void;
     /** Reports whether a task is a request with an Idempotency-Key. @param {Task} task */
     isKeyed(task: Task): boolean;
-    /** Waits a short time for the requests that have begun, except for event streams. */
-    settle(ms?: number): Promise<void>;
+    /** Waits for the requests that have begun, except for event streams. @param {number} ms */
+    settle(ms: number): Promise<void>;
     /** Tells the node that the room has loaded. */
     answerWakes(): void;
     /** Lets the node repeat the requests that no handler has seen. */

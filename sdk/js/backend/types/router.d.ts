@@ -9,6 +9,7 @@ export type Limits = {
     maxMessage: number;
     keep: number;
     rejoinWait: number;
+    finishWithin: number;
     grace?: number;
     releaseAfter?: number;
     saveEvery?: number;
@@ -41,8 +42,8 @@ export declare class Router {
      * when this backend stops.
      */
     restEmptyRooms(): Promise<void>;
-    /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} [ms] */
-    settleRequests(ms?: number): Promise<void>;
+    /** Prepares the end of the tunnel: lets the requests that have begun finish, and the node repeat all others. @param {number} ms */
+    settleRequests(ms: number): Promise<void>;
     /** @param {RoomState} room */
     remove(room: RoomState): void;
     /** Waits until the tasks queued so far have finished, and their output has left the rooms' queues. */

@@ -104,6 +104,10 @@ export declare class Tunnel {
     }, events: TunnelEvents);
     /** Resolves with true at the node's next GoAway, and with false when the tunnel has ended. @returns {Promise<boolean>} */
     nextGoAway(): Promise<boolean>;
+    /** Tells the node how long requests may take before a move or a stop. @param {number} ms */
+    setFinishTime(ms: number): void;
+    /** Resolves when the node has let the requests finish, or when the tunnel has ended. An older node is not asked. */
+    prepareStop(): Promise<void>;
     /** Ends the lease, and tells the node that the backend stops. */
     goAway(): void;
     /** Resolves when the node has read all frames so far, or when the tunnel has ended. */
