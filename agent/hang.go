@@ -39,9 +39,10 @@ type hangWatch struct {
 	probe  func(context.Context) bool // reports whether the server has reacted before the context's end
 	report func(sdk.Health)
 
-	start   time.Time
-	heardAt atomic.Int64 // time since start of the last bytes on an open connection
-	dataAt  atomic.Int64 // the same, except for pings and pongs
+	start      time.Time
+	heardAt    atomic.Int64 // time since start of the last bytes on an open connection
+	dataAt     atomic.Int64 // the same, except for pings and pongs
+	downloadAt atomic.Int64 // the same, for response bodies of a known length
 
 	upgradeURL atomic.Pointer[url.URL] // where the server last accepted an upgrade
 	uploads    sync.Map                // set of *upload, which count neither as waiting nor as open
@@ -100,8 +101,9 @@ func (w *hangWatch) age(at *atomic.Int64) time.Duration {
 // watchedReader reads a WebSocket or a response's body. It counts as an open connection until forget is called.
 type watchedReader struct {
 	io.ReadCloser
-	watch *hangWatch
-	conn  *serverConn // nil for a body
+	watch      *hangWatch
+	conn       *serverConn // nil for a body
+	isDownload bool        // the body has a known length
 }
 
 func (w *hangWatch) watch(r io.ReadCloser, conn *serverConn) *watchedReader {
@@ -110,6 +112,13 @@ func (w *hangWatch) watch(r io.ReadCloser, conn *serverConn) *watchedReader {
 	defer w.mu.Unlock()
 	w.open[watched] = struct{}{}
 	return watched
+}
+
+// watchResponse replaces the response's body.
+func (w *hangWatch) watchResponse(response *http.Response) {
+	body := w.watch(response.Body, nil)
+	body.isDownload = response.ContentLength > 0
+	response.Body = body
 }
 
 // watchSocket must precede the first read of a WebSocket that the server has accepted at u.
@@ -144,6 +153,9 @@ func (r *watchedReader) Read(b []byte) (int, error) {
 	now := int64(time.Since(r.watch.start))
 	if n > 0 {
 		r.watch.heardAt.Store(now)
+	}
+	if n > 0 && r.isDownload {
+		r.watch.downloadAt.Store(now)
 	}
 	if n > emptyFrameSize {
 		r.watch.dataAt.Store(now)
@@ -204,7 +216,8 @@ func (w *hangWatch) isSuspect() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	isStalled := !w.waitingSince.IsZero() && time.Since(w.waitingSince) >= stallTime
-	return isStalled || len(w.open) > 0 && w.age(&w.heardAt) >= stallTime+pongWait
+	isBusy := w.age(&w.downloadAt) < stallTime // a probe would only queue behind that work, which ends
+	return isStalled && !isBusy || len(w.open) > 0 && w.age(&w.heardAt) >= stallTime+pongWait
 }
 
 // probeUntilAnswer lets the server keep its rooms for one more probe, in which the agents of other paused servers notice theirs.

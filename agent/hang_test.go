@@ -124,3 +124,20 @@ func TestProbeNeedsOnlyOneKindOfAnswer(t *testing.T) {
 		})
 	}
 }
+
+func TestServerIsNotProbedWhileItSendsADownload(t *testing.T) {
+	withHangWatch(t, func(t *testing.T, h *hangFixture) {
+		h.hangs.Store(true)
+		h.beginWait()
+		download := &http.Response{ContentLength: 20, Body: io.NopCloser(strings.NewReader("0123456789"))}
+		h.watchResponse(download)
+		for range 10 {
+			_, _ = download.Body.Read(make([]byte, 1))
+			h.expectAfter(time.Second)
+		}
+		if n := h.probes.Load(); n > 0 {
+			t.Errorf("the server got %d probes", n)
+		}
+		h.expectAfter(7500*time.Millisecond, sdk.Degraded, sdk.Failed)
+	})
+}

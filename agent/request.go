@@ -192,7 +192,7 @@ func (x *exchange) attempt(req *http.Request) (*http.Response, error) {
 	response, err := a.transport.RoundTrip(req)
 	a.hang.endWait(err == nil)
 	if err == nil {
-		response.Body = a.hang.watch(response.Body, nil)
+		a.hang.watchResponse(response)
 	}
 	return response, err
 }
