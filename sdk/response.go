@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/wire"
@@ -166,7 +165,7 @@ func (w *responseWriter) complete() {
 	w.WriteHeader(http.StatusOK)
 	w.completed, w.broken = true, w.broken || w.written < w.length && !w.isHead
 	if !w.extras.collectTrailers(w.header) {
-		w.fail(http.StatusInternalServerError, "the room's response has an invalid trailer, or its trailers are too large")
+		w.fail(w.statusIfInvalid(), "the room's response has an invalid trailer, or its trailers are too large")
 		return
 	}
 	if w.headSent {
@@ -178,6 +177,14 @@ func (w *responseWriter) complete() {
 	w.completeHead()
 }
 
+// statusIfInvalid returns the status that replaces a response which cannot be sent. A proxy has it from its server.
+func (w *responseWriter) statusIfInvalid() int {
+	if w.out.room.b.cfg.Proxy {
+		return http.StatusBadGateway
+	}
+	return http.StatusInternalServerError
+}
+
 // completeHead sniffs the content type, and replaces a response whose head cannot be sent.
 func (w *responseWriter) completeHead() {
 	if w.sniffs && len(w.body) > 0 {
@@ -186,7 +193,7 @@ func (w *responseWriter) completeHead() {
 	w.sniffs = false
 	head := wire.ResponseHead{Status: uint16(w.status), Headers: wire.Headers(w.lines)}
 	if head.Check() != nil || responseHeadSize+len(w.lines) > max(w.out.chunkSize(), minResponseHead) {
-		w.fail(http.StatusInternalServerError, "the room's response has an invalid header, or its headers are too large")
+		w.fail(w.statusIfInvalid(), "the room's response has an invalid header, or its headers are too large")
 	}
 }
 
@@ -260,7 +267,7 @@ func (w *responseWriter) firstMessage(body []byte, limit int, last bool) (messag
 		head.Flags = wire.ResponseTrailers
 	}
 	if w.headSent = true; w.streaming {
-		w.out.describe(w.status, !last && strings.HasPrefix(string(head.Headers.Get("Content-Type")), "text/event-stream"))
+		w.out.describe(w.status, !last && wire.IsEndless(string(head.Headers.Get("Content-Type"))))
 	}
 	return append(head.Append(make([]byte, 0, headSize+n)), body[:n]...), body[n:]
 }

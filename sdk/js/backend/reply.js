@@ -50,7 +50,7 @@ export class Reply {
     }
     if (response.bodyUsed || response.body?.locked) throw new TypeError("the response's body was already read: create a Response for each request");
     const reply = new Reply(response.status), omitted = [...HOP_BY_HOP];
-    reply.endless = /^text\/event-stream/i.test(response.headers.get("content-type") ?? "");
+    reply.endless = /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(response.headers.get("content-type") ?? "");
     reply.#reader = response.body?.getReader();
     if (method === "HEAD") reply.cancel();
     else if (reply.#reader) await reply.#readAhead();
