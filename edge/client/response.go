@@ -175,7 +175,7 @@ func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first
 		s.left = gateway.LengthOf(head.Headers)
 	}
 	switch {
-	case head.Status == http.StatusNoContent:
+	case head.Status == http.StatusNoContent, head.Status == http.StatusNotModified:
 	case s.left != gateway.UnknownLength:
 		header.Set("Content-Length", strconv.FormatInt(s.left, 10))
 	case !isWhole:
