@@ -1,5 +1,5 @@
 // Command trunkline-bench measures the throughput, latency, CPU time and memory of Trunkline
-// nodes. It compares them with a bare echo server, HAProxy, nginx, NATS, Socket.IO or another Trunkline binary.
+// nodes. It compares them with a bare echo server, HAProxy, nginx, Caddy, NATS, Socket.IO or another Trunkline binary.
 //
 // Each benchmark prints a table with one row per configuration. Every round measures each configuration with fresh processes
 // on loopback. Nodes are ordinary `trunkline dev` processes, or `trunkline serve` in the benchmark `cluster`. Their CPU time and
@@ -29,7 +29,7 @@ type commands struct {
 	Peers      peersCommand     `cmd:"" set:"rounds=5" set:"duration=1s" set:"warmup=300ms" help:"Compare with HAProxy, nginx, NATS and Socket.IO, and print each ratio beside its target. Rows of memory run at most 3 rounds. Needs Linux."`
 	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
 	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
-	Requests   requestsCommand  `cmd:"" help:"Measure small HTTP requests to rooms, beside HAProxy and nginx in front of the same handler."`
+	Requests   requestsCommand  `cmd:"" help:"Measure small HTTP requests to rooms, beside HAProxy, nginx and Caddy in front of the same handler."`
 	Fanout     fanoutCommand    `cmd:"" set:"conns=1000" help:"Measure broadcasts to all clients of one room."`
 	Create     createCommand    `cmd:"" set:"conns=10000" help:"Measure clients that each log in, create a room and connect to it."`
 	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`

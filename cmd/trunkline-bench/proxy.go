@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"text/template"
 
 	"github.com/trunkline-edge/trunkline/internal/process"
@@ -43,6 +44,23 @@ var proxies = []program{
 	{"haproxy", haproxyConfig, []string{"-db", "-q", "-f", configFile}},
 	{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", configFile}},
 }
+
+// caddy is measured only with HTTP requests, and without TLS.
+var caddy = program{"caddy", caddyConfig, []string{"run", "--config", configFile}}
+
+const caddyConfig = `{
+    "admin": {"disabled": true, "config": {"persist": false}},
+    "storage": {"module": "file_system", "root": "."},
+    "apps": {"http": {"grace_period": "1ms", "servers": {"proxy": {
+        "listen": ["{{.Listen}}"],
+        "automatic_https": {"disable": true},
+        "routes": [{"handle": [{
+            "handler": "reverse_proxy",
+            "upstreams": [{"dial": "{{.Upstream}}"}],
+            "transport": {"protocol": "http", "keep_alive": {"max_idle_conns_per_host": 1000}}
+        }]}]
+    }}}}
+}`
 
 const haproxyConfig = `global
     maxconn 9000
@@ -103,12 +121,11 @@ http {
 }
 `
 
-// proxyRows returns a row for each installed proxy. The proxies serve WebSocket or HTTP in front of the baseline server.
-func proxyRows(tr transport, measure measureFunc) []*row {
+// proxyRows returns a row for each installed program of proxies and more. They serve WebSocket or HTTP in front of the baseline server.
+func proxyRows(tr transport, measure measureFunc, more ...program) []*row {
 	var rows []*row
-	for _, p := range proxies {
-		if _, err := findProgram(p.name); err != nil {
-			fmt.Fprintf(os.Stderr, "skipping %s: not installed\n", p.name)
+	for _, p := range slices.Concat(proxies, more) {
+		if p.skipIfMissing() {
 			continue
 		}
 		rows = append(rows, targetRow(p.name, measure, func(ctx context.Context, e *environment) (*target, error) {
@@ -122,6 +139,15 @@ func proxyRows(tr transport, measure measureFunc) []*row {
 		}))
 	}
 	return rows
+}
+
+// skipIfMissing reports whether the program is missing, and then tells the user.
+func (p program) skipIfMissing() bool {
+	_, err := findProgram(p.name)
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "skipping %s: not installed\n", p.name)
+	}
+	return err != nil
 }
 
 func findProgram(name string) (string, error) {

@@ -24,7 +24,7 @@ func (c *requestsCommand) Run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	echo := echoCommand{commonFlags: c.commonFlags, loadFlags: c.loadFlags, PerRoom: c.PerRoom, Window: 1}
-	rows := append(c.appRows(requestTransport, backendCommand{Native: true}, echo.measure), proxyRows(requestTransport, echo.measure)...)
+	rows := append(c.appRows(requestTransport, backendCommand{Native: true}, echo.measure), proxyRows(requestTransport, echo.measure, caddy)...)
 	return c.run(ctx, out, append(rows, baselineRow(requestTransport, false, echo.measure)))
 }
 

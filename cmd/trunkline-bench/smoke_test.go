@@ -39,7 +39,7 @@ func TestSmoke(t *testing.T) {
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,
 		"transports --transport wss,tls,quic-datagrams,webtransport,udp-datagrams" + brief: 8,
-		"requests" + brief:            4,
+		"requests" + brief:            5,
 		"fanout --window 2" + brief:   2,
 		"isolation --nodes 1" + brief: 3,
 		"idle --duration 0s":          2,
