@@ -31,7 +31,7 @@ func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
 // baselineCommand runs a bare echo server without tokens, rooms or a backend. Measuring this server shows the cost of the
 // transport alone.
 type baselineCommand struct {
-	Protocol  string `arg:"" enum:"websocket,tcp,quic,http"`
+	Protocol  string `arg:"" enum:"websocket,tcp,quic,http,uploads"`
 	TLS       bool
 	Broadcast bool // applies only to WebSocket
 
@@ -80,8 +80,11 @@ func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error 
 		ln = tls.NewListener(ln, cfg)
 	}
 	ready(ln.Addr())
-	if b.Protocol == "http" {
+	switch b.Protocol {
+	case "http":
 		return http.Serve(ln, http.HandlerFunc(echoRequest))
+	case "uploads":
+		return http.Serve(ln, http.HandlerFunc(b.serveUpload))
 	}
 	for {
 		nc, err := ln.Accept()
@@ -96,14 +99,18 @@ func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error 
 	}
 }
 
-// echoWebSocket echoes the messages that arrive on nc. Like a node, it batches all messages from one read into a single
-// write.
 func (b *baselineCommand) echoWebSocket(nc net.Conn) {
 	defer nc.Close()
-	if _, err := ws.Upgrade(nc); err != nil {
-		return
+	if _, err := ws.Upgrade(nc); err == nil {
+		b.echoMessages(nc)
 	}
+}
+
+// echoMessages echoes the messages of an open WebSocket. Like a node, it batches all messages from one read into a single
+// write.
+func (b *baselineCommand) echoMessages(nc net.Conn) {
 	c := newConn(nc, true)
+	c.server = true
 	flush := c.flush
 	if b.Broadcast {
 		b.mu.Lock()

@@ -27,6 +27,7 @@ type conn struct {
 	nc         net.Conn
 	legacy     bool // whether nc carries WebSocket frames instead of native frames
 	nats       bool // whether nc carries the protocol of NATS
+	server     bool // whether this is the server's end of a WebSocket
 	unreliable bool
 	// requestStart begins each HTTP request. It is nil if nc carries frames.
 	requestStart []byte

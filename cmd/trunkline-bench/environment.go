@@ -50,11 +50,11 @@ type server struct {
 
 // startCluster starts the nodes and waits for them to form a cluster. Backends connect to the first node and clients to the
 // last, so that every message crosses a link if there are several nodes.
-func (e *environment) startCluster(ctx context.Context, binary string, size int, disk bool) (*server, error) {
+func (e *environment) startCluster(ctx context.Context, binary string, size int, disk bool, flags ...string) (*server, error) {
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
 	e.group.Trunkline = binary
-	nodes, err := e.group.StartNodes(ctx, e.dir, size, disk, "--pprof", "--log-level=warn", "--drain=1ms")
+	nodes, err := e.group.StartNodes(ctx, e.dir, size, disk, append(flags, "--pprof", "--log-level=warn", "--drain=1ms")...)
 	if err != nil {
 		return nil, err
 	}

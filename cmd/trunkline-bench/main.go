@@ -30,6 +30,7 @@ type commands struct {
 	Echo       echoCommand      `cmd:"" help:"Measure round trips from clients to a backend."`
 	Transports echoCommand      `cmd:"" set:"transport=all" set:"native=true" set:"window=8" help:"Run the echo benchmark on every client transport."`
 	Requests   requestsCommand  `cmd:"" help:"Measure small HTTP requests to rooms, beside HAProxy, nginx and Caddy in front of the same handler."`
+	Uploads    uploadsCommand   `cmd:"" help:"Measure large uploads, and another room's round trips meanwhile. Hops 1 to 3 are the client's node, the owner node and an agent, or three Caddys."`
 	Fanout     fanoutCommand    `cmd:"" set:"conns=1000" help:"Measure broadcasts to all clients of one room."`
 	Create     createCommand    `cmd:"" set:"conns=10000" help:"Measure clients that each log in, create a room and connect to it."`
 	Idle       idleCommand      `cmd:"" set:"conns=3000" help:"Measure the memory of idle connections."`
@@ -41,6 +42,7 @@ type commands struct {
 	// The benchmarks run these commands as child processes.
 	Backend   backendCommand   `cmd:"" hidden:""`
 	Baseline  baselineCommand  `cmd:"" hidden:""`
+	Uploader  uploaderCommand  `cmd:"" hidden:""`
 	Receivers receiversCommand `cmd:"" hidden:""`
 
 	CrowdBackend crowdBackendCommand `cmd:"" hidden:""`

@@ -12,13 +12,16 @@ import (
 
 // sample is the result of one measurement. Values that the benchmark does not measure are zero.
 type sample struct {
-	PerSecond  float64 `json:"per_second,omitempty"`
-	CPUMicros  float64 `json:"cpu_us_each,omitempty"`
-	P50Micros  float64 `json:"p50_us,omitempty"`
-	P99Micros  float64 `json:"p99_us,omitempty"`
-	MemoryMiB  float64 `json:"memory_mib,omitempty"`
-	KiBPerConn float64 `json:"kib_per_connection,omitempty"`
-	Lost       float64 `json:"lost_datagrams,omitempty"`
+	PerSecond   float64 `json:"per_second,omitempty"`
+	CPUMicros   float64 `json:"cpu_us_each,omitempty"`
+	P50Micros   float64 `json:"p50_us,omitempty"`
+	P99Micros   float64 `json:"p99_us,omitempty"`
+	MemoryMiB   float64 `json:"memory_mib,omitempty"`
+	KiBPerConn  float64 `json:"kib_per_connection,omitempty"`
+	Lost        float64 `json:"lost_datagrams,omitempty"`
+	MBPerSecond float64 `json:"mb_per_second,omitempty"`
+	// AddedMiB is the peak resident memory of each proxy above that before the uploads. The first proxy has the clients.
+	AddedMiB [uploadHops]float64 `json:"added_mib,omitzero"`
 	// OtherLoad is the fraction of the machine's CPU time that unrelated programs used, or that the hypervisor withheld.
 	OtherLoad float64 `json:"other_load"`
 }
@@ -40,11 +43,15 @@ var (
 
 var columns = []column{
 	rateColumn,
+	{"MB/s", func(s sample) float64 { return s.MBPerSecond }, formatNumber},
 	cpuColumn,
 	{"p50", func(s sample) float64 { return s.P50Micros }, formatMicros},
 	{"p99", func(s sample) float64 { return s.P99Micros }, formatMicros},
 	{"memory MiB", func(s sample) float64 { return s.MemoryMiB }, formatNumber},
 	perConnColumn,
+	{"MiB added at hop 1", func(s sample) float64 { return s.AddedMiB[0] }, formatNumber},
+	{"MiB added at hop 2", func(s sample) float64 { return s.AddedMiB[1] }, formatNumber},
+	{"MiB added at hop 3", func(s sample) float64 { return s.AddedMiB[2] }, formatNumber},
 	{"lost", func(s sample) float64 { return s.Lost }, func(n float64) string { return fmt.Sprint(n) }},
 }
 

@@ -77,6 +77,8 @@ func (c *conn) parseWebSocket(handle func(message []byte) error) error {
 		case f.Header.OpCode == ws.OpClose:
 			code, reason := ws.ParseCloseFrameData(f.Payload)
 			err = closeError(int(code), reason)
+		case f.Header.OpCode == ws.OpPing && c.server:
+			err = c.write(ws.MustCompileFrame(ws.NewPongFrame(f.Payload)))
 		case f.Header.OpCode == ws.OpPing:
 			err = c.write(appendClientFrame(nil, ws.OpPong, f.Payload))
 		case f.Header.OpCode == ws.OpPong:
