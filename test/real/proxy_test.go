@@ -107,14 +107,14 @@ func recipe(t *testing.T, start string) string {
 	return block
 }
 
-// selfSigned returns a certificate for ip and hiddenName, and its key, both as PEM.
-func selfSigned(t *testing.T, ip string) (cert, key []byte) {
+// selfSigned returns a certificate for ip, hiddenName and names, and its key, both as PEM.
+func selfSigned(t *testing.T, ip string, names ...string) (cert, key []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	harness.Check(t, err)
 	template := &x509.Certificate{
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.ParseIP(ip)},
-		DNSNames: []string{hiddenName}, IsCA: true, BasicConstraintsValid: true,
+		DNSNames: append([]string{hiddenName}, names...), IsCA: true, BasicConstraintsValid: true,
 	}
 	template.Subject.CommonName = ip
 	cert, err = x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
