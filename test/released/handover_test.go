@@ -42,6 +42,14 @@ type counterProgram struct {
 	command []string
 }
 
+func (p counterProgram) commandLine(name string, node *harness.Node, dir string, rejoinWait time.Duration) []string {
+	args := slices.Concat(p.command, []string{name, node.Tunnel, dir})
+	if p.isNew {
+		args = append(args, fmt.Sprint(rejoinWait.Milliseconds()))
+	}
+	return args
+}
+
 // counterBackend is a running counterProgram.
 type counterBackend struct {
 	*harness.Process
@@ -67,18 +75,37 @@ type travelingRoom struct {
 	responses  map[string]string // by idempotency key
 }
 
-func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
-	t.Parallel()
+// oldRelease has the programs of d778872b.
+type oldRelease struct {
+	trunkline            string
+	goCounter, jsCounter counterProgram
+}
+
+func buildOldRelease(t *testing.T) oldRelease {
 	testenv.NeedTools(t, "node")
 	old := checkOut(t, "d778872b")
 	harness.Check(t, os.CopyFS(filepath.Join(old, "counter"), os.DirFS("testdata/counter")))
 	harness.Check(t, os.Remove(filepath.Join(old, "counter/realtime.go")))
 	bin := t.TempDir()
 	run(t, old, "go", "build", "-trimpath", "-o", bin, "./counter", "./cmd/trunkline")
-	oldGo := counterProgram{"old-go", false, []string{filepath.Join(bin, "counter")}}
-	oldJS := counterProgram{"old-js", false, []string{"node", "testdata/counter.mjs", old}}
-	newGo := counterProgram{"new-go", true, []string{harness.BuildGo(t, "test/released/testdata/counter")}}
-	newJS := counterProgram{"new-js", true, []string{"node", "testdata/counter.mjs", root}}
+	return oldRelease{
+		trunkline: filepath.Join(bin, "trunkline"),
+		goCounter: counterProgram{"old-go", false, []string{filepath.Join(bin, "counter")}},
+		jsCounter: counterProgram{"old-js", false, []string{"node", "testdata/counter.mjs", old}},
+	}
+}
+
+// newCounters returns the programs with today's SDKs.
+func newCounters(t *testing.T) (inGo, inJS counterProgram) {
+	return counterProgram{"new-go", true, []string{harness.BuildGo(t, "test/released/testdata/counter")}},
+		counterProgram{"new-js", true, []string{"node", "testdata/counter.mjs", root}}
+}
+
+func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
+	t.Parallel()
+	old := buildOldRelease(t)
+	oldGo, oldJS := old.goCounter, old.jsCounter
+	newGo, newJS := newCounters(t)
 
 	for way, leave := range map[string]func(*travelingRoom, *counterBackend){"kill": (*travelingRoom).kill, "move": (*travelingRoom).move} {
 		t.Run(way, func(t *testing.T) {
@@ -87,7 +114,7 @@ func TestStoredRoomPassesBetweenOldAndNewSDKs(t *testing.T) {
 		})
 		t.Run(way+" at an old node", func(t *testing.T) {
 			t.Parallel()
-			newTravelingRoom(t, filepath.Join(bin, "trunkline")).travel(leave, newGo, newJS, newGo)
+			newTravelingRoom(t, old.trunkline).travel(leave, newGo, newJS, newGo)
 		})
 	}
 }
@@ -132,10 +159,7 @@ func (r *travelingRoom) travel(leave func(*travelingRoom, *counterBackend), prog
 
 func (r *travelingRoom) start(program counterProgram, rejoinWait time.Duration) *counterBackend {
 	b := &counterBackend{name: fmt.Sprint(program.name, "-", len(r.backends)+1)}
-	args := slices.Concat(program.command, []string{b.name, r.node.Tunnel, r.dir})
-	if program.isNew {
-		args = append(args, fmt.Sprint(rejoinWait.Milliseconds()))
-	}
+	args := program.commandLine(b.name, r.node, r.dir, rejoinWait)
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = []string{"APP_SECRET=" + r.app.Secret}
 	b.Process = harness.Start(r.T, b.name, cmd, b.output.Add)
