@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/template"
 
 	"github.com/trunkline-edge/trunkline/internal/process"
@@ -29,7 +30,7 @@ type program struct {
 // programConfig has the values for the template of a configuration file.
 type programConfig struct {
 	Listen, Upstream string
-	TLS              bool
+	TLS, UpstreamTLS bool
 }
 
 // These files are in a program's working directory.
@@ -45,19 +46,24 @@ var proxies = []program{
 	{"nginx", nginxConfig, []string{"-p", ".", "-e", "stderr", "-c", configFile}},
 }
 
-// caddy is measured only with HTTP requests, and without TLS.
+// caddy is measured only with HTTP requests.
 var caddy = program{"caddy", caddyConfig, []string{"run", "--config", configFile}}
 
 const caddyConfig = `{
     "admin": {"disabled": true, "config": {"persist": false}},
     "storage": {"module": "file_system", "root": "."},
-    "apps": {"http": {"grace_period": "1ms", "servers": {"proxy": {
+    "apps": {"tls": {"certificates": {"load_files": [{"certificate": "` + certificateFile + `", "key": "` + certificateFile + `"}]}},
+    "http": {"grace_period": "1ms", "servers": {"proxy": {
         "listen": ["{{.Listen}}"],
+        {{if .TLS}}"tls_connection_policies": [{}], "protocols": ["h1", "h2"],{{end}}
         "automatic_https": {"disable": true},
         "routes": [{"handle": [{
             "handler": "reverse_proxy",
             "upstreams": [{"dial": "{{.Upstream}}"}],
-            "transport": {"protocol": "http", "keep_alive": {"max_idle_conns_per_host": 1000}}
+            "transport": {
+                {{if .UpstreamTLS}}"tls": {"server_name": "localhost", "insecure_skip_verify": true},{{end}}
+                "protocol": "http", "keep_alive": {"max_idle_conns_per_host": 1000}
+            }
         }]}]
     }}}}
 }`
@@ -157,7 +163,7 @@ func findProgram(name string) (string, error) {
 	return exec.LookPath("/usr/sbin/" + name) // Debian only puts sbin in root's PATH
 }
 
-// start runs the program, and waits until it accepts connections.
+// start runs the program, and waits until it accepts connections. For Caddy, upstream may begin with https://.
 func (p program) start(ctx context.Context, e *environment, tr transport, upstream string) (*target, error) {
 	path, err := findProgram(p.name)
 	if err != nil {
@@ -170,7 +176,8 @@ func (p program) start(ctx context.Context, e *environment, tr transport, upstre
 	}
 	s := &server{clientAddr: ln.Addr().String()}
 	ln.Close()
-	if s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls}); err != nil {
+	upstream, upstreamTLS := strings.CutPrefix(upstream, "https://")
+	if s.tls, err = p.writeFiles(e.dir, programConfig{s.clientAddr, upstream, tr.tls, upstreamTLS}); err != nil {
 		return nil, err
 	}
 	proc, err := e.group.Start(ctx, process.Command{Name: p.name, Path: path, Args: p.args, Dir: e.dir})

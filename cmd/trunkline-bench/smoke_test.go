@@ -40,7 +40,7 @@ func TestSmoke(t *testing.T) {
 		"echo --nodes 2" + brief: 3,
 		"transports --transport wss,tls,quic-datagrams,webtransport,udp-datagrams" + brief: 8,
 		"requests" + brief:            5,
-		"uploads --megabytes 20":      2,
+		"uploads --megabytes 20":      3,
 		"fanout --window 2" + brief:   2,
 		"isolation --nodes 1" + brief: 3,
 		"idle --duration 0s":          2,

@@ -41,7 +41,7 @@ type uploadsCommand struct {
 func (c *uploadsCommand) Run(ctx context.Context, out io.Writer) error {
 	rows := c.binaryRow("2 nodes and an agent", c.measureNodes).withAgainst()
 	if !caddy.skipIfMissing() {
-		rows = append(rows, &row{Name: "caddy, 3 in a chain", measure: c.measureCaddys})
+		rows = append(rows, c.caddyRow("caddy, 3 in a chain", false), c.caddyRow("caddy, with TLS between the first two", true))
 	}
 	return c.run(ctx, out, rows)
 }
@@ -73,18 +73,28 @@ func (c *uploadsCommand) measureNodes(ctx context.Context, e *environment, binar
 	return c.measure(ctx, e, proxyChain{nodes.clientAddr, token, [uploadHops]int{nodes.pids[1], nodes.pids[0], agent.PID()}})
 }
 
-func (c *uploadsCommand) measureCaddys(ctx context.Context, e *environment) (sample, error) {
+// caddyRow can encrypt the hop that stands for the link between two nodes, which always has TLS.
+func (c *uploadsCommand) caddyRow(name string, encrypts bool) *row {
+	return &row{Name: name, measure: func(ctx context.Context, e *environment) (sample, error) { return c.measureCaddys(ctx, e, encrypts) }}
+}
+
+func (c *uploadsCommand) measureCaddys(ctx context.Context, e *environment, encrypts bool) (sample, error) {
 	origin, err := e.startBaseline(ctx, uploadTransport, false)
 	if err != nil {
 		return sample{}, err
 	}
 	chain := proxyChain{addr: origin.clientAddr}
 	for hop := uploadHops - 1; hop >= 0; hop-- {
-		proxy, err := caddy.start(ctx, e, uploadTransport, chain.addr)
+		tr := uploadTransport
+		tr.tls = encrypts && hop == 1
+		proxy, err := caddy.start(ctx, e, tr, chain.addr)
 		if err != nil {
 			return sample{}, err
 		}
 		chain.addr, chain.pids[hop] = proxy.clientAddr, proxy.pids[0]
+		if tr.tls {
+			chain.addr = "https://" + chain.addr
+		}
 	}
 	return c.measure(ctx, e, chain)
 }
