@@ -25,7 +25,7 @@ const (
 	// smallBody is the size up to which a body is read in one step.
 	smallBody = 4 << 10
 	// maxBodyRead is the size to which the buffer of a fast upload grows.
-	maxBodyRead = 256 << 10
+	maxBodyRead = 64 << 10
 	// gatherTime is how long a body of unknown length may take, and still be passed on whole. Many servers take no chunked bodies.
 	gatherTime = 250 * time.Millisecond
 )

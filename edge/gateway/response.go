@@ -80,10 +80,20 @@ func (c *Call) SetResponseHeaders(dst http.Header, head *wire.ResponseHead) {
 		dst[exposeHeaders] = wildcard
 	}
 	if c.Route == nil {
-		dst.Add("Content-Security-Policy", "sandbox")
-		dst.Add("X-Content-Type-Options", "nosniff")
-		dst.Add("Vary", "Authorization")
+		addShared(dst, "Content-Security-Policy", sandbox)
+		addShared(dst, "X-Content-Type-Options", noSniff)
+		addShared(dst, "Vary", byAuthorization)
 	}
+}
+
+var sandbox, noSniff, byAuthorization = []string{"sandbox"}, []string{"nosniff"}, []string{"Authorization"}
+
+// addShared is like Header.Add for a canonical name, and usually allocates nothing.
+func addShared(dst http.Header, name string, values []string) {
+	if own := dst[name]; own != nil {
+		values = append(own, values...)
+	}
+	dst[name] = values
 }
 
 // withToken gives a redirect the token that the node has taken from the request's URL, if it leads to the same site.

@@ -13,6 +13,9 @@ import (
 
 // Addr extracts the IP address from a network address. It returns the zero netip.Addr for a non-IP address.
 func Addr(a net.Addr) netip.Addr {
+	if tcp, ok := a.(*net.TCPAddr); ok { // each request asks, so it skips the text
+		return tcp.AddrPort().Addr().Unmap()
+	}
 	addrPort, _ := netip.ParseAddrPort(a.String())
 	return addrPort.Addr().Unmap()
 }
