@@ -90,8 +90,8 @@ func TestWhichGetRequestsDelayAStop(t *testing.T) {
 		"a download":                   {head: head("video/mp4"), delays: true},
 		"an event stream":              {head: head("text/event-stream"), isLast: true},
 		"a camera":                     {head: head("multipart/x-mixed-replace; boundary=x")},
-		"no response":                  {},
-		"only early hints":             {head: &wire.ResponseHead{Flags: wire.ResponseInterim, Status: 103}},
+		"no response":                  {delays: true},
+		"only early hints":             {head: &wire.ResponseHead{Flags: wire.ResponseInterim, Status: 103}, delays: true},
 		"no response and no successor": {isLast: true, delays: true},
 		"Socket.IO and no successor":   {target: "/socket.io/?EIO=4&transport=polling", isLast: true},
 	} {

@@ -201,3 +201,6 @@ func IsEndless(contentType string) bool {
 	mediaType = strings.TrimSpace(mediaType)
 	return strings.EqualFold(mediaType, "text/event-stream") || strings.EqualFold(mediaType, "multipart/x-mixed-replace")
 }
+
+// IsLongPoll reports whether a GET of this target is Socket.IO's form of an endless stream, in which each poll follows the last.
+func IsLongPoll(target string) bool { return strings.Contains(target, "transport=polling") }

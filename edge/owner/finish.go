@@ -18,7 +18,7 @@ const (
 	maxRequestHold = 10 * time.Second
 	// quickRequests is the time within which the open requests must end, before new ones are made to wait.
 	quickRequests = time.Second
-	// answerWait is how long a GET may take to begin its response, before it counts as a long poll.
+	// answerWait is how long a GET that could be repeated may take to begin its response.
 	answerWait = 250 * time.Millisecond
 	finishPoll = 10 * time.Millisecond
 )
@@ -53,18 +53,17 @@ func (p *responseProgress) observe(message []byte) {
 
 // finisher waits for the requests of one room, or of all rooms of a tunnel.
 type finisher struct {
-	hosts func() []*Host
-	holds *atomic.Int32 // the hosts open no request while it is above 0
-	// cannotRepeat, if set, reports whether a GET without a response would be lost. Other such requests are not waited for.
-	cannotRepeat func(*Member) bool
+	hosts      func() []*Host
+	holds      *atomic.Int32 // the hosts open no request while it is above 0
+	lastMember uint64        // the serial of the newest member when the stop began
 }
 
 func (h *Host) finisher() finisher {
-	return finisher{hosts: func() []*Host { return []*Host{h} }, holds: &h.requestHolds}
+	return finisher{hosts: func() []*Host { return []*Host{h} }, holds: &h.requestHolds, lastMember: h.owner.lastMember.Load()}
 }
 
 func (t *Tunnel) finisher() finisher {
-	return finisher{hosts: t.backend.allHosts, holds: &t.requestHolds}
+	return finisher{hosts: t.backend.allHosts, holds: &t.requestHolds, lastMember: t.owner.lastMember.Load()}
 }
 
 // finish returns when no request needs more time, when the stop time is over, or when ctx ends. New requests then wait for resume.
@@ -117,9 +116,16 @@ func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time) {
 	}
 }
 
-// needsTime reports whether an open request would fail if it were ended now.
+// needsTime reports whether to wait for an open request. A GET that has begun during the stop and has no response is repeated
+// instead, because each long poll is followed by another.
 func (f finisher) needsTime(m *Member) bool {
-	return m.info.Kind != tunnel.SafeRequest || m.response.begun.Load() || f.cannotRepeat != nil && f.cannotRepeat(m)
+	return m.info.Kind != tunnel.SafeRequest || m.response.begun.Load() || m.serial <= f.lastMember && !isLongPoll(m.info.Join)
+}
+
+func isLongPoll(join []byte) bool {
+	var body wire.JoinBody
+	var head wire.RequestHead
+	return body.Decode(join) == nil && head.Decode(body.Request) == nil && wire.IsLongPoll(string(head.Target))
 }
 
 // openRequests returns the room's open requests, except for wakes and endless streams. It locks the room.

@@ -1,7 +1,6 @@
 package owner
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"slices"
@@ -36,8 +35,7 @@ func (t *Tunnel) PrepareStop(done func()) {
 	if t.stopping.Swap(true) {
 		return
 	}
-	s := &backendStop{tunnel: t, requests: t.finisher(), lastMember: t.owner.lastMember.Load()}
-	s.requests.cannotRepeat = s.cannotRepeat
+	s := &backendStop{tunnel: t, requests: t.finisher()}
 	t.env.Go(func(ctx context.Context) {
 		defer done()
 		s.run(ctx)
@@ -46,9 +44,8 @@ func (t *Tunnel) PrepareStop(done func()) {
 
 // backendStop is the node's part in the stop of a backend.
 type backendStop struct {
-	tunnel     *Tunnel
-	requests   finisher
-	lastMember uint64 // the serial of the newest member when the stop began
+	tunnel   *Tunnel
+	requests finisher
 }
 
 func (s *backendStop) run(ctx context.Context) {
@@ -59,7 +56,7 @@ func (s *backendStop) run(ctx context.Context) {
 		s.requests.finish(waiting, s.tunnel.stopTime())
 	})
 	tried := make(map[*Host]bool)
-	for lastMember := s.lastMember; sleep.For(waiting, idleMoveInterval); lastMember = s.tunnel.owner.lastMember.Load() {
+	for lastMember := s.requests.lastMember; sleep.For(waiting, idleMoveInterval); lastMember = s.tunnel.owner.lastMember.Load() {
 		s.moveIdleRooms(waiting, lastMember, tried)
 	}
 	s.tunnel.awaitTails(ctx)
@@ -98,16 +95,4 @@ func (s *backendStop) successor(h *Host) wire.BackendID {
 		return 0
 	}
 	return h.owner.Targets.HealthyTarget(h.room.Key, nil)
-}
-
-// cannotRepeat makes an app's last backend wait for slow GET requests. Only those from before the stop count, because each long
-// poll is followed by another.
-func (s *backendStop) cannotRepeat(m *Member) bool {
-	return m.serial <= s.lastMember && !isSocketIOPoll(m.info.Join) && s.successor(m.host) == 0
-}
-
-func isSocketIOPoll(join []byte) bool {
-	var body wire.JoinBody
-	var head wire.RequestHead
-	return body.Decode(join) == nil && head.Decode(body.Request) == nil && bytes.Contains(head.Target, []byte("transport=polling"))
 }
