@@ -1,8 +1,10 @@
 package wire
 
 import (
+	"bytes"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 func TestAgentControlMessages(t *testing.T) {
@@ -17,4 +19,15 @@ func TestAgentControlMessages(t *testing.T) {
 			t.Errorf("%q has kind %d and payload %q, want kind %d", message, kind, payload, want)
 		}
 	}
+}
+
+func FuzzAgentControl(f *testing.F) {
+	f.Add(AppendAgentControl(nil, AgentPing, []byte("a")))
+	f.Fuzz(func(t *testing.T, message []byte) {
+		kind, payload := CutAgentControl(message)
+		_, isBinary := CutBinaryMarker(message)
+		if kind != 0 && (isBinary || utf8.Valid(message) || !bytes.Equal(AppendAgentControl(nil, kind, payload), message)) {
+			t.Fatalf("got kind %d with %q", kind, payload)
+		}
+	})
 }

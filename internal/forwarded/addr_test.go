@@ -1,7 +1,10 @@
 package forwarded
 
 import (
+	"net/http"
 	"net/netip"
+	"path"
+	"strings"
 	"testing"
 )
 
@@ -47,6 +50,18 @@ func FuzzForwarded(f *testing.F) {
 		}
 		if got := ClientAddr(proxy, isProxy, nil, []string{sent, "for=192.0.2.1"}); got.String() != "192.0.2.1" {
 			t.Fatalf("Forwarded %q: %v", sent, got)
+		}
+	})
+}
+
+// FuzzOrigin checks that a prefix which passes CleanPrefix is a plain path.
+func FuzzOrigin(f *testing.F) {
+	f.Add(`proto="https";host=a, b`, "/edge/, x%2F")
+	f.Fuzz(func(t *testing.T, line, prefixes string) {
+		origin := ParseOrigin(http.Header{"Forwarded": {line}, "X-Forwarded-Prefix": {prefixes}})
+		prefix, ok := CleanPrefix(origin.Prefix)
+		if ok && prefix != "" && (path.Clean(prefix) != prefix || strings.ContainsAny(prefix, "?#\\ \"<")) {
+			t.Fatalf("accepted %q", prefix)
 		}
 	})
 }

@@ -148,3 +148,15 @@ func FuzzParseHost(f *testing.F) {
 		}
 	})
 }
+
+// FuzzConfineCookie checks that net/http never finds the shared domain in a confined cookie.
+func FuzzConfineCookie(f *testing.F) {
+	f.Add("a=1; domain= .Example.com; Domain=a.example.com")
+	route := Route{Host: "a.example.com", SharedDomain: "example.com"}
+	f.Fuzz(func(t *testing.T, line string) {
+		cookie, err := http.ParseSetCookie(route.ConfineCookie(line))
+		if err == nil && strings.EqualFold(strings.TrimPrefix(cookie.Domain, "."), route.SharedDomain) {
+			t.Fatalf("got %v", cookie)
+		}
+	})
+}

@@ -1,0 +1,77 @@
+package client
+
+import (
+	"bufio"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// statusAfter sends a request on a new connection, or on one that has carried another. It returns 0 if no response arrives.
+func (w *fixture) statusAfter(isUsed bool, request string) int {
+	c := w.dialRaw(w.http)
+	defer c.Close()
+	if isUsed {
+		w.request(c)
+		synctest.Wait()
+	}
+	go func() { _, _ = io.WriteString(c, request) }()
+	response, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		return 0
+	}
+	return response.StatusCode
+}
+
+// FuzzRoomRequest checks that a request for a room is admitted or refused alike, whether or not it is its connection's first.
+func FuzzRoomRequest(f *testing.F) {
+	f.Add(uint8(0), "/x?y", "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\nA: b")
+	f.Add(uint8(2), "", upgradeHeaders+"A: b\r\n c")
+	f.Fuzz(func(t *testing.T, emptyLines uint8, target, headers string) {
+		request := strings.Repeat("\r\n", int(emptyLines)) + "GET /room/abc" + target + " HTTP/1.1\r\n" + bearer + headers + "\r\n\r\n"
+		if len(request) > http1.MaxHead/2 {
+			return
+		}
+		synctest.Test(t, func(t *testing.T) {
+			w := newMemoryFixture(t, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.refusal = &Refusal{Code: wire.CodeRoomNotFound} })
+			first, later := w.statusAfter(false, request), w.statusAfter(true, request)
+			if isAdmitted := first == http.StatusNotFound; isAdmitted != (later == http.StatusNotFound) || w.srv.counters.Panics.Load() > 0 {
+				t.Errorf("got %d on a new connection, and %d on a used one", first, later)
+			}
+			time.Sleep(time.Second) // net/http waits before it closes
+		})
+	})
+}
+
+// FuzzResponseMessages checks that no messages of a backend make the node panic, or send more than one final response.
+func FuzzResponseMessages(f *testing.F) {
+	hints := (&wire.ResponseHead{Flags: wire.ResponseInterim, Status: 103}).Append(nil)
+	head := (&wire.ResponseHead{Flags: wire.ResponseTrailers, Status: 200, Headers: wire.Headers("Trailer: A\r\n")}).Append(nil)
+	f.Add(string(hints) + "|" + string(head) + "a|b||A: b\r\n")
+	f.Fuzz(func(t *testing.T, messages string) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newMemoryFixture(t)
+			c, s := w.call("GET", "Connection: close\r\n")
+			for message := range strings.SplitSeq(messages, "|") {
+				s.send(message)
+			}
+			s.out.Kick(wire.CodeNormal, "")
+			response, err := http.ReadResponse(c.br, nil)
+			for err == nil && response.StatusCode < http.StatusOK {
+				response, err = http.ReadResponse(c.br, nil)
+			}
+			if err == nil {
+				_, err = io.ReadAll(response.Body)
+			}
+			if rest, _ := io.ReadAll(c.br); err == nil && len(rest) > 0 || w.srv.counters.Panics.Load() > 0 {
+				t.Errorf("%q follows the response; the log has %s", rest, w.log)
+			}
+		})
+	})
+}
