@@ -131,7 +131,7 @@ func (x *exchange) rewrite(r *httputil.ProxyRequest) {
 	header := r.Out.Header
 	for name, values := range r.In.Header {
 		switch {
-		case strings.HasPrefix(name, "X-Forwarded-"), name == "Forwarded": // the node vouches for them, and the proxy has removed them
+		case strings.HasPrefix(name, "X-Forwarded-"): // the node vouches for them, and the proxy has removed them
 			header[name] = values
 		case strings.HasSuffix(name, "Idempotency-Key"): // the transport would repeat the request, but the server may ignore the key
 			header[strings.ToLower(name)] = values

@@ -233,18 +233,7 @@ type meteredFlow struct {
 
 // newMeteredFlow registers a flow with the memory budget. The budget calls cut if it must close the flow to free memory.
 func (b *Bridge) newMeteredFlow(flow Flow, cut func()) meteredFlow {
-	return meteredFlow{flow, pipe.NewConn(closerConn{close: cut}, pipe.Options{Budget: b.env.Memory})}
+	return meteredFlow{flow, b.env.Memory.Account(cut)}
 }
 
 func (f meteredFlow) Charge(n int) { f.memory.Charge(n) }
-
-// closerConn adapts a close function to net.Conn, so that the memory budget can evict a flow. All other methods panic.
-type closerConn struct {
-	net.Conn
-	close func()
-}
-
-func (c closerConn) Close() error {
-	c.close()
-	return nil
-}

@@ -104,7 +104,7 @@ func (c *call) identify(claims *Claims) *gateway.Problem {
 	room, err := wire.RoomOf(claims.App, c.Room)
 	switch {
 	case !allowed:
-		return gateway.ProblemOf(wire.CodeUnknownApp, "App is not served here", false)
+		return gateway.ProblemOf(wire.CodeUnknownApp, "App is not served here")
 	case err != nil:
 		return &gateway.Problem{Status: http.StatusBadRequest, Code: wire.CodeBadRoomID.String(), Message: err.Error()}
 	case !claims.allowsRoom(room):

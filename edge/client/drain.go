@@ -121,8 +121,13 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	return nil
 }
 
-// CancelDrain accepts requests again after Drain.
-func (s *Server) CancelDrain() { s.requests.refusing.Store(false) }
+// CancelDrain accepts requests again after Drain, and lifts the time limit of the open ones.
+func (s *Server) CancelDrain() {
+	s.requests.refusing.Store(false)
+	for _, r := range s.requests.allLong() {
+		r.letStay()
+	}
+}
 
 func closeGoingAway(clients []*client) {
 	for _, c := range clients {
@@ -150,4 +155,20 @@ func (s *Server) owesResponses() bool {
 		c := hs.http.Load()
 		return c != nil && c.owesResponse()
 	})
+}
+
+// sendAway ends an endless stream at once, and any other request after Config.FinishWithin. Any goroutine may call it.
+func (r *request) sendAway() {
+	if r.endless.Load() {
+		r.stop(problemNodeStops)
+	} else if r.sentAway.Load() == nil {
+		r.sentAway.Store(time.AfterFunc(r.srv.cfg.FinishWithin, func() { r.stop(problemNodeStops) }))
+	}
+}
+
+// letStay takes the time limit of sendAway back.
+func (r *request) letStay() {
+	if timer := r.sentAway.Swap(nil); timer != nil {
+		timer.Stop()
+	}
 }

@@ -20,14 +20,22 @@ const (
 
 var (
 	refusalGone      = &Refusal{Code: wire.CodeGoingAway, Reason: "The client left before the response"}
-	problemNodeStops = gateway.ProblemOf(wire.CodeRestart, "The node is going away; send the request again", false)
+	problemNodeStops = gateway.ProblemOf(wire.CodeRestart, "The node is going away; send the request again")
 )
 
 // failure describes an attempt that has given the client no complete response.
 type failure struct {
 	verdict delivery.Verdict
 	why     *Refusal
-	problem *gateway.Problem // nil if the client has left
+	problem *gateway.Problem // the cause; nil if the client has left
+}
+
+// answer returns the node's response, for a client that has not left.
+func (f *failure) answer() *gateway.Problem {
+	if f.verdict == delivery.Fail {
+		return f.problem.AfterHandler()
+	}
+	return f.problem
 }
 
 // forward calls attempt until that succeeds, or its verdict is not to repeat it.
@@ -49,7 +57,7 @@ func (c *call) ended(why *Refusal) *failure {
 		return c.giveUp(nil)
 	}
 	verdict, code := c.fate.Ended(why.Code, why.ByBackend)
-	return &failure{verdict, why, gateway.ProblemOf(code, why.Reason, verdict == delivery.Fail)}
+	return &failure{verdict, why, gateway.ProblemOf(code, why.Reason)}
 }
 
 // giveUp ends a call that its room has not admitted, or whose context has ended.
@@ -63,10 +71,7 @@ func (c *call) giveUp(why *Refusal) *failure {
 	case why.RateLimited:
 		f.problem = gateway.TooMany(why.Reason)
 	default:
-		f.problem = gateway.ProblemOf(why.Code, why.Reason, false)
-	}
-	if f.verdict == delivery.Fail && f.problem != nil && f.problem.Header["Retry-After"] != nil {
-		f.problem = gateway.ProblemOf(wire.CodeUndelivered, f.problem.Message, true)
+		f.problem = gateway.ProblemOf(why.Code, why.Reason)
 	}
 	return f
 }

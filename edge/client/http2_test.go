@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -161,6 +162,14 @@ func TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection(t *testing.T) {
 		post + "Content-Length: +1\r\n":                                           400,
 		post + "Transfer-Encoding : chunked\r\n":                                  400,
 		post + "Transfer-Encoding: gzip, chunked\r\n":                             501,
+		post + "Content-Length: 1, 1\r\n":                                         400,
+		post + "Content-Length: \r\n":                                             400,
+		post + "Content-Length: 18446744073709551617\r\n":                         400,
+		post + "Transfer-Encoding: \vchunked\r\n":                                 400,
+		chunked + "Transfer-Encoding: chunked\r\n":                                501,
+		chunked + "\r\n1\na\r\n0\r\n":                                             400,
+		chunked + "\r\n1\r\nab\r\n0\r\n":                                          400,
+		chunked + "\r\n10000000000000001":                                         400,
 		post + "Expect: more\r\n":                                                 417,
 		post + "Upgrade: websocket\r\n":                                           400,
 		post + strings.Repeat("A: b\r\n", 99):                                     431,
@@ -213,4 +222,32 @@ func TestDrainLetsADownloadFinishInItsTime(t *testing.T) {
 			t.Errorf("the late download ended with %v after %v", err, time.Since(start))
 		}
 	})
+}
+
+func TestChunkedRequestIsTheLastOnAProxysConnection(t *testing.T) {
+	post := "POST /room/abc HTTP/1.1\r\n" + bearer
+	c := newFixture(t, withEcho, withHTTPProxy).sendRaw(post + "Content-Length: 200\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + post + "\r\n")
+	c.expect(200, "")
+	c.expectEnd()
+}
+
+func TestDrainSendsALongPollAway(t *testing.T) {
+	w := newFixture(t)
+	c := w.sendRaw("GET /room/abc/socket.io/?EIO=4&transport=polling HTTP/1.1\r\n" + bearer + "\r\n")
+	w.awaitRequest()
+	testenv.Check(t, w.srv.Redirect(t.Context(), math.MaxInt, 0, true))
+	c.expect(503, "going away")
+}
+
+func TestEvictionOfAResponseSparesTheOtherStreams(t *testing.T) {
+	w := newWebClient(t, 2, func(_ *Config, d *Deps, _ *fakeRouter) { d.Memory = pipe.NewBudget(512 << 10) })
+	w.transport.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10}
+	expect := w.start(w.newRequest("GET", nil))
+	other := w.awaitRequest()
+	w.start(w.newRequest("GET", nil))
+	unread := w.awaitRequest()
+	unread.begin(200, 0, "", strings.Repeat("x", wire.ResponseWindow))
+	unread.awaitLeave(t)
+	other.answer(200, "", "")
+	expect(200)
 }

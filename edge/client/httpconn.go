@@ -36,7 +36,9 @@ type httpConn struct {
 	readAhead  atomic.Bool // input has followed the current request, so net/http would not notice that the client leaves
 }
 
-// readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it sets two deadlines.
+// readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it reports StateIdle, sets the
+// idle timeout, waits for input, and sets the timeout of the head. TestTimeoutsOfReusedConnections and
+// TestRequestGetsTheSameStatusOnANewAndOnAUsedConnection fail if a version of Go changes that order.
 type readPhase uint8
 
 const (

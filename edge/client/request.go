@@ -20,7 +20,7 @@ type request struct {
 	body body
 
 	admittedAt  time.Time
-	isPreflight bool        // the node answers the request unless the server does
+	isPreflight bool        // the node answers unless the server does; false with the server's own login
 	streams     bool        // the attempts have wire.RequestStreamed
 	isLong      bool        // the request is in openRequests.long
 	timeout     *time.Timer // for the response's head; each part of an upload restarts it
@@ -43,7 +43,7 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 		return
 	}
 	f := r.run()
-	if f != nil && f.verdict == delivery.SendWhole {
+	if f != nil && f.verdict == delivery.SendWhole && !r.isPreflight {
 		f = r.runWhole()
 	}
 	switch {
@@ -54,7 +54,7 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 		r.count(0)
 		r.abort()
 	default:
-		r.fail(f.problem)
+		r.fail(f.answer())
 	}
 }
 
@@ -75,8 +75,12 @@ func (r *request) prepare(site gateway.Site) *gateway.Problem {
 	if p != nil && p.Status == http.StatusRequestEntityTooLarge {
 		r.reportToAgent(p.Message)
 	}
-	// An SDK's handler does not expect a preflight, and gets no streamed request.
+	// Only an agent gets a streamed request, which keeps a preflight from an SDK's handler, where it could act as the request itself.
 	r.streams = !r.body.isWhole() || r.isPreflight
+	if r.http.Method == http.MethodGet && wire.IsLongPoll(r.http.RequestURI) {
+		r.endless.Store(true)
+		r.srv.requests.addLong(r)
+	}
 	return p
 }
 
@@ -99,10 +103,6 @@ func (r *request) run() *failure {
 
 // runWhole is like run, for a backend that takes no streamed request.
 func (r *request) runWhole() *failure {
-	if r.isPreflight {
-		r.allowPreflight(!r.HasCookies(r.From))
-		return nil
-	}
 	r.streams = false
 	if p := r.body.readWhole(); p != nil {
 		r.stop(p)
@@ -132,7 +132,9 @@ func (r *request) attempt() *failure {
 		return r.giveUp(nil)
 	}
 	r.join.Request = r.head(r.streams)
-	in := newInbox(r.hs.pc)
+	account, closeAccount := r.responseAccount()
+	defer closeAccount()
+	in := newInbox(account)
 	defer in.close()
 	channel, why := r.srv.deps.Router.Request(r.ctx, &r.join, in)
 	if why != nil && why.Code == wire.CodeNoProxy {
@@ -152,7 +154,7 @@ func (r *request) attempt() *failure {
 		r.fate.BodyDropped()
 	}
 	f := r.ended(why)
-	if isEvicted && f.verdict == delivery.Refuse && f.why.Code == wire.CodeUnhandled {
+	if isEvicted && f.why.Code == wire.CodeUnhandled {
 		f.problem = problemNoMemory
 	}
 	return f
@@ -208,7 +210,7 @@ func (r *request) reportToAgent(reason string) {
 	})
 }
 
-// fail answers with an error of the node. A preflight succeeds instead, so that the page can read the error of its request.
+// fail answers with an error of the node. A preflight that no server has answered gets the node's own answer instead.
 func (r *request) fail(p *gateway.Problem) {
 	r.release()
 	if r.isPreflight {
@@ -240,7 +242,10 @@ func (r *request) allowPreflight(credentials bool) {
 // body would precede the next request. In HTTP/2, net/http sends GOAWAY instead of the header.
 func (r *request) decideOnConnection(nodeLeaves bool) {
 	draining := r.srv.deps.Draining
-	if nodeLeaves || draining != nil && draining() || r.http.ProtoMajor == 1 && !r.body.done.Load() {
+	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
+	// net/http hides a Content-Length beside chunks, by which a proxy could find another end of the body (RFC 9112 §6.1).
+	isAmbiguous := r.From.ViaProxy && len(r.http.TransferEncoding) > 0
+	if nodeLeaves || draining != nil && draining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
 	}
 }
@@ -253,21 +258,10 @@ func (r *request) abort() {
 	panic(http.ErrAbortHandler)
 }
 
-// sendAway ends an endless stream at once, and any other request after Config.FinishWithin. Any goroutine may call it.
-func (r *request) sendAway() {
-	if r.endless.Load() {
-		r.stop(problemNodeStops)
-	} else if r.sentAway.Load() == nil {
-		r.sentAway.Store(time.AfterFunc(r.srv.cfg.FinishWithin, func() { r.stop(problemNodeStops) }))
-	}
-}
-
 func (r *request) close() {
 	r.cancel()
 	r.release()
 	r.srv.requests.removeLong(r)
-	if timer := r.sentAway.Load(); timer != nil {
-		timer.Stop()
-	}
+	r.letStay()
 	r.body.close()
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"net/netip"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -107,7 +109,6 @@ func (p addrPlace) release() {
 
 // acquire counts a request against the limits of its address, its app and its room.
 func (r *request) acquire() (p *gateway.Problem) {
-	r.hs.pc.SetHolder(r.holder) // for a response that the client does not read
 	r.places.addr, p = r.conn.acquireAddr(r.join.Addr)
 	if p != nil {
 		return p
@@ -119,6 +120,27 @@ func (r *request) acquire() (p *gateway.Problem) {
 		return gateway.Unavailable("busy", refusal)
 	}
 	return r.acquireRoom()
+}
+
+// responseAccount returns what pays for a response that the client does not read. A stream of HTTP/2 has its own account, because
+// its connection may carry the requests of other users.
+func (r *request) responseAccount() (account *pipe.Conn, closeAccount func()) {
+	if r.http.ProtoMajor == 1 {
+		r.hs.pc.SetHolder(r.holder)
+		return r.hs.pc, func() {}
+	}
+	var ended sync.Once // an eviction must not use the ResponseWriter of a handler that has returned
+	account = r.srv.deps.Memory.Account(func() {
+		ended.Do(func() {
+			r.cancel()
+			_ = http.NewResponseController(r.w).SetWriteDeadline(time.Unix(1, 0))
+		})
+	})
+	account.SetHolder(r.holder)
+	return account, func() {
+		ended.Do(func() {})
+		_ = account.Close()
+	}
 }
 
 // acquireRoom is all that an upgrade needs, because it counts against its address and app as any WebSocket does.

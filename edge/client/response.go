@@ -158,6 +158,7 @@ func (s *response) writeInterim(head *wire.ResponseHead) {
 func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first int) {
 	r := s.request
 	isWhole := head.Flags&wire.ResponseWhole != 0
+	r.endless.Store(!isWhole && wire.IsEndless(header.Get("Content-Type")))
 	s.mayHaveTrailers = head.Flags&wire.ResponseTrailers != 0 && !isWhole
 	if s.mayHaveTrailers {
 		for name, value := range head.Headers.All() {
@@ -180,7 +181,6 @@ func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first
 		header.Set("Content-Length", strconv.FormatInt(s.left, 10))
 	case !isWhole:
 		header.Set("X-Accel-Buffering", "no") // nginx would hold a stream back
-		r.endless.Store(wire.IsEndless(header.Get("Content-Type")))
 	}
 }
 

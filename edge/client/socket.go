@@ -106,7 +106,7 @@ func (p *pendingSocket) joinRoom(ctx context.Context, plain JoinRequest) (Sessio
 		p.t.c.Flush()
 		return p.srv.deps.Router.Join(ctx, plain)
 	case f.problem != nil:
-		p.refusal = appendProblem(nil, f.problem)
+		p.refusal = appendProblem(nil, f.answer())
 	}
 	if f.why.Code == wire.CodeUnhandled || f.why.Code == wire.CodeNoRequests {
 		return nil, &Refusal{Code: wire.CodeTryLater, Reason: f.problem.Message}
@@ -180,5 +180,5 @@ func (p *pendingSocket) appendRefusal(b []byte, code wire.Code, reason string) [
 	case p.refusal != nil:
 		return append(b, p.refusal...)
 	}
-	return appendProblem(b, gateway.ProblemOf(code, reason, false))
+	return appendProblem(b, gateway.ProblemOf(code, reason))
 }

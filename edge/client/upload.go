@@ -85,7 +85,8 @@ func (u *upload) run() {
 func (u *upload) keep(part []byte) {
 	r, b := u.request, u.body
 	isLarge := max(b.size, r.http.ContentLength) > int64(r.maxMessage)
-	if isLarge && u.in.acked.Load() > 1 || r.answered.Load() {
+	wasRead := u.in.acked.Load() > 1 // the first message is empty
+	if isLarge && wasRead || r.answered.Load() {
 		b.kept.drop()
 	} else {
 		b.kept.add(part)
@@ -134,6 +135,6 @@ func (u *upload) awaitWindow() bool {
 func (u *upload) stopOnPanic() {
 	if p := recover(); p != nil {
 		u.request.srv.LogPanic(p)
-		u.request.stop(gateway.ProblemOf(wire.CodeInternal, "", true))
+		u.request.stop(gateway.ProblemOf(wire.CodeInternal, ""))
 	}
 }

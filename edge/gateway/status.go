@@ -43,7 +43,7 @@ func BadRequest(message string) *Problem {
 
 // TooLarge returns the response to a body above a limit. setting says where that limit comes from.
 func TooLarge(limit int64, setting string) *Problem {
-	return ProblemOf(wire.CodeTooBig, fmt.Sprintf("The request body exceeds the limit of %d bytes (%s).", limit, setting), false)
+	return ProblemOf(wire.CodeTooBig, fmt.Sprintf("The request body exceeds the limit of %d bytes (%s).", limit, setting))
 }
 
 // Unauthorized returns the response to a missing or invalid token.
@@ -66,9 +66,8 @@ func Unavailable(code, message string) *Problem {
 	return &Problem{Status: http.StatusServiceUnavailable, Code: code, Message: message, Header: retrySoon}
 }
 
-// ProblemOf returns the response to a request whose last attempt has ended without one. handled tells whether a handler may have
-// seen the request.
-func ProblemOf(code wire.Code, reason string, handled bool) *Problem {
+// ProblemOf returns the response to a request whose last attempt has ended without one.
+func ProblemOf(code wire.Code, reason string) *Problem {
 	p := &Problem{Status: http.StatusBadGateway, Code: "bad_gateway", Message: cmp.Or(reason, code.Reason())}
 	switch code {
 	case wire.CodeNoRequests:
@@ -83,20 +82,25 @@ func ProblemOf(code wire.Code, reason string, handled bool) *Problem {
 	case wire.CodeTooBig:
 		p.Status, p.Code = http.StatusRequestEntityTooLarge, "too_large"
 	case wire.CodeUnhandled, wire.CodeUndelivered, wire.CodeNoBackend, wire.CodeTryLater, wire.CodeRestart, wire.CodeGoingAway:
-		if handled {
-			p.Message = "The request was interrupted, and may have taken effect: " + p.Message
-		} else if code == wire.CodeUnhandled {
+		if code == wire.CodeUnhandled {
 			return Unavailable("try_later", cmp.Or(reason, "No backend has taken the request"))
-		} else {
-			return Unavailable(code.String(), p.Message)
 		}
+		return Unavailable(code.String(), p.Message)
 	default:
 		isOfApp := code >= 3000 && !code.Known()
 		if isOfApp && code.Reconnect() == wire.ReconnectNever {
 			return Forbidden(p.Message)
-		} else if isOfApp && !handled {
+		} else if isOfApp {
 			return Unavailable("try_later", p.Message)
 		}
 	}
 	return p
+}
+
+// AfterHandler returns p for a request that may have taken effect. A status that promises the opposite becomes 502.
+func (p *Problem) AfterHandler() *Problem {
+	if p.Status != http.StatusServiceUnavailable && p.Status != http.StatusTooManyRequests {
+		return p
+	}
+	return &Problem{Status: http.StatusBadGateway, Code: "bad_gateway", Message: "The request was interrupted, and may have taken effect: " + p.Message}
 }

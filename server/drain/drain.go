@@ -153,7 +153,9 @@ func (d *Drainer) Step(ctx context.Context, req admin.NodeDrainRequest) Response
 	if d.Mark.SetByOperator(!req.Cancel) == req.Cancel {
 		d.Log.Info("an operator changed the node's draining mark", "draining", !req.Cancel)
 	}
-	if !req.Cancel {
+	if req.Cancel {
+		d.Clients.CancelDrain()
+	} else {
 		d.redirectSome(ctx, req)
 	}
 	return d.describe()
