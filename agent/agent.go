@@ -28,6 +28,9 @@ type Config struct {
 	ServerURL string
 	// ServerWait is how long a session or a request waits for an unreachable server.
 	ServerWait time.Duration
+	// HangWait is how long a server may answer nothing before its rooms move, which ends its requests. The default and the
+	// minimum is about 6 seconds.
+	HangWait time.Duration
 	// Reconnect closes clients with code 1012 when their server or agent has changed, so that they repeat their handshake.
 	// That is the default at /room/ and at an app's own host.
 	Reconnect bool
@@ -81,6 +84,7 @@ func New(cfg Config) (*Agent, error) {
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
 	a.hang = newHangWatch(a.serverReacts, a.reportHang)
+	a.hang.patience = cfg.HangWait
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{
 		NewRoom: openRoom,
 		Join:    a.join,

@@ -36,8 +36,9 @@ const (
 // hangWatch finds a server that accepts connections but does not answer. A slow request or a quiet connection only raises the
 // suspicion, and a probe decides. A server without clients is never probed.
 type hangWatch struct {
-	probe  func(context.Context) bool // reports whether the server has reacted before the context's end
-	report func(sdk.Health)
+	probe    func(context.Context) bool // reports whether the server has reacted before the context's end
+	report   func(sdk.Health)
+	patience time.Duration // Config.HangWait
 
 	start      time.Time
 	heardAt    atomic.Int64 // time since start of the last bytes on an open connection
@@ -223,12 +224,12 @@ func (w *hangWatch) isSuspect() bool {
 // probeUntilAnswer lets the server keep its rooms for one more probe, in which the agents of other paused servers notice theirs.
 // A server that still sends messages keeps them too, because it may only be full.
 func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
-	answers := w.countAnswers()
+	answers, since := w.countAnswers(), time.Now().Add(-stallTime)
 	for failures := 0; !w.probeOnce(ctx) && w.countAnswers() == answers; failures++ {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout:
+		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || time.Since(since) < w.patience:
 			w.report(sdk.Degraded)
 		default:
 			w.report(sdk.Failed)

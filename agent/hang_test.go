@@ -141,3 +141,13 @@ func TestServerIsNotProbedWhileItSendsADownload(t *testing.T) {
 		h.expectAfter(7500*time.Millisecond, sdk.Degraded, sdk.Failed)
 	})
 }
+
+func TestBusyServerKeepsItsRoomsForHangWait(t *testing.T) {
+	withHangWatch(t, func(_ *testing.T, h *hangFixture) {
+		h.patience = 30 * time.Second
+		h.hangs.Store(true)
+		h.beginWait()
+		h.expectAfter(29*time.Second, sdk.Degraded)
+		h.expectAfter(probeTimeout, sdk.Failed)
+	})
+}
