@@ -140,3 +140,18 @@ func TestEndOfAResponseArrivesAfterItsBackendHasChangedItsNode(t *testing.T) {
 		}
 	})
 }
+
+func TestEventsThatAnswerAPostDelayAStop(t *testing.T) {
+	withTargets(t, func(t *testing.T, m *moveFixture) {
+		m.post("ann")
+		head := wire.ResponseHead{Status: 200, Headers: wire.AppendHeader(nil, "Content-Type", "text/event-stream")}
+		m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 1, head.Append(nil), false) })
+		done := m.prepareStop()
+		elapse(5 * time.Second)
+		if chans.IsClosed(done) {
+			t.Error("the stop has not waited")
+		}
+		m.completeResponse(m.channel)
+		<-done
+	})
+}

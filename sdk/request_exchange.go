@@ -37,7 +37,7 @@ type exchange struct {
 
 	// Guarded by room.mu.
 	state       exchangeState
-	endless     bool   // the response is an event stream
+	endless     bool   // see wire.IsEndless
 	sent        uint64 // number of the last message
 	unacked     []int  // sizes of the last messages
 	unackedSize int
@@ -128,7 +128,7 @@ func (x *exchange) describe(status int, endless bool) {
 	}
 	x.room.mu.Lock()
 	defer x.room.mu.Unlock()
-	x.endless = endless
+	x.endless = endless && x.readOnly
 }
 
 // end closes the channel. Only the first call has an effect.

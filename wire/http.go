@@ -195,7 +195,8 @@ func (h *ResponseHead) Cut(message []byte) (body []byte, err error) {
 	return r.Rest, h.Check()
 }
 
-// IsEndless reports whether a Content-Type announces a stream for whose end a planned stop does not wait.
+// IsEndless reports whether the Content-Type of a GET's response announces a stream for whose end a planned stop does not wait.
+// The stream that answers another method has an end, and its client does not reconnect.
 func IsEndless(contentType string) bool {
 	mediaType, _, _ := strings.Cut(contentType, ";")
 	mediaType = strings.TrimSpace(mediaType)

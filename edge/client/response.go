@@ -158,7 +158,7 @@ func (s *response) writeInterim(head *wire.ResponseHead) {
 func (s *response) setFraming(header http.Header, head *wire.ResponseHead, first int) {
 	r := s.request
 	isWhole := head.Flags&wire.ResponseWhole != 0
-	r.endless.Store(!isWhole && wire.IsEndless(header.Get("Content-Type")))
+	r.endless.Store(!isWhole && r.http.Method == http.MethodGet && wire.IsEndless(header.Get("Content-Type")))
 	s.mayHaveTrailers = head.Flags&wire.ResponseTrailers != 0 && !isWhole
 	if s.mayHaveTrailers {
 		for name, value := range head.Headers.All() {

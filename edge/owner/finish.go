@@ -141,7 +141,8 @@ func (h *Host) openRequests() (open []*Member) {
 }
 
 func (m *Member) isFiniteRequest() bool {
-	return m.state == memberOpen && m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake && !m.response.endless.Load()
+	isEndless := m.info.Kind == tunnel.SafeRequest && m.response.endless.Load()
+	return m.state == memberOpen && m.info.Kind.IsRequest() && m.info.Kind != tunnel.Wake && !isEndless
 }
 
 // finishBeforeMove lets a room's requests finish while its sessions go on. New requests then wait for resume.

@@ -11,7 +11,7 @@ const ignore = () => {};
 
 /** A response on its way to a node: the head, the part of the body that was ready at once, and a stream with the rest. */
 export class Reply {
-  /** Whether the body is an event stream, which is not expected to end. */
+  /** Whether the body is the event stream of a GET, which is not expected to end. */
   endless = false;
   /** Whether the SDK itself refuses the request, for a cause that passes. */
   temporary = false;
@@ -50,7 +50,7 @@ export class Reply {
     }
     if (response.bodyUsed || response.body?.locked) throw new TypeError("the response's body was already read: create a Response for each request");
     const reply = new Reply(response.status), omitted = [...HOP_BY_HOP];
-    reply.endless = /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(response.headers.get("content-type") ?? "");
+    reply.endless = method === "GET" && /^(text\/event-stream|multipart\/x-mixed-replace)/i.test(response.headers.get("content-type") ?? "");
     reply.#reader = response.body?.getReader();
     if (method === "HEAD") reply.cancel();
     else if (reply.#reader) await reply.#readAhead();

@@ -18,7 +18,7 @@ async function fakeNode(t) {
     socket.write(Buffer.concat([hello.subarray(0, 10), encode({ type: REGISTERED, payload: body })]));
     socket.on("data", (frame) => {
       if (frame[4] !== NODES) return;
-      node.requests.push(String(frame.subarray(6)));
+      node.requests.push(String(frame.subarray(6, 4 + frame.readUInt32BE())));
       socket.write(encode({ type: NODES, payload: Buffer.from([...node.list, node.tunnel].join(" ")) }));
     });
   }));
