@@ -229,7 +229,7 @@ func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || time.Since(since) < w.patience:
+		case failures == 0 || w.age(&w.dataAt) < 2*probeTimeout || time.Since(since) < w.patience || w.awaitsUploadSince(since):
 			w.report(sdk.Degraded)
 		default:
 			w.report(sdk.Failed)
@@ -237,6 +237,16 @@ func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 	}
 	w.noteAnswer()
 	w.report(sdk.Healthy)
+}
+
+// awaitsUploadSince reports whether the server may be silent only because it waits for the client of an earlier upload.
+func (w *hangWatch) awaitsUploadSince(silence time.Time) bool {
+	for key := range w.uploads.Range {
+		if u := key.(*upload); u.awaitsClient.Load() && !u.began.After(silence) {
+			return true
+		}
+	}
+	return false
 }
 
 func (w *hangWatch) probeOnce(ctx context.Context) bool {

@@ -151,3 +151,16 @@ func TestBusyServerKeepsItsRoomsForHangWait(t *testing.T) {
 		h.expectAfter(probeTimeout, sdk.Failed)
 	})
 }
+
+func TestServerThatWaitsForAnUploadKeepsItsRooms(t *testing.T) {
+	withHangWatch(t, func(_ *testing.T, h *hangFixture) {
+		stalled := &upload{watch: h.hangWatch, began: time.Now()}
+		stalled.awaitsClient.Store(true)
+		h.uploads.Store(stalled, nil)
+		h.hangs.Store(true)
+		h.beginWait()
+		h.expectAfter(time.Minute, sdk.Degraded)
+		stalled.end()
+		h.expectAfter(probeTimeout, sdk.Failed)
+	})
+}

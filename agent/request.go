@@ -78,7 +78,7 @@ func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		}
 	}()
 	if isUpload(req) {
-		x.upload = &upload{body: req.Body, watch: x.agent.hang}
+		x.upload = &upload{body: req.Body, watch: x.agent.hang, began: time.Now()}
 		defer x.upload.end()
 	}
 	proxy := httputil.ReverseProxy{

@@ -41,6 +41,7 @@ func dialHTTP(ctx context.Context, network, addr string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	_ = conn.(*net.TCPConn).SetWriteBuffer(2 * bodyBatchSize) // a larger buffer would hide the progress of a server that reads slowly
 	c := &httpConn{Conn: conn}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	return c, nil

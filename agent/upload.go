@@ -17,6 +17,7 @@ type upload struct {
 	body   io.ReadCloser
 	watch  *hangWatch
 	passed int64
+	began  time.Time
 	unbind func() bool // detaches the body from its connection; nil until there is one
 
 	awaitsClient atomic.Bool
