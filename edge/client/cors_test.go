@@ -44,14 +44,15 @@ func TestNodeAllowsCredentialsOnlyWhereNoCookiePasses(t *testing.T) {
 }
 
 func TestServerAnswersAPreflightIfItKnowsCORS(t *testing.T) {
-	const credentials = "Access-Control-Allow-Origin: https://page\r\nAccess-Control-Allow-Credentials: true\r\n"
+	const credentials = "Access-Control-Allow-Origin: https://page\r\nAccess-Control-Allow-Credentials: true\r\nAccess-Control-Allow-Methods: PUT\r\n"
 	w := newFixture(t, withRoutes, withUploads)
 	for _, c := range []struct {
 		host, headers, want string
 		status, wantStatus  int
 	}{
-		{"own", credentials, "https://page true", 200, 200},
-		{"own", "Access-Control-Allow-Origin: https://other\r\n", "https://other", 200, 200},
+		{"own", credentials, "https://page true PUT", 200, 200},
+		{"own", "Access-Control-Allow-Origin: https://other\r\nAccess-Control-Allow-Headers: a\r\n", "https://other a", 200, 200},
+		{"own", "Access-Control-Allow-Origin: https://page\r\n", "* PUT authorization", 200, 204},
 		{"own", "", "* PUT authorization", 200, 204},
 		{"own", "Access-Control-Allow-Origin: *\r\n", "* PUT authorization", 200, 204},
 		{"own", credentials, "* PUT authorization", 404, 204},

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/net/http/httpguts"
 
 	"github.com/trunkline-edge/trunkline/edge/http1"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // This file rejects the requests that net/http accepts, but the node does not pass on.
@@ -47,6 +48,8 @@ func CheckSize(r *http.Request) *Problem {
 // checkTarget rejects a host or a target that two servers could read differently.
 func checkTarget(r *http.Request, path string) *Problem {
 	switch {
+	case !wire.IsHTTPToken([]byte(r.Method)): // net/http checks that only in HTTP/1.1
+		return BadRequest("The method is invalid.")
 	case r.Host == "" && r.ProtoAtLeast(1, 1), r.URL.User != nil, !isHost(r.Host):
 		return BadRequest("The request needs one valid Host header.")
 	case !strings.HasPrefix(path, "/"), strings.ContainsAny(r.RequestURI, "# "):

@@ -34,12 +34,11 @@ func IsPreflight(r *http.Request) bool {
 	return r.Method == http.MethodOptions && r.Header["Origin"] != nil && r.Header["Access-Control-Request-Method"] != nil
 }
 
-// AnswersPreflight reports whether a server's response is meant for a preflight. Many servers allow "*" in every response, and
+// AnswersPreflight reports whether a server's response is meant for a preflight. Many servers allow an origin in every response, and
 // know no preflights.
 func AnswersPreflight(head *wire.ResponseHead) bool {
-	origin := head.Headers.Get(allowOrigin)
-	isSpecific := string(origin) != "*" || head.Headers.Get(allowMethods) != nil || head.Headers.Get(allowHeaders) != nil
-	return head.Status < http.StatusMultipleChoices && origin != nil && isSpecific
+	isSpecific := head.Headers.Get(allowMethods) != nil || head.Headers.Get(allowHeaders) != nil
+	return head.Status < http.StatusMultipleChoices && head.Headers.Get(allowOrigin) != nil && isSpecific
 }
 
 // HasCookies reports whether a cookie can identify the caller to the backend, by itself or through a proxy's login.

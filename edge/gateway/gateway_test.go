@@ -271,3 +271,11 @@ func FuzzResponse(f *testing.F) {
 		}
 	})
 }
+
+func TestInvalidMethodOfHTTP2IsRefused(t *testing.T) {
+	c, _ := parse("GET /room/a HTTP/1.1\nHost: x")
+	c.request.Method = "a(b"
+	if _, p := sites.Parse(c.Site, c.request, Peer{}); p == nil || p.Status != http.StatusBadRequest {
+		t.Errorf("got %v", p)
+	}
+}
