@@ -133,7 +133,12 @@ func (s deflateSocket) write(text string) (err error) {
 
 func (s deflateSocket) read() (string, error) {
 	for {
-		frame, err := ws.ReadFrame(s.conn)
+		header, err := ws.ReadHeader(s.conn)
+		if err != nil {
+			return "", err
+		}
+		frame := ws.Frame{Header: header, Payload: make([]byte, header.Length)}
+		_, err = io.ReadFull(s.conn, frame.Payload)
 		if err != nil || frame.Header.OpCode == ws.OpClose {
 			return "", cmp.Or(err, io.EOF)
 		}
