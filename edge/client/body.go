@@ -27,7 +27,9 @@ const (
 	// maxBodyRead is the size to which the buffer of a fast upload grows.
 	maxBodyRead = 64 << 10
 	// gatherTime is how long a body of unknown length may take, and still be passed on whole. Many servers take no chunked bodies.
-	gatherTime = 250 * time.Millisecond
+	gatherTime = 3 * time.Second
+	// gatherPause is the pause after which such a body streams sooner, because its client may be waiting for a response.
+	gatherPause = time.Second
 )
 
 var (
@@ -112,9 +114,9 @@ func (b *body) begin() *gateway.Problem {
 		return b.problemOf(errBodyTooLarge)
 	case length > int64(r.maxMessage):
 		return nil
-	case length < 0:
+	case length < 0 && b.settings.MaxBody > int64(r.maxMessage):
 		return b.gather()
-	case length <= smallBody && b.trailerNames == "":
+	case length > 0 && length <= smallBody && b.trailerNames == "":
 		return b.readSmall()
 	}
 	return b.readWhole()
@@ -164,6 +166,8 @@ func (b *body) readSmall() *gateway.Problem {
 func (b *body) gather() *gateway.Problem {
 	ctx, cancel := context.WithTimeout(b.request.ctx, gatherTime)
 	defer cancel()
+	pause := time.AfterFunc(gatherPause, cancel)
+	defer pause.Stop()
 	b.invite()
 	for !b.done.Load() && b.size <= int64(b.request.maxMessage) {
 		part, err := b.next(ctx)
@@ -172,6 +176,7 @@ func (b *body) gather() *gateway.Problem {
 		} else if err != nil {
 			return b.problemOf(err)
 		}
+		pause.Reset(gatherPause)
 		if !b.kept.add(part) {
 			return problemNoMemory
 		}

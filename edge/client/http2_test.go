@@ -98,11 +98,7 @@ func TestStreamsCountAgainstTheLimitsOfConnections(t *testing.T) {
 func TestHTTP2StreamOutlastsTheTimeoutsUnlessItIsNotRead(t *testing.T) {
 	secure, _ := testnet.TLS()
 	synctest.Test(t, func(t *testing.T) {
-		w := &webClient{fixture: newMemoryFixture(t, withTLS(secure)), version: 2}
-		w.transport = &http.Transport{
-			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10},
-			DialContext: func(context.Context, string, string) (net.Conn, error) { return dialAddr(w.http) },
-		}
+		w := newSlowReader(t, secure)
 		expect := w.start(w.newRequest("POST", strings.NewReader("hi")))
 		s := w.awaitRequest()
 		s.begin(200, 0, "", "a")
@@ -250,4 +246,36 @@ func TestEvictionOfAResponseSparesTheOtherStreams(t *testing.T) {
 	unread.awaitLeave(t)
 	other.answer(200, "", "")
 	expect(200)
+}
+
+// newSlowReader returns an HTTP/2 client in fake time, whose streams have a small window.
+func newSlowReader(t *testing.T, secure *tls.Config) *webClient {
+	w := &webClient{fixture: newMemoryFixture(t, withTLS(secure)), version: 2}
+	w.transport = &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: true, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 1 << 10},
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return dialAddr(w.http) },
+	}
+	return w
+}
+
+func TestStreamsThatTakeTurnsAreNotAborted(t *testing.T) {
+	secure, _ := testnet.TLS()
+	synctest.Test(t, func(t *testing.T) {
+		w := newSlowReader(t, secure)
+		var sessions []*fakeSession
+		var responses []func(int) *http.Response
+		for range 5 {
+			responses = append(responses, w.start(w.newRequest("GET", nil)))
+			sessions = append(sessions, w.awaitRequest())
+		}
+		for _, s := range sessions {
+			s.answer(200, "", strings.Repeat("x", 30_000))
+		}
+		for _, expect := range responses {
+			time.Sleep(Default().RequestTimeout / 2)
+			if got := w.text(expect(200)); len(got) != 30_000 {
+				t.Errorf("got %d bytes", len(got))
+			}
+		}
+	})
 }

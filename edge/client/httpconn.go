@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/netip"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,9 +33,10 @@ type httpConn struct {
 	// Shared by the connection's requests.
 	tokens     tokenCache
 	pace       pace
-	placeInUse atomic.Bool // a request has the connection's own place in Config.ConnsPerIP
-	responding atomic.Bool // a request for a room has begun since the connection was last idle
-	readAhead  atomic.Bool // input has followed the current request, so net/http would not notice that the client leaves
+	requests   atomic.Int32 // those for rooms that are open
+	placeInUse atomic.Bool  // a request has the connection's own place in Config.ConnsPerIP
+	responding atomic.Bool  // a request for a room has begun since the connection was last idle
+	readAhead  atomic.Bool  // input has followed the current request, so net/http would not notice that the client leaves
 }
 
 // readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it reports StateIdle, sets the
@@ -128,14 +131,23 @@ func (c *httpConn) Write(p []byte) (n int, err error) {
 	return n, pc.Err()
 }
 
+// writeDeadline returns the time by which an HTTP/2 stream must take its next message. The streams share the connection, so on a
+// slow one each waits for all others.
+func (c *httpConn) writeDeadline() time.Time {
+	return time.Now().Add(c.handshake.srv.cfg.RequestTimeout * time.Duration(max(c.requests.Load(), 1)))
+}
+
 // RemoteAddr returns the address from the PROXY header, or else the peer's address.
 func (c *httpConn) RemoteAddr() net.Addr {
 	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.handshake.sourceAddr, 0))
 }
 
-// CloseWrite ends the output. The connection closes Config.Linger after the client has received all of it.
+// maxDiscardTime is how long a client may go on with a refused upload. Many read their response only afterwards.
+const maxDiscardTime = 10 * time.Second
+
+// CloseWrite ends the output. The connection closes at most maxDiscardTime after the client has received all of it.
 func (c *httpConn) CloseWrite() error {
-	pipe.NewWriter(c.Conn).CloseAfterFlush(c.handshake.srv.cfg.Linger)
+	pipe.NewWriter(c.Conn).CloseAfterFlush(maxDiscardTime)
 	return nil
 }
 
@@ -145,13 +157,24 @@ func (c *httpConn) Close() error {
 		hs := c.handshake
 		c.responding.Store(false)
 		_ = c.CloseWrite()
-		_ = hs.pc.SetReadDeadline(time.Time{})
-		_, _ = io.Copy(io.Discard, hs.pc.Conn)
+		c.discardInput()
 		_ = hs.pc.Close()
 		hs.unregister()
 		hs.srv.connClosed(hs.addr)
 	})
 	return nil
+}
+
+// discardInput returns when the connection has ended, or the client has all output and has been silent for Config.Linger.
+func (c *httpConn) discardInput() {
+	pc := c.handshake.pc
+	for {
+		_ = pc.SetReadDeadline(time.Now().Add(c.handshake.srv.cfg.Linger))
+		n, err := io.Copy(io.Discard, pc.Conn)
+		if !errors.Is(err, os.ErrDeadlineExceeded) || n == 0 && pc.Undelivered() == 0 {
+			return
+		}
+	}
 }
 
 // reset ends the connection in a way that the client sees as an error.

@@ -154,9 +154,9 @@ func (s *Server) serveAPI(c *httpConn, w http.ResponseWriter, r *http.Request) {
 
 // writeProblem sends an error of the node. The deadlines free the handler and the connection of a client that does not cooperate.
 func writeProblem(w http.ResponseWriter, r *http.Request, p *gateway.Problem) {
-	controller, deadline := http.NewResponseController(w), time.Now().Add(handshakeTimeout)
-	_ = controller.SetReadDeadline(deadline)
-	_ = controller.SetWriteDeadline(deadline)
+	controller := http.NewResponseController(w)
+	_ = controller.SetReadDeadline(time.Now().Add(handshakeTimeout))
+	_ = controller.SetWriteDeadline(time.Now().Add(httpIdleTimeout))
 	body := p.Encode(w.Header(), r.Header.Get("Origin"))
 	w.WriteHeader(p.Status)
 	_, _ = w.Write(body)

@@ -38,6 +38,8 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 	r.body.init(r)
 	defer r.close()
 	c.responding.Store(true)
+	c.requests.Add(1)
+	defer c.requests.Add(-1)
 	if p := r.prepare(site); p != nil {
 		r.fail(p)
 		return
@@ -113,10 +115,10 @@ func (r *request) runWhole() *failure {
 
 func (r *request) expire() {
 	switch {
-	case r.answered.Load():
+	case r.answered.Load() && r.http.ContentLength < 0: // a stream in both directions may be quiet
 	case r.body.awaitsClient.Load():
 		r.stop(bodyTimeout(fmt.Sprintf("The request body has paused for %v (--request-timeout).", r.srv.cfg.RequestTimeout)))
-	default:
+	case !r.answered.Load():
 		r.timeOut()
 	}
 }
@@ -243,8 +245,8 @@ func (r *request) allowPreflight(credentials bool) {
 func (r *request) decideOnConnection(nodeLeaves bool) {
 	draining := r.srv.deps.Draining
 	isUnread := r.http.ProtoMajor == 1 && !r.body.done.Load()
-	// net/http hides a Content-Length beside chunks, by which a proxy could find another end of the body (RFC 9112 §6.1).
-	isAmbiguous := r.From.ViaProxy && len(r.http.TransferEncoding) > 0
+	// net/http hides a length beside chunks, and chunks in HTTP/1.0, by which a proxy could find another end of the body (RFC 9112 §6.1).
+	isAmbiguous := r.From.ViaProxy && (len(r.http.TransferEncoding) > 0 || !r.http.ProtoAtLeast(1, 1))
 	if nodeLeaves || draining != nil && draining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
 	}

@@ -77,7 +77,7 @@ func (s *response) write(queue messageQueue) (ok bool) {
 	for message := range queue.all {
 		s.messages++
 		s.unacked += len(message) + messageCost
-		s.setDeadline(time.Now().Add(s.request.srv.cfg.RequestTimeout))
+		s.setDeadline(s.request.conn.writeDeadline())
 		switch {
 		case s.next == partHead:
 			ok = s.writeHead(message)

@@ -60,8 +60,7 @@ func (u *upload) run() {
 		if err == errReadCanceled {
 			return
 		} else if err != nil {
-			r.stop(b.problemOf(err))
-			b.kept.drop()
+			u.fail(err)
 			return
 		}
 		b.reserveBacklog()
@@ -79,6 +78,17 @@ func (u *upload) run() {
 		u.send(wire.BodyEnd, trailers)
 		u.channel.Flush()
 	}
+}
+
+// fail ends a request whose body has broken off. A client such as curl ends its upload when it sees the head of a refusal, so
+// the rest of the response gets a moment to arrive.
+func (u *upload) fail(err error) {
+	r := u.request
+	u.body.kept.drop()
+	if r.answered.Load() && err != errBodyTooLarge {
+		sleep.For(u.ctx, r.srv.cfg.Linger)
+	}
+	r.stop(u.body.problemOf(err))
 }
 
 // keep copies a body for as long as it may be repeated. Even a large one is, if the backend has handed it back unread.

@@ -123,7 +123,7 @@ func TestSDKGetsASlowBodyWholeAndNoLargeOne(t *testing.T) {
 		w := newMemoryFixture(t, withUploads, withEcho, func(_ *Config, _ *Deps, rt *fakeRouter) { rt.isProxy = false })
 		post := "POST /room/abc HTTP/1.1\r\n" + bearer
 		c := w.sendRaw(post + "Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n")
-		time.Sleep(2 * gatherTime)
+		time.Sleep(2 * gatherPause)
 		_, _ = io.WriteString(c, "1\r\nb\r\n0\r\n\r\n")
 		c.expect(200, "POST  ab")
 		w.sendRaw(post+"Expect: 100-continue\r\nContent-Length: 1048577\r\n\r\n").expect(413, "1048576 bytes (--max-message")
@@ -179,4 +179,52 @@ func TestWindowOfAWaitingStreamCountsAgainstTheMemoryBudget(t *testing.T) {
 	if got := w.text(w.start(w.newRequest("PUT", bytes.NewReader(large)))(503)); !strings.Contains(got, "--buffer-memory") {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestChunkedBodyArrivesWholeUnlessItPausesAndMayStream(t *testing.T) {
+	for _, c := range []struct {
+		pause   time.Duration
+		maxBody int64
+		length  string
+	}{{900 * time.Millisecond, testMaxBody, "2"}, {2 * time.Second, testMaxBody, ""}, {2 * time.Second, 1 << 20, "2"}} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newMemoryFixture(t, withUploads, func(_ *Config, d *Deps, _ *fakeRouter) {
+				d.Settings = func(wire.AppID) AppSettings { return AppSettings{MaxBody: c.maxBody} }
+			})
+			conn := w.sendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
+			for _, chunk := range []string{"1\r\na\r\n", "1\r\nb\r\n", "0\r\n\r\n"} {
+				time.Sleep(c.pause)
+				_, _ = io.WriteString(conn, chunk)
+			}
+			if got := w.awaitSession().head().Headers.Get("Content-Length"); string(got) != c.length {
+				t.Errorf("%+v: the length is %q", c, got)
+			}
+		})
+	}
+}
+
+func TestRefusalOutlastsAnUploadThatBreaksOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, withUploads)
+		c := w.sendRaw("POST /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n")
+		s := w.awaitRequest()
+		s.begin(401, 0, "Content-Length: 2\r\n", "")
+		response := c.response("POST")
+		_, _ = io.WriteString(c, "no chunk\r\n")
+		synctest.Wait()
+		s.send("no")
+		if body, err := io.ReadAll(response.Body); string(body) != "no" {
+			t.Errorf("got %q and %v", body, err)
+		}
+	})
+}
+
+func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newMemoryFixture(t, withUploads).call("PUT", "Content-Length: 5000000\r\n")
+		s.begin(200, 0, "", "")
+		c.response("PUT")
+		time.Sleep(Default().RequestTimeout)
+		s.awaitLeave(t)
+	})
 }
