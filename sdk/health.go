@@ -32,11 +32,14 @@ func (b *Backend) StopMessages() { b.messagesStopped.Store(true) }
 
 // reportedHealth returns the state for the next heartbeat.
 func (b *Backend) reportedHealth() Health {
-	att := b.attached.Load()
-	if b.messagesStopped.Load() || att != nil && att.stopAt.Load() != nil {
+	if b.messagesStopped.Load() {
 		return Degraded
 	}
-	return max(Health(b.health.Load()), b.store.Health())
+	health := max(Health(b.health.Load()), b.store.Health())
+	if att := b.attached.Load(); att != nil && att.stopAt.Load() != nil {
+		return max(health, Degraded)
+	}
+	return health
 }
 
 // withheldMessage is a message that arrived after StopMessages.

@@ -2,6 +2,7 @@ package sdk
 
 import (
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -31,4 +32,16 @@ func TestStoppedBackendHandlesOnlyTheMessagesOfAClientThatLeaves(t *testing.T) {
 	}
 	tun.Flush()
 	calls.expect(t, "ann one", "ann two", "ann has left")
+}
+
+func TestStoppingBackendStillReportsAFailure(t *testing.T) {
+	b, att := new(Backend), new(attachment)
+	att.stopAt.Store(new(time.Now()))
+	b.attached.Store(att)
+	for set, want := range map[Health]Health{Healthy: Degraded, Failed: Failed} {
+		b.SetHealth(set)
+		if got := b.reportedHealth(); got != want {
+			t.Errorf("the health %d is reported as %d, want %d", set, got, want)
+		}
+	}
 }

@@ -399,7 +399,7 @@ export class Backend {
       },
       nodes: (addresses) => this.#nodes.learn(dialed?.origin ?? target, addresses),
       frame: (frame) => router.handle(tunnel, frame),
-      health: () => this.#stop.signal.aborted ? DEGRADED : router.store?.health ?? 0,
+      health: () => Math.max(this.#stop.signal.aborted ? DEGRADED : 0, router.store?.health ?? 0),
       heartbeat: () => {
         router.rooms.forEach((room) => room.warnIfStuck());
         const sessions = router.sessionCount;
