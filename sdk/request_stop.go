@@ -68,6 +68,21 @@ func (rs *requestSet) interrupt(all, cut bool) (done bool) {
 	return done
 }
 
+// finishForRelease ends a released room's requests within the timeout, or within finishTimeout once a client waits for the room.
+func (rs *requestSet) finishForRelease(timeout time.Duration) {
+	deadline := time.Now().Add(timeout)
+	for time.Now().Before(deadline) && !rs.delaysClients() && !rs.interrupt(false, true) {
+		time.Sleep(finishPoll)
+	}
+	finishRequests([]*Room{rs.room}, min(finishTimeout, time.Until(deadline)), true)
+}
+
+func (rs *requestSet) delaysClients() bool {
+	rs.room.mu.Lock()
+	defer rs.room.mu.Unlock()
+	return rs.waiting > 0 || len(rs.room.sessions) > 0
+}
+
 // finishRequests interrupts all requests of the rooms, within the timeout. It modifies the slice.
 func finishRequests(rooms []*Room, timeout time.Duration, cut bool) {
 	for deadline := time.Now().Add(timeout); ; time.Sleep(finishPoll) {

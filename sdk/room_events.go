@@ -197,7 +197,7 @@ func (r *Room) handleRelease(att *attachment) {
 		timeout = min(timeout, finishTimeout)
 	}
 	r.b.wg.Go(func() { // a detached handler may need the worker to finish
-		finishRequests([]*Room{r}, timeout, true)
+		r.requests.finishForRelease(timeout)
 		r.withUplink(att, release)
 	})
 }

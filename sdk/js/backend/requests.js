@@ -87,11 +87,22 @@ export class RoomRequests {
 
   /** Waits for the requests that have begun, except for event streams. @param {number} ms */
   async settle(ms) {
-    const isSettled = () => !this.#uncommitted && [...this.#begun].every((exchange) => exchange.reply?.endless);
-    if (isSettled()) return;
+    if (this.#isSettled()) return;
     let watcher = () => {};
-    await waitAtMost(ms, new Promise((resolve) => this.#watchers.add(watcher = () => isSettled() && resolve(null))));
+    await waitAtMost(ms, new Promise((resolve) => this.#watchers.add(watcher = () => this.#isSettled() && resolve(null))));
     this.#watchers.delete(watcher);
+  }
+
+  /** Like `settle`, but no session or other request waits for more than LAST_WAIT_MS. @param {number} ms */
+  async settleForRelease(ms) {
+    for (let left = ms; left > 0 && !this.#isSettled(); left -= LAST_WAIT_MS) {
+      await this.settle(Math.min(left, LAST_WAIT_MS));
+      if (this.#waiting.size || this.#room.members.sessions.size) return;
+    }
+  }
+
+  #isSettled() {
+    return !this.#uncommitted && [...this.#begun].every((exchange) => exchange.reply?.endless);
   }
 
   /** A wake needs no handler, and only waits for the room to load. @param {Exchange} exchange */

@@ -278,7 +278,7 @@ export class RoomState {
       if (this.commits) await this.commits.saveForRelease();
       if (!this.stored?.abandoned) this.deletion?.forEach((session) => this.members.closeSession(session, new CloseError(ROOM_NOT_FOUND, "Room deleted")));
       const wait = Math.min(this.#router.limits.finishWithin, this.#moving ? LAST_WAIT_MS : Infinity);
-      if (this.requests.size && !this.stored?.abandoned) await this.requests.settle(wait);
+      if (this.requests.size && !this.stored?.abandoned) await this.requests.settleForRelease(wait);
       if (this.uplink.ended) this.evict();
       else this.#sendRelease();
     });

@@ -10,6 +10,7 @@ import { ROOM_STORE } from "../backend/bodies.js";
 import { ACCEPT, ACK, CLOSE, CREDIT, DATA, NOT_OWNER, RESUMED, ROOM_RELEASE } from "../codec.js";
 import { ANONYMOUS, OWN_HOST, REPEATED, SERVER, startRequests } from "./http.js";
 import { until } from "./node.js";
+import { open as openSession } from "./router.js";
 
 const UNHANDLED = 998, UNDELIVERED = 4409, EVENTS = { headers: { "content-type": "text/event-stream" } };
 const TRY_LATER = 1013, EVENT_SOURCE = { headers: ["Accept: text/event-stream"] };
@@ -247,4 +248,12 @@ test("the credit for bodies returns, whether or not a handler sees them", async 
   receive({ type: DATA, channel: refused.channel, seq: 2, payload: body });
   await ask("POST", "/", { body });
   assert.deepEqual(frames.filter(({ type }) => type === CREDIT).map(({ size }) => size), [128 << 10]);
+});
+
+test("a stalled response does not delay the release of a room with a session", { timeout: 15_000 }, async () => {
+  const { send, receive, frames, router } = startRequests({ request: () => new Response(new ReadableStream()) }), stalled = send("GET", "/");
+  receive({ ...openSession, channel: 99 });
+  await until(() => stalled.messages().length);
+  router.rooms.get(2n).release();
+  await until(() => frames.at(-1).type === ROOM_RELEASE);
 });

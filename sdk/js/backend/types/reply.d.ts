@@ -4,7 +4,7 @@ export declare class Reply {
     status: number;
     headers: Buffer;
     body: Buffer;
-    /** Whether the body is an event stream, which is not expected to end. */
+    /** Whether the body is the event stream of a GET, which is not expected to end. */
     endless: boolean;
     /** Whether the SDK itself refuses the request, for a cause that passes. */
     temporary: boolean;
