@@ -62,6 +62,7 @@ type Agent struct {
 	activeRelays sync.Map      // set of *relay
 	moveRequests sync.Map      // maps a *sdk.Room to the channel on which prepareMove interrupts awaitServer
 	stopping     chan struct{} // closed when shutdown begins
+	flushing     chan struct{} // closed when shutdown has waited for the requests, and the sessions stop too
 }
 
 // New validates cfg and returns an agent.
@@ -78,7 +79,7 @@ func New(cfg Config) (*Agent, error) {
 	cfg.Backend.Proxy = cfg.Backend.Store == nil
 	a := &Agent{
 		cfg: cfg, engineIO: u.Query().Get("EIO"), pinned: pinnedParameters(u), transport: newTransport(),
-		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}),
+		queueBudget: semaphore.NewWeighted(maxQueuedTotal), stopping: make(chan struct{}), flushing: make(chan struct{}),
 		slowHandshake: serverTimeout,
 		warnings:      loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
@@ -110,6 +111,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() {
 		close(a.stopping)
 		a.backend.FinishRequests()
+		close(a.flushing)
 		a.flushAll()
 		closeTunnel()
 	})()

@@ -26,7 +26,7 @@ func (a *Agent) awaitServer(room *sdk.Room, r *relay) bool {
 		return room.Release() != nil
 	case <-r.responded:
 	case <-r.ctx.Done():
-	case <-a.stopping:
+	case <-a.flushing:
 	case <-time.After(firstConnectionWait):
 	}
 	return true

@@ -17,6 +17,7 @@ func TestFlushWaitsForRepliesOrClosesTheSession(t *testing.T) {
 		reconnects bool
 		isSDK      bool
 		stops      bool // the agent stops, instead of moving the room
+		ahead      bool // the room moves while the stopping agent waits for requests
 		steps      int  // that the flush takes
 		closes     bool
 	}{
@@ -28,6 +29,7 @@ func TestFlushWaitsForRepliesOrClosesTheSession(t *testing.T) {
 		"reply after a broadcast":    {script: "><|....<", stops: true, steps: 9},
 		"stop after an answer":       {script: "><|", stops: true, steps: 8},
 		"stop long after an answer":  {script: "><........|", stops: true},
+		"move ahead of a stop":       {script: "><|", ahead: true, steps: 3},
 		"no reply":                   {script: ">|", steps: 10, closes: true},
 		"greeting, and one of two":   {script: "<>><|", steps: 10, closes: true},
 		"reply without an end":       {script: "><|<<<<<<<<<<<<", steps: 10, closes: true},
@@ -40,8 +42,11 @@ func TestFlushWaitsForRepliesOrClosesTheSession(t *testing.T) {
 			r, conn := newTestRelay(t, Config{}, nil), new(serverConn)
 			r.usesMarker, r.reconnects = !test.isSDK, test.reconnects
 			r.conn.Store(conn)
-			if test.stops {
+			if test.stops || test.ahead {
 				close(r.agent.stopping)
+			}
+			if test.stops {
+				close(r.agent.flushing)
 			}
 			play := func(script string) {
 				for _, event := range script {

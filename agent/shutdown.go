@@ -99,7 +99,7 @@ func (r *relay) awaitReplies(ctx context.Context, conn *serverConn) bool {
 	isBusy := func() bool { return conn.replies.isOwed() || conn.replies.isReplying() }
 	// What has counted as a reply may have been a broadcast or a report of progress. A stop can afford to keep listening, unlike
 	// each of a drain's many moves.
-	listens := !isSDK && chans.IsClosed(r.agent.stopping)
+	listens := !isSDK && chans.IsClosed(r.agent.flushing)
 	for r.conn.Load() == conn && (isBusy() || listens && conn.replies.askedWithin(flushTimeout)) {
 		if !sleep.For(ctx, replyCheckInterval) {
 			return isSDK || !isBusy()
