@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -31,6 +32,14 @@ func (m *moveFixture) completeResponse(channel uint32) {
 	m.fromOldBackend(func(s tunnel.Sink) { s.CloseSession(channel, wire.CodeNormal, nil) })
 }
 
+func (m *moveFixture) getTarget(target string) {
+	m.join(func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
+		q := httpRequest(secret, id, user, out)
+		q.Request = (&wire.RequestHead{Method: []byte("GET"), Target: []byte(target)}).Append(nil)
+		return q
+	}, "ann").send("")
+}
+
 func TestRoomRunsWhileItsMoveWaitsForARequest(t *testing.T) {
 	withRequests(t, func(t *testing.T, m *moveFixture) {
 		m.setFinishTime(5 * time.Minute)
@@ -39,7 +48,7 @@ func TestRoomRunsWhileItsMoveWaitsForARequest(t *testing.T) {
 		m.backends[0].takeFrames()
 		result := m.start(0)
 
-		elapse(289 * time.Second)
+		elapse(296 * time.Second)
 		m.post("bob")
 		m.completeResponse(m.channel)
 		m.expect(0, `open 7 bob; data 7 bob 1 "body"; close 7 bob`)
@@ -49,7 +58,7 @@ func TestRoomRunsWhileItsMoveWaitsForARequest(t *testing.T) {
 		player.send("shot")
 		m.expect(0, `data 7 ann 1 "shot"`)
 
-		elapse(10 * time.Second)
+		elapse(3 * time.Second)
 		m.expect(0, "store 7")
 		epoch := m.row().Epoch
 		m.fromOldBackend(func(s tunnel.Sink) { s.SaveFailed(7, epoch) })
@@ -100,11 +109,7 @@ func TestWhichGetRequestsDelayAStop(t *testing.T) {
 				if c.isLast {
 					m.nodes[0].r.owner.Targets = nil
 				}
-				m.join(func(secret string, id wire.RoomID, user string, out client.Out) client.JoinRequest {
-					q := httpRequest(secret, id, user, out)
-					q.Request = (&wire.RequestHead{Method: []byte("GET"), Target: []byte(c.target)}).Append(nil)
-					return q
-				}, "ann").send("")
+				m.getTarget(c.target)
 				done := m.prepareStop()
 				if c.head != nil {
 					m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 1, c.head.Append(nil), false) })
@@ -153,5 +158,53 @@ func TestEventsThatAnswerAPostDelayAStop(t *testing.T) {
 		}
 		m.completeResponse(m.channel)
 		<-done
+	})
+}
+
+func TestGetThatBeginsDuringAStopMayFinish(t *testing.T) {
+	for name, c := range map[string]struct {
+		target string
+		isLast bool
+		wait   time.Duration
+	}{
+		"a successor could repeat it": {wait: 3 * time.Second},
+		"no successor":                {isLast: true, wait: 10 * time.Second},
+		"a long poll":                 {target: "/socket.io/?EIO=4&transport=polling", isLast: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTargets(t, func(t *testing.T, m *moveFixture) {
+				if c.isLast {
+					m.nodes[0].r.owner.Targets = nil
+				}
+				m.post("bob")
+				post, done := m.channel, m.prepareStop()
+				elapse(500 * time.Millisecond)
+				m.getTarget(c.target)
+				m.completeResponse(post)
+				start := time.Now()
+				<-done
+				if got := time.Since(start).Truncate(time.Second); got != c.wait {
+					t.Errorf("the stop has waited for %v, want %v", got, c.wait)
+				}
+			})
+		})
+	}
+}
+
+func TestMoveSucceedsIfAFailoverOvertakesIt(t *testing.T) {
+	withTargets(t, func(t *testing.T, m *moveFixture) {
+		m.post("ann")
+		result := m.start(0)
+		elapse(2 * time.Second)
+		failover := make(chan error, 1)
+		q := owner.MoveRequest{Key: room7, Epoch: m.row().Epoch, To: m.ids[1], Force: true}
+		go func() { failover <- m.nodes[0].r.owner.Move(t.Context(), q, m.HandOver) }()
+		synctest.Wait()
+		m.completeResponse(m.channel)
+		elapse(100 * time.Millisecond)
+		m.release(0, 0)
+		m.expectResult(failover, "<nil>")
+		m.expectResult(result, "<nil>")
+		m.expectRoomOn(1)
 	})
 }

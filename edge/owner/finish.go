@@ -16,6 +16,8 @@ import (
 const (
 	// maxRequestHold is how long new requests wait for earlier ones at most, however long the stop time is.
 	maxRequestHold = 10 * time.Second
+	// shortHold is that limit for a request that may never end: one that has taken most of the stop time, or a possible long poll.
+	shortHold = 3 * time.Second
 	// quickRequests is the time within which the open requests must end, before new ones are made to wait.
 	quickRequests = time.Second
 	// answerWait is how long a GET that could be repeated may take to begin its response.
@@ -26,13 +28,14 @@ const (
 // StopTime is the time that a planned stop gives to requests. The zero value gives none.
 type StopTime struct {
 	lastAdmission time.Time // a request that began later would have too little time
+	lateAdmission time.Time // replaces lastAdmission while a request from before the stop is open
 	end           time.Time
 }
 
 // StopWithin returns a stop time that begins now.
 func StopWithin(d time.Duration) StopTime {
 	end := time.Now().Add(min(d, tunnel.MaxFinishTime))
-	return StopTime{lastAdmission: end.Add(-min(d/2, maxRequestHold)), end: end}
+	return StopTime{lastAdmission: end.Add(-min(d/2, maxRequestHold)), lateAdmission: end.Add(-min(d/5, shortHold)), end: end}
 }
 
 // responseProgress is what the node has seen of a response. Only the tunnel's reader changes it.
@@ -53,9 +56,10 @@ func (p *responseProgress) observe(message []byte) {
 
 // finisher waits for the requests of one room, or of all rooms of a tunnel.
 type finisher struct {
-	hosts      func() []*Host
-	holds      *atomic.Int32 // the hosts open no request while it is above 0
-	lastMember uint64        // the serial of the newest member when the stop began
+	hosts         func() []*Host
+	holds         *atomic.Int32    // the hosts open no request while it is above 0
+	lastMember    uint64           // the serial of the newest member when the stop began
+	isLastBackend func(*Host) bool // reports whether no backend could repeat a request; nil unless the backend stops
 }
 
 func (h *Host) finisher() finisher {
@@ -69,9 +73,9 @@ func (t *Tunnel) finisher() finisher {
 // finish returns when no request needs more time, when the stop time is over, or when ctx ends. New requests then wait for resume.
 // Before that, they are served for as long as slow requests are open, so that one download does not halt a site.
 func (f finisher) finish(ctx context.Context, stop StopTime) {
-	for {
+	for until := stop.lateAdmission; ; until = stop.lastAdmission {
 		start := time.Now()
-		f.awaitOpenRequests(ctx, stop.lastAdmission)
+		f.awaitOpenRequests(ctx, until, f.needsTime)
 		if time.Since(start) < quickRequests {
 			break
 		}
@@ -79,7 +83,8 @@ func (f finisher) finish(ctx context.Context, stop StopTime) {
 	f.holds.Add(1)
 	ctx, cancel := context.WithTimeout(ctx, maxRequestHold)
 	defer cancel()
-	f.awaitOpenRequests(ctx, stop.end)
+	heldAt := time.Now()
+	f.awaitOpenRequests(ctx, stop.end, func(m *Member) bool { return f.needsTimeInHold(m, time.Since(heldAt)) })
 }
 
 // resume ends one hold, and opens the requests that have waited.
@@ -97,13 +102,13 @@ func (f finisher) resume() {
 }
 
 // awaitOpenRequests waits for the requests that are open now.
-func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time) {
+func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time, needsTime func(*Member) bool) {
 	var open []*Member
 	for _, h := range f.hosts() {
 		open = append(open, h.openRequests()...)
 	}
 	start := time.Now()
-	mustWait := func(m *Member) bool { return time.Since(start) < answerWait || f.needsTime(m) }
+	mustWait := func(m *Member) bool { return time.Since(start) < answerWait || needsTime(m) }
 	for time.Now().Before(until) {
 		open = slices.DeleteFunc(open, func(m *Member) bool {
 			m.host.room.Lock()
@@ -116,10 +121,18 @@ func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time) {
 	}
 }
 
-// needsTime reports whether to wait for an open request. A GET that has begun during the stop and has no response is repeated
-// instead, because each long poll is followed by another.
+// needsTime reports whether to wait for an open request. A GET that has begun during the stop and has no response does not
+// count, because each long poll is followed by another.
 func (f finisher) needsTime(m *Member) bool {
 	return m.info.Kind != tunnel.SafeRequest || m.response.begun.Load() || m.serial <= f.lastMember && !isLongPoll(m.info.Join)
+}
+
+// needsTimeInHold is needsTime while new requests wait, so that no poll can follow another.
+func (f finisher) needsTimeInHold(m *Member, held time.Duration) bool {
+	if f.needsTime(m) {
+		return true
+	}
+	return !isLongPoll(m.info.Join) && (held < shortHold || f.isLastBackend != nil && f.isLastBackend(m.host))
 }
 
 func isLongPoll(join []byte) bool {
@@ -146,14 +159,26 @@ func (m *Member) isFiniteRequest() bool {
 }
 
 // finishBeforeMove lets a room's requests finish while its sessions go on. New requests then wait for resume.
+// If another move, such as a failover, begins meanwhile, finishBeforeMove waits for its end too.
 func (t *Tunnel) finishBeforeMove(ctx context.Context, id wire.RoomID) (resume func()) {
 	h := t.backend.host(id)
 	if h == nil {
 		return func() {}
 	}
 	f := h.finisher()
+	wasMoving := h.isMoving()
 	f.finish(ctx, t.stopTime())
+	for !wasMoving && h.isMoving() && ctx.Err() == nil {
+		sleep.For(ctx, finishPoll)
+	}
 	return f.resume
+}
+
+// isMoving locks the room.
+func (h *Host) isMoving() bool {
+	h.room.Lock()
+	defer h.room.Unlock()
+	return h.move != nil
 }
 
 // tailWait is how long the ends of responses may take to leave for their clients' nodes.

@@ -34,6 +34,9 @@ var (
 	errStoreTimeout = fmt.Errorf("the backend did not save the room within %v; see the backend's log and 'trunkline where'", storeTimeout)
 )
 
+// ErrOvertaken means that the room has gone to a third backend while its move waited for requests.
+var ErrOvertaken = errors.New("the room has moved to another backend meanwhile; check 'trunkline where' and retry")
+
 // MoveRequest names a room, its current epoch and its next backend.
 type MoveRequest struct {
 	room.Key
@@ -84,8 +87,15 @@ func (o *Owner) Move(ctx context.Context, q MoveRequest, handOver func(context.C
 	}
 	if source != nil && !q.Force && (q.DiscardState || tunnel.SavesRooms(source.Conn)) { // startMove refuses a move that loses state
 		start := time.Now()
+		before := o.rooms.Row(q.Key)
 		resume := source.finishBeforeMove(ctx, q.ID)
 		defer resume()
+		if now := o.rooms.Row(q.Key).Backend; before.Epoch == q.Epoch && now != before.Backend && now != 0 {
+			if now == q.To {
+				return nil
+			}
+			return ErrOvertaken
+		}
 		err := ctx.Err()
 		if err == nil && time.Since(start) > quickRequests { // the target may have failed meanwhile
 			err = o.try(checkTarget)

@@ -36,6 +36,7 @@ func (t *Tunnel) PrepareStop(done func()) {
 		return
 	}
 	s := &backendStop{tunnel: t, requests: t.finisher()}
+	s.requests.isLastBackend = func(h *Host) bool { return s.successor(h) == 0 }
 	t.env.Go(func(ctx context.Context) {
 		defer done()
 		s.run(ctx)

@@ -112,7 +112,12 @@ func (m *Mover) moveLocal(ctx context.Context, q owner.MoveRequest) error {
 	if err := m.Cluster.Table().WaitIndex(tableCtx, max(q.Epoch.Index(), uint64(q.To))); err != nil {
 		return err
 	}
-	if err := m.Router.Owner().Move(ctx, q, m.HandOver); err != nil {
+	err := m.Router.Owner().Move(ctx, q, m.HandOver)
+	if row, found := m.Cluster.Table().Lookup(q.App, q.ID); found && errors.Is(err, owner.ErrOvertaken) {
+		q.Epoch = row.Epoch
+		return m.Move(ctx, row.Backend, q)
+	}
+	if err != nil {
 		return err
 	}
 	m.Log.Info("an operator moved a room", "app", q.App.String(), "room", q.ID.String(), "backend", uint64(q.To))
