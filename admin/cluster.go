@@ -179,6 +179,8 @@ type NodeDrain struct {
 	SDKClients   int          `json:"sdkClients"`
 	OtherClients int          `json:"otherClients"` // clients without an SDK, which only Force removes
 	Tunnels      []NodeTunnel `json:"tunnels"`
+	// StopMillis is the time that Force gives to uploads and downloads.
+	StopMillis int64 `json:"stopMillis,omitempty"`
 }
 
 // NodeTunnel describes a tunnel in a NodeDrain.

@@ -86,6 +86,9 @@ func (c *drainCommand) drainNode(ctx context.Context, w *cli, client *admin.Clie
 	}
 	err := c.print(w, d.left, func(t io.Writer) { writeNodeReport(t, d.left) })
 	if d.left.SDKClients+d.left.OtherClients+len(d.left.Tunnels) > 0 {
+		if c.Force {
+			return fmt.Errorf("drain node %s: clients or tunnels remain; stop sending new clients to the node, and retry", c.Name)
+		}
 		return fmt.Errorf("drain node %s: clients or tunnels remain; retry, or add --force to close them", c.Name)
 	}
 	return err
@@ -98,8 +101,11 @@ func (d *nodeDrain) redirectClients(ctx context.Context, rate int, force bool) {
 		}
 		return d.left.SDKClients
 	}
-	total := count()
-	for lastLeft := time.Now(); d.err == nil && count() > 0 && time.Since(lastLeft) < clientPatience; time.Sleep(clientPoll) {
+	total, patience := count(), clientPatience
+	if force {
+		patience += time.Duration(d.left.StopMillis) * time.Millisecond
+	}
+	for lastLeft := time.Now(); d.err == nil && count() > 0 && time.Since(lastLeft) < patience; time.Sleep(clientPoll) {
 		before := count()
 		if d.step(ctx, admin.NodeDrainRequest{Clients: rate, Force: force}); d.err == nil && count() < before {
 			lastLeft = time.Now()

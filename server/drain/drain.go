@@ -192,6 +192,7 @@ func (d *Drainer) redirectSome(ctx context.Context, req admin.NodeDrainRequest) 
 func (d *Drainer) describe() Response {
 	leader, _ := d.Cluster.Leader()
 	out := admin.NodeDrain{NodeID: d.Node, Draining: d.Mark.IsSet(), Leader: leader == d.Node, Tunnels: []admin.NodeTunnel{}}
+	out.StopMillis = d.StopTime.Milliseconds()
 	out.SDKClients, out.OtherClients = d.Clients.Clients()
 	for _, b := range d.Router.AttachedBackends() {
 		entry, _ := d.Cluster.Table().Backend(b.ID)
