@@ -39,8 +39,9 @@ func TestRequestsFinishBeforeTheirRoomLeavesItsBackend(t *testing.T) {
 		{"stop", backendKinds, stopWithSlowRequests},
 		{"drain", backendKinds, drainWithSlowRequests},
 		{"release", []string{"go", "js"}, releaseWithSlowRequests},
+		{"awaited release", []string{"go", "js"}, releaseWithWaitingRequest},
 		{"time is over", backendKinds, stopWithTooSlowRequest},
-		{"long poll", []string{"agent"}, stopWithUnansweredGet},
+		{"slow GET", []string{"agent"}, stopWithUnansweredGet},
 		{"second signal", []string{"agent"}, stopTwice},
 	} {
 		for _, kind := range c.kinds {
@@ -92,6 +93,14 @@ func releaseWithSlowRequests(s *slowSite) {
 	s.expect("a later request", s.ask("POST", "busy/"), "old")
 }
 
+func releaseWithWaitingRequest(s *slowSite) {
+	s.attach("old", time.Hour)
+	download := s.begin("GET", "busy/download")
+	s.expect("the release", s.ask("POST", "busy/release"), "old")
+	s.expect("a later request", s.ask("POST", "busy/"), "old")
+	<-download
+}
+
 func stopWithTooSlowRequest(s *slowSite) {
 	old := s.attach("old", 300*time.Millisecond)
 	download := s.begin("GET", "busy/download")
@@ -104,13 +113,13 @@ func stopWithTooSlowRequest(s *slowSite) {
 
 func stopWithUnansweredGet(s *slowSite) {
 	old := s.attach("old", time.Hour)
-	poll := s.begin("GET", "busy/slow")
+	get := s.begin("GET", "busy/slow")
 	old.Terminate()
-	checkStillServed(s) // no other backend could repeat the request
 	s.attach("new", time.Hour)
-	harness.Check(s.t, old.Wait())
+	checkStillServed(s)
 	close(s.proceed)
-	s.expect("the GET", <-poll, "new")
+	s.expect("the GET", <-get, "old")
+	harness.Check(s.t, old.Wait())
 }
 
 func stopTwice(s *slowSite) {
@@ -172,5 +181,19 @@ func TestLeavingNodeFinishesTheRequestsOfItsClients(t *testing.T) {
 	time.Sleep(pastLastWait)
 	close(s.proceed)
 	s.expect("the POST", <-post, "old")
+	wait()
+}
+
+func TestForcedDrainWaitsForADownload(t *testing.T) {
+	t.Parallel()
+	nodes := harness.NewCluster(t, 3, harness.NewServe, "--drain=10m").Start()
+	nodes.WaitHealthy()
+	s := newSlowSite(t, "agent", nodes[1], nodes[0])
+	s.attach("old", time.Hour)
+	download := s.begin("GET", "busy/download")
+	wait := runCommand(t, s.entry, "drain", s.entry.Name, "--force")
+	time.Sleep(8 * time.Second) // exceeds the command's patience with other clients
+	close(s.proceed)
+	s.expect("the download", <-download, "old"+downloadEnd)
 	wait()
 }
