@@ -98,7 +98,9 @@ func releaseWithWaitingRequest(s *slowSite) {
 	download := s.begin("GET", "busy/download")
 	s.expect("the release", s.ask("POST", "busy/release"), "old")
 	s.expect("a later request", s.ask("POST", "busy/"), "old")
-	<-download
+	if got := <-download; !strings.Contains(got, "unexpected EOF") {
+		s.t.Errorf("the download returned %.200q", got)
+	}
 }
 
 func stopWithTooSlowRequest(s *slowSite) {
