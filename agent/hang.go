@@ -27,6 +27,8 @@ const (
 	pongWait  = time.Second
 	// probeTimeout limits one probe. After two in a row, the rooms move.
 	probeTimeout = 2 * time.Second
+	// uploadPatience is how long an upload excuses a server's silence. A hung server's socket takes a slow upload just as well.
+	uploadPatience = 30 * time.Second
 	// probePath is a path that no server knows, so its 404 costs little and changes nothing.
 	probePath = "/.well-known/trunkline-probe"
 	// emptyFrameSize is the size of a server's ping or pong without a payload.
@@ -241,6 +243,9 @@ func (w *hangWatch) probeUntilAnswer(ctx context.Context) {
 
 // awaitsUploadSince reports whether the server may be silent only because it waits for the client of an earlier upload.
 func (w *hangWatch) awaitsUploadSince(silence time.Time) bool {
+	if time.Since(silence) >= uploadPatience {
+		return false
+	}
 	for key := range w.uploads.Range {
 		if u := key.(*upload); u.awaitsClient.Load() && !u.began.After(silence) {
 			return true

@@ -152,15 +152,17 @@ func TestBusyServerKeepsItsRoomsForHangWait(t *testing.T) {
 	})
 }
 
-func TestServerThatWaitsForAnUploadKeepsItsRooms(t *testing.T) {
-	withHangWatch(t, func(_ *testing.T, h *hangFixture) {
-		stalled := &upload{watch: h.hangWatch, began: time.Now()}
-		stalled.awaitsClient.Store(true)
-		h.uploads.Store(stalled, nil)
-		h.hangs.Store(true)
-		h.beginWait()
-		h.expectAfter(time.Minute, sdk.Degraded)
-		stalled.end()
-		h.expectAfter(probeTimeout, sdk.Failed)
-	})
+func TestServerThatWaitsForAnUploadKeepsItsRoomsForALimitedTime(t *testing.T) {
+	for _, uploadTime := range []time.Duration{15 * time.Second, time.Hour} {
+		withHangWatch(t, func(_ *testing.T, h *hangFixture) {
+			stalled := &upload{watch: h.hangWatch, began: time.Now()}
+			stalled.awaitsClient.Store(true)
+			h.uploads.Store(stalled, nil)
+			defer time.AfterFunc(uploadTime, stalled.end).Stop()
+			h.hangs.Store(true)
+			h.beginWait()
+			h.expectAfter(min(uploadTime, 29*time.Second), sdk.Degraded)
+			h.expectAfter(probeTimeout, sdk.Failed)
+		})
+	}
 }
