@@ -191,6 +191,35 @@ func TestGetThatBeginsDuringAStopMayFinish(t *testing.T) {
 	}
 }
 
+func TestRepeatableGetLeavesLaterRequestsTheirTime(t *testing.T) {
+	for name, c := range map[string]struct {
+		isLast, isDownload bool
+		wait               time.Duration
+	}{
+		"a successor could repeat it": {wait: 13 * time.Second},
+		"no successor":                {isLast: true, wait: 20 * time.Second},
+		"a download":                  {isDownload: true, wait: 20 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTargets(t, func(t *testing.T, m *moveFixture) {
+				if c.isLast {
+					m.nodes[0].r.owner.Targets = nil
+				}
+				m.getTarget("/poll")
+				if c.isDownload {
+					head := wire.ResponseHead{Status: 200}
+					m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 1, head.Append(nil), false) })
+				}
+				start := time.Now()
+				<-m.prepareStop()
+				if got := time.Since(start).Truncate(time.Second); got != c.wait {
+					t.Errorf("the stop has waited for %v, want %v", got, c.wait)
+				}
+			})
+		})
+	}
+}
+
 func TestMoveSucceedsIfAFailoverOvertakesIt(t *testing.T) {
 	withTargets(t, func(t *testing.T, m *moveFixture) {
 		m.post("ann")

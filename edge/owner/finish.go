@@ -73,9 +73,13 @@ func (t *Tunnel) finisher() finisher {
 // finish returns when no request needs more time, when the stop time is over, or when ctx ends. New requests then wait for resume.
 // Before that, they are served for as long as slow requests are open, so that one download does not halt a site.
 func (f finisher) finish(ctx context.Context, stop StopTime) {
+	// A possible long poll must not take the time that later requests need.
+	needsTime := func(m *Member) bool {
+		return f.needsTime(m) && (time.Now().Before(stop.lastAdmission) || !f.canRepeat(m))
+	}
 	for until := stop.lateAdmission; ; until = stop.lastAdmission {
 		start := time.Now()
-		f.awaitOpenRequests(ctx, until, f.needsTime)
+		f.awaitOpenRequests(ctx, until, needsTime)
 		if time.Since(start) < quickRequests {
 			break
 		}
@@ -124,15 +128,23 @@ func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time, needsT
 // needsTime reports whether to wait for an open request. A GET that has begun during the stop and has no response does not
 // count, because each long poll is followed by another.
 func (f finisher) needsTime(m *Member) bool {
-	return m.info.Kind != tunnel.SafeRequest || m.response.begun.Load() || m.serial <= f.lastMember && !isLongPoll(m.info.Join)
+	return !m.isUnansweredGet() || m.serial <= f.lastMember && !isLongPoll(m.info.Join)
 }
 
 // needsTimeInHold is needsTime while new requests wait, so that no poll can follow another.
 func (f finisher) needsTimeInHold(m *Member, held time.Duration) bool {
-	if f.needsTime(m) {
+	if !m.isUnansweredGet() {
 		return true
 	}
-	return !isLongPoll(m.info.Join) && (held < shortHold || f.isLastBackend != nil && f.isLastBackend(m.host))
+	return !isLongPoll(m.info.Join) && (held < shortHold || !f.canRepeat(m))
+}
+
+func (f finisher) canRepeat(m *Member) bool {
+	return m.isUnansweredGet() && (f.isLastBackend == nil || !f.isLastBackend(m.host))
+}
+
+func (m *Member) isUnansweredGet() bool {
+	return m.info.Kind == tunnel.SafeRequest && !m.response.begun.Load()
 }
 
 func isLongPoll(join []byte) bool {
