@@ -13,7 +13,7 @@ import (
 )
 
 func TestServersKeepTheirCompression(t *testing.T) {
-	t.Parallel()
+	// Not parallel, because it keeps the processors busy, and other tests would miss their heartbeats.
 	needPackages(t)
 	node := harness.NewDev(t).Start()
 	peers := map[string]string{"deflate_peer.mjs": "node", "deflate_peer.py": debianPython}

@@ -30,7 +30,7 @@ type foreignPage struct {
 }
 
 func TestPagesOfAnotherOrigin(t *testing.T) {
-	t.Parallel()
+	// Not parallel, because it keeps the processors busy, and other tests would miss their heartbeats.
 	needPackages(t)
 	p := foreignPage{cluster: startWebCluster(t)}
 	p.page = harness.OpenPageOn(t, nil, "chromium", "--ignore-certificate-errors",
