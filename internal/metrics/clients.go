@@ -20,6 +20,13 @@ type Clients struct {
 	DroppedLate atomic.Uint64 `labels:"reason=late"`
 }
 
+// Admission describes how busy the node's processors are.
+type Admission struct {
+	Delay      Histogram    `input_delay_seconds:"Time that input waits for a processor, sampled ten times a second."`
+	Waiting    atomic.Int64 `admission_waiting:"Handshakes, logins and held clients that wait for a slot."`
+	Overloaded atomic.Int64 `overloaded:"1 while the node is overloaded, and refuses new clients."`
+}
+
 // QUIC counts the events of the QUIC port.
 type QUIC struct {
 	HalfOpen       atomic.Int64  `quic_half_open:"QUIC connections with an unfinished handshake."`

@@ -1,0 +1,116 @@
+package admission
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+)
+
+func TestHeldClientsGoFirstAndOthersInTheirOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, order := NewSlots(1, nil), make(chan string, 3)
+		first := s.Take()
+		taken := make(chan Slot)
+		for _, name := range []string{"a", "b"} {
+			go func() {
+				slot := s.Take()
+				order <- name
+				taken <- slot
+			}()
+			synctest.Wait()
+		}
+		go func() {
+			s.Pass()
+			order <- "held"
+		}()
+		synctest.Wait()
+		if len(order) > 0 || s.Waiting() != 3 {
+			t.Fatalf("%d have passed a taken slot, and %d wait", len(order), s.Waiting())
+		}
+		s.Release(first)
+		synctest.Wait()
+		got := []string{<-order, <-order}
+		slices.Sort(got)
+		if !slices.Equal(got, []string{"a", "held"}) || len(order) > 0 {
+			t.Errorf("%v and %d more have had a turn", got, len(order))
+		}
+		s.Release(<-taken)
+		s.Release(<-taken)
+	})
+}
+
+func TestStuckHolderIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, start := NewSlots(1, nil), time.Now()
+		stuck := s.Take()
+		next := s.Take()
+		if waited := time.Since(start); waited != stuckAfter {
+			t.Errorf("waited for %v", waited)
+		}
+		s.Release(stuck)
+		s.Release(next)
+		if s.free != 1 {
+			t.Errorf("%d of 1 slots are free", s.free)
+		}
+	})
+}
+
+func TestSlotsStayBelowTheQuota(t *testing.T) {
+	for name, tc := range map[string]struct{ players, least, most float64 }{
+		"alone":                 {0, 0.38, 0.42},
+		"beside players":        {0.2, 0.18, 0.22},
+		"players take too much": {0.5, 0.05, 0.1},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var work time.Duration
+			start := time.Now()
+			s := NewSlots(1, NewQuota(0.5, func() time.Duration { return work + time.Duration(tc.players*float64(time.Since(start))) }))
+			var crowd sync.WaitGroup
+			for range 1000 {
+				crowd.Go(func() {
+					defer s.Release(s.Take())
+					time.Sleep(time.Millisecond)
+					work += time.Millisecond
+				})
+			}
+			crowd.Wait()
+			if cores := work.Seconds() / time.Since(start).Seconds(); cores < tc.least || cores > tc.most {
+				t.Errorf("%s: admission has used %.2f of 0.5 cores", name, cores)
+			}
+		})
+	}
+}
+
+func TestOnlyALastingDelayIsOverload(t *testing.T) {
+	var log testenv.Buffer
+	m := NewMonitor(NewSlots(1, nil), nil, slog.New(slog.NewTextHandler(&log, nil)))
+	for i, step := range []struct {
+		delay            time.Duration
+		samples          int
+		busy, overloaded bool
+	}{
+		{time.Minute, 1, false, false}, // a paused process
+		{MaxDelay, 100, false, false},
+		{time.Second, busySamples, true, false},
+		{time.Second, overloadedSamples - busySamples, true, true},
+		{time.Second, 100, true, true},
+		{0, overloadedSamples - 1, true, true},
+		{0, 1, false, false},
+	} {
+		for range step.samples {
+			m.record(step.delay)
+		}
+		if gauge := testenv.Metric(m.Collect, "overloaded"); m.IsBusy() != step.busy || m.IsOverloaded() != step.overloaded || (gauge == 1) != step.overloaded {
+			t.Errorf("step %d: busy is %v, overloaded %v, and its metric %v", i, m.IsBusy(), m.IsOverloaded(), gauge)
+		}
+	}
+	if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 2 || !strings.Contains(lines[0], "is overloaded") {
+		t.Errorf("the log is %q", lines)
+	}
+}

@@ -1,0 +1,130 @@
+package admission
+
+import (
+	"runtime"
+	"sync"
+	"time"
+)
+
+// stuckAfter is how long all slots may stay taken before their holders no longer count. Work in a slot only computes, and takes a few
+// milliseconds, so such a holder waits for something after all.
+const stuckAfter = 100 * time.Millisecond
+
+// Slots limits how many goroutines do the work of admitting clients. The others wait outside Go's run queue. A nil Slots has no limit.
+type Slots struct {
+	size  int
+	quota *Quota
+
+	mu          sync.Mutex
+	free        int
+	generation  Slot // rises when stuck holders are replaced
+	held, fresh queue
+	handovers   uint64 // counts the slots that went to a waiter
+	watching    bool   // a timer checks that handovers rises
+}
+
+// Slot is the right to compute. It is never zero, so its holder can use zero for none.
+type Slot uint32
+
+// queue has a channel for each waiter, oldest first.
+type queue []chan Slot
+
+func (q *queue) pop() chan Slot {
+	first := (*q)[0]
+	(*q)[0] = nil
+	*q = (*q)[1:]
+	return first
+}
+
+// NewSlots returns size slots. If quota is not nil, they also leave a part of it unused.
+func NewSlots(size int, quota *Quota) *Slots {
+	return &Slots{size: size, free: size, quota: quota, generation: 1}
+}
+
+// Take waits for a slot, behind all earlier callers. The caller must release it before it waits for anything, above all for a client.
+func (s *Slots) Take() Slot {
+	if s == nil {
+		return 1
+	}
+	slot := s.take(&s.fresh)
+	s.quota.wait()
+	return slot
+}
+
+// Pass returns when it is the turn of a connected client that was held. Many of those wake at once, and each has little to do. They go
+// ahead of the callers of Take.
+func (s *Slots) Pass() {
+	if s == nil {
+		return
+	}
+	slot := s.take(&s.held)
+	runtime.Gosched() // moves the rest of the crowd from the run queue to s.held
+	s.Release(slot)
+}
+
+func (s *Slots) take(line *queue) Slot {
+	s.mu.Lock()
+	if s.free > 0 {
+		defer s.mu.Unlock()
+		s.free--
+		return s.generation
+	}
+	turn := make(chan Slot, 1)
+	*line = append(*line, turn)
+	if !s.watching {
+		s.watchLocked()
+	}
+	s.mu.Unlock()
+	return <-turn
+}
+
+// Release gives a slot to the next waiter.
+func (s *Slots) Release(slot Slot) {
+	if s == nil {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if slot == s.generation {
+		s.handOverLocked()
+	}
+}
+
+func (s *Slots) handOverLocked() {
+	s.handovers++
+	switch {
+	case len(s.held) > 0:
+		s.held.pop() <- s.generation
+	case len(s.fresh) > 0:
+		s.fresh.pop() <- s.generation
+	default:
+		s.free++
+	}
+}
+
+// watchLocked replaces the holders if none of them releases its slot within stuckAfter. It repeats that while there are waiters.
+func (s *Slots) watchLocked() {
+	s.watching = true
+	before := s.handovers
+	time.AfterFunc(stuckAfter, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.handovers == before {
+			s.generation = max(s.generation+1, 1)
+			for range s.size {
+				s.handOverLocked()
+			}
+		}
+		s.watching = false
+		if len(s.held)+len(s.fresh) > 0 {
+			s.watchLocked()
+		}
+	})
+}
+
+// Waiting returns the number of goroutines that wait for a slot.
+func (s *Slots) Waiting() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.held) + len(s.fresh)
+}
