@@ -1,0 +1,220 @@
+package loop
+
+import (
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	eventsPerTurn = 256
+	// longTurn is the length of a turn after which another loop starts.
+	longTurn = 2 * time.Millisecond
+	// shortWait is how long the last loop waits for input before it gives up its processor.
+	shortWait = 10 * time.Millisecond
+	// timerSlack is what the kernel adds to a sleep by default.
+	timerSlack = 50 * time.Microsecond
+)
+
+type event struct {
+	socket *Socket
+	flags  uint32
+}
+
+// turnPlan says what a loop does after its turn.
+type turnPlan struct {
+	isLast   bool // no other loop runs, so this one waits for the next input
+	collects bool // it first lets input gather
+}
+
+// loop is run by one goroutine at a time, its owner.
+type loop struct {
+	group *Group
+
+	mu      sync.Mutex
+	reading *Socket // the socket whose reader the owner is running, or nil
+	call    uint64  // changes when a reader starts, and when it loses the loop
+	checked uint64  // the value of call at the watchdog's last check
+	touched []Flusher
+
+	// These fields belong to the owner, except while it runs a reader.
+	events [eventsPerTurn]unix.EpollEvent
+	ready  []event
+	next   int // index into ready
+	start  time.Time
+	plan   turnPlan
+}
+
+// run continues the current turn, and then takes further ones. It returns when the loop has ended or has a new owner.
+func (l *loop) run() {
+	for {
+		for l.next < len(l.ready) {
+			e := l.ready[l.next]
+			l.next++
+			if !l.handle(e) {
+				return
+			}
+		}
+		l.flushTouched()
+		l.pace()
+		n := l.poll()
+		if n == 0 {
+			return
+		}
+		clear(l.ready)
+		l.start, l.next = time.Now(), 0
+		l.ready, l.plan = l.group.beginTurn(l.events[:n], l.ready[:0], l.start)
+	}
+}
+
+// handle runs the socket's reader if that is parked, and reports whether the caller still owns the loop.
+func (l *loop) handle(e event) bool {
+	resume := e.socket.notify(e.flags)
+	if resume == nil {
+		return true
+	}
+	l.mu.Lock()
+	l.call++
+	l.reading = e.socket
+	call := l.call
+	l.mu.Unlock()
+	e.socket.loop.Store(l)
+
+	resume()
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.call != call {
+		return false
+	}
+	l.reading = nil
+	return true
+}
+
+// leave gives the loop to a new goroutine, if the owner is running the reader of s.
+func (l *loop) leave(s *Socket) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reading == s {
+		l.leaveLocked()
+	}
+}
+
+func (l *loop) leaveIfStuck() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reading != nil && l.call == l.checked {
+		l.leaveLocked()
+	}
+	l.checked = l.call
+}
+
+func (l *loop) leaveLocked() {
+	l.call++
+	l.reading = nil
+	go l.run()
+}
+
+// touch reports whether the loop will flush f, which it does only for the reader that it is running.
+func (l *loop) touch(s *Socket, f Flusher) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reading != s {
+		return false
+	}
+	if !slices.Contains(l.touched, f) {
+		l.touched = append(l.touched, f)
+	}
+	return true
+}
+
+// flushTouched needs no lock, because no reader runs on the loop.
+func (l *loop) flushTouched() {
+	for _, f := range l.touched {
+		l.flush(f)
+	}
+	clear(l.touched)
+	l.touched = l.touched[:0]
+}
+
+func (l *loop) flush(f Flusher) {
+	defer func() {
+		if p := recover(); p != nil {
+			l.group.cfg.OnPanic(p)
+		}
+	}()
+	f.Flush()
+}
+
+// pace adds a loop after a long turn, or lets input gather after a short one. Replies do not wait, because other goroutines read the
+// tunnels and links.
+func (l *loop) pace() {
+	if len(l.ready) == 0 {
+		return
+	}
+	took := time.Since(l.start)
+	switch left := collectFor - timerSlack - took; {
+	case took > longTurn:
+		l.plan.isLast = false
+		l.group.grow()
+	case l.plan.isLast && l.plan.collects && left > 0 && len(l.ready) < eventsPerTurn:
+		l.nap(left)
+	}
+}
+
+func (l *loop) nap(d time.Duration) {
+	length := unix.NsecToTimespec(int64(d))
+	if l.group.cfg.KeepsProcessor {
+		_, _, _ = syscall.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&length)), 0, 0)
+	} else {
+		_ = unix.Nanosleep(&length, nil)
+	}
+}
+
+// poll fills l.events, and returns their number. It returns 0 if the loop has ended.
+func (l *loop) poll() (n int) {
+	if !l.plan.isLast {
+		if n = l.wait(0); n > 0 {
+			return n
+		}
+		if l.group.retire(l) {
+			return 0
+		}
+	}
+	if n = l.wait(shortWait); n > 0 {
+		return n
+	}
+	l.group.sleep()
+	for n <= 0 {
+		n, _ = unix.EpollWait(l.group.epoll, l.events[:], -1) // only a signal can make it fail
+	}
+	return n
+}
+
+// wait returns the number of events. When Go needs the processor, as for a garbage collection, its signal interrupts the call.
+func (l *loop) wait(timeout time.Duration) int {
+	for {
+		if n, err := l.waitOnce(int(timeout.Milliseconds())); err == nil {
+			return n
+		}
+		timeout /= 2 // or Go's signal, which comes every 10 ms, could keep the wait from ever ending
+	}
+}
+
+// waitOnce must be a call of its own, because Go can stop a goroutine at the start of a function.
+//
+//go:noinline
+func (l *loop) waitOnce(millis int) (int, error) {
+	if !l.group.cfg.KeepsProcessor {
+		return unix.EpollWait(l.group.epoll, l.events[:], millis)
+	}
+	n, _, errno := syscall.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.group.epoll), uintptr(unsafe.Pointer(&l.events)), eventsPerTurn, uintptr(millis), 0, 0)
+	if errno != 0 {
+		return 0, errno
+	}
+	return int(n), nil
+}
