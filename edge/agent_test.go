@@ -72,7 +72,7 @@ func TestOnlyAnAgentThatSentItsHelloGetsPings(t *testing.T) {
 		ping := func(backend int, want string) {
 			t.Helper()
 			m.backends[backend].takeFrames()
-			ann.session.Datagram([]byte("ping"))
+			ann.sendUnreliable("ping")
 			synctest.Wait()
 			m.expect(backend, want)
 		}

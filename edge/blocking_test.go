@@ -59,9 +59,10 @@ type roamingConn struct {
 	ctx    context.Context
 }
 
-func (c *roamingConn) Acked(seq uint64) {
+func (c *roamingConn) Acked(seq uint64) bool {
 	c.client.done.Store(max(seq, c.client.done.Load()))
 	c.client.hear()
+	return true
 }
 
 func (c *roamingConn) Lost(from, to uint64) {

@@ -247,7 +247,7 @@ func (o *fakeOut) takeFrames() string {
 func (o *fakeOut) Registered()                          { o.record("registered") }
 func (o *fakeOut) Deliver(p []byte, _ bool)             { o.record(string(p)) }
 func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.record(string(m.Bytes())) }
-func (o *fakeOut) Acked(seq uint64)                     { o.record(fmt.Sprintf("ack %d", seq)) }
+func (o *fakeOut) Acked(seq uint64) bool                { o.record(fmt.Sprintf("ack %d", seq)); return true }
 func (o *fakeOut) Lost(from, to uint64)                 { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
 func (o *fakeOut) RequestAck()                          { o.record("confirm") }
 func (o *fakeOut) Charge(n int)                         { o.charged.Add(int64(n)) }
@@ -405,6 +405,12 @@ func sdkJoin(secret string, id wire.RoomID, user string, out client.Out) client.
 	q := plainJoin(secret, id, user, out)
 	q.Native, q.Client = true, wire.ClientID{1}
 	return q
+}
+
+func (p *player) sendUnreliable(msg string) {
+	if conn := p.session.QueueDatagram([]byte(msg)); conn != nil {
+		conn.Flush()
+	}
 }
 
 // send sends a message in the background, because Down may block.

@@ -31,7 +31,7 @@ func TestNodeWithoutALeasePassesNoFrames(t *testing.T) {
 				ann.onFlush = func() { flushes++ }
 
 				w[c.expired].expireLease()
-				ann.session.Datagram([]byte("position"))
+				ann.sendUnreliable("position")
 				ann.send("hello")
 				w[0].fromBackend(b, func(s tunnel.Sink) { s.ToSession(1, 1, []byte("reply"), false) })
 				checkReceived(t, "backend", b.takeFrames(), "")

@@ -84,7 +84,7 @@ func TestOnlyAServingAppPlaysWithoutAQuorum(t *testing.T) {
 				for _, g := range paused {
 					g.onFlush = func() { t.Error("the node wrote to the client of a paused app") }
 					g.send("hello")
-					g.session.Datagram([]byte("position"))
+					g.sendUnreliable("position")
 					g.reply([]byte("reply"), false)
 				}
 				serving.checkPlays(t, 1)
@@ -118,7 +118,7 @@ func TestServingAppOutlastsTheHoldAndAdmitsClientsWithoutAQuorum(t *testing.T) {
 			t.Errorf("the client of the paused app received %q", got)
 		}
 		serving.checkPlays(t, 1)
-		serving.session.Datagram([]byte("position"))
+		serving.sendUnreliable("position")
 		w[1].join(secret, 7, "bob")
 		if got := serving.backend.takeFrames(); !strings.Contains(got, "position") || !strings.Contains(got, "bob") {
 			t.Errorf("the backend received %q", got)

@@ -66,6 +66,7 @@ type fakeResponder struct {
 }
 
 func (r fakeResponder) Deliver(message []byte) { r.Out.Deliver(message, false) }
+func (r fakeResponder) Acked(seq uint64)       { r.Out.Acked(seq) }
 
 func (r fakeResponder) End(why *client.Refusal) {
 	_, code := r.fate.Ended(why.Code, why.ByBackend)

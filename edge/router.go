@@ -30,6 +30,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/internal/hathora"
 	"github.com/trunkline-edge/trunkline/edge/owner"
 	"github.com/trunkline-edge/trunkline/edge/room"
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
@@ -69,6 +70,8 @@ type Deps struct {
 	Targets owner.Targets
 	// Memory is the budget for the buffers of tunnels, flows and broadcasts. A nil budget is unlimited.
 	Memory *pipe.Budget
+	// Slots, if set, lets only a few held clients continue at a time.
+	Slots *admission.Slots
 }
 
 // Hold is the argument of Deps.OnHold.
@@ -100,6 +103,7 @@ func New(cfg Config, deps Deps) (*Router, error) {
 	e.Lease, e.Tunnel.BackendLease = deps.Lease, cfg.BackendLease()
 	e.Tunnel.AllowResume = func() bool { return e.Table.Level() >= placement.ResumeLevel }
 	e.Tunnel.Traces = true
+	e.Slots = deps.Slots
 	e.Gate = cmp.Or(deps.Gate, e.Gate)
 	r.lobbies.init(cfg.MaxLobbies, func(app wire.AppID, id wire.RoomID) bool {
 		_, ok := e.Table.Lookup(app, id)

@@ -419,7 +419,7 @@ func TestUnreliableMessagesNeverWait(t *testing.T) {
 			owner.attach(b, secret, "s1")
 			ann := edge.joinSDK(secret, 7, "ann")
 			awaitRoomLoad()
-			loose := func(msg string) { ann.session.Datagram([]byte(msg)) }
+			loose := func(msg string) { ann.sendUnreliable(msg) }
 			loose("one")
 			ann.send("first")
 			full := make(chan struct{})

@@ -133,7 +133,7 @@ func (c *Client) handshake(conn *connection, token string) (*wire.ConnectedBody,
 		f.Flags = wire.Resumed
 	}
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureWaiting
+	ours.Features |= wire.FeatureWaiting | wire.FeatureLateAcks
 	if !c.cfg.FixedAddrs {
 		ours.Features |= wire.FeatureNodes
 	}

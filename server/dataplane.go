@@ -18,9 +18,12 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/quicport"
 	"github.com/trunkline-edge/trunkline/edge/udpport"
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/processors"
 	"github.com/trunkline-edge/trunkline/internal/spread"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/sdk/js"
@@ -45,6 +48,9 @@ type dataPlane struct {
 	tokens    *auth.Tokens
 	providers *auth.Providers
 	memory    *pipe.Budget
+	slots     *admission.Slots
+	loops     *loop.Group
+	load      *admission.Monitor
 	directory nodelist.Directory
 	regions   *mesh.Regions
 	departure drain.Departure
@@ -70,7 +76,8 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	n.history.CaughtUp()
 	n.warnOfIgnoredProfile()
 	p := &dataPlane{apps: s.appPolicy(n.cluster.Table())}
-	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, n.log)
+	p.initAdmission(n.log)
+	p.memory, p.tunnels, p.departure = pipe.NewBudget(s.bufferMemory()), &tunnel.Counters{}, drain.NewDeparture(n.cluster, p.load, n.log)
 	p.regions = mesh.NewRegions(mesh.RegionsConfig{
 		Node: s.NodeID, Region: s.Region, HasZone: s.DNSZone != "", CheckReady: n.checkReady, Cluster: n.cluster, Spread: n.spread, Log: n.log,
 		ClientURL: s.regionURL(n.tls != nil, n.cluster.Lease().NodeAddr, portOf(n.sockets.addr("client"))),
@@ -95,6 +102,14 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 	}, p.rpcHandlers(n.spread)...)
 	n.joined.Store(p)
 	return p, nil
+}
+
+func (p *dataPlane) initAdmission(log *slog.Logger) {
+	p.slots = admission.NewSlots(processors.Slots(), admission.NewQuota(processors.Quota(), processors.Used))
+	p.loops = loop.NewGroup(loop.Config{
+		MaxLoops: processors.Cores(), KeepsProcessor: processors.AreReserved(), OnPanic: func(r any) { p.client.LogPanic(r) },
+	})
+	p.load = admission.NewMonitor(p.slots, p.loops.Delay, log)
 }
 
 // rpcHandlers returns the handlers for the calls that fail with adminapi.ErrStarting before the join.
@@ -129,7 +144,7 @@ func (n *node) initRouter(p *dataPlane) (err error) {
 	deps.Lease, deps.OnAttached, deps.OnHold = n.cluster.Deadline(), n.onAttached, n.events.Held
 	p.mover = &moves.Mover{Cluster: n.cluster, Log: n.log}
 	deps.Follow, deps.Gate, deps.Probe = p.mover.Follow, p.departure, routerCalls{n.cluster.Nodes()}.probeBackend
-	deps.Targets = p.mover
+	deps.Targets, deps.Slots = p.mover, p.slots
 	n.hooks.ConfigureRouter(&cfg, &deps)
 	p.router, err = edge.New(cfg, deps)
 	p.mover.Router = p.router
@@ -155,7 +170,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 		Rooms: api.WithPeerLobbies(p.router, routerCalls{n.cluster.Nodes()}.peerLobbies),
 		Ready: n.checkReady, Regions: p.regions.List, Clock: time.Now, Log: n.log, Memory: p.memory, IsListed: isListed,
 		ClientJS: js.Client, AutoJS: func() []byte { return js.Auto },
-		Keys: n.tokenKeys().all,
+		Keys: n.tokenKeys().all, Slots: p.slots, Load: p.load,
 	}
 	if len(n.sockets.udp["quic"]) > 0 {
 		public.WebTransport = n.certs.DevHash
@@ -169,6 +184,7 @@ func (n *node) initClients(p *dataPlane) (err error) {
 	deps := client.Deps{
 		Router: p.router.ForClients(), Auth: tokenVerifier{public.Tokens, n.checkClusterReady}, Policy: p.apps.Limits, Handler: p.endpoints,
 		TLS: n.tls, Log: n.log, Memory: p.memory, OnRTT: p.regions.RTTs.Record, Nodes: &p.directory, IsListed: isListed,
+		Loops: p.loops, Slots: p.slots, Load: p.load,
 	}
 	deps.Settings = func(app wire.AppID) client.AppSettings { return client.AppSettings(p.apps.Settings(app)) }
 	deps.Draining = func() bool { return p.router.Ready() != nil }

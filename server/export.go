@@ -71,7 +71,7 @@ func (n *node) startUsage(p *dataPlane) (err error) {
 	}
 	cfg := usage.Config{
 		MaxBytes: int64(s.UsageSize), Node: s.NodeID, Region: s.Region, Key: n.cluster.MACKey(), Now: time.Now, Log: n.log,
-		Backends: n.usageBackends, Spread: n.spread, IsListed: n.cluster.Table().IsListed,
+		Backends: n.usageBackends, Spread: n.spread, IsListed: n.cluster.Table().IsListed, IsBusy: p.load.IsBusy,
 		Peers: func() []usage.Peer { return mesh.UsagePeers(n.cluster) },
 	}
 	if s.DataDir != "" {

@@ -25,7 +25,7 @@ func (n *node) collectMetrics(emit admin.Emit) {
 	}
 	used, cuts := p.memory.Used()
 	metrics.Collect(emit, &metrics.Buffers{Used: used, Cuts: cuts})
-	for _, part := range []interface{ Collect(admin.Emit) }{p.tokens, p.providers, p.router, p.waker, p.client, p.endpoints, p.tunnels, p.regions.RTTs} {
+	for _, part := range []interface{ Collect(admin.Emit) }{p.tokens, p.providers, p.router, p.waker, p.client, p.endpoints, p.tunnels, p.regions.RTTs, p.load} {
 		part.Collect(emit)
 	}
 	if p.udp != nil {

@@ -136,7 +136,11 @@ func (n *node) startDataPlane(ctx context.Context, p *dataPlane, freeClientPort 
 	startEach(ctx, run, "quic", udp["quic"], p.quic.Serve)
 	startEach(ctx, run, "udp clients", udp["udp"], p.udp.Serve)
 	run.start(ctx, "round trips", func(ctx context.Context) error { return p.regions.Run(ctx, p.dns) })
-	run.start(ctx, "clients", p.client.Run)
+	run.start(ctx, "load", p.load.Run)
+	run.start(ctx, "clients", func(ctx context.Context) error {
+		defer p.loops.Close()
+		return p.client.Run(ctx)
+	})
 	run.start(ctx, "departure", func(ctx context.Context) error { return p.departure.Run(ctx, p.router, p.client) })
 	startEach(ctx, run, "tcp clients", tcp["tcp"], p.client.ServeTCP)
 	freeClientPort()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/auth"
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -127,4 +128,8 @@ type Deps struct {
 	// WebTransport returns the certificate hash that browsers must pin, or "" if pinning is unnecessary. The field is nil if
 	// WebTransport is disabled.
 	WebTransport func() (certificateHash string, err error)
+	// Slots, if set, limits the tokens that are signed at a time.
+	Slots *admission.Slots
+	// Load, if set, tells when to refuse logins.
+	Load *admission.Monitor
 }

@@ -27,6 +27,9 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 	if !a.allowLogin(r) {
 		return problemRate
 	}
+	if a.deps.Load.IsOverloaded() {
+		return problemOverloaded
+	}
 	q := auth.LoginRequest{App: app.String(), Method: r.PathValue("method"), Config: a.deps.Apps.Login(app)}
 	if !q.Config.Enabled(q.Method) {
 		return problemDisabled
@@ -56,7 +59,9 @@ func (a *API) handleLogin(w http.ResponseWriter, r *http.Request, app wire.AppID
 
 // writeToken responds with a new token for the user, and records the login.
 func (a *API) writeToken(w http.ResponseWriter, app wire.AppID, id auth.Identity) error {
+	slot := a.deps.Slots.Take()
 	token, err := a.deps.Tokens.Mint(app.String(), id)
+	a.deps.Slots.Release(slot)
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,13 @@
 package client
 
 import (
-	"bytes"
 	"context"
+	"crypto/tls"
 	"net"
 	"runtime"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -38,19 +39,45 @@ func TestStampedeWaitsInTheListenerAndNotInTheScheduler(t *testing.T) {
 	}
 }
 
-func TestHandshakeWaitsForItsTurn(t *testing.T) {
-	w := newFixture(t)
-	for range cap(w.srv.pacer) {
-		w.srv.pacer <- struct{}{}
-	}
-	var waited atomic.Bool
-	go func() {
-		for stacks := make([]byte, 1<<22); t.Context().Err() == nil && !waited.Load(); time.Sleep(time.Millisecond) {
-			waited.Store(bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("pipe.Pacer.Wait")))
+func TestHandshakeWaitsForASlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t)
+		slots := w.srv.deps.Slots
+		slot := slots.Take()
+		var waited atomic.Bool
+		go func() {
+			synctest.Wait()
+			waited.Store(slots.Waiting() == 1)
+			slots.Release(slot)
+		}()
+		w.joinD()
+		if !waited.Load() {
+			t.Error("the client has joined while the slot was taken")
 		}
-		<-w.srv.pacer
-	}()
-	if w.joinD(); !waited.Load() {
-		t.Error("the client has joined while the pacer was full")
+	})
+}
+
+// A slot that is not released would be replaced after a while, so the fake clock must stand still.
+func TestStalledHandshakeHoldsNoSlot(t *testing.T) {
+	for name, input := range map[string]string{
+		"silent": "", "within TLS": "\x16\x03\x01\x02\x00\x01", "within its head": "GET / HTTP/1.1\r\n", "refused": "GET /a/b HTTP/1.1\r\nHost: a\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n",
+		"within a body": "POST /login HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.TLS = &tls.Config{} })
+				start := time.Now()
+				stalled, _ := dialAddr(w.http)
+				defer stalled.Close()
+				if input != "" {
+					_, _ = stalled.Write([]byte(input))
+				}
+				synctest.Wait()
+				w.joinD()
+				if waited := time.Since(start); waited > 0 {
+					t.Errorf("the next client has waited for %v", waited)
+				}
+			})
+		})
 	}
 }

@@ -45,7 +45,7 @@ func (responderOut) Registered()                      {}
 func (responderOut) Waiting()                         {}
 func (o responderOut) Deliver(message []byte, _ bool) { o.to.Deliver(message) }
 func (o responderOut) Flush()                         { o.to.Flush() }
-func (o responderOut) Acked(seq uint64)               { o.to.Acked(seq) }
+func (o responderOut) Acked(seq uint64) bool          { o.to.Acked(seq); return true }
 func (o responderOut) Close(code wire.Code, reason string) {
 	o.to.End(&Refusal{Code: code, Reason: reason})
 }

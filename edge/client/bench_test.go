@@ -20,7 +20,7 @@ import (
 type countingSession struct{ messages int }
 
 func (b *countingSession) Down([]byte) error            { b.messages++; return nil }
-func (b *countingSession) Datagram([]byte)              {}
+func (b *countingSession) TakeUnflushed() Flusher       { return nil }
 func (b *countingSession) QueueDatagram([]byte) Flusher { return nil }
 func (b *countingSession) Flush()                       {}
 func (*countingSession) Received(uint64)                {}

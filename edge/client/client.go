@@ -11,25 +11,28 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
 	"github.com/trunkline-edge/trunkline/internal/hostroute"
+	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/nodelist"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// Session is a client's membership of a room. Down, Flush, Received, AckNow and Leave are called only from the
-// goroutine that reads the connection.
+// Session is a client's membership of a room. Down, Flush, TakeUnflushed, Received, AckNow and Leave are called only from
+// the goroutine that reads the connection. Only Down and Leave may block.
 type Session interface {
 	// Down forwards one message to the backend. It may block to apply backpressure, and must not retain payload. An error
 	// closes the connection.
 	Down(payload []byte) error
-	// Flush writes the messages passed to Down. The server calls Flush once it has handled all buffered input.
+	// Flush writes the messages passed to Down.
 	Flush()
-	// Datagram forwards an unreliable message on a best-effort basis. It must not block or retain payload. Any goroutine may
-	// call Datagram, even during Down or after Leave.
-	Datagram(payload []byte)
-	// QueueDatagram is like Datagram, but the caller must flush the result unless it is nil. Many messages can so share a write.
+	// TakeUnflushed is like Flush, but the caller must flush the result unless it is nil. The server calls it once it has handled all
+	// buffered input.
+	TakeUnflushed() Flusher
+	// QueueDatagram queues an unreliable message on a best-effort basis, and the caller must flush the result unless it is nil. It must not
+	// block or retain payload. Any goroutine may call it, even during Down or after Leave.
 	QueueDatagram(payload []byte) Flusher
 	// Received is called when a native client confirms that it has received the messages up to seq.
 	Received(seq uint64)
@@ -58,8 +61,9 @@ type Out interface {
 	Deliver(payload []byte, unreliable bool)
 	// DeliverShared is like Deliver but keeps a reference to m instead of a copy.
 	DeliverShared(m *pipe.Shared, unreliable bool)
-	// Acked notifies a native client that the backend has handled the client's messages up to seq.
-	Acked(seq uint64)
+	// Acked notifies a native client that the backend has handled the client's messages up to seq. Unless it returns true, it
+	// needs no Flush, and the frame leaves with the next message or after a short time.
+	Acked(seq uint64) (mustFlush bool)
 	// Lost notifies a native client that its messages in the range [from, to) were lost. It also acknowledges all earlier
 	// messages.
 	Lost(from, to uint64)
@@ -73,8 +77,8 @@ type Out interface {
 	// RepeatPending reports whether the client has yet to act on a Repeat call. If so, Session.Down may drop its current
 	// message, because the client will resend that message.
 	RepeatPending() bool
-	// Waiting makes the server answer the client's pings until Router.Join or Session.Down returns. Call it only from those
-	// methods, before they block and every second while Down blocks.
+	// Waiting makes the server answer the client's pings until Router.Join or Session.Down returns, and frees the client's loop. Call it
+	// only from those methods, before they block and every second while Down blocks.
 	Waiting()
 	// Heartbeat sends a heartbeat to a native client. Call it every second while Session.Down blocks, so that the client
 	// does not time out. It returns the connection's first error.
@@ -234,6 +238,12 @@ type Deps struct {
 	Draining func() bool
 	// Memory limits the total buffer memory of all connections. Nil means unlimited.
 	Memory *pipe.Budget
+	// Loops, if set, runs the readers of TCP and WebSocket clients. Otherwise each has a goroutine. Close it after Run has returned.
+	Loops *loop.Group
+	// Slots limits the handshakes that compute at a time. Nil means unlimited.
+	Slots *admission.Slots
+	// Load, if set, tells when to refuse the clients that do not resume a session.
+	Load *admission.Monitor
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)
 	// IsListed reports whether an operator has created the app. If it is nil, all apps count as listed.

@@ -37,9 +37,9 @@ type client struct {
 	addr          netip.Addr
 	app           wire.AppID // the session counts against this app's Config.ConnsPerApp limit
 	places        appPlaces
-	expiry        *tokenExpiry  // nil for legacy clients, whose sessions outlast their tokens
-	throttle      throttle      // owned by the reader
-	resumedAt     time.Duration // when parking last ended, since Server.created; owned by the reader
+	expiry        *tokenExpiry // nil for legacy clients, whose sessions outlast their tokens
+	throttle      throttle     // owned by the reader
+	resume        func()       // runReader, which would otherwise be allocated each time that the reader parks
 	measured      measured
 	rtt           roundTrip
 	maxMessage    int32 // in bytes
@@ -52,14 +52,12 @@ type client struct {
 	missedPings   uint8
 
 	// Owned by the reader.
-	exit              readerExit
-	parks             bool      // the reader parks the connection instead of waiting for input
 	leaveCode         wire.Code // not 0 once the client has announced that it leaves; does not change afterwards
 	sessionNeedsFlush bool      // messages to the backend are waiting for Session.Flush
 	repliesNeedFlush  bool      // replies to the client are waiting for Flush
 
 	readState   atomic.Uint32
-	stackGrown  atomic.Bool                  // the reader has forwarded a message, so its stack may have grown
+	stackGrown  atomic.Bool                  // a reader outside a loop has forwarded a message, so its stack may have grown
 	wantRestart atomic.Bool                  // the sweep has requested a new reader goroutine
 	midMessage  atomic.Bool                  // part of an unfinished message arrived since the last sweep
 	gaveUp      atomic.Bool                  // the client has closed its WebSocket without ending its session
@@ -128,18 +126,9 @@ func (c *client) close(details *closeDetails) {
 	c.w.CloseAfterFlush(c.srv.cfg.Linger)
 }
 
-// exitReader leaves the session and closes the connection, unless another reader follows.
-// It recovers panics, so it must be deferred directly.
-func (c *client) exitReader() {
-	if r := recover(); r != nil {
-		c.srv.LogPanic(r)
-		c.closeWithLabel(wire.CodeInternal, "", labelPanic)
-	}
-	if exit := c.exit; exit != exitEnds {
-		c.exit = exitEnds
-		c.replaceReader(exit)
-		return
-	}
+// endSession leaves the session and closes the connection. It is the last thing that the last reader does.
+func (c *client) endSession() {
+	c.pc.LeaveLoop()
 	if c.leaveCode != 0 {
 		c.finishLeaving()
 	}

@@ -28,9 +28,9 @@
 //
 // # Goroutines
 //
-// [Server.Run] owns the HTTP server, the periodic sweep over all sessions, and the pings that measure round trips (see
-// roundtrip.go). Each connection has at most one goroutine at a time, first for the handshake and then for reading. On
-// Linux, a quiet TCP or WebSocket client has none (see quiet.go).
+// [Server.Run] owns the HTTP server, the periodic sweep over all sessions, the pings that measure round trips (see
+// roundtrip.go), and the late acknowledgements (lateack.go). Each connection has at most one goroutine at a time, first for the
+// handshake and then for reading. With Deps.Loops, a TCP or WebSocket client that has joined has none unless it is blocked (quiet.go).
 //
 // While a reader is blocked, a second goroutine answers WebSocket pings, or notices that the client of an upgrade leaves. A
 // request has the goroutines of net/http, and two more while its body streams. Run returns after all of them have exited.

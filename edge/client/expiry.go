@@ -24,6 +24,7 @@ func newTokenExpiry(claims Claims, room wire.RoomID) *tokenExpiry {
 // refreshToken extends the session until the new token expires. The token must be valid for the session's app, user and
 // room. Otherwise refreshToken closes the connection and returns false.
 func (c *client) refreshToken(token []byte) bool {
+	c.pc.LeaveLoop()
 	claims, err := c.srv.deps.Auth.Verify(token)
 	if err == nil && (claims.App != c.app || claims.User != c.user || !claims.allowsRoom(c.expiry.room)) {
 		err = errOtherSession

@@ -22,7 +22,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/test/eventlog"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
@@ -79,10 +81,10 @@ func (s *fakeSession) Down(payload []byte) error {
 	return nil
 }
 
-func (s *fakeSession) Datagram(payload []byte) { s.got <- "datagram " + string(payload) }
+func (s *fakeSession) TakeUnflushed() Flusher { return s }
 
 func (s *fakeSession) QueueDatagram(payload []byte) Flusher {
-	s.Datagram(payload)
+	s.got <- "datagram " + string(payload)
 	return s
 }
 
@@ -222,6 +224,11 @@ func startServer(t testing.TB, listen func() net.Listener, options []option) *fi
 			_, _ = w.Write(b)
 		}),
 		Log: slog.New(slog.NewTextHandler(io.MultiWriter(w.log, os.Stderr), &slog.HandlerOptions{Level: slog.LevelDebug})),
+	}
+	d.Slots = admission.NewSlots(1, nil)
+	if os.Getenv("TRUNKLINE_NO_LOOPS") == "" { // set by make plain, which tests what other systems run
+		d.Loops = loop.NewGroup(loop.Config{MaxLoops: 2, OnPanic: func(r any) { t.Error(r) }})
+		t.Cleanup(d.Loops.Close)
 	}
 	for _, o := range options {
 		o(&cfg, &d, w.router)

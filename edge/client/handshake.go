@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -47,6 +48,7 @@ type handshake struct {
 	loginTime  time.Duration
 }
 
+// run expects that the connection has a slot, and releases it.
 func (hs *handshake) run(ctx context.Context, serve func(*handshake, context.Context)) {
 	defer hs.srv.running.Done()
 	defer hs.finish()
@@ -58,6 +60,9 @@ func (hs *handshake) finish() {
 	if r := recover(); r != nil {
 		hs.srv.LogPanic(r)
 		hs.countFailure(labelPanic)
+	}
+	if !hs.handedOver { // otherwise the slot is free, and the connection has another reader
+		hs.pc.ReleaseSlot()
 	}
 	hs.srv.halfOpen.Remove(hs)
 	if hs.rd != nil {
@@ -137,7 +142,6 @@ func (hs *handshake) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 			return false
 		}
 		if pipe.IsTLS(first) {
-			hs.srv.pacer.Wait()
 			tc := tls.Server(hs.pc, cfg)
 			if err := tc.Handshake(); err != nil {
 				hs.countFailure("tls")
@@ -156,6 +160,7 @@ func (hs *handshake) negotiateTLS(cfg *tls.Config, allowPlain bool) (ok bool) {
 
 // closeGracefully flushes and half-closes the connection. It then waits up to Config.Linger for the client to close its end.
 func (hs *handshake) closeGracefully() {
+	hs.pc.ReleaseSlot()
 	hs.srv.halfOpen.Remove(hs)
 	pipe.NewWriter(hs.nc).CloseAfterFlush(hs.srv.cfg.Linger)
 	_ = hs.pc.SetReadDeadline(time.Now().Add(hs.srv.cfg.Linger))
@@ -225,6 +230,7 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 	}
 	hs.countFailure(c.closeReasonLabel())
 	hs.handedOver = true
+	hs.pc.ReleaseSlot()
 	c.teardown()
 	return false
 }
@@ -232,6 +238,9 @@ func (hs *handshake) join(ctx context.Context) (joined bool) {
 // startSession adds the client to its room and starts the reader goroutine. It returns false if the client is rejected.
 func (hs *handshake) startSession(ctx context.Context) bool {
 	c, s := hs.c, hs.srv
+	if !hs.request.Resumed && hs.refuseNewcomer() {
+		return false
+	}
 	holder := s.holderOf(&hs.request)
 	var full string
 	c.places, full = s.acquireApp(c.app, holder)
@@ -251,6 +260,11 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	if hs.socket != nil {
 		join = hs.socket.joinRoom
 	}
+	if c.keepAliveOnly {
+		c.pc.KeepAlive(s.cfg.Ping, 3)
+	}
+	c.pc.EnterLoop(s.deps.Loops) // before the router lets other goroutines write
+	c.pc.ReleaseSlot()           // a join may wait for a backend
 	session, refusal := join(ctx, hs.request)
 	if c.ahead != nil {
 		c.ahead.stop()
@@ -263,9 +277,6 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	}
 	c.session, c.hs = session, nil
 	_ = c.pc.SetReadDeadline(time.Time{})
-	if c.keepAliveOnly {
-		c.pc.KeepAlive(s.cfg.Ping, 3)
-	}
 	s.counters.Joined.Add(hs.revision, 1)
 	s.counters.Sessions.Add(c.transportName, 1)
 	hs.handedOver = true
@@ -273,7 +284,18 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	hs.recordJoin()
 	s.registerClient(hs)
 	c.startMeasuring()
-	c.startReader()
+	c.resume = c.runReader
+	go c.runReader()
+	return true
+}
+
+// refuseNewcomer closes the client if the node is overloaded, and reports whether it has.
+func (hs *handshake) refuseNewcomer() bool {
+	if !hs.srv.deps.Load.IsOverloaded() {
+		return false
+	}
+	hs.srv.counters.Refused.Add("overload", 1)
+	hs.c.Close(wire.CodeTryLater, admission.Refusal)
 	return true
 }
 
@@ -289,7 +311,6 @@ func (hs *handshake) authenticate(token []byte) (claims Claims, ok bool) {
 
 // login verifies the client's token, and records how long that took.
 func (hs *handshake) login(token []byte) (Claims, error) {
-	hs.srv.pacer.Wait()
 	start := time.Now()
 	claims, err := hs.srv.verifyToken(token)
 	hs.loginTime = time.Since(start)

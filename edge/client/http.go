@@ -43,10 +43,12 @@ func (hs *handshake) serveHTTP(ctx context.Context) {
 	switch raw := hs.readHead(); {
 	case raw == nil:
 	case string(raw) == http2Preface && hs.hasNegotiatedHTTP2(): // some WebSocket clients offer h2 by ALPN, and then speak HTTP/1.1
+		hs.pc.ReleaseSlot()
 		hs.passTo(ctx, hs.srv.http2)
 	case h.ParseUpgrade(raw):
 		hs.serveUpgrade(ctx, &h, raw)
 	default:
+		hs.pc.ReleaseSlot()
 		hs.passTo(ctx, hs.srv.http1)
 	}
 }
@@ -68,13 +70,11 @@ func (hs *handshake) serveUpgrade(ctx context.Context, h *http1.Request, raw []b
 	case !hs.admitUpgrade(h):
 		hs.rejectHTTP(http.StatusTooManyRequests, "too_many_connections", fmt.Sprintf("Too many connections from your address. The limit is %d (--limit-conns-per-ip).", hs.srv.cfg.ConnsPerIP))
 	case forRoom:
-		hs.srv.pacer.Wait()
 		hs.upgradeForRoom(ctx, raw, site)
 	case h.Absolute: // the other WebSocket routes are plain paths
 		hs.countFailure("not_found")
 		hs.rejectHTTP(http.StatusNotFound, "not_found", "")
 	default:
-		hs.srv.pacer.Wait()
 		hs.upgrade(ctx, h, raw)
 	}
 }

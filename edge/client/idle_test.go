@@ -20,7 +20,7 @@ type idleRouter struct {
 type idleSession struct{}
 
 func (idleSession) Down([]byte) error            { return nil }
-func (idleSession) Datagram([]byte)              {}
+func (idleSession) TakeUnflushed() Flusher       { return nil }
 func (idleSession) QueueDatagram([]byte) Flusher { return nil }
 func (idleSession) Flush()                       {}
 func (idleSession) Received(uint64)              {}

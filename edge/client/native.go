@@ -33,7 +33,8 @@ type native struct {
 	sent           uint64          // sequence number of the last reliable message sent
 	sentUnreliable uint64          // sequence number of the last unreliable message sent
 
-	nodes nodelist.Subscription
+	nodes   nodelist.Subscription
+	lateAck lateAck
 
 	datagramThrottle   throttle      // owned by the caller of receiveDatagram
 	receivedUnreliable atomic.Uint64 // sequence number of the newest unreliable message received
@@ -69,7 +70,7 @@ func (n *native) readConnect(b []byte) (used, need int, ok bool) {
 		err = body.Decode(f.Payload)
 	}
 	ours := wire.OurHello()
-	ours.Features |= wire.FeatureNodes | wire.FeatureWaiting
+	ours.Features |= wire.FeatureNodes | wire.FeatureWaiting | wire.FeatureLateAcks
 	answer, mismatch := ours.Negotiate(hello)
 	switch {
 	case errors.Is(err, wire.ErrVersion) || err == nil && mismatch != nil:

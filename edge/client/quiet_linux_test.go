@@ -10,25 +10,7 @@ import (
 
 func (w *fixture) awaitParked() {
 	w.t.Helper()
-	testenv.WaitFor(w.t, "the client is parked", func() bool { return w.srv.parking.Len() == 1 })
-}
-
-func TestOnlyAClientThatSendsOftenKeepsItsReader(t *testing.T) {
-	w := newFixture(t, withManualSweep)
-	c, s := w.joinD()
-	for range 2 {
-		w.awaitParked()
-		testenv.WaitFor(t, "the client keeps its reader", func() bool {
-			c.send(0x82, "x")
-			s.nextMessage(t)
-			time.Sleep(time.Millisecond) // gives the reader the time to park
-			return w.srv.parking.Len() == 0
-		})
-		testenv.WaitFor(t, "the sweep parks the silent client", func() bool {
-			w.sweepAll(time.Now())
-			return w.srv.parking.Len() == 1
-		})
-	}
+	testenv.WaitFor(w.t, "the client is parked", func() bool { return w.srv.wheel.all()[0].readState.Load() == readerActive })
 }
 
 func TestParkedClientIsPingedAndCut(t *testing.T) {
@@ -44,31 +26,8 @@ func TestParkedClientIsPingedAndCut(t *testing.T) {
 	s.awaitLeave(t) // the client never closes its end
 }
 
-// A client that sends in every ping interval is never silent, and must not keep its reader for one early burst.
-func TestClientParksAgainAfterABurst(t *testing.T) {
-	w := newFixture(t, withManualSweep)
-	c, s := w.joinD()
-	reader := w.srv.wheel.all()[0]
-	testenv.WaitFor(t, "the client keeps its reader", func() bool {
-		c.send(0x82, "x")
-		s.nextMessage(t)
-		time.Sleep(5 * time.Millisecond) // gives the reader the time to park
-		return w.srv.parking.Len() == 0
-	})
-	testenv.WaitFor(t, "the client parks", func() bool {
-		if reader.readState.Load() == readerActive {
-			w.sweepAll(time.Now())
-		}
-		c.send(0x82, "x")
-		s.nextMessage(t)
-		time.Sleep(5 * time.Millisecond)
-		return w.srv.parking.Len() == 1
-	})
-}
-
-func TestSilentClientIsCutEvenIfParkingFails(t *testing.T) {
-	w := newFixture(t, withManualSweep)
-	w.srv.parking.Close()
+func TestSilentClientIsCutOutsideALoopToo(t *testing.T) {
+	w := newFixture(t, withManualSweep, func(_ *Config, d *Deps, _ *fakeRouter) { d.Loops = nil })
 	w.joinD(origin)
 	reader := w.srv.wheel.all()[0]
 	testenv.WaitFor(t, "the client is cut", func() bool {

@@ -15,29 +15,27 @@ import (
 
 // This file holds the functions that carry a message from the socket to the Session, in call order.
 
-// readLoop reads and handles input until the session ends or the client is quiet. It waits at a shallow call depth, so an idle
-// client that cannot park needs only a 2 KiB stack.
-func (c *client) readLoop() {
-	defer c.exitReader()
-	for {
+// readInput reads and handles input until a read fails, or until the session ends, for which it returns nil. It waits at a shallow call
+// depth, so an idle client outside a loop needs only a 2 KiB stack.
+func (c *client) readInput() (err error) {
+	for reads := 1; ; reads++ {
 		need, ok := c.handleBuffered()
 		if !ok {
-			return
+			return nil
 		}
 		c.readState.Store(readerActive)
-		var err error
-		if c.parks {
+		if c.pc.InLoop() {
 			_, err = c.rd.TryFill(need)
 		} else {
 			_, err = c.rd.Fill(need)
 		}
 		if err != nil {
-			c.exit = c.exitAfter(err)
-			return
+			return err
 		}
 		c.rtt.noteInput()
-		if c.readState.Swap(readerBusy) == readerSilent { // the first input since the sweep
-			c.parks = c.rd.CanPark()
+		c.readState.Store(readerBusy)
+		if reads == readsPerTurn || len(c.rd.Buffered()) > sessionBufferSize {
+			c.pc.LeaveLoop()
 		}
 	}
 }
@@ -278,6 +276,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 		c.measureIfCheap()
 		if f.Index != 0 {
+			n.lateAck.hurry(f.Index)
 			c.session.AckNow(f.Index)
 		}
 	case wire.HeartbeatAck:
@@ -313,7 +312,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 			return false
 		}
 		if n.acceptUnreliableSeq(f.Seq) {
-			n.c.session.Datagram(f.Payload)
+			n.c.flushAfterTurn(n.c.session.QueueDatagram(f.Payload))
 		}
 		return true
 	}
@@ -344,6 +343,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 	if payload == nil {
 		return true
 	}
+	n.lateAck.noteMessage(n.expectedSeq, len(payload))
 	n.expectedSeq++
 	ok := n.c.forward(payload)
 	n.releasePart()
@@ -395,7 +395,7 @@ func (n *native) partialSize() int {
 func (c *client) forward(payload []byte) bool {
 	c.sessionNeedsFlush = true
 	c.measureSoon()
-	if !c.stackGrown.Load() {
+	if !c.pc.InLoop() && !c.stackGrown.Load() {
 		c.stackGrown.Store(true)
 	}
 	err := c.session.Down(payload)
@@ -409,11 +409,18 @@ func (c *client) forward(payload []byte) bool {
 func (c *client) flushAfterRead() {
 	if c.sessionNeedsFlush {
 		c.sessionNeedsFlush = false
-		c.session.Flush()
+		c.flushAfterTurn(c.session.TakeUnflushed())
 	}
 	if c.repliesNeedFlush {
 		c.repliesNeedFlush = false
 		c.Flush()
+	}
+}
+
+// flushAfterTurn lets the clients of a loop's turn share one write to the backend. toBackend may be nil.
+func (c *client) flushAfterTurn(toBackend Flusher) {
+	if toBackend != nil {
+		c.pc.FlushAfterTurn(toBackend)
 	}
 }
 
@@ -470,6 +477,9 @@ func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 // heartbeats and pongs in the meantime, because it would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.Throttled.Add(1)
+	if c.pc.ReleaseSlot() {
+		defer c.pc.TakeSlot(c.srv.deps.Slots)
+	}
 	for ; wait > 0 && c.closed.Load() == nil; wait -= time.Second {
 		if c.hs == nil { // reading ahead would clear the deadline of the handshake
 			c.Waiting()

@@ -39,6 +39,7 @@ type readAhead struct {
 }
 
 func (c *client) Waiting() {
+	c.pc.LeaveLoop()
 	if c.expiry != nil {
 		c.expiry.readerWaited.Store(true)
 	}

@@ -31,6 +31,7 @@ func (c *httpConn) takeBack(w http.ResponseWriter, r *http.Request) {
 	hs.rd.Unread(c.buffered)
 	hs.rd.Unread(encodeRequest(r, rw.Reader))
 	hs.pc.SetLimits(hs.srv.pipeOptions(hs.srv.cfg.Stall))
+	hs.pc.TakeSlot(hs.srv.deps.Slots)
 	go hs.run(c.ctx, (*handshake).serveLaterUpgrade)
 }
 

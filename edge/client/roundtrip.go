@@ -157,11 +157,6 @@ func (c *client) sincePing() time.Duration {
 
 func (c *client) awaitsPong() bool { return c.rtt.pingedAt.Load() != 0 }
 
-// mayBePong reports whether new input is probably an answer. Some clients never answer.
-func (c *client) mayBePong() bool {
-	return c.awaitsPong() && c.sincePing() < frequentInput
-}
-
 func (c *client) ping() {
 	c.rtt.heard.Store(false)
 	c.rtt.pingedAt.CompareAndSwap(0, int64(time.Since(c.srv.created)))

@@ -31,8 +31,7 @@ type Server struct {
 	http1, http2 *httpServer
 	wheel        timingWheel
 	probes       probeQueue
-	parking      pipe.Parking
-	pacer        pipe.Pacer // for each step of a handshake
+	acks         ackQueue
 	created      time.Time
 	perHost      ratelimit.AddrQuota
 	perApp       ratelimit.Places[wire.AppID]
@@ -51,7 +50,7 @@ type Server struct {
 	openConns  int
 	stopping   bool
 
-	running sync.WaitGroup // counts the HTTP servers and their handlers, the probes, handshake goroutines and open connections; it grows only before shutdown
+	running sync.WaitGroup // counts the HTTP servers and their handlers, the probes, the late acknowledgements, handshake goroutines and open connections; it grows only before shutdown
 }
 
 // New validates cfg and d and returns a Server. It starts no goroutines.
@@ -65,7 +64,8 @@ func New(cfg Config, d Deps) (*Server, error) {
 	case d.TLS == nil && !cfg.PlainHTTP:
 		return nil, errors.New("client: Deps.TLS is required unless Config.PlainHTTP is set")
 	}
-	s := &Server{cfg: cfg, deps: d, created: time.Now(), pacer: pipe.NewPacer(handshakeStepsPerTurn), handshakes: make(map[*handshake]struct{})}
+	s := &Server{cfg: cfg, deps: d, created: time.Now(), handshakes: make(map[*handshake]struct{})}
+	s.acks.wake = make(chan struct{}, 1)
 	s.sites = gateway.Sites{Route: d.Route, Prefix: cfg.PathPrefix, ClusterHost: d.ClusterHost}
 	s.proxyWarning = loglimit.New(s.deps.Log, proxyWarningInterval)
 	s.sizeWarning = loglimit.New(s.deps.Log, 5*time.Second)
@@ -87,6 +87,7 @@ func (s *Server) Run(ctx context.Context) error {
 	s.running.Go(s.http1.run)
 	s.running.Go(s.http2.run)
 	s.running.Go(func() { s.probes.run(ctx) })
+	s.running.Go(func() { s.acks.run(ctx) })
 	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())
 		s.requests.sweep()
@@ -95,7 +96,6 @@ func (s *Server) Run(ctx context.Context) error {
 	_ = s.http1.Close()
 	_ = s.http2.Close()
 	s.running.Wait()
-	s.parking.Close()
 	return nil
 }
 
@@ -139,18 +139,12 @@ func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
 	return s.acceptLoop(ctx, ln, (*handshake).serveTCP)
 }
 
-// acceptBatch is the number of connections that acceptLoop starts before it lets them and all other goroutines run. When the clients
-// of a failed node arrive at once, the rest then waits in the kernel. As goroutines, they would run ahead of Raft's heartbeats.
-const acceptBatch = 8
-
-// handshakeStepsPerTurn lets the handshakes keep up with acceptLoop. Each has up to three steps: TLS, upgrade and join.
-const handshakeStepsPerTurn = 3 * acceptBatch
-
+// acceptLoop waits for a slot after each connection. When the clients of a failed node arrive at once, the rest thus waits in the kernel.
 func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
 	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
 	defer stop()
 	defer func() { _ = ln.Close() }()
-	for wait, accepted := time.Duration(0), 0; ; {
+	for wait := time.Duration(0); ; {
 		nc, err := ln.Accept()
 		switch {
 		case ctx.Err() != nil:
@@ -171,18 +165,17 @@ func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*ha
 		if hs := s.admit(nc); hs != nil {
 			go hs.run(ctx, serve)
 		}
-		if accepted++; accepted%acceptBatch == 0 {
-			pipe.Yield()
-		}
 	}
 }
 
-// admit registers a new connection. During shutdown it closes nc and returns nil.
+// admit waits for a slot, and registers a new connection. During shutdown it closes nc and returns nil.
 func (s *Server) admit(nc net.Conn) *handshake {
 	hs := &handshake{srv: s, acceptedAt: time.Now()}
 	hs.pc = pipe.NewConn(nc, s.pipeOptions(s.cfg.Stall))
 	hs.nc = hs.pc
+	hs.pc.TakeSlot(s.deps.Slots)
 	if !s.addHandshake(hs, nil) {
+		hs.pc.ReleaseSlot()
 		_ = nc.Close()
 		return nil
 	}

@@ -58,6 +58,7 @@ func (hs *handshake) passToTunnels(raw []byte, remote net.Addr) {
 		return
 	}
 	input := io.MultiReader(bytes.NewReader(bytes.Clone(hs.rd.Buffered()[len(raw):])), hs.nc)
+	hs.pc.ReleaseSlot()
 	hs.srv.halfOpen.Remove(hs)
 	hs.unregister()
 	hs.srv.deps.Tunnels.AdoptTunnel(tunnelConn{wsstream.New(hs.nc, input, ws.StateServerSide), remote})

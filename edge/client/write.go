@@ -119,8 +119,11 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 
 // Flush writes the queued frames. It ignores errors, because the reader also detects a failed connection.
 func (c *client) Flush() {
-	if n, ok := c.transport.(*native); ok && n.flushDatagrams != nil {
-		n.flushDatagrams()
+	if n, ok := c.transport.(*native); ok {
+		n.lateAck.noteFlush()
+		if n.flushDatagrams != nil {
+			n.flushDatagrams()
+		}
 	}
 	_ = c.w.Flush()
 }
@@ -128,8 +131,6 @@ func (c *client) Flush() {
 func (c *client) Queued() int { return c.w.Queued() }
 
 func (c *client) Registered() { c.queue(c.transport.appendJoined) }
-
-func (c *client) Acked(seq uint64) { c.queueControl(wire.Frame{Type: wire.Ack, Seq: seq}) }
 
 func (c *client) Lost(from, to uint64) {
 	c.queueControl(wire.Frame{Type: wire.Lost, Index: from, Seq: to})

@@ -8,6 +8,7 @@ func (s *Session) Lost(b *Batch, seq uint64) {
 	}
 	if s.usesSDK {
 		s.out.Lost(seq, seq+1)
+		b.Add(&s.output)
 	}
 	s.Acked(b, seq) // before the room is unlocked, because the client cannot resend the message any more
 	if !s.usesSDK {

@@ -199,7 +199,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 		}
 		select {
 		case <-heartbeat:
-			s.room.registry.pacer.Wait()
+			s.room.env.Slots.Pass()
 			s.heartbeatDue = time.Now().Add(heartbeatInterval)
 			if s.out.Heartbeat() != nil && s.usesSDK && a.Since.IsZero() { // a slow backend still gets a player's message
 				return false
@@ -216,7 +216,7 @@ func (s *Session) waitToRetry(a *Attempt, isReader bool) (retry bool) {
 			a.Refusal = Refusal(wire.CodeRestart)
 		}
 		if a.Since.IsZero() && a.isolation == nil { // a hold ends for many clients at once; an isolated message is timed
-			s.room.registry.pacer.Wait()
+			s.room.env.Slots.Pass()
 		}
 		a.Space, a.isolation, a.timeout = nil, nil, 0
 		return true
@@ -234,26 +234,23 @@ func (s *Session) nextHeartbeat() <-chan time.Time {
 
 // Flush writes the messages that Down has queued, and acknowledges them if the backend does not.
 func (s *Session) Flush() {
-	if conn := s.unflushed; conn != nil {
-		s.unflushed = nil
+	if conn := s.TakeUnflushed(); conn != nil {
 		conn.Flush()
 	}
-	if s.ackDue != 0 {
-		s.out.Acked(s.ackDue)
+}
+
+// TakeUnflushed is like Flush, but returns the connection to flush, or nil.
+func (s *Session) TakeUnflushed() (conn Flusher) {
+	conn, s.unflushed = s.unflushed, nil
+	if s.ackDue != 0 && s.out.Acked(s.ackDue) {
 		s.out.Flush()
-		s.ackDue = 0
 	}
+	s.ackDue = 0
+	return conn
 }
 
-// Datagram forwards an unreliable message to the backend without blocking. It drops the message if the channel is not ready
-// or the message is too big.
-func (s *Session) Datagram(payload []byte) {
-	if conn := s.QueueDatagram(payload); conn != nil {
-		conn.Flush()
-	}
-}
-
-// QueueDatagram is like Datagram, but returns the connection to flush. It returns nil if it dropped the message.
+// QueueDatagram queues an unreliable message for the backend without blocking, and returns the connection to flush. It drops the message
+// and returns nil if the channel is not ready or the message is too big.
 func (s *Session) QueueDatagram(payload []byte) Flusher {
 	s.room.Lock()
 	defer s.room.Unlock()
@@ -323,8 +320,9 @@ func (s *Session) Acked(b *Batch, seq uint64) {
 	if s.kept != nil {
 		s.kept.dropThrough(seq)
 	}
-	s.out.Acked(seq)
-	b.Add(&s.output)
+	if s.out.Acked(seq) {
+		b.Add(&s.output)
+	}
 }
 
 // ToUser queues a message for each session of a user, and reports whether the user has any sessions.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/client"
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/placement"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -39,16 +39,17 @@ func (c *heartbeatCounter) Heartbeat() error {
 	return nil
 }
 
-// A failover wakes thousands of held clients at once. The test stands for those ahead by occupying the pacer.
+// A failover wakes thousands of held clients at once. The test stands for those ahead by occupying the only slot.
 func TestHeldClientWaitsForItsTurn(t *testing.T) {
 	for name, wantHeartbeats := range map[string]int32{"to send a heartbeat": 1, "to retry its message": 0} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				pacer, out, wake := pipe.NewPacer(1), new(heartbeatCounter), make(chan struct{})
+				slots, out, wake := admission.NewSlots(1, nil), new(heartbeatCounter), make(chan struct{})
 				s := &Session{out: out}
-				s.room = &Room{env: env.New(env.Config{}, tablelessPlacer{}, nil), registry: &Registry{pacer: pacer}}
+				s.room = &Room{env: env.New(env.Config{}, tablelessPlacer{}, nil)}
+				s.room.env.Slots = slots
 				var retries atomic.Bool
-				pacer <- struct{}{}
+				slot := slots.Take()
 				go func() { retries.Store(s.waitToRetry(&Attempt{wake: wake}, true)) }()
 				time.Sleep(time.Duration(wantHeartbeats) * heartbeatInterval)
 				synctest.Wait()
@@ -56,7 +57,7 @@ func TestHeldClientWaitsForItsTurn(t *testing.T) {
 				if synctest.Wait(); retries.Load() || out.sent.Load() > 0 {
 					t.Error("the client has not waited")
 				}
-				<-pacer
+				slots.Release(slot)
 				if synctest.Wait(); !retries.Load() || out.sent.Load() != wantHeartbeats {
 					t.Errorf("after its turn, retries is %v with %d heartbeats", retries.Load(), out.sent.Load())
 				}

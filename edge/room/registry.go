@@ -9,7 +9,6 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/internal/env"
 	"github.com/trunkline-edge/trunkline/internal/crashes"
-	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -19,11 +18,8 @@ const (
 	// maxPlacements is the maximum number of concurrent placements per app. The limit keeps one app's failover from delaying
 	// other apps.
 	maxPlacements = 64
-	// waitersPerTurn is how many held clients send a heartbeat, or continue, in one turn of the run queue. It exceeds
-	// wakeBatch of package pipe, because each reader that the poller starts may become a held client.
-	waitersPerTurn = 256
-	maxDenied      = 100_000
-	burstSeconds   = 4
+	maxDenied     = 100_000
+	burstSeconds  = 4
 )
 
 // Backends connects rooms to backends. Callers hold the room's lock.
@@ -57,7 +53,6 @@ type Registry struct {
 	agentModes env.Expiring[agentPath, wire.AgentMode]
 	lingering  sync.Map // maps each *Room that lingers to the time since when
 	rejections rejections
-	pacer      pipe.Pacer // for the work of waiting sessions
 
 	leaseWasMissing atomic.Bool // a room may be waiting for this node's lease
 
@@ -91,7 +86,6 @@ func NewRegistry(e *env.Env, backends Backends) *Registry {
 	g := &Registry{
 		env:      e,
 		backends: backends,
-		pacer:    pipe.NewPacer(waitersPerTurn),
 		perAddr:  ratelimit.NewAddrBuckets(rate.PerAddr, int(burstSeconds*rate.PerAddr)),
 		perUser:  ratelimit.NewBuckets[appUser](rate.PerUser, int(burstSeconds*rate.PerUser)),
 		perApp:   ratelimit.NewBuckets[wire.AppID](rate.PerApp, int(burstSeconds*rate.PerApp)),

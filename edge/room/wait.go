@@ -32,7 +32,7 @@ func (r *Room) reportWait() {
 		var timer *time.Timer
 		timer = time.AfterFunc(WaitNoticeDelay, func() {
 			r.env.Go(func(context.Context) {
-				r.registry.pacer.Wait()
+				r.env.Slots.Pass()
 				r.Update(func() {
 					if n.timer == timer {
 						n.timer = nil

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
+	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/internal/ratelimit"
 )
 
@@ -41,6 +43,7 @@ type Conn struct {
 	net.Conn
 	raw       syscall.RawConn // nil if the underlying connection has no file descriptor
 	writeFunc func(fd uintptr) bool
+	socket    *loop.Socket // the underlying connection after EnterLoop, or nil
 
 	// out and outErr are the argument and result of writeSocket. They are owned by the goroutine that set c.writing.
 	out    []byte
@@ -61,21 +64,20 @@ type Conn struct {
 	onDrained  func()
 	err        error
 	linger     *time.Timer
-	parking    *Parking // nil unless the socket is registered there
-	resume     func()   // nil unless the reader is parked
 	maxPending int32
 	stall      int32 // Stall in milliseconds
 	maxDelay   int32 // MaxDelay in milliseconds; constant while a Writer is in use
 
-	// The reading goroutine owns the next three fields.
-	rawFD     int32 // descriptor for non-blocking reads during a Reader's callback, or -1
-	peeked    int16 // the byte that PeekByte consumed, or -1
-	shortRead bool  // the last non-blocking read emptied the socket
+	// The reading goroutine owns the next five fields.
+	slots     *admission.Slots
+	slot      admission.Slot // 0 unless it holds one of slots
+	rawFD     int32          // descriptor for non-blocking reads during a Reader's callback, or -1
+	peeked    int16          // the byte that PeekByte consumed, or -1
+	shortRead bool           // the last non-blocking read emptied the socket
 
 	waitWritable bool // makes writeSocket wait for space; owned by the writing goroutine
 	writing      bool // a goroutine is writing to the socket
 	closing      bool // CloseAfterFlush was called
-	hasDeadline  bool // a read deadline is set
 }
 
 // NewConn wraps nc. MaxPending defaults to 1 MiB and Stall to 10 s. If nc has no file descriptor, a background goroutine
@@ -246,7 +248,7 @@ func (c *Conn) Err() error {
 	return c.err
 }
 
-// KeepAlive enables TCP keepalive with the given interval and probe count. It ignores connections other than TCP.
+// KeepAlive enables TCP keepalive with the given interval and probe count. It ignores connections other than TCP, and must precede EnterLoop.
 func (c *Conn) KeepAlive(interval time.Duration, count int) {
 	if tc, ok := c.Conn.(*net.TCPConn); ok {
 		_ = tc.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: count})
@@ -267,7 +269,7 @@ func (c *Conn) fail(cause error) error {
 	if c.err == nil {
 		c.err = cause
 	}
-	linger, drained := c.linger, c.onDrained
+	nc, linger, drained := c.Conn, c.linger, c.onDrained
 	c.linger = nil
 	c.queued.Add(-int64(len(c.pending)))
 	ReturnBuffer(c.pending)
@@ -276,8 +278,7 @@ func (c *Conn) fail(cause error) error {
 	if linger != nil {
 		linger.Stop()
 	}
-	c.leaveParking()
-	err := c.Conn.Close()
+	err := nc.Close()
 	if drained != nil {
 		drained() // lets a paused Writer see the error
 	}

@@ -3,11 +3,10 @@
 //
 //   - [Conn] is a net.Conn with a non-blocking Write, even under TLS. It disconnects a peer that reads too slowly.
 //   - [Writer] combines the writes of many goroutines into one batch.
-//   - [Reader] waits for input without a buffer.
-//   - [Parking] waits for input without a goroutine per connection.
+//   - [Reader] waits for input without a buffer, and after [Conn.EnterLoop] without a goroutine.
 //   - [Shared] is a message that many Writers send from a single copy.
 //   - [Budget] limits the buffer memory of many connections.
-//   - [Pacer] and [Yield] keep the work of many connections from delaying other goroutines.
+//   - [Conn.TakeSlot] and [Yield] keep the work of many connections from delaying other goroutines.
 //
 // The package does not interpret the bytes and does not log. The code that runs for every message is in io.go.
 //
@@ -15,5 +14,5 @@
 //
 // A Conn runs one goroutine while it has pending bytes. A Flush that needs many writes continues in a new goroutine, as does
 // FlushShared while the run queue is long. A Budget starts a goroutine to close a connection. Each of these goroutines exits when
-// its work is done or the connection closes. A Parking runs one goroutine from its first use until Close.
+// its work is done or the connection closes.
 package pipe

@@ -21,6 +21,9 @@ import (
 //
 // If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if there are none.
 func (rd *Reader) Fill(n int) ([]byte, error) {
+	if c := rd.budgetConn; c != nil && rd.w-rd.r < n && c.ReleaseSlot() {
+		defer c.TakeSlot(c.slots)
+	}
 	rd.need = n
 	for rd.w-rd.r < n {
 		rd.err = nil
@@ -86,7 +89,7 @@ func (rd *Reader) makeSpace() {
 // readPlain is the RawConn callback for a plain socket. It returns false to wait for input.
 func (rd *Reader) readPlain(fd uintptr) bool {
 	rd.makeSpace()
-	n, err := readSocket(int(fd), rd.buf[rd.w:])
+	n, err := rd.base.readSocket(int(fd), rd.buf[rd.w:])
 	rd.w += n
 	return rd.finishRead(n, err)
 }
@@ -119,10 +122,6 @@ func (rd *Reader) finishRead(n int, err error) bool {
 		rd.Close()
 	}
 	if errors.Is(err, ErrWouldBlock) && !rd.noWait {
-		if rd.wasParked { // or each input would wake two pollers
-			rd.wasParked = false
-			rd.base.leaveParking()
-		}
 		return false
 	}
 	rd.err = err
@@ -136,17 +135,19 @@ func (c *Conn) Read(p []byte) (int, error) {
 			p[0], c.peeked = byte(c.peeked), -1
 			return 1, nil
 		}
+		if c.ReleaseSlot() {
+			defer c.TakeSlot(c.slots)
+		}
 		return c.Conn.Read(p)
 	}
 	if c.shortRead || len(p) == 0 {
 		return 0, ErrWouldBlock
 	}
-	n, err := readSocket(int(c.rawFD), p)
+	n, err := c.readSocket(int(c.rawFD), p)
 	c.shortRead = n > 0 && n < len(p)
 	return n, err
 }
 
-// readSocket does one non-blocking read. It returns ErrWouldBlock if no data is available.
 func readSocket(fd int, p []byte) (int, error) {
 	for {
 		n, err := readFD(fd, p)

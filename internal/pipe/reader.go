@@ -25,7 +25,6 @@ type Reader struct {
 	charged    int // buffer bytes that currently count against the Budget
 	err        error
 	noWait     bool // Fill runs for TryFill
-	wasParked  bool // the socket may still be registered with a Parking
 }
 
 // NewReader returns a Reader on c with buffers of at least size bytes.
@@ -101,6 +100,9 @@ func (rd *Reader) fillError(err error) ([]byte, error) {
 func (c *Conn) PeekByte() (byte, error) {
 	if c.peeked >= 0 {
 		return byte(c.peeked), nil
+	}
+	if c.ReleaseSlot() {
+		defer c.TakeSlot(c.slots)
 	}
 	var b [1]byte
 	if c.raw == nil {

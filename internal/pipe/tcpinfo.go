@@ -1,7 +1,7 @@
 package pipe
 
 import (
-	"net"
+	"syscall"
 	"time"
 )
 
@@ -22,7 +22,7 @@ type TCPInfo struct {
 // Stats returns the connection's totals. It supports TCP on Linux, and connections with a Stats method.
 func (c *Conn) Stats() Stats {
 	switch inner := c.Conn.(type) {
-	case *net.TCPConn:
+	case syscall.Conn:
 		info, _ := TCPInfoOf(inner)
 		return info.Stats
 	case interface{ Stats() Stats }:
@@ -36,7 +36,7 @@ func (c *Conn) RTT() time.Duration { return c.Stats().RTT }
 
 // PeerHasLeft reports whether the connection has ended, even behind unread input. It supports only TCP on Linux.
 func (c *Conn) PeerHasLeft() bool {
-	tc, ok := c.Conn.(*net.TCPConn)
+	tc, ok := c.Conn.(syscall.Conn)
 	if !ok {
 		return false
 	}

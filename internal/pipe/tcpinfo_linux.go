@@ -4,7 +4,6 @@ package pipe
 
 import (
 	"encoding/binary"
-	"net"
 	"syscall"
 	"time"
 	"unsafe"
@@ -26,7 +25,7 @@ const (
 const tcpEstablished = 1 // TCP_ESTABLISHED
 
 // TCPInfoOf returns the kernel's statistics for c, and reports whether they are available.
-func TCPInfoOf(c *net.TCPConn) (info TCPInfo, ok bool) {
+func TCPInfoOf(c syscall.Conn) (info TCPInfo, ok bool) {
 	raw, err := c.SyscallConn()
 	if err != nil {
 		return TCPInfo{}, false

@@ -2,7 +2,7 @@
 
 package pipe
 
-import "net"
+import "syscall"
 
 // TCPInfoOf always returns false on this platform.
-func TCPInfoOf(*net.TCPConn) (info TCPInfo, ok bool) { return TCPInfo{}, false }
+func TCPInfoOf(syscall.Conn) (info TCPInfo, ok bool) { return TCPInfo{}, false }

@@ -11,6 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/cluster"
 	"github.com/trunkline-edge/trunkline/edge"
 	"github.com/trunkline-edge/trunkline/edge/client"
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -32,6 +33,7 @@ var errDroppedOut = errors.New("the node misses its lease renewals, and other no
 // node first.
 type Departure struct {
 	standing standing
+	isBusy   func() bool
 	log      *slog.Logger
 }
 
@@ -43,25 +45,34 @@ type standing interface {
 }
 
 // NewDeparture returns the departure of a node that has joined its cluster.
-func NewDeparture(c *cluster.Node, log *slog.Logger) Departure {
-	return Departure{cluster.NewStanding(c), log}
+func NewDeparture(c *cluster.Node, load *admission.Monitor, log *slog.Logger) Departure {
+	return Departure{cluster.NewStanding(c), load.IsBusy, log}
+}
+
+// dropout returns nil while the node is busy. Its load may be the only reason for the missing renewals, and the clients would take that
+// load to the other nodes. A node that is also cut off has little to do once its lease has ended.
+func (d Departure) dropout() *cluster.Dropout {
+	if d.isBusy() {
+		return nil
+	}
+	return d.standing.Dropout()
 }
 
 // AdmitsClient implements edge.Gate.
 func (d Departure) AdmitsClient(ownerNode wire.LeaseID) bool {
-	out := d.standing.Dropout()
+	out := d.dropout()
 	return out == nil || !out.PeerIsRenewed && slices.Contains(out.Reached, ownerNode)
 }
 
 // AdmitsTunnel implements edge.Gate.
-func (d Departure) AdmitsTunnel() bool { return d.standing.Dropout() == nil }
+func (d Departure) AdmitsTunnel() bool { return d.dropout() == nil }
 
 // HearsLeader implements edge.Gate.
 func (d Departure) HearsLeader() bool { return d.standing.HearsLeader() }
 
 // CheckReady fails only if another node is ready. Otherwise load balancers could be left with no node.
 func (d Departure) CheckReady() error {
-	if out := d.standing.Dropout(); out != nil && out.PeerIsRenewed {
+	if out := d.dropout(); out != nil && out.PeerIsRenewed {
 		return errDroppedOut
 	}
 	return nil
@@ -83,14 +94,14 @@ func (d Departure) Run(ctx context.Context, router *edge.Router, clients *client
 
 // askToLeave returns when the dropout has ended.
 func (d Departure) askToLeave(ctx context.Context, router *edge.Router, clients *client.Server) {
-	out := d.standing.Dropout()
+	out := d.dropout()
 	if out == nil {
 		return
 	}
 	d.log.Warn("this node misses its lease renewals, and asks its backends and clients to move to other nodes",
 		"peers_reached", len(out.Reached)-1, "peer_is_renewed", out.PeerIsRenewed)
 	var asked time.Time
-	for tick := time.Tick(departureTick); out != nil; out = d.standing.Dropout() {
+	for tick := time.Tick(departureTick); out != nil; out = d.dropout() {
 		if time.Since(asked) >= departureRepeat {
 			asked = time.Now()
 			router.AskBackendsToLeave(!out.PeerIsRenewed)

@@ -19,13 +19,15 @@ func TestDepartureTurnsAwayOnlyThoseWhoLoseNothing(t *testing.T) {
 	reached := []wire.LeaseID{1}
 	for name, test := range map[string]struct {
 		dropout *cluster.Dropout
+		busy    bool
 		want    decision
 	}{
-		"renewed or electing": {nil, decision{true, true, true, true}},
-		"no majority":         {&cluster.Dropout{Reached: reached}, decision{ready: true, reachedOwner: true}},
-		"a peer is renewed":   {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, decision{}},
+		"renewed or electing": {nil, false, decision{true, true, true, true}},
+		"no majority":         {&cluster.Dropout{Reached: reached}, false, decision{ready: true, reachedOwner: true}},
+		"a peer is renewed":   {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, false, decision{}},
+		"merely busy":         {&cluster.Dropout{Reached: reached, PeerIsRenewed: true}, true, decision{true, true, true, true}},
 	} {
-		d := Departure{standing: fixedStanding{dropout: test.dropout}}
+		d := Departure{standing: fixedStanding{dropout: test.dropout}, isBusy: func() bool { return test.busy }}
 		if got := (decision{d.CheckReady() == nil, d.AdmitsTunnel(), d.AdmitsClient(1), d.AdmitsClient(2)}); got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}

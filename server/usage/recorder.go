@@ -42,6 +42,8 @@ type Config struct {
 	Backends func() []Backend
 	// IsListed reports whether an operator has created the app. It must not block. If it is nil, all apps count as listed.
 	IsListed func(wire.AppID) bool
+	// IsBusy, if set, reports whether the node needs its processors for the players. Records are then written only once a minute.
+	IsBusy func() bool
 	// Peers returns the other live nodes.
 	Peers func() []Peer
 	// Spread copies the records between nodes. It may be nil.
@@ -106,7 +108,7 @@ func Open(cfg Config) (*Recorder, error) {
 func (r *Recorder) Run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	loops.Go(func() { r.every(ctx, sampleInterval, func(time.Time) { r.sampleGauges(r.cfg.Backends()) }) })
-	loops.Go(func() { r.every(ctx, flushInterval, func(at time.Time) { r.report(r.flush(dueAt(at))) }) })
+	loops.Go(func() { r.every(ctx, flushInterval, r.flushUnlessBusy) })
 	loops.Go(func() { r.every(ctx, flushInterval, func(time.Time) { r.follow(ctx) }) })
 	loops.Go(func() { r.every(ctx, expireInterval, func(at time.Time) { r.report(r.store.expire(at)) }) })
 	r.report(r.flush(flushTotals))
@@ -174,6 +176,13 @@ func dueAt(at time.Time) flushScope {
 		return flushMinutes
 	}
 	return flushEvents
+}
+
+func (r *Recorder) flushUnlessBusy(at time.Time) {
+	scope := dueAt(at)
+	if scope == flushTotals || r.cfg.IsBusy == nil || !r.cfg.IsBusy() {
+		r.report(r.flush(scope))
+	}
 }
 
 func (r *Recorder) flush(scope flushScope) error {

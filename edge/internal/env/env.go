@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/lease"
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/metrics"
@@ -25,7 +26,8 @@ type Env struct {
 	Config Config
 	Tunnel tunnel.Config
 	Log    *slog.Logger
-	Memory *pipe.Budget // nil means unlimited
+	Memory *pipe.Budget     // nil means unlimited
+	Slots  *admission.Slots // nil means unlimited
 	Placer Placer
 	Table  *placement.Table
 	Node   wire.LeaseID    // this node's lease

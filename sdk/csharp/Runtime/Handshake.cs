@@ -9,8 +9,8 @@ namespace Trunkline
     {
         public const int MaxToken = 8 << 10;
 
-        /// <summary>Version 1, with the features for backend versions (1), resuming (16) and waiting rooms (256).</summary>
-        public static readonly byte[] Hello = { (byte)'T', (byte)'R', (byte)'K', (byte)'1', 1, 1, 0, 0, 1, 17 };
+        /// <summary>Version 1, with the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152).</summary>
+        public static readonly byte[] Hello = { (byte)'T', (byte)'R', (byte)'K', (byte)'1', 1, 1, 0, 32, 1, 17 };
 
         /// <summary>Builds Connect. <c>next</c> numbers the client's next message, and <c>seen</c> the last one that it received.</summary>
         public static Frame Connect(RoomOptions options, byte[] client, string token, bool resumed, ulong next, ulong seen)

@@ -39,8 +39,8 @@ export const OPEN = 1, ACCEPT = 8, CREDIT = 9, BROADCAST = 10, NEW_ROOM = 11, RO
 
 export const MORE = 1, CONT = 2, UNRELIABLE = 4, RESUMED = 8, EXCEPT = 16, TO_USER = 32;
 
-/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16) and waiting rooms (256). */
-export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 0, 1, 17);
+/** The preamble that the dialer sends before its first frame: version 1, and the features for backend versions (1), resuming (16), waiting rooms (256) and late acknowledgements (2097152). */
+export const HELLO = Uint8Array.of(84, 82, 75, 49, 1, 1, 0, 32, 1, 17);
 
 /** The largest payload of a frame. */
 export const FRAGMENT = 32768;

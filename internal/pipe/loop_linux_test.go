@@ -12,13 +12,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/loop"
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
 
-func newParking(t *testing.T) *Parking {
-	p := new(Parking)
-	t.Cleanup(p.Close)
-	return p
+func newGroup(t *testing.T) *loop.Group {
+	g := loop.NewGroup(loop.Config{MaxLoops: 2})
+	t.Cleanup(g.Close)
+	return g
+}
+
+// loopPair is like readerPair, with a connection that has entered g's loops.
+func loopPair(t *testing.T, g *loop.Group, secure bool) (c, peer net.Conn) {
+	c, peer = readerPair(t, secure)
+	if !Base(c).EnterLoop(g) {
+		t.Fatal("the connection has not entered the loop")
+	}
+	return c, peer
 }
 
 func TestParkedReaderResumes(t *testing.T) {
@@ -35,8 +45,7 @@ func TestParkedReaderResumes(t *testing.T) {
 	} {
 		for _, when := range []string{"before", "while", "after"} {
 			t.Run(name+" "+when+" it parks", func(t *testing.T) {
-				p := newParking(t)
-				c, peer := readerPair(t, false)
+				c, peer := loopPair(t, newGroup(t), false)
 				rd, resumed := NewReader(c, minBuffer), make(chan struct{})
 				if _, err := rd.TryFill(1); !errors.Is(err, ErrWouldBlock) {
 					t.Fatalf("TryFill without input gives %v", err)
@@ -47,18 +56,18 @@ func TestParkedReaderResumes(t *testing.T) {
 				case "while":
 					go tc.event(c, peer)
 				}
-				parked := rd.Park(p, func() { close(resumed) })
+				parked := rd.Park(func() { close(resumed) })
 				if when == "after" {
-					if !parked || p.Len() != 1 {
-						t.Fatalf("parked is %v, Len %d", parked, p.Len())
+					if !parked {
+						t.Fatal("not parked")
 					}
 					tc.event(c, peer)
 				}
 				if parked {
 					testenv.Receive(t, resumed, "the reader was not resumed")
 				}
-				if b, err := rd.Fill(2); string(b) != tc.input || !errors.Is(err, tc.want) || p.Len() != 0 {
-					t.Errorf("read %q, %v with %d parked; want %q, %v", b, err, p.Len(), tc.input, tc.want)
+				if b, err := rd.Fill(2); string(b) != tc.input || !errors.Is(err, tc.want) {
+					t.Errorf("read %q, %v; want %q, %v", b, err, tc.input, tc.want)
 				}
 			})
 		}
@@ -69,8 +78,7 @@ func TestParkedReaderResumes(t *testing.T) {
 func TestParkingLosesNoInput(t *testing.T) {
 	for _, secure := range []bool{false, true} {
 		t.Run(fmt.Sprint("tls=", secure), func(t *testing.T) {
-			p := newParking(t)
-			c, peer := readerPair(t, secure)
+			c, peer := loopPair(t, newGroup(t), secure)
 			rd, chunks := NewReader(c, minBuffer), make(chan []byte, 100)
 			var read func()
 			read = func() {
@@ -79,8 +87,8 @@ func TestParkingLosesNoInput(t *testing.T) {
 					chunks <- bytes.Clone(b)
 					rd.Discard(len(b))
 				}
-				if errors.Is(err, ErrWouldBlock) {
-					rd.Park(p, read)
+				if errors.Is(err, ErrWouldBlock) && !rd.Park(read) {
+					read()
 				}
 			}
 			read()
@@ -99,70 +107,54 @@ func TestParkingLosesNoInput(t *testing.T) {
 	}
 }
 
-// The socket stays registered while its reader runs, so the poller may take an event that the reader has not seen.
 func TestInputBetweenTwoParkingsResumesTheReader(t *testing.T) {
-	p, resumed := newParking(t), make(chan struct{}, 1)
-	c, peer := readerPair(t, false)
-	rd := NewReader(c, minBuffer)
-	isRegistered := func() bool {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		return len(p.conns) == 1
+	c, peer := loopPair(t, newGroup(t), false)
+	rd, resumed := NewReader(c, minBuffer), make(chan struct{})
+	if _, err := rd.TryFill(1); !errors.Is(err, ErrWouldBlock) {
+		t.Fatalf("TryFill without input gives %v", err)
 	}
-	rd.Park(p, func() { resumed <- struct{}{} })
 	_, _ = peer.Write([]byte("a"))
-	testenv.Receive(t, resumed, "the reader was not resumed")
-	if b, err := rd.TryFill(2); string(b) != "a" || !errors.Is(err, ErrWouldBlock) || !isRegistered() {
-		t.Fatalf("read %q, %v; registered: %v", b, err, isRegistered())
+	if rd.Park(func() { close(resumed) }) {
+		testenv.Receive(t, resumed, "the reader was not resumed")
 	}
-	_, _ = peer.Write([]byte("b"))
-	testenv.WaitFor(t, "the poller has taken the event", func() bool { return !isRegistered() })
-	rd.Park(p, func() { resumed <- struct{}{} })
-	testenv.Receive(t, resumed, "the second input was lost")
-
-	go func() { _, _ = rd.Fill(3) }()
-	testenv.WaitFor(t, "a reader that waits has left the poller", func() bool { return !isRegistered() })
+	if b, err := rd.TryFill(1); string(b) != "a" {
+		t.Errorf("read %q, %v", b, err)
+	}
 }
 
-// Both arrive as one event, so a reader that parked now would never be resumed.
+// Both arrive as one event, so a reader that waited for another one would never return.
 func TestReaderSeesTheEndBehindAPartialTLSRecord(t *testing.T) {
-	c, peer := readerPair(t, true)
+	c, peer := loopPair(t, newGroup(t), true)
 	socket := peer.(*tls.Conn).NetConn()
 	_, _ = socket.Write([]byte{0x17, 3, 3, 0, 100, 1})
 	_ = socket.(*net.TCPConn).CloseWrite()
 	testenv.WaitFor(t, "the end has arrived", Base(c).PeerHasLeft)
-	if _, err := NewReader(c, minBuffer).TryFill(1); !errors.Is(err, io.ErrUnexpectedEOF) {
+	if _, err := NewReader(c, minBuffer).Fill(1); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("got %v", err)
 	}
 }
 
-func TestBlockedReadersDelayNoOthers(t *testing.T) {
-	const n = 150 // more than one poll returns
-	p, resumed, release := newParking(t), make(chan struct{}, n), make(chan struct{})
-	defer close(release)
-	var peers []net.Conn
-	for range n {
-		c, peer := readerPair(t, false)
-		peers = append(peers, peer)
-		if !NewReader(c, minBuffer).Park(p, func() { resumed <- struct{}{}; <-release }) {
-			t.Fatal("not parked")
-		}
-	}
-	p.mu.Lock() // holds up the poller, so that events accumulate
-	for _, peer := range peers {
-		_, _ = peer.Write([]byte("x"))
-	}
-	p.mu.Unlock()
-	for i := range n {
-		testenv.Receive(t, resumed, "only %d readers were resumed", i)
+func TestSlowPeerOfALoopGetsEverything(t *testing.T) {
+	c, peer := loopPair(t, newGroup(t), false)
+	want := bytes.Repeat(pattern(1<<20), 16) // more than the kernel's buffers take
+	Base(c).SetLimits(Options{MaxPending: len(want)})
+	_, err := c.Write(want)
+	testenv.Check(t, err)
+	Base(c).CloseAfterFlush(time.Minute)
+	if got, err := io.ReadAll(peer); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("read %d of %d bytes, %v", len(got), len(want), err)
 	}
 }
 
-func TestClosedParkingTakesNoReader(t *testing.T) {
-	p := newParking(t)
-	p.Close()
-	c, _ := readerPair(t, false)
-	if NewReader(c, minBuffer).Park(p, func() {}) {
-		t.Error("parked")
+func TestConnectionStaysUsableIfItsGroupIsClosed(t *testing.T) {
+	g := newGroup(t)
+	g.Close()
+	c, peer := readerPair(t, false)
+	if Base(c).EnterLoop(g) {
+		t.Error("the connection has entered the loop")
+	}
+	_, _ = peer.Write([]byte("a"))
+	if b, err := NewReader(c, minBuffer).Fill(1); string(b) != "a" {
+		t.Errorf("read %q, %v", b, err)
 	}
 }

@@ -1,0 +1,125 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// This file lets an acknowledgement travel with the next message to its client, which saves a write for each input of a game.
+
+const (
+	// An acknowledgement waits for at most ackSteps steps.
+	ackStep  = 10 * time.Millisecond
+	ackSteps = 5
+	// After each ackBytes of messages, acknowledgements leave at once, so that the client's buffer cannot fill up. A message counts as
+	// ackOverhead bytes more than its payload.
+	ackBytes    = 16 << 10
+	ackOverhead = 64
+)
+
+// lateAck is a native client's state of the acknowledgements that may wait.
+type lateAck struct {
+	promptThrough atomic.Uint64 // acknowledgements do not wait until one has reached this message
+	dueStep       atomic.Uint32 // when the oldest unwritten one must leave, or 0
+	queued        atomic.Bool   // the client is in the ackQueue
+	bytes         int           // of the messages since promptThrough last rose for their size; owned by the reader
+}
+
+// noteMessage is called before message seq is forwarded.
+func (a *lateAck) noteMessage(seq uint64, size int) {
+	a.bytes += size + ackOverhead
+	if a.bytes >= ackBytes {
+		a.bytes = 0
+		a.hurry(seq)
+	}
+}
+
+// hurry lets no acknowledgement wait until message seq has one. Only the reader calls it.
+func (a *lateAck) hurry(seq uint64) { a.promptThrough.Store(max(a.promptThrough.Load(), seq)) }
+
+// noteFlush must precede each write to the client.
+func (a *lateAck) noteFlush() {
+	if a.dueStep.Load() != 0 {
+		a.dueStep.Store(0)
+	}
+}
+
+func (c *client) Acked(seq uint64) (mustFlush bool) {
+	n, ok := c.transport.(*native)
+	if !ok {
+		return false
+	}
+	previous := n.acked.Load()
+	c.queueControl(wire.Frame{Type: wire.Ack, Seq: seq})
+	if n.hello.Features&wire.FeatureLateAcks == 0 || previous < n.lateAck.promptThrough.Load() {
+		return true
+	}
+	c.srv.acks.add(n)
+	return false
+}
+
+// ackQueue has the clients that may have an unwritten acknowledgement.
+type ackQueue struct {
+	step atomic.Uint32
+	wake chan struct{}
+
+	mu      sync.Mutex
+	clients []*native
+}
+
+func (q *ackQueue) add(n *native) {
+	n.lateAck.dueStep.CompareAndSwap(0, max(q.step.Load()+ackSteps, 1))
+	if n.lateAck.queued.Swap(true) {
+		return
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(q.clients) == 0 {
+		chans.Wake(q.wake)
+	}
+	q.clients = append(q.clients, n)
+}
+
+// run writes the acknowledgements that no message has taken along, until ctx ends.
+func (q *ackQueue) run(ctx context.Context) {
+	var waiting []*native
+	for chans.Wait(ctx, q.wake) {
+		for next := time.Now().Add(ackStep); sleep.For(ctx, time.Until(next)); next = next.Add(ackStep) {
+			waiting = q.advance(waiting)
+			if len(waiting) == 0 {
+				break
+			}
+		}
+	}
+}
+
+// advance ends a step. It takes the clients that were waiting after the last step, and returns those that still are.
+func (q *ackQueue) advance(clients []*native) (waiting []*native) {
+	q.mu.Lock()
+	clients = append(clients, q.clients...)
+	clear(q.clients)
+	q.clients = q.clients[:0]
+	q.mu.Unlock()
+	step := q.step.Add(1)
+	return slices.DeleteFunc(clients, func(n *native) bool { return !n.flushAckIfDue(step) })
+}
+
+// flushAckIfDue reports whether the client stays in the queue.
+func (n *native) flushAckIfDue(step uint32) (stays bool) {
+	defer n.c.closeOnPanic()
+	a := &n.lateAck
+	if due := a.dueStep.Load(); due != 0 && int32(step-due) < 0 {
+		return true
+	} else if due != 0 {
+		n.c.Flush()
+	}
+	a.queued.Store(false)
+	return a.dueStep.Load() != 0 && !a.queued.Swap(true) // a new acknowledgement may have found the client still queued
+}
