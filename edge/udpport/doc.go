@@ -26,9 +26,8 @@
 //
 // # DTLS
 //
-// The DTLS library runs the handshake. A secureConn then takes its keys, and handles records, alerts and address changes with the
-// library's cipher suites, framing and replay detector. Records that wait for the same client share a packet if that client
-// has offered NativeShared.
+// Each connection is a DetachedConn of the DTLS library, which does all of DTLS and no I/O. The port reads only the headers of
+// records, to route and to limit them. Records that wait for the same client share a packet if that client has offered NativeShared.
 //
 // # Without DTLS
 //
@@ -40,13 +39,15 @@
 //
 // The port rejects unknown protocols and slow handshakes. Above Config.MaxHalfOpen it evicts a random handshake, so forged
 // packets cannot lock out all clients. It drops malformed datagrams and late handshake records. It disconnects a client after
-// Config.Stall without an acknowledgement.
+// Config.Stall without an acknowledgement, or if it keeps sending encrypted handshake records.
 //
 // A connection survives an address change if the client supports connection IDs (RFC 9146) and return routability checks
 // (RFC 9853). Other clients reconnect.
 //
 // # Goroutines
 //
-// Serve reads the socket in batches, and handles the packets of established connections itself. A connection has a goroutine only during
-// its handshake and its call of Deps.ServeNative. Serve waits for these before it returns. Whoever queues a datagram also flushes it.
+// Serve reads the socket in batches, and handles the packets of established connections itself. The port runs a goroutine for a
+// connection only during its handshake and its call of Deps.ServeNative. Serve waits for these before it returns. The DTLS library runs
+// two more for each connection, which end when it is closed. Serve hands each record to one of them, and waits for the result.
+// Whoever queues a datagram also flushes it.
 package udpport

@@ -38,7 +38,7 @@ var offeredSuites = []ciphersuite.ID{
 
 // isLate reports whether a record's number is too high for a handshake. The number follows the 16 bits of the epoch.
 func isLate(record []byte) bool {
-	return binary.BigEndian.Uint64(record[3:])<<16>>16 >= maxHandshakeRecords
+	return binary.BigEndian.Uint64(record[epochOffset:])<<16>>16 >= maxHandshakeRecords
 }
 
 // handleHandshake passes a packet to the handshake with its sender, and starts that handshake if the packet can begin one.
@@ -87,32 +87,26 @@ func (l *listener) handshake(ctx context.Context, from *net.UDPAddr, packets <-c
 	return s
 }
 
-// establish lets the DTLS library negotiate, and then replaces the library's connection with a secureConn. The node's last flight
-// leaves only after that, so the client's first data finds the new connection.
-func (l *listener) establish(ctx context.Context, from *net.UDPAddr, packets <-chan []byte) (*Stream, error) {
-	began := time.Now()
-	server, err := dtls.DetachedServer(from, l.dtlsOptions()...)
+// establish negotiates a connection and registers it. The node's last flight leaves only after that, so the client's first data finds
+// the connection.
+func (l *listener) establish(ctx context.Context, from *net.UDPAddr, packets <-chan []byte) (s *Stream, err error) {
+	began, id := time.Now(), dtls.RandomCIDGenerator(idSize)()
+	server, err := dtls.DetachedServer(from, l.dtlsOptions(id)...)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = server.Close() }()
+	defer func() {
+		if s == nil {
+			_ = server.Close()
+		}
+	}()
 	lastFlight, err := l.negotiate(ctx, server, from, packets)
 	if err != nil {
 		return nil, err
 	}
-	_ = server.Close() // its close_notify is never sent, and the state counts that record's number as used
 	state, _ := server.ConnectionState()
-	n, err := readNegotiated(&state)
-	if err != nil {
-		return nil, err
-	}
-	c := &secureConn{l: l, addr: from, lastFlight: lastFlight, shares: n.NegotiatedProtocol == NativeShared}
-	if c.records, err = newRecordLayer(n); err != nil {
-		return nil, err
-	}
-	if len(n.LocalConnectionID) == idSize {
-		c.id, c.mayMove = binary.BigEndian.Uint64(n.LocalConnectionID), n.RRCNegotiated
-	}
+	c := &secureConn{l: l, dtls: server, addr: from, id: binary.BigEndian.Uint64(id), shares: state.NegotiatedProtocol == NativeShared}
+	c.drainLocked() // data that overtook the client's Finished counts as lost
 	c.stream = l.newStream(c)
 	if took := time.Since(began); took < time.Second { // a longer handshake may include retransmissions
 		c.stream.rtt = took / 2 // the handshake takes two round trips: the cookie exchange and the key exchange
@@ -126,7 +120,8 @@ func (l *listener) establish(ctx context.Context, from *net.UDPAddr, packets <-c
 
 // negotiate drives server until its handshake is done, and returns the last flight without sending it.
 func (l *listener) negotiate(ctx context.Context, server *dtls.DetachedConn, from *net.UDPAddr, packets <-chan []byte) ([][]byte, error) {
-	err := server.Start(ctx)
+	// If its context ends just as the handshake does, the library stops reading without an error, and HandleDatagram blocks for ever.
+	err := server.Start(context.WithoutCancel(ctx))
 	for {
 		var flight [][]byte
 		for e := server.NextEvent(); e.Kind != dtls.DetachedNoEvent; e = server.NextEvent() {
@@ -160,15 +155,15 @@ func (l *listener) sendFlight(to *net.UDPAddr, flight [][]byte) {
 	l.out.flush()
 }
 
-func (l *listener) dtlsOptions() []dtls.ServerOption {
+func (l *listener) dtlsOptions(id []byte) []dtls.ServerOption {
 	return []dtls.ServerOption{
 		dtls.WithGetCertificate(func(hello *dtls.ClientHelloInfo) (*tls.Certificate, error) {
 			return l.deps.Certificate(toTLSClientHello(hello, l.socket))
 		}),
-		dtls.WithMaxVersion(protocol.Version1_2), // recordLayer knows no other version
+		dtls.WithMaxVersion(protocol.Version1_2), // the port reads the record headers of this version
 		dtls.WithCipherSuites(offeredSuites...),
 		dtls.WithSupportedProtocols(NativeShared, Native),
-		dtls.WithConnectionID(dtls.RandomCIDGenerator(idSize), dtls.CIDPathMigrationRRC),
+		dtls.WithConnectionID(func() []byte { return id }, dtls.CIDPathMigrationRRC),
 		dtls.WithReceiveBufferSize(readBufferSize),
 		dtls.WithLoggerFactory(&logging.DefaultLoggerFactory{Writer: io.Discard, DefaultLogLevel: logging.LogLevelDisabled}),
 	}

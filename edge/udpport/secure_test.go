@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -20,123 +21,6 @@ import (
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 )
-
-// clientKeys is the key material of the client's side.
-type clientKeys struct{ serverKeys }
-
-func (k clientKeys) ClientRandom() []byte         { return k.n.LocalRandom[:] }
-func (k clientKeys) ServerRandom() []byte         { return k.n.RemoteRandom[:] }
-func (clientKeys) Role() ciphersuite.EndpointRole { return ciphersuite.EndpointRoleClient }
-
-// rawClient sends and receives single records after the library's handshake.
-type rawClient struct {
-	*recordLayer
-	t      *testing.T
-	node   *node
-	served *Stream
-	socket *net.UDPConn
-	unread [][]byte
-}
-
-// handshake runs the library's side, and returns its final state.
-func (c *rawClient) handshake(more ...dtls.ClientOption) dtls.State {
-	c.t.Helper()
-	conn, err := dtls.DetachedClient(c.node.addr, append([]dtls.ClientOption{dtls.WithInsecureSkipVerify(true), idModes["to the node"]}, more...)...)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	defer conn.Close()
-	for err = conn.Start(c.t.Context()); err == nil; {
-		e := conn.NextEvent()
-		if e.Kind == dtls.DetachedHandshakeDone {
-			state, _ := conn.ConnectionState()
-			return state
-		}
-		if c.send(c.socket, e.Datagrams...); e.Kind == dtls.DetachedNoEvent {
-			err = conn.HandleDatagram(readPacket(c.t, c.socket), nil)
-		}
-	}
-	c.t.Fatal(err)
-	return dtls.State{}
-}
-
-func dialRaw(t *testing.T, n *node, more ...dtls.ClientOption) *rawClient {
-	t.Helper()
-	c := &rawClient{t: t, node: n, socket: testnet.ListenUDP(t)}
-	state := c.handshake(more...)
-	keys, err := readNegotiated(&state)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if c.recordLayer, err = newRecordLayer(keys); err != nil {
-		t.Fatal(err)
-	}
-	suite := builtinSuites[state.CipherSuiteID].(ciphersuite.ConnectionSuite)
-	if c.protection, err = suite.NewConnectionProtection(clientKeys{serverKeys{keys}}); err != nil {
-		t.Fatal(err)
-	}
-	c.served = testenv.Receive(t, n.streams, "the node served no stream")
-	return c
-}
-
-func (c *rawClient) record(kind protocol.ContentType, content []byte) []byte {
-	c.t.Helper()
-	b, err := c.seal(kind, content)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return b
-}
-
-func (c *rawClient) message(text string) []byte {
-	return c.record(protocol.ContentTypeApplicationData, append([]byte{kindUnreliable}, text...))
-}
-
-func (c *rawClient) check(kind protocol.ReturnRoutabilityCheckMessageType, cookie []byte) []byte {
-	return c.record(protocol.ContentTypeReturnRoutabilityCheck, append([]byte{byte(kind)}, cookie...))
-}
-
-func (c *rawClient) send(from *net.UDPConn, packets ...[]byte) {
-	c.t.Helper()
-	for _, b := range packets {
-		if _, err := from.WriteTo(b, c.node.addr); err != nil {
-			c.t.Fatal(err)
-		}
-	}
-}
-
-func readPacket(t *testing.T, socket *net.UDPConn) []byte {
-	t.Helper()
-	b := make([]byte, readBufferSize)
-	_ = socket.SetReadDeadline(time.Now().Add(testTimeout))
-	n, err := socket.Read(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return b[:n]
-}
-
-// expect fails the test unless the next record at socket is of the given kind, and returns its content.
-func (c *rawClient) expect(socket *net.UDPConn, kind protocol.ContentType) []byte {
-	c.t.Helper()
-	if len(c.unread) == 0 {
-		c.unread = splitRecords(readPacket(c.t, socket))
-	}
-	o, ok := c.open(c.unread[0])
-	if c.unread = c.unread[1:]; !ok || o.kind != kind {
-		c.t.Fatalf("got the record %+v, want one of kind %d", o, kind)
-	}
-	return o.content
-}
-
-func (c *rawClient) expectEchoes(texts ...string) {
-	c.t.Helper()
-	for _, want := range texts {
-		if got := string(c.expect(c.socket, protocol.ContentTypeApplicationData)[1:]); got != want {
-			c.t.Fatalf("the echo is %q, want %q", got, want)
-		}
-	}
-}
 
 // idModes are the client's choices about connection IDs.
 var idModes = map[string]dtls.ClientOption{
@@ -167,25 +51,32 @@ func TestLibraryClientUnderstandsEverySuiteAndIDMode(t *testing.T) {
 }
 
 func TestReplayedAndForgedRecordsAreDropped(t *testing.T) {
-	c := dialRaw(t, startNode(t, nil))
-	first := c.next
-	c.next = 0
-	ofHandshake := c.message("with the number of Finished")
-	c.next = first
-	tooOld, late, once := c.message("too old"), c.message("late"), c.message("once")
-	c.send(c.socket, ofHandshake, once, once, late, late)
-	c.expectEchoes("once", "late")
+	const replayWindow = 64
+	n := startNode(t, nil)
+	c := dialRaw(t, n)
+	c.send(c.socket, c.forge(protocol.ContentTypeApplicationData, 0, []byte("\x00with the number of Finished")))
+	c.send(c.socket, c.forge(protocol.ContentTypeApplicationData, 1, []byte("\x00with the next number")))
+	c.expectEchoes("with the next number")
 
-	c.next += replayWindow
-	intact := c.message("intact")
-	for i := range intact {
-		changed := bytes.Clone(intact)
-		changed[i] ^= 1
-		c.send(c.socket, changed)
+	for _, options := range [][]dtls.ClientOption{nil, {idModes["to the node"]}} {
+		c := dialRaw(t, n, options...)
+		tooOld, late, once := c.message("too old"), c.message("late"), c.message("once")
+		c.send(c.socket, once, once, late, late)
+		c.expectEchoes("once", "late")
+
+		for range replayWindow {
+			c.message("lost")
+		}
+		intact := c.message("intact")
+		for i := range intact {
+			changed := bytes.Clone(intact)
+			changed[i] ^= 1
+			c.send(c.socket, changed)
+		}
+		unencryptedAlert := []byte{byte(protocol.ContentTypeAlert), 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 50, 0, 2, byte(alert.Fatal), 0}
+		c.send(c.socket, unencryptedAlert, c.message("next"), intact, tooOld, once, c.message("last"))
+		c.expectEchoes("next", "intact", "last")
 	}
-	unencryptedAlert := []byte{byte(protocol.ContentTypeAlert), 0xfe, 0xfd, 0, 0, 0, 0, 0, 0, 0, 50, 0, 2, byte(alert.Fatal), 0}
-	c.send(c.socket, unencryptedAlert, c.message("next"), intact, tooOld, once, c.message("last"))
-	c.expectEchoes("next", "intact", "last")
 }
 
 func TestRecordsShareAPacketOnlyIfTheClientAsks(t *testing.T) {
@@ -198,7 +89,7 @@ func TestRecordsShareAPacketOnlyIfTheClientAsks(t *testing.T) {
 		Native:       {[]dtls.ClientOption{dtls.WithSupportedProtocols(Native)}, 1},
 		NativeShared: {[]dtls.ClientOption{dtls.WithSupportedProtocols(Native, NativeShared)}, 3},
 	} {
-		c := dialRaw(t, n, tc.options...)
+		c := dialRaw(t, n, append(tc.options, idModes["to the node"])...)
 		c.send(c.socket, slices.Concat(c.message("one"), c.message("two"), c.message("three")))
 		if c.unread = splitRecords(readPacket(t, c.socket)); len(c.unread) != tc.records {
 			t.Errorf("%s: a packet has %d records, want %d", name, len(c.unread), tc.records)
@@ -209,22 +100,15 @@ func TestRecordsShareAPacketOnlyIfTheClientAsks(t *testing.T) {
 
 func TestAlertsEndTheConnection(t *testing.T) {
 	n := startNode(t, nil)
-	closeNotify := []byte{byte(alert.Warning), byte(alert.CloseNotify)}
-	for name, tc := range map[string]struct {
-		kind        protocol.ContentType
-		send, reply []byte
-	}{
-		"close_notify": {protocol.ContentTypeAlert, closeNotify, closeNotify},
-		"fatal":        {protocol.ContentTypeAlert, []byte{byte(alert.Fatal), byte(alert.InternalError)}, nil},
-		"unknown kind": {protocol.ContentTypeACK, []byte{1}, []byte{byte(alert.Fatal), byte(alert.UnexpectedMessage)}},
+	for name, content := range map[string][]byte{
+		"close_notify": {byte(alert.Warning), byte(alert.CloseNotify)},
+		"fatal":        {byte(alert.Fatal), byte(alert.InternalError)},
 	} {
-		c := dialRaw(t, n)
-		c.send(c.socket, slices.Concat(c.message("before"), c.record(tc.kind, tc.send), c.message("after")))
+		c := dialRaw(t, n, dtls.WithSupportedProtocols(NativeShared))
+		c.send(c.socket, slices.Concat(c.message("before"), c.forge(protocol.ContentTypeAlert, 10, content), c.message("after")))
 		c.expectEchoes("before")
-		if tc.reply != nil {
-			if got := c.expect(c.socket, protocol.ContentTypeAlert); !bytes.Equal(got, tc.reply) {
-				t.Errorf("%s: the node replied %v", name, got)
-			}
+		if name == "close_notify" {
+			c.expectCloseNotify()
 		}
 		if err := c.served.Await(); !errors.Is(err, io.EOF) || len(c.unread) > 0 {
 			t.Errorf("%s: the stream ended with %v, and %d more records came", name, err, len(c.unread))
@@ -232,40 +116,64 @@ func TestAlertsEndTheConnection(t *testing.T) {
 	}
 }
 
-func TestOnlyAnAnsweredChallengeMovesAConnection(t *testing.T) {
-	const rrc = protocol.ContentTypeReturnRoutabilityCheck
-	c, moved, other := dialRaw(t, startNode(t, nil)), testnet.ListenUDP(t), testnet.ListenUDP(t)
-	c.send(moved, c.message("one"))
-	cookie := c.expect(moved, rrc)[1:]
-	c.expectEchoes("one") // at the old address
-
-	c.send(moved, c.check(protocol.ReturnRoutabilityCheckPathResponse, make([]byte, len(cookie))))
-	c.send(other, c.check(protocol.ReturnRoutabilityCheckPathResponse, cookie))
-	c.send(other, c.check(protocol.ReturnRoutabilityCheckPathChallenge, []byte("8 bytes!")))
-	if got := c.expect(other, rrc); string(got) != "\x018 bytes!" {
-		t.Errorf("the response to a challenge is %q", got)
+func TestRecordOfAnUnexpectedKindGetsAFatalAlert(t *testing.T) {
+	c := dialRaw(t, startNode(t, nil))
+	c.send(c.socket, c.forge(protocol.ContentTypeReturnRoutabilityCheck, 1, make([]byte, 9))) // the client has not negotiated these
+	if e := c.expect(c.socket, dtls.DetachedClosed); !strings.Contains(e.Err.Error(), alert.UnexpectedMessage.String()) {
+		t.Errorf("the client ended with %v", e.Err)
 	}
-	c.send(c.socket, c.message("two"))
-	c.expectEchoes("two")
-
-	c.socket = moved
-	c.send(moved, c.check(protocol.ReturnRoutabilityCheckPathResponse, cookie), c.message("three"))
-	c.expectEchoes("three")
 }
 
-func TestChallengesAreFewAndSmall(t *testing.T) {
+func TestOnlyAnAnsweredChallengeMovesAConnection(t *testing.T) {
+	c, moved, other := dialRaw(t, startNode(t, nil), idModes["to the node"]), testnet.ListenUDP(t), testnet.ListenUDP(t)
+	c.send(moved, c.message("one"))
+	response := c.expect(moved, dtls.DetachedWriteDatagrams).Datagrams[0]
+	c.expectEchoes("one") // at the old address
+
+	c.send(other, c.message("two"))
+	lateResponse := c.expect(other, dtls.DetachedWriteDatagrams).Datagrams[0]
+	c.send(other, response)     // the cookie of another address
+	c.send(moved, lateResponse) // likewise
+	c.send(c.socket, c.message("three"))
+	c.expectEchoes("two", "three")
+
+	c.socket = testnet.ListenUDP(t)
+	c.send(c.socket, c.message("four"))
+	c.send(c.socket, c.expect(c.socket, dtls.DetachedWriteDatagrams).Datagrams[0], c.message("five"))
+	c.expectEchoes("five")
+}
+
+func TestNodeAnswersAChallenge(t *testing.T) {
+	c, elsewhere := dialRaw(t, startNode(t, nil), idModes["both ways"]), testnet.ListenUDP(t).LocalAddr()
+	c.send(c.socket, c.message("one"))
+	_ = c.conn.HandleDatagram(readPacket(t, c.socket), elsewhere) // the node seems to have moved, so the client challenges it
+	c.conn.NextEvent()                                            // the echo
+	c.send(c.socket, c.conn.NextEvent().Datagrams...)
+	_ = c.conn.HandleDatagram(readPacket(t, c.socket), elsewhere)
+	_, _ = c.conn.Write([]byte("two"))
+	if to := c.conn.NextEvent().Addr; to != elsewhere {
+		t.Errorf("the client has not accepted the response, and sends to %v", to)
+	}
+}
+
+func TestNewAddressGetsAtMostOneSmallChallengeForARecord(t *testing.T) {
 	n := startNode(t, nil)
-	for idSize, want := range map[int]int{0: maxChallenges, 200: 0} {
+	for idSize, want := range map[int]int{0: 1, 200: 0} {
 		c := dialRaw(t, n, dtls.WithConnectionID(dtls.RandomCIDGenerator(idSize), dtls.CIDPathMigrationRRC))
-		conn := c.served.conn.(*secureConn)
-		for port := range 3 * maxChallenges {
-			from := testnet.ListenUDP(t).LocalAddr().(*net.UDPAddr)
-			if _, ended := conn.handleRecord(from, c.message("x")); ended {
-				t.Fatalf("record %d ended the connection", port)
+		moved, record := testnet.ListenUDP(t), c.message("x")
+		c.send(moved, record, record, record)
+		c.send(c.socket, c.message("y"))
+		c.expectEchoes("x", "y")
+		_, _ = c.socket.WriteTo([]byte("end"), moved.LocalAddr())
+		got := 0
+		for b := readPacket(t, moved); string(b) != "end"; b = readPacket(t, moved) {
+			got++
+			if len(b) > 3*len(record) {
+				t.Errorf("with an ID of %d bytes, the node sent %d bytes for %d", idSize, len(b), len(record))
 			}
 		}
-		if got := len(conn.challenges); got > want || want > 0 && got == 0 {
-			t.Errorf("with an ID of %d bytes, %d challenges are open, want %d", idSize, got, want)
+		if got != want {
+			t.Errorf("with an ID of %d bytes, the node sent %d challenges, want %d", idSize, got, want)
 		}
 	}
 }
@@ -317,14 +225,17 @@ func TestHandshakeRecordsOfAConnectedClientTakeLittleMemory(t *testing.T) {
 	c := dialRaw(t, startNode(t, nil))
 	before := testenv.HeapInUse()
 	for i := range 1_000 {
-		c.send(c.socket, handshakeRecord(i, handshakeMessage(100+i)), c.record(protocol.ContentTypeHandshake, handshakeMessage(100+i)))
-		readPacket(t, c.socket) // the node's last flight, which proves that it has read both records
+		c.send(c.socket, handshakeRecord(i, handshakeMessage(100+i)), c.message("after"))
+		c.expectEchoes("after")
+	}
+	for i := range maxHandshakeRecords {
+		c.send(c.socket, c.forge(protocol.ContentTypeHandshake, uint64(2_000+i), handshakeMessage(2_000+i)))
+		readPacket(t, c.socket) // the node's last flight, which proves that it has read the record
 	}
 	if took := testenv.HeapInUse() - before; took > 500<<10 {
 		t.Errorf("the node keeps %d KiB for one client", took>>10)
 	}
-	c.send(c.socket, c.message("after"))
-	c.expectEchoes("after")
+	c.expectCloseNotify()
 }
 
 func TestLateRecordsNeverReachAHandshake(t *testing.T) {
@@ -350,27 +261,33 @@ func TestStoppingPortNotifiesItsClients(t *testing.T) {
 	serving.Go(func() { _ = n.Serve(ctx, socket) })
 	c := dialRaw(t, &node{addr: socket.LocalAddr().(*net.UDPAddr), streams: n.streams})
 	stop()
-	c.expect(c.socket, protocol.ContentTypeAlert)
+	c.expectCloseNotify()
 }
 
-// FuzzRecords checks that no packet opens without the keys.
+// FuzzRecords checks that no packet delivers data or ends a connection without the keys.
 func FuzzRecords(f *testing.F) {
-	f.Add(handshakeRecord(1<<48|5, make([]byte, 40)), false)
+	for kind := protocol.ContentTypeChangeCipherSpec; kind <= protocol.ContentTypeReturnRoutabilityCheck; kind++ {
+		f.Add(append([]byte{byte(kind)}, handshakeRecord(1<<48|5, make([]byte, 40))[1:]...), false)
+	}
 	f.Add(slices.Concat([]byte{25, 0xfe, 0xfd, 0, 1, 0, 0, 0, 0, 0, 5}, make([]byte, idSize), []byte{0, 40}, make([]byte, 40)), true)
 	f.Fuzz(func(t *testing.T, packet []byte, withID bool) {
-		keys := &negotiated{CipherSuiteID: uint16(offeredSuites[0]), MasterSecret: []byte("secret")}
+		var options []dtls.ClientOption
 		if withID {
-			keys.LocalConnectionID = make([]byte, idSize)
+			options = append(options, idModes["to the node"])
 		}
-		r, err := newRecordLayer(keys)
-		if err != nil {
-			t.Fatal(err)
+		c := dialRaw(t, startNode(t, nil), options...)
+		conn := c.served.conn.(*secureConn)
+		if withID && len(packet) >= idOffset+idSize {
+			packet = slices.Concat(packet[:idOffset], binary.BigEndian.AppendUint64(nil, conn.id), packet[idOffset+idSize:])
 		}
 		for _, record := range splitRecords(packet) {
 			isLate(record)
-			if o, ok := r.open(record); ok {
-				t.Errorf("%x opened as %+v", record, o)
-			}
 		}
+		conn.handlePacket(c.socket.LocalAddr().(*net.UDPAddr), packet)
+		if got := c.served.Stats().BytesIn; got > 0 {
+			t.Errorf("%x delivered %d bytes", packet, got)
+		}
+		c.send(c.socket, c.message("after"))
+		c.expectEchoes("after")
 	})
 }
