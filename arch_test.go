@@ -163,6 +163,19 @@ func TestNothingRunsBeforeMain(t *testing.T) {
 	}
 }
 
+// A library may change its private names and their meaning in any release, and the compiler would not notice.
+func TestNothingLinksToPrivateNames(t *testing.T) {
+	for _, s := range sources(t) {
+		for _, group := range s.file.Comments {
+			for _, comment := range group.List {
+				if strings.HasPrefix(comment.Text, "//go:linkname") {
+					t.Errorf("%s: replace go:linkname with the package's public API", s.fset.Position(comment.Pos()))
+				}
+			}
+		}
+	}
+}
+
 func sources(t *testing.T) []source {
 	t.Helper()
 	found, err := parseSources()
