@@ -15,12 +15,13 @@ import (
 	"github.com/trunkline-edge/trunkline/wire/hathora"
 )
 
-// backendCommand runs a backend that echoes each message to its sender or broadcasts it to the room.
+// backendCommand runs a backend that echoes each message to its sender, broadcasts it to the room, or passes it to a tickRoom.
 type backendCommand struct {
 	Tunnel     string `arg:""`
 	Secret     string `env:"BENCH_SECRET"` // passed in the environment, because other users can see command lines
 	Native     bool
 	Broadcast  bool
+	Tick       bool
 	Unreliable bool // requires Native
 }
 
@@ -48,6 +49,8 @@ func (c *backendCommand) Run(ctx context.Context, out io.Writer) error {
 // reply echoes or broadcasts a message. It ignores send errors, because the clients detect lost messages.
 func (c *backendCommand) reply(room *sdk.Room, from *sdk.Session, data []byte) {
 	switch {
+	case c.Tick:
+		tickNative(room, from, data)
 	case c.Broadcast:
 		_ = room.Broadcast(data)
 	case c.Unreliable:
@@ -77,6 +80,9 @@ func (c *backendCommand) runLegacy(out io.Writer) error {
 		nc:        pipe.NewConn(nc, pipe.Options{MaxPending: 64 << 20, Stall: 30 * time.Second}),
 		users:     make(map[wire.RoomID]map[string]bool),
 	}
+	if c.Tick {
+		b.games = make(map[wire.RoomID]*tickRoom)
+	}
 	return b.serve()
 }
 
@@ -90,6 +96,7 @@ type legacyBackend struct {
 	nc        net.Conn
 	out       []byte
 	users     map[wire.RoomID]map[string]bool
+	games     map[wire.RoomID]*tickRoom // nil unless the rooms tick
 }
 
 func (b *legacyBackend) serve() error {
@@ -122,7 +129,7 @@ func (b *legacyBackend) serve() error {
 }
 
 func (b *legacyBackend) handle(frame, body []byte) error {
-	if len(body) > 0 && body[0] == hathora.Message && !b.broadcast {
+	if len(body) > 0 && body[0] == hathora.Message && !b.broadcast && b.games == nil {
 		// An echo is the same frame with a different type byte.
 		b.out = append(b.out, frame...)
 		b.out[len(b.out)-len(body)] = hathora.SendMessage
@@ -138,9 +145,17 @@ func (b *legacyBackend) handle(frame, body []byte) error {
 			b.users[f.State] = make(map[string]bool)
 		}
 		b.users[f.State][string(f.User)] = true
+		if b.games != nil {
+			// A node holds a room's other users back for a second, unless the backend answers the first.
+			b.out = hathora.AppendSendMessage(b.out, f.State, string(f.User), setHeader(newTemplate(tickMessageSize), 0, 0))
+		}
 	case hathora.Unsubscribe:
 		delete(b.users[f.State], string(f.User))
 	case hathora.Message:
+		if b.games != nil {
+			b.tick(f)
+			return nil
+		}
 		for user := range b.users[f.State] {
 			b.out = hathora.AppendSendMessage(b.out, f.State, user, f.Data)
 			if err := b.flushAbove(legacyBatchSize); err != nil {

@@ -31,12 +31,13 @@ func baselineRow(tr transport, broadcast bool, measure measureFunc) *row {
 // baselineCommand runs a bare echo server without tokens, rooms or a backend. Measuring this server shows the cost of the
 // transport alone.
 type baselineCommand struct {
-	Protocol  string `arg:"" enum:"websocket,tcp,quic,http,uploads"`
+	Protocol  string `arg:"" enum:"websocket,tcp,quic,http,uploads,tick"`
 	TLS       bool
 	Broadcast bool // applies only to WebSocket
 
 	mu      sync.Mutex
 	clients []net.Conn // recipients of broadcasts
+	newest  *bareRoom  // the room that the next client of the protocol tick enters, unless it is full
 }
 
 // baselineInfo is the JSON line that a baseline server prints when it is ready.
@@ -91,9 +92,12 @@ func (b *baselineCommand) serveTCP(cfg *tls.Config, ready func(net.Addr)) error 
 		if err != nil {
 			return err
 		}
-		if b.Protocol == "websocket" {
+		switch b.Protocol {
+		case "websocket":
 			go b.echoWebSocket(nc)
-		} else {
+		case "tick":
+			go b.tickWebSocket(nc)
+		default:
 			go echoStream(nc)
 		}
 	}

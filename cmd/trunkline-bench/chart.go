@@ -121,7 +121,9 @@ func (c *chart) contest(verdicts []verdict) {
 		c.text(chartClients, y+4, `class="note" text-anchor="end"`, v.Clients)
 		c.rect(class, chartLeft, y, c.x(v.Ratio.Median)-chartLeft)
 		c.line(`class="mark"`, c.x(v.Ratio.Min), y, c.x(v.Ratio.Max), y)
-		c.target(c.x(v.targetRatio()), y)
+		if v.Target != noTarget {
+			c.target(c.x(v.targetRatio()), y)
+		}
 		c.text(chartWidth-chartMargin, y+4, `text-anchor="end"`, formatNumber(v.Ratio.Median))
 	}
 	c.y += height

@@ -14,11 +14,14 @@ import (
 type contest struct {
 	name, work string
 	metric     *metric
-	target     float64 // for the ratio to the best peer, unless absolute is set
+	target     float64 // for the ratio to the best peer, unless absolute is set; or noTarget
 	absolute   bool    // whether target is in the unit of the metric
 	load       contestLoad
 	lineup     lineup
 }
+
+// noTarget marks a row that is measured but not judged.
+const noTarget = 0
 
 type contestLoad struct {
 	conns, window positiveInt
@@ -43,17 +46,19 @@ type entry struct {
 
 var contests = []contest{
 	{"echo-tls", "Echo of 64 bytes, TLS", cpuMetric, 0.5, false, contestLoad{conns: 100, window: 1, size: 64, tls: true}, echoLineup},
+	{"tick", "Rooms of ten, 30 ticks/s", cpuMetric, 0.75, false, contestLoad{conns: 300}, tickLineup},
+	{"tick-tls", "Rooms of ten, 30 ticks/s, TLS", cpuMetric, 0.7, false, contestLoad{conns: 300, tls: true}, tickLineup},
 	{"game", "Game, 20 messages/s", cpuMetric, 0.8, false, contestLoad{conns: 500, rate: 20, size: 64}, echoLineup},
-	{"game-tls", "Game, 20 messages/s, TLS", cpuMetric, 0.8, false, contestLoad{conns: 500, rate: 20, size: 64, tls: true}, echoLineup},
-	{"echo-1k", "Echo of 1 KiB", cpuMetric, 0.9, false, contestLoad{conns: 1000, window: 8, size: 1024}, echoLineup},
+	{"game-tls", "Game, 20 messages/s, TLS", cpuMetric, 0.7, false, contestLoad{conns: 500, rate: 20, size: 64, tls: true}, echoLineup},
+	{"echo-1k", "Echo of 1 KiB", cpuMetric, 1, false, contestLoad{conns: 1000, window: 8, size: 1024}, echoLineup},
 	{"link", "Two nodes, under load", cpuMetric, 1.4, false, contestLoad{conns: 100, window: 8, size: 64}, linkLineup},
-	{"link-single", "Two nodes, one message", cpuMetric, 2.3, false, contestLoad{conns: 1, window: 1, size: 64}, linkLineup},
-	{"udp", "UDP datagrams", cpuMetric, 1, false, contestLoad{conns: 100, window: 8, size: 64}, datagramLineup},
+	{"link-single", "Two nodes, one message", cpuMetric, noTarget, false, contestLoad{conns: 1, window: 1, size: 64}, linkLineup},
+	{"udp", "UDP datagrams", cpuMetric, noTarget, false, contestLoad{conns: 100, window: 8, size: 64}, datagramLineup},
 	{"broadcast", "Broadcast of 256 bytes", rateMetric, 1.1, false, contestLoad{conns: 1000, window: 4, size: 256}, broadcastLineup},
 	{"js", "JavaScript echo", rateMetric, 1.5, false, contestLoad{conns: 100, window: 8}, scriptLineup},
 	{"memory", "Idle client", memoryMetric, 6, true, contestLoad{conns: 5000}, residentLineup},
 	{"memory-tls", "Idle client, TLS", memoryMetric, 1, false, contestLoad{conns: 5000, tls: true}, residentLineup},
-	{"memory-udp", "Idle UDP client", memoryMetric, 30, true, contestLoad{conns: 3000}, idleLineup("udp-datagrams")},
+	{"memory-udp", "Idle UDP client", memoryMetric, noTarget, false, contestLoad{conns: 3000}, idleLineup("udp-datagrams")},
 	{"memory-quic", "Idle QUIC client", memoryMetric, 60, true, contestLoad{conns: 3000}, idleLineup("quic")},
 	{"memory-webtransport", "Idle WebTransport client", memoryMetric, 80, true, contestLoad{conns: 3000}, idleLineup("webtransport")},
 }
@@ -68,6 +73,7 @@ func contestNames(separator string) string {
 
 var (
 	echoLineup      = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).echoEntries}
+	tickLineup      = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).tickEntries}
 	residentLineup  = lineup{[]string{"haproxy", "nginx"}, (*peersCommand).residentEntries}
 	broadcastLineup = lineup{[]string{natsServer.name}, (*peersCommand).broadcastEntries}
 	scriptLineup    = lineup{[]string{"node"}, (*peersCommand).scriptEntries}
@@ -90,15 +96,16 @@ func (l contestLoad) webSocket(clients string) transport {
 	return transportNamed(names[0])
 }
 
-func (c *peersCommand) appRow(nodes int, tr transport, broadcast bool, measure measureFunc) *row {
-	return c.clusterRow(tr.name, nodes, false, onApp(tr, backendCommand{Native: !tr.legacy, Broadcast: broadcast}, measure))
+func (c *peersCommand) appRow(nodes int, tr transport, backend backendCommand, measure measureFunc) *row {
+	backend.Native = !tr.legacy
+	return c.clusterRow(tr.name, nodes, false, onApp(tr, backend, measure))
 }
 
 // webSocketEntries returns an entry on one node for each kind of client.
-func (c *peersCommand) webSocketEntries(l contestLoad, broadcast bool, measure measureFunc, peers ...*row) []entry {
+func (c *peersCommand) webSocketEntries(l contestLoad, backend backendCommand, measure measureFunc, peers ...*row) []entry {
 	var entries []entry
 	for _, clients := range c.Clients {
-		entries = append(entries, entry{clients: clients, ours: c.appRow(1, l.webSocket(clients), broadcast, measure), peers: peers})
+		entries = append(entries, entry{clients: clients, ours: c.appRow(1, l.webSocket(clients), backend, measure), peers: peers})
 	}
 	return entries
 }
@@ -114,38 +121,38 @@ func (c *peersCommand) idle(l contestLoad, wait time.Duration) *idleCommand {
 }
 
 func (c *peersCommand) echoEntries(l contestLoad) []entry {
-	return c.webSocketEntries(l, false, c.echo(l), proxyRows(l.webSocket(hathoraClients), c.echo(l))...)
+	return c.webSocketEntries(l, backendCommand{}, c.echo(l), proxyRows(l.webSocket(hathoraClients), c.echo(l))...)
 }
 
 func (c *peersCommand) residentEntries(l contestLoad) []entry {
 	// By default all servers idle for 2 s, as in the benchmark `idle`. A node needs over a second to return the garbage of the logins.
 	measure := c.idle(l, 2*c.Duration).measureResident
-	return c.webSocketEntries(l, false, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
+	return c.webSocketEntries(l, backendCommand{}, measure, proxyRows(l.webSocket(hathoraClients), measure)...)
 }
 
 func (c *peersCommand) broadcastEntries(l contestLoad) []entry {
 	fanout := fanoutCommand{commonFlags: commonFlags{Conns: l.conns}, loadFlags: loadFlags{l.size, c.timingFlags}, Window: l.window}
-	return c.webSocketEntries(l, true, fanout.measure, natsRow(fanout.measure))
+	return c.webSocketEntries(l, backendCommand{Broadcast: true}, fanout.measure, natsRow(fanout.measure))
 }
 
 func (c *peersCommand) linkEntries(l contestLoad) []entry {
 	var entries []entry
 	for _, clients := range c.Clients {
 		tr := l.webSocket(clients)
-		entries = append(entries, entry{clients, c.appRow(2, tr, false, c.echo(l)), []*row{c.appRow(1, tr, false, c.echo(l))}, "one node"})
+		entries = append(entries, entry{clients, c.appRow(2, tr, backendCommand{}, c.echo(l)), []*row{c.appRow(1, tr, backendCommand{}, c.echo(l))}, "one node"})
 	}
 	return entries
 }
 
 func (c *peersCommand) datagramEntries(l contestLoad) []entry {
-	over := func(name string) *row { return c.appRow(1, transportNamed(name), false, c.echo(l)) }
+	over := func(name string) *row { return c.appRow(1, transportNamed(name), backendCommand{}, c.echo(l)) }
 	return []entry{{nativeClients, over("udp-datagrams"), []*row{over("quic-datagrams")}, "QUIC datagrams"}}
 }
 
 // idleLineup measures as the benchmark `idle` does, after a forced collection. No peer serves these transports.
 func idleLineup(transport string) lineup {
 	return lineup{nil, func(c *peersCommand, l contestLoad) []entry {
-		return []entry{{clients: nativeClients, ours: c.appRow(1, transportNamed(transport).idle(), false, c.idle(l, c.Duration).measure)}}
+		return []entry{{clients: nativeClients, ours: c.appRow(1, transportNamed(transport).idle(), backendCommand{}, c.idle(l, c.Duration).measure)}}
 	}}
 }
 

@@ -110,6 +110,10 @@ func (l *workload) closedLoop(index int, window uint64) error {
 // startOpenLoop sends rate messages per second on each connection, regardless of the server's speed.
 func (l *workload) startOpenLoop(rate float64) {
 	l.startReceivers()
+	l.startSender(rate)
+}
+
+func (l *workload) startSender(rate float64) {
 	interval := time.Duration(float64(time.Second) / rate / float64(len(l.conns)))
 	l.spawn(func() error {
 		every := min(max(interval, 50*time.Microsecond), time.Millisecond)

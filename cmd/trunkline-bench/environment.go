@@ -79,6 +79,7 @@ func (e *environment) startApp(ctx context.Context, s *server, tr transport, bac
 		"backend", s.tunnelAddr,
 		fmt.Sprint("--native=", backend.Native),
 		fmt.Sprint("--broadcast=", backend.Broadcast),
+		fmt.Sprint("--tick=", backend.Tick),
 		fmt.Sprint("--unreliable=", tr.unreliable),
 	}, "BENCH_SECRET="+secret)
 	if err != nil {

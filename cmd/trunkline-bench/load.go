@@ -50,13 +50,15 @@ func newWorkload(ctx context.Context, flags loadFlags, conns []*conn) *workload 
 	l := &workload{
 		loadFlags: flags,
 		conns:     conns,
-		template:  bytes.Repeat([]byte("trunkline"), flags.Size)[:flags.Size],
+		template:  newTemplate(flags.Size),
 		start:     time.Now(),
 		latencies: newLatencyHistogram(),
 	}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	return l
 }
+
+func newTemplate(size int) []byte { return bytes.Repeat([]byte("trunkline"), size)[:size] }
 
 // spawn runs f in a goroutine. An error from f fails the measurement.
 func (l *workload) spawn(f func() error) {

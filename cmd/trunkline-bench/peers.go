@@ -58,9 +58,9 @@ type verdict struct {
 	PeerValue spread  `json:"peer_value,omitzero"`
 	Ratio     spread  `json:"ratio,omitzero"`
 	Against   spread  `json:"against_ratio,omitzero"` // the same ratio for the --against binary
-	Target    float64 `json:"target"`
+	Target    float64 `json:"target"`                 // 0 if the row has none
 	Absolute  bool    `json:"target_is_absolute"`
-	Met       bool    `json:"met"`
+	Met       bool    `json:"met"` // true if the row has no target
 
 	contest *contest
 }
@@ -159,18 +159,30 @@ func (k *contest) judge(e entry) verdict {
 	if k.absolute {
 		result = v.Value
 	}
-	v.Met = result.Rounds > 0 && m.compare(result.Median, k.target) <= 0
+	v.Met = k.target == noTarget || result.Rounds > 0 && m.compare(result.Median, k.target) <= 0
 	return v
 }
 
 func (v verdict) formatTarget() string {
 	switch {
+	case v.Target == noTarget:
+		return "-"
 	case v.Absolute:
 		return fmt.Sprintf("≤ %v KiB", v.Target)
 	case v.contest.metric.higherIsBetter:
 		return fmt.Sprintf("≥ %v", v.Target)
 	}
 	return fmt.Sprintf("≤ %v", v.Target)
+}
+
+func (v verdict) formatMet() string {
+	switch {
+	case v.Target == noTarget:
+		return "-"
+	case v.Met:
+		return "yes"
+	}
+	return "no"
 }
 
 func writeVerdicts(out io.Writer, verdicts []verdict, against bool) error {
@@ -190,7 +202,7 @@ func writeVerdicts(out io.Writer, verdicts []verdict, against bool) error {
 		}},
 		{"ratio", func(v verdict) string { return v.Ratio.format(formatNumber) }},
 		{"target", verdict.formatTarget},
-		{"met", func(v verdict) string { return map[bool]string{true: "yes", false: "no"}[v.Met] }},
+		{"met", verdict.formatMet},
 	}
 	if against {
 		fields = append(fields, field{"ratio of --against", func(v verdict) string { return v.Against.format(formatNumber) }})

@@ -24,6 +24,7 @@ func TestVerdictComparesWithTheBestPeer(t *testing.T) {
 	var verdicts []verdict
 	for want, k := range map[string]contest{
 		"| low 4.00 | 0.50 (0.50-2.00) | ≤ 0.5 | yes | 1.00 (1.00-1.00) |":  {metric: cpuMetric, target: 0.5},
+		"| low 4.00 | 0.50 (0.50-2.00) | - | - | 1.00 (1.00-1.00) |":        {metric: cpuMetric, target: noTarget},
 		"| high 10.0 | 0.80 (0.25-2.00) | ≥ 1.1 | no | 0.50 (0.40-4.00) |":  {metric: rateMetric, target: 1.1},
 		"| low 4.00 | 0.50 (0.50-2.00) | ≤ 2 KiB | no | 1.00 (1.00-1.00) |": {metric: memoryMetric, target: 2, absolute: true},
 	} {

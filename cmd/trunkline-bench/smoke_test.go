@@ -34,6 +34,7 @@ func TestSmoke(t *testing.T) {
 	t.Run("cluster", func(t *testing.T) { smokeCluster(t, binary) })
 	t.Run("crowd", func(t *testing.T) { smokeCrowd(t, binary) })
 	t.Run("peers", func(t *testing.T) { smokePeers(t, binary) })
+	t.Run("tick", func(t *testing.T) { smokeTick(t, binary) })
 	t.Run("realtime", func(t *testing.T) { smokeRealtime(t, binary) })
 	const brief = " --duration 20ms --warmup 0s"
 	for line, wantRows := range map[string]int{
@@ -93,27 +94,37 @@ func smokeCluster(t *testing.T, binary string) {
 // smokePeers runs one row for each peer and each metric.
 func smokePeers(t *testing.T, binary string) {
 	t.Parallel()
+	chart := filepath.Join(t.TempDir(), "peers.svg")
+	runPeers(t, binary, 3, 8, "--only=game-tls,broadcast,memory", "--clients=hathora", "--chart", chart)
+	if svg, err := os.ReadFile(chart); !bytes.Contains(svg, []byte("against nats-server")) {
+		t.Errorf("the chart lacks the broadcast (error: %v):\n%s", err, svg)
+	}
+}
+
+// smokeTick runs both kinds of client, because each has its own backend.
+func smokeTick(t *testing.T, binary string) {
+	t.Parallel()
+	runPeers(t, binary, 2, 4, "--only=tick")
+}
+
+func runPeers(t *testing.T, binary string, wantVerdicts, wantRows int, flags ...string) {
 	for _, name := range []string{"haproxy", "nginx", "nats-server"} {
 		if _, err := findProgram(name); err != nil && os.Getenv("CI") == "" {
 			t.Skipf("needs %s", name)
 		}
 	}
-	chart := filepath.Join(t.TempDir(), "peers.svg")
 	var progress bytes.Buffer
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "peers", "--binary", binary, "--only=game-tls,broadcast,memory", "--clients=hathora",
-		"--conns=20", "--rounds=1", "--duration=20ms", "--warmup=0s", "--json", "--chart", chart)
+	args := []string{"peers", "--binary", binary, "--conns=20", "--rounds=1", "--duration=20ms", "--warmup=0s", "--json"}
+	cmd := exec.CommandContext(t.Context(), os.Args[0], append(args, flags...)...)
 	cmd.Stderr = &progress
 	out, err := cmd.Output()
 	var report peersReport
-	if err != nil || json.Unmarshal(out, &report) != nil || len(report.Verdicts) != 3 || len(report.Measurements) != 8 {
+	if err != nil || json.Unmarshal(out, &report) != nil || len(report.Verdicts) != wantVerdicts || len(report.Measurements) != wantRows {
 		t.Fatalf("%v\n%s\n%s", err, out, &progress)
 	}
 	for _, r := range report.Measurements {
 		if s := r.Samples[0]; s.MemoryMiB == 0 || (s.CPUMicros == 0) != strings.HasPrefix(r.Name, "memory") {
 			t.Errorf("row %q has the result %v", r.Name, s)
 		}
-	}
-	if svg, err := os.ReadFile(chart); !bytes.Contains(svg, []byte("against nats-server")) {
-		t.Errorf("the chart lacks the broadcast (error: %v):\n%s", err, svg)
 	}
 }
