@@ -202,6 +202,7 @@ func (s *server) measureRate(ctx context.Context, work func() (int64, error)) (s
 	return sample{
 		PerSecond: float64(n) / elapsed.Seconds(),
 		CPUMicros: (after.cpuSeconds - before.cpuSeconds) * 1e6 / float64(n),
+		Switches:  (after.switches - before.switches) / float64(n),
 		MemoryMiB: after.memoryBytes / (1 << 20),
 	}, err
 }

@@ -14,6 +14,7 @@ import (
 type sample struct {
 	PerSecond   float64 `json:"per_second,omitempty"`
 	CPUMicros   float64 `json:"cpu_us_each,omitempty"`
+	Switches    float64 `json:"context_switches_each,omitempty"`
 	P50Micros   float64 `json:"p50_us,omitempty"`
 	P99Micros   float64 `json:"p99_us,omitempty"`
 	MemoryMiB   float64 `json:"memory_mib,omitempty"`
@@ -45,6 +46,7 @@ var columns = []column{
 	rateColumn,
 	{"MB/s", func(s sample) float64 { return s.MBPerSecond }, formatNumber},
 	cpuColumn,
+	{"context switches each", func(s sample) float64 { return s.Switches }, func(n float64) string { return fmt.Sprintf("%.3f", n) }},
 	{"p50", func(s sample) float64 { return s.P50Micros }, formatMicros},
 	{"p99", func(s sample) float64 { return s.P99Micros }, formatMicros},
 	{"memory MiB", func(s sample) float64 { return s.MemoryMiB }, formatNumber},

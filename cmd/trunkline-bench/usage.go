@@ -17,10 +17,11 @@ import (
 // ticksPerSecond is USER_HZ, the unit of CPU times in /proc.
 const ticksPerSecond = 100
 
-// usage is the total CPU time and the current resident memory of a set of processes.
+// usage is the total CPU time, the context switches and the current resident memory of a set of processes.
 type usage struct {
 	cpuSeconds  float64
 	memoryBytes float64
+	switches    float64 // voluntary and involuntary, of the threads that still exist
 }
 
 // readUsage returns the combined CPU time and memory of the server's processes. It reads /proc for local processes, and the
@@ -47,9 +48,11 @@ func (u *usage) addProcess(pid string) {
 	status, _ := os.ReadFile("/proc/" + pid + "/status")
 	u.memoryBytes += numberAfter(status, "\nVmRSS:") * 1024
 
-	threads, _ := filepath.Glob("/proc/" + pid + "/task/*/children")
-	for _, file := range threads {
-		children, _ := os.ReadFile(file)
+	threads, _ := filepath.Glob("/proc/" + pid + "/task/*")
+	for _, thread := range threads {
+		status, _ := os.ReadFile(thread + "/status")
+		u.switches += numberAfter(status, "\nvoluntary_ctxt_switches:") + numberAfter(status, "\nnonvoluntary_ctxt_switches:")
+		children, _ := os.ReadFile(thread + "/children")
 		for child := range strings.FieldsSeq(string(children)) {
 			u.addProcess(child)
 		}

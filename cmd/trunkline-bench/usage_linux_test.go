@@ -3,6 +3,7 @@ package main
 import (
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 )
@@ -16,5 +17,18 @@ func TestExitedChildrenCountAsOwnLoad(t *testing.T) {
 	const rounding = 2.0 / ticksPerSecond
 	if got := ownSeconds() - before; got < used-rounding {
 		t.Errorf("counted %.3f s, but the child used %.3f s", got, used)
+	}
+}
+
+func TestUsageCountsContextSwitches(t *testing.T) {
+	var before, after usage
+	before.addProcess("self")
+	const sleeps = 10
+	for range sleeps {
+		time.Sleep(time.Millisecond)
+	}
+	after.addProcess("self")
+	if got := after.switches - before.switches; got < sleeps/2 {
+		t.Errorf("counted %v context switches for %d sleeps", got, sleeps)
 	}
 }
