@@ -242,6 +242,7 @@ bench-docs: build-bench ## run further benchmarks of docs/reference/performance.
 	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench uploads --rounds 5
 	bin/trunkline-bench isolation --rounds 3
+	bin/trunkline-bench storm --rounds 5
 
 APT_INSTALL = $(if $(filter 0,$(shell id -u)),,sudo) apt-get install -y --no-install-recommends
 

@@ -22,7 +22,7 @@ const joinTimeout = 10 * time.Second
 // lightClient stands in for an sdk.Client with less CPU time. It resumes its session after a disconnect, and resends what
 // the backend has not acknowledged. It has no timers, so it does not notice a silent node.
 type lightClient struct {
-	cfg  sdk.ClientConfig // only the addresses and their order, the app, the room, the token and the callbacks are used
+	cfg  sdk.ClientConfig // only the addresses and their order, the app, the room, the token, TLS and the callbacks are used
 	id   wire.ClientID
 	seen uint64 // number of the last received message
 
@@ -32,10 +32,10 @@ type lightClient struct {
 	pending [][]byte // the messages after it
 }
 
-func newLightClient(cfg sdk.ClientConfig) (crowdClient, error) {
+func newLightClient(cfg sdk.ClientConfig) *lightClient {
 	c := &lightClient{cfg: cfg}
 	rand.Read(c.id[:])
-	return c, nil
+	return c
 }
 
 // Send never fails, because the next connection resends the message.
@@ -50,9 +50,12 @@ func (c *lightClient) Send(data []byte) error {
 
 // Run keeps the client connected until ctx ends, on the schedule of the Go SDK. Unlike the SDK, it never gives up, and takes
 // GoAway for a broken connection.
-func (c *lightClient) Run(ctx context.Context) error {
+func (c *lightClient) Run(ctx context.Context) error { return c.run(ctx, false) }
+
+// run is like Run. resumed tells whether the client has a session already.
+func (c *lightClient) run(ctx context.Context, resumed bool) error {
 	retry := redial.New(c.cfg.Addrs, c.cfg.InOrder)
-	for resumed := false; ; {
+	for {
 		addr, wait := retry.Next(redial.MaxDelay)
 		if !sleep.For(ctx, wait) {
 			return nil
@@ -83,7 +86,8 @@ func policyOf(err error) wire.Reconnect {
 }
 
 func (c *lightClient) connect(ctx context.Context, addr string, resumed bool) (*conn, error) {
-	node := target{server: &server{clientAddr: strings.TrimPrefix(addr, "ws://")}, api: sdk.API{App: c.cfg.App}}
+	scheme, host, _ := strings.Cut(addr, "://")
+	node := target{server: &server{clientAddr: host, tls: c.cfg.TLS}, transport: transportNamed(scheme), api: sdk.API{App: c.cfg.App}}
 	nc, err := node.dialWebSocket(ctx)
 	if err != nil {
 		return nil, err

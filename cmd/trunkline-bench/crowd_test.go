@@ -55,8 +55,7 @@ func TestLightClientTriesEachNodeOncePerRound(t *testing.T) {
 		t.Cleanup(node.Close)
 		cfg.Addrs = append(cfg.Addrs, "ws://"+node.Listener.Addr().String())
 	}
-	client, err := newLightClient(cfg)
-	testenv.Check(t, err)
+	client := newLightClient(cfg)
 	testenv.Go(t, client.Run)
 	tried := map[int]bool{}
 	for range nodes {
@@ -90,8 +89,7 @@ func TestLightClientWaitsWhenANodeIsBusy(t *testing.T) {
 			}))
 			t.Cleanup(node.Close)
 			addr := "ws://" + node.Listener.Addr().String()
-			client, err := newLightClient(sdk.ClientConfig{Addrs: []string{addr, addr}, App: "app", Room: "5", Token: "a-token"})
-			testenv.Check(t, err)
+			client := newLightClient(sdk.ClientConfig{Addrs: []string{addr, addr}, App: "app", Room: "5", Token: "a-token"})
 			testenv.Go(t, client.Run)
 			first := testenv.Receive(t, dialed, "the client does not dial")
 			if pause := testenv.Receive(t, dialed, "the client has stopped dialing").Sub(first); pause < redial.MinDelay/2 {

@@ -6,7 +6,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"os"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -44,6 +46,9 @@ type workload struct {
 	latencies *latencyHistogram
 	recording atomic.Bool // set once the warmup has ended
 	draining  atomic.Bool // set when the senders must stop
+
+	// recordBefore excludes the latencies of messages from this time on. It must not change once recording is set.
+	recordBefore time.Duration
 }
 
 func newWorkload(ctx context.Context, flags loadFlags, conns []*conn) *workload {
@@ -53,6 +58,8 @@ func newWorkload(ctx context.Context, flags loadFlags, conns []*conn) *workload 
 		template:  newTemplate(flags.Size),
 		start:     time.Now(),
 		latencies: newLatencyHistogram(),
+
+		recordBefore: math.MaxInt64,
 	}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	return l
@@ -99,7 +106,8 @@ func (r *receiver) receive() (timedOut bool, err error) {
 	r.batch = r.batch[:0]
 	err = c.receive(r.verify)
 	if l.recording.Load() {
-		l.latencies.record(r.index, l.elapsed(), r.batch...)
+		n, _ := slices.BinarySearch(r.batch, l.recordBefore)
+		l.latencies.record(r.index, l.elapsed(), r.batch[:n]...)
 	}
 	l.received.Add(int64(len(r.batch)))
 	if c.unreliable && errors.Is(err, os.ErrDeadlineExceeded) {

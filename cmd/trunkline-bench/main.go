@@ -37,6 +37,7 @@ type commands struct {
 	Isolation  isolationCommand `cmd:"" set:"conns=3000" set:"nodes=2" set:"duration=3s" help:"Measure the latency of four apps while a fifth app broadcasts."`
 	Cluster    clusterCommand   `cmd:"" help:"Measure how the cost of each node grows with the size of the cluster. Needs Linux, unshare and iproute2."`
 	Crowd      crowdCommand     `cmd:"" help:"Measure 100,000 clients while a backend and then a node are killed. Needs Linux."`
+	Storm      stormCommand     `cmd:"" set:"duration=1.5s" help:"Measure the round trips of players while 1,500 TLS clients reconnect to a node on one CPU. Needs Linux and taskset."`
 	Realtime   realtimeCommand  `cmd:"" help:"Measure the ticks of an action game with each backend SDK and store, through a stalled store and a killed backend. Needs Node and PostgreSQL."`
 
 	// The benchmarks run these commands as child processes.
@@ -47,6 +48,7 @@ type commands struct {
 
 	CrowdBackend crowdBackendCommand `cmd:"" hidden:""`
 	CrowdClients crowdClientsCommand `cmd:"" hidden:""`
+	StormClients stormClientsCommand `cmd:"" hidden:""`
 	GameBackend  gameBackendCommand  `cmd:"" hidden:""`
 }
 

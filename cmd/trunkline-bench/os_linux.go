@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -57,4 +58,16 @@ func mapFile(path string) ([]byte, error) {
 	}
 	b, err := unix.Mmap(int(file.Fd()), 0, int(info.Size()), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	return b, os.NewSyscallError("mmap", err)
+}
+
+// allowedCPUs returns the numbers of the CPUs on which this process may run.
+func allowedCPUs() (cpus []string) {
+	var set unix.CPUSet
+	_ = unix.SchedGetaffinity(0, &set) // a failure leaves the set empty
+	for cpu := 0; len(cpus) < set.Count(); cpu++ {
+		if set.IsSet(cpu) {
+			cpus = append(cpus, strconv.Itoa(cpu))
+		}
+	}
+	return cpus
 }

@@ -21,3 +21,5 @@ func lowerPriority() error { return nil }
 func cpuTime(int) time.Duration { return 0 }
 
 func mapFile(string) ([]byte, error) { return nil, errors.ErrUnsupported }
+
+func allowedCPUs() []string { return nil }

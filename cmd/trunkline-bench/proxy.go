@@ -211,14 +211,19 @@ func (p program) writeFiles(dir string, values programConfig) (*tls.Config, erro
 	if err != nil {
 		return nil, err
 	}
-	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
-	if err != nil {
-		return nil, err
-	}
-	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
 	certPath := filepath.Join(dir, certificateFile)
-	if err := errors.Join(os.WriteFile(filepath.Join(dir, configFile), config.Bytes(), 0o600), os.WriteFile(certPath, both, 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(filepath.Join(dir, configFile), config.Bytes(), 0o600), writeCertificate(certPath, cert)); err != nil {
 		return nil, err
 	}
 	return clientTLS(certPath, "localhost")
+}
+
+// writeCertificate writes a certificate and its key to one PEM file.
+func writeCertificate(path string, cert tls.Certificate) error {
+	key, err := x509.MarshalPKCS8PrivateKey(cert.PrivateKey)
+	if err != nil {
+		return err
+	}
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[0]}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	return os.WriteFile(path, both, 0o600)
 }

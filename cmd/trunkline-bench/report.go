@@ -17,6 +17,7 @@ type sample struct {
 	Switches    float64 `json:"context_switches_each,omitempty"`
 	P50Micros   float64 `json:"p50_us,omitempty"`
 	P99Micros   float64 `json:"p99_us,omitempty"`
+	BackMicros  float64 `json:"all_back_us,omitempty"` // until the last client of a storm has reconnected
 	MemoryMiB   float64 `json:"memory_mib,omitempty"`
 	KiBPerConn  float64 `json:"kib_per_connection,omitempty"`
 	Lost        float64 `json:"lost_datagrams,omitempty"`
@@ -49,6 +50,7 @@ var columns = []column{
 	{"context switches each", func(s sample) float64 { return s.Switches }, func(n float64) string { return fmt.Sprintf("%.3f", n) }},
 	{"p50", func(s sample) float64 { return s.P50Micros }, formatMicros},
 	{"p99", func(s sample) float64 { return s.P99Micros }, formatMicros},
+	{"all back after", func(s sample) float64 { return s.BackMicros }, formatMicros},
 	{"memory MiB", func(s sample) float64 { return s.MemoryMiB }, formatNumber},
 	perConnColumn,
 	{"MiB added at hop 1", func(s sample) float64 { return s.AddedMiB[0] }, formatNumber},

@@ -40,16 +40,20 @@ func TestSmoke(t *testing.T) {
 	for line, wantRows := range map[string]int{
 		"echo --nodes 2" + brief: 3,
 		"transports --transport wss,tls,quic-datagrams,webtransport,udp-datagrams" + brief: 8,
-		"requests" + brief:            5,
-		"uploads --megabytes 20":      3,
-		"fanout --window 2" + brief:   2,
-		"isolation --nodes 1" + brief: 3,
-		"idle --duration 0s":          2,
-		"create --against " + binary:  2,
+		"requests" + brief:                                5,
+		"uploads --megabytes 20":                          3,
+		"fanout --window 2" + brief:                       2,
+		"isolation --nodes 1" + brief:                     3,
+		"storm --players 10 --duration 100ms --warmup 0s": 1,
+		"idle --duration 0s":                              2,
+		"create --against " + binary:                      2,
 	} {
 		args := append(strings.Fields(line), "--binary", binary, "--conns=3", "--rounds=1", "--json")
 		t.Run(args[0], func(t *testing.T) {
 			t.Parallel()
+			if args[0] == "storm" && runtime.NumCPU() < 2 {
+				t.Skip("needs two CPUs")
+			}
 			var progress bytes.Buffer
 			cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
 			cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")

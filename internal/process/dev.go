@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -93,8 +94,9 @@ func (g *Group) StartDev(ctx context.Context, dir string, flags ...string) (*Dev
 		return nil, fmt.Errorf("start trunkline dev: %w", err)
 	}
 	file := filepath.Join(subdir, "ports.json")
+	line := slices.Concat(g.Launcher, []string{g.Trunkline}, DevArgs(file), flags)
 	p, err := g.Start(ctx, Command{
-		Name: "trunkline dev", Path: g.Trunkline, Args: append(DevArgs(file), flags...), WaitReady: true,
+		Name: "trunkline dev", Path: line[0], Args: line[1:], WaitReady: true,
 		Env: []string{"HOME=" + subdir, "XDG_CACHE_HOME=" + subdir}, // keeps the dev CA out of the user's cache directory
 	})
 	if err != nil {

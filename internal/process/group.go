@@ -33,6 +33,9 @@ type Command struct {
 type Group struct {
 	// Trunkline is the program of the group's nodes. It defaults to the current executable.
 	Trunkline string
+	// Launcher is a command with its arguments, such as taskset, that StartDev puts before Trunkline, which must then be set. It must
+	// replace itself with the node.
+	Launcher []string
 
 	mu      sync.Mutex
 	all     []*Process

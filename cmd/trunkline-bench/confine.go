@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+const (
+	// quotaPeriod is the period of a CPU quota in microseconds, as in Docker and Kubernetes.
+	quotaPeriod = 100_000
+	// minQuota is the kernel's minimum of a millisecond per period, in CPUs.
+	minQuota   = 0.01
+	cgroupRoot = "/sys/fs/cgroup"
+)
+
+// reserveCPU moves this process and its later children off one CPU. It returns a launcher that confines a program to that CPU.
+func reserveCPU(ctx context.Context) (launcher []string, err error) {
+	cpus := allowedCPUs()
+	if len(cpus) < 2 {
+		return nil, errors.New("reserve a CPU for the node: this needs Linux and two CPUs")
+	}
+	others := strings.Join(cpus[1:], ",")
+	out, err := exec.CommandContext(ctx, "taskset", "--all-tasks", "--pid", "--cpu-list", others, fmt.Sprint(os.Getpid())).CombinedOutput()
+	if err != nil {
+		return nil, fmt.Errorf("reserve a CPU for the node with taskset of util-linux: %w: %s", err, out)
+	}
+	return []string{"taskset", "--cpu-list", cpus[0]}, nil
+}
+
+// cgroup is the directory of a control group.
+type cgroup string
+
+// newCgroup creates a control group with a quota of so many CPUs, in either version of the hierarchy.
+func newCgroup(cpus float64) (cgroup, error) {
+	quota := int(cpus * quotaPeriod)
+	parent, file, value := cgroupRoot, "cpu.max", fmt.Sprint(quota, quotaPeriod)
+	if _, err := os.Stat(cgroupRoot + "/cgroup.controllers"); err != nil {
+		parent, file, value = cgroupRoot+"/cpu", "cpu.cfs_quota_us", fmt.Sprint(quota) // its default period is quotaPeriod
+	}
+	dir, err := os.MkdirTemp(parent, "trunkline-bench-")
+	if err == nil {
+		if err = os.WriteFile(filepath.Join(dir, file), []byte(value), 0o644); err == nil {
+			return cgroup(dir), nil
+		}
+		err = errors.Join(err, cgroup(dir).remove())
+	}
+	return "", fmt.Errorf("create a cgroup: %w; --quota needs Linux, root, and a writable %s with the cpu controller", err, cgroupRoot)
+}
+
+// launcher enters the group before the program starts, because Go reads the quota at its start.
+func (g cgroup) launcher() []string {
+	return []string{"sh", "-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(string(g), "cgroup.procs")}
+}
+
+// remove fails while a process is in the group.
+func (g cgroup) remove() error { return os.Remove(string(g)) }
