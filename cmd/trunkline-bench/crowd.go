@@ -86,9 +86,11 @@ func (r *crowdResult) addDisconnects(name string, report crowdReport) {
 
 func (c *crowdCommand) Run(ctx context.Context, out io.Writer) error {
 	r := new(crowdResult)
-	if err := c.measure(ctx, r); err != nil {
+	err := c.measure(ctx, r)
+	if len(r.Figures) == 0 {
 		return err
 	}
+	r.failures = append(r.failures, err) // the figures so far help to explain it
 	if c.JSON {
 		return errors.Join(append(r.failures, writeJSON(out, r))...)
 	}
@@ -116,12 +118,16 @@ func (c *crowdCommand) measure(ctx context.Context, r *crowdResult) error {
 	if err := m.setUp(ctx); err != nil {
 		return fmt.Errorf("set up: %w", errors.Join(err, m.checkRunning()))
 	}
-	for _, phase := range []func(context.Context) error{m.play, m.killBackend, m.killNode, m.countMessages} {
-		if err := phase(ctx); err != nil {
-			return err
-		}
+	before, err := m.health(ctx)
+	if err != nil {
+		return err
 	}
-	return nil
+	phaseErr := m.runPhases(ctx)
+	after, err := m.health(ctx)
+	if err == nil {
+		r.addHealth(before, after, m.Leader && m.killed != nil)
+	}
+	return errors.Join(phaseErr, err)
 }
 
 // crowdMeasurement runs the phases of the benchmark.
@@ -129,7 +135,17 @@ type crowdMeasurement struct {
 	*crowdCommand
 	crowdCluster
 	result *crowdResult
-	empty  usage // of the nodes before the first room
+	empty  usage        // of the nodes before the first room
+	killed *process.Dev // nil before killNode
+}
+
+func (m *crowdMeasurement) runPhases(ctx context.Context) error {
+	for _, phase := range []func(context.Context) error{m.play, m.killBackend, m.killNode, m.countMessages} {
+		if err := phase(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (m *crowdMeasurement) setUp(ctx context.Context) error {
@@ -170,6 +186,7 @@ func (m *crowdMeasurement) setUp(ctx context.Context) error {
 // play measures the cluster without a fault.
 func (m *crowdMeasurement) play(ctx context.Context) error {
 	otherLoad, start, before := trackOtherLoad(), time.Now(), m.nodeUsage()
+	load := trackLoad(busySeconds)
 	var ownBefore, ownAfter usage
 	ownBefore.addProcess("self")
 	if _, err := m.order(crowdOrder{Pace: m.Interval}); err != nil {
@@ -187,6 +204,7 @@ func (m *crowdMeasurement) play(ctx context.Context) error {
 	after, seconds := m.nodeUsage(), time.Since(start).Seconds()
 	ownAfter.addProcess("self")
 	m.result.OtherLoad = otherLoad()
+	m.result.add("play: share of all processors in use, %", 100*load())
 	m.result.addTimes("play: round trip", report.RoundTrips)
 	m.result.add("play: CPU of all nodes, ms/s", (after.cpuSeconds-before.cpuSeconds)*1e3/seconds)
 	m.result.add("play: CPU with clients and backends, ms/s", (ownAfter.cpuSeconds-ownBefore.cpuSeconds)*1e3/seconds)
@@ -220,6 +238,7 @@ func (m *crowdMeasurement) killBackend(ctx context.Context) error {
 	const victim = 1
 	report, err := m.recoverFrom(ctx, crowdFault{At: kill(m.backends[victim]), Backends: []uint32{victim}})
 	if err != nil {
+		m.result.addDisconnects("backend killed: clients disconnected", report)
 		return fmt.Errorf("kill a backend: %w", err)
 	}
 	m.result.add("backend killed: its sampled rooms", float64(len(report.Pauses)))
@@ -238,9 +257,11 @@ func (m *crowdMeasurement) killNode(ctx context.Context) error {
 		others := slices.DeleteFunc([]*process.Dev{m.nodes[2], m.nodes[0]}, func(n *process.Dev) bool { return n == m.leader })
 		victim = others[0]
 	}
+	m.killed = victim
 	backends := m.backendsOf(victim)
 	report, err := m.recoverFrom(ctx, crowdFault{At: kill(victim.Process), Node: "ws://" + victim.Client, Backends: backends})
 	if err != nil {
+		m.result.addDisconnects("node killed: other clients disconnected", report)
 		return fmt.Errorf("kill a node: %w", err)
 	}
 	m.result.add("node killed: its clients", float64(len(report.Returns)))

@@ -28,4 +28,7 @@ func smokeCrowd(t *testing.T, binary string) {
 	if figures["backend killed: their pause, p50 ms"] < 1000 || figures["node killed: its clients"] == 0 || figures["messages sent"] < 900 {
 		t.Errorf("the faults have not hit the clients:\n%s", &progress)
 	}
+	if figures["after set-up: elections"] == 0 || figures["play: share of all processors in use, %"] == 0 {
+		t.Errorf("the election or the load is not reported:\n%s", &progress)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/trunkline-edge/trunkline/internal/process"
 	"github.com/trunkline-edge/trunkline/internal/redial"
 	"github.com/trunkline-edge/trunkline/sdk"
 	"github.com/trunkline-edge/trunkline/test/testenv"
@@ -96,5 +97,26 @@ func TestLightClientWaitsWhenANodeIsBusy(t *testing.T) {
 				t.Errorf("the client dialed its second address after %v", pause)
 			}
 		})
+	}
+}
+
+func TestCrowdFailsForElectionsAndLostLeases(t *testing.T) {
+	for name, c := range map[string]struct {
+		after        nodeHealth
+		leaderKilled bool
+		wantFailures int
+	}{
+		"calm":              {nodeHealth{leaseHeld: true, failedRenewals: 1}, false, 0},
+		"election":          {nodeHealth{leaseHeld: true, term: 1}, false, 1},
+		"split vote":        {nodeHealth{leaseHeld: true, term: 2, electionsWon: 1}, true, 0},
+		"second succession": {nodeHealth{leaseHeld: true, term: 2, electionsWon: 2}, true, 1},
+		"expired lease":     {nodeHealth{}, false, 1},
+		"new lease":         {nodeHealth{leaseHeld: true, leaseID: 1}, false, 1},
+	} {
+		node, result := new(process.Dev), new(crowdResult)
+		result.addHealth(map[*process.Dev]nodeHealth{node: {leaseHeld: true}}, map[*process.Dev]nodeHealth{node: c.after}, c.leaderKilled)
+		if len(result.failures) != c.wantFailures {
+			t.Errorf("%s causes the failures %v", name, result.failures)
+		}
 	}
 }

@@ -70,15 +70,22 @@ func ownSeconds() float64 {
 
 // trackOtherLoad returns a function that computes sample.OtherLoad for the time since this call.
 func trackOtherLoad() func() float64 {
-	otherSeconds := func() float64 {
-		stat, _ := os.ReadFile("/proc/stat")
-		const user, nice, system, irq, softirq, steal = 1, 2, 3, 6, 7, 8
-		return sumFields(stat, user, nice, system, irq, softirq, steal)/ticksPerSecond - ownSeconds()
-	}
-	start, before := time.Now(), otherSeconds()
+	return trackLoad(func() float64 { return busySeconds() - ownSeconds() })
+}
+
+// busySeconds returns the time for which the machine's CPUs have not been idle.
+func busySeconds() float64 {
+	stat, _ := os.ReadFile("/proc/stat")
+	const user, nice, system, irq, softirq, steal = 1, 2, 3, 6, 7, 8
+	return sumFields(stat, user, nice, system, irq, softirq, steal) / ticksPerSecond
+}
+
+// trackLoad returns a function that computes the growth of cpuSeconds since this call, as a fraction of all CPUs' time.
+func trackLoad(cpuSeconds func() float64) func() float64 {
+	start, before := time.Now(), cpuSeconds()
 	return func() float64 {
 		available := time.Since(start).Seconds() * float64(runtime.NumCPU())
-		return min(max((otherSeconds()-before)/available, 0), 1)
+		return min(max((cpuSeconds()-before)/available, 0), 1)
 	}
 }
 
