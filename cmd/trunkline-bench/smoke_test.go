@@ -49,29 +49,31 @@ func TestSmoke(t *testing.T) {
 		"create --against " + binary:                      2,
 	} {
 		args := append(strings.Fields(line), "--binary", binary, "--conns=3", "--rounds=1", "--json")
-		t.Run(args[0], func(t *testing.T) {
-			t.Parallel()
-			if args[0] == "storm" && runtime.NumCPU() < 2 {
-				t.Skip("needs two CPUs")
-			}
-			var progress bytes.Buffer
-			cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
-			cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
-			cmd.Stderr = &progress
-			out, err := cmd.Output()
-			if err != nil {
-				t.Fatalf("%v\n%s", err, &progress)
-			}
-			var rows []row
-			if err := json.Unmarshal(out, &rows); err != nil || len(rows) != wantRows {
-				t.Fatalf("got %d rows, want %d (error: %v)\n%s", len(rows), wantRows, err, out)
-			}
-			for _, r := range rows {
-				if s := r.Samples[0]; s.P50Micros == 0 && s.MemoryMiB == 0 {
-					t.Errorf("row %q has no result", r.Name)
-				}
-			}
-		})
+		t.Run(args[0], func(t *testing.T) { smokeRows(t, args, wantRows) })
+	}
+}
+
+func smokeRows(t *testing.T, args []string, wantRows int) {
+	t.Parallel()
+	if args[0] == "storm" && runtime.NumCPU() < 2 {
+		t.Skip("needs two CPUs")
+	}
+	var progress bytes.Buffer
+	cmd := exec.CommandContext(t.Context(), os.Args[0], args...)
+	cmd.Env = append(os.Environ(), "GORACE=atexit_sleep_ms=0")
+	cmd.Stderr = &progress
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, &progress)
+	}
+	var rows []row
+	if err := json.Unmarshal(out, &rows); err != nil || len(rows) != wantRows {
+		t.Fatalf("got %d rows, want %d (error: %v)\n%s", len(rows), wantRows, err, out)
+	}
+	for _, r := range rows {
+		if s := r.Samples[0]; s.P50Micros == 0 && s.MemoryMiB == 0 {
+			t.Errorf("row %q has no result", r.Name)
+		}
 	}
 }
 
