@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http"
 	"slices"
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
@@ -11,6 +12,11 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// problemLargeHTTP2Trailers names http1.MaxHead. In HTTP/1.1, the lower limit of net/http applies first.
+var problemLargeHTTP2Trailers = &gateway.Problem{
+	Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The trailers exceed the limit of 16 KiB.",
+}
 
 // upload sends a streamed body in one attempt, within wire.RequestWindow. It has its own goroutine, so that a client which reads
 // the response only after its last byte still gets there.
@@ -71,12 +77,14 @@ func (u *upload) run() {
 		}
 	}
 	if trailers := r.AppendTrailers(nil); len(trailers) > http1.MaxHead {
-		r.stop(problemLargeTrailers)
+		r.stop(problemLargeHTTP2Trailers)
 	} else if !trailers.Valid() {
 		r.stop(gateway.BadRequest("A trailer is malformed."))
 	} else {
 		u.send(wire.BodyEnd, trailers)
 		u.channel.Flush()
+		for u.awaitAck() { // the server may need long for the last window
+		}
 	}
 }
 
@@ -134,11 +142,19 @@ func (u *upload) awaitWindow() bool {
 			return true
 		}
 		u.channel.Flush()
-		if !chans.Wait(u.ctx, u.in.ackArrived) {
+		if !u.awaitAck() {
 			return false
 		}
-		u.request.timeout.Reset(u.request.srv.cfg.RequestTimeout)
 	}
+}
+
+// awaitAck restarts the request's timer when the server has read more. It returns false if the attempt has ended.
+func (u *upload) awaitAck() bool {
+	if !chans.Wait(u.ctx, u.in.ackArrived) {
+		return false
+	}
+	u.request.timeout.Reset(u.request.srv.cfg.RequestTimeout)
+	return true
 }
 
 // stopOnPanic must be deferred directly.

@@ -1,0 +1,46 @@
+package client
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+// startPut sends a body as fast as the node takes it.
+func (w *fixture) startPut(size int) (expect func(status int, text string)) {
+	c := w.sendRaw(fmt.Sprintf("PUT /room/abc HTTP/1.1\r\n%sContent-Length: %d\r\n\r\n", bearer, size))
+	_ = c.SetDeadline(time.Time{})
+	go func() { _, _ = c.Write(make([]byte, size)) }()
+	return func(status int, text string) { c.expect(status, text) }
+}
+
+func TestUploadThatIsReadSteadilyOutlastsTheRequestTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, withUploads)
+		expect := w.startPut(2 << 20)
+		s := w.awaitSession()
+		for seq := uint64(1); (<-s.got)[0] != wire.BodyEnd; seq++ {
+			time.Sleep(Default().RequestTimeout / 4)
+			s.out.Acked(seq)
+		}
+		s.answer(201, "", "stored")
+		expect(201, "stored")
+	})
+}
+
+func TestLargeTrailersAreRefusedWithTheLimitThatApplies(t *testing.T) {
+	inBothVersions(t, func(t *testing.T, w *webClient) {
+		r := w.newRequest("PUT", strings.NewReader("a"))
+		r.ContentLength = -1
+		r.Trailer = map[string][]string{"Sum": {strings.Repeat("x", 16<<10)}}
+		response := w.start(r)(431)
+		want := map[int]string{1: "limit of 4 KiB", 2: "limit of 16 KiB"}[response.ProtoMajor]
+		if got := w.text(response); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}, withUploads)
+}
