@@ -79,7 +79,9 @@ func newRequest(r *Room, att *attachment, o *tunnel.Session) *request {
 	if isProxy := r.b.cfg.Proxy || r.b.cfg.ManualUpgrade; !isProxy && !q.has(wire.RequestOwnHost) { // a proxy maps paths itself
 		q.response.request = q.head.Headers
 	}
+	q.window.Initial = wire.ResponseWindow
 	if q.has(wire.RequestExtended) {
+		q.window.Grows = att.tun.SupportsProxy()
 		q.response.extras.limit = min(q.chunkSize(), wire.MaxHead)
 	}
 	if q.has(wire.RequestStreamed) {

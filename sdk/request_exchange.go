@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/inflight"
 	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -36,13 +37,12 @@ type exchange struct {
 	upload    *upload // nil unless the body is streamed
 
 	// Guarded by room.mu.
-	state       exchangeState
-	endless     bool   // see wire.IsEndless
-	sent        uint64 // number of the last message
-	unacked     []int  // sizes of the last messages
-	unackedSize int
-	deadline    time.Time     // from http.ResponseController
-	changed     chan struct{} // wakes a blocked send; nil until the first one
+	state    exchangeState
+	endless  bool   // see wire.IsEndless
+	sent     uint64 // number of the last message
+	window   inflight.Window
+	deadline time.Time     // from http.ResponseController
+	changed  chan struct{} // wakes a blocked send; nil until the first one
 }
 
 // chunkSize returns the size limit of the response's messages.
@@ -87,7 +87,7 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 		return nil, deadline, context.Canceled
 	}
 	if len(message) > 0 || !last { // an empty message precedes trailers
-		if tunnelFull = x.up.Admit(len(message)); tunnelFull != nil || x.unackedSize >= wire.ResponseWindow {
+		if tunnelFull = x.up.Admit(len(message)); tunnelFull != nil || x.window.IsFull() {
 			if x.changed == nil {
 				x.changed = make(chan struct{}, 1)
 			}
@@ -99,18 +99,23 @@ func (x *exchange) trySend(message []byte, last bool) (tunnelFull <-chan struct{
 	if last {
 		x.endLocked(wire.CodeNormal)
 	} else {
-		x.unacked, x.unackedSize = append(x.unacked, len(message)), x.unackedSize+len(message)
+		x.window.Sent(x.costOf(message))
 	}
 	return nil, deadline, nil
+}
+
+func (x *exchange) costOf(message []byte) int {
+	if x.window.Grows {
+		return len(message) + wire.RequestMessageCost
+	}
+	return len(message)
 }
 
 // acked records that the client has received the messages up to seq.
 func (x *exchange) acked(seq uint64) {
 	x.room.mu.Lock()
 	defer x.room.mu.Unlock()
-	for len(x.unacked) > 0 && x.sent-uint64(len(x.unacked)) < seq {
-		x.unacked, x.unackedSize = x.unacked[1:], x.unackedSize-x.unacked[0]
-	}
+	x.window.Acked(seq)
 	chans.Wake(x.changed)
 }
 
@@ -153,6 +158,7 @@ func (x *exchange) drop() {
 		x.room.requests.remove(x)
 		x.state = exchangeEnded
 		x.cancel()
+		x.window.Close()
 		if x.upload != nil {
 			x.upload.fail(io.ErrUnexpectedEOF)
 		}

@@ -212,3 +212,12 @@ func BenchmarkRequest(b *testing.B) {
 		f.responses.Delete(f.channel)
 	}
 }
+
+func TestResponseWindowGrowsOnlyForAProxyAndACurrentNode(t *testing.T) {
+	grows := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, w.(*responseWriter).out.window.Grows) }
+	proxy := startProxy(t, BackendConfig{}, grows)
+	proxy.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 true.")
+	proxy.send(testRequest{line: "GET /"}).expect("200 false.")
+	other := startRequests(t, nil, 1, func(_ *Room, w http.ResponseWriter, req *http.Request, _ Caller) { grows(w, req) })
+	other.send(testRequest{line: "GET /", flags: wire.RequestExtended}).expect("200 false.")
+}

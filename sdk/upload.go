@@ -96,7 +96,7 @@ func (u *upload) add(message []byte) error {
 	switch received := u.received + int64(len(part)); {
 	case u.length >= 0 && received > u.length:
 		return errWrongLength
-	case received-u.read > 2*wire.RequestWindow:
+	case received-u.read > wire.MaxWindow+wire.RequestWindow:
 		return errWindowIgnored
 	}
 	u.buffer.write(part)

@@ -11,7 +11,7 @@ import (
 // This file holds the bytes of uploads that no handler has read yet.
 
 const (
-	// maxUploadMemory limits the buffers of a backend's uploads. It holds about 500 full windows.
+	// maxUploadMemory limits the buffers of a backend's uploads. It holds about 500 windows of the initial size.
 	maxUploadMemory = 256 << 20
 	uploadBlockSize = wire.MaxFragment
 )

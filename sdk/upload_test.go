@@ -124,8 +124,8 @@ func TestFullUploadMemoryEndsOnlyTheStalledUpload(t *testing.T) {
 func TestStalledUploadHoldsOnlyItsWindowAndNotItsRoom(t *testing.T) {
 	f := startProxy(t, BackendConfig{}, describeBody)
 	u := f.upload("/stall", "", fullPart)
-	for range 2 {
-		for range wire.RequestWindow / wire.MaxFragment {
+	for _, size := range []int{wire.MaxWindow, wire.RequestWindow} {
+		for range size / wire.MaxFragment {
 			u.write(fullPart)
 		}
 		f.send(testRequest{line: "POST /", body: "a"}).expect("200 1 1")

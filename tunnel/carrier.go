@@ -165,6 +165,7 @@ func (n *Near) handleFrame(f *wire.Frame, sink NearSink) error {
 		case f.Seq == 0:
 			sink.Resume(f.Channel)
 		default:
+			n.recordAck(f)
 			sink.Acked(f.Channel, f.Seq)
 		}
 	case wire.RoomStore:

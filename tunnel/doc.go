@@ -15,8 +15,8 @@
 // Unreliable messages are dropped instead of queued.
 //
 // Each room has a window of 1 MiB of credit. A message costs its payload size plus 64 bytes, and the receiver returns that
-// credit after consuming the message. Legacy tunnels limit queued bytes instead. On both kinds of tunnel, senders must
-// respect [Downlink.Admit].
+// credit after consuming the message. Only a body whose own window has grown overdraws it. Legacy tunnels limit queued bytes
+// instead. On both kinds of tunnel, senders must respect [Downlink.Admit].
 //
 // # Errors
 //

@@ -64,6 +64,8 @@ type channel struct {
 	unreliableSeq             uint64 // sequence number of the last unreliable message sent
 	closedLocal, closedRemote bool
 	responds                  bool // the peer has opened the channel for an HTTP request
+	isRequest                 bool
+	transfer                  transfer
 }
 
 // maxHalfClosed limits the number of channels that wait for the peer's CLOSE. Above the limit, closing a channel removes it
@@ -129,10 +131,11 @@ func (m *mux) endRooms() {
 	}
 }
 
-func (m *mux) openChannel(id uint32, r *muxRoom, responds bool) {
+func (m *mux) openChannel(id uint32, ch *channel) {
 	m.chans.Lock()
 	defer m.chans.Unlock()
-	m.chans.m[id] = &channel{room: r, responds: responds}
+	m.chans.m[id] = ch
+	r := ch.room
 	if r.chans == nil {
 		r.chans = make(map[uint32]struct{})
 	}
@@ -189,6 +192,7 @@ func (m *mux) closeRemote(id uint32) (first, isReply bool) {
 func (m *mux) removeChannel(id uint32, ch *channel) {
 	delete(m.chans.m, id)
 	delete(ch.room.chans, id)
+	ch.room.overdraft.Add(-int64(ch.transfer.overdraft()))
 }
 
 func (m *mux) removeChannels(r *muxRoom) {

@@ -127,7 +127,7 @@ func (m *mux) handleBackendFrame(f *wire.Frame, sink SessionSink) error {
 		}
 	case wire.Accept, wire.Ack, wire.Repeat, wire.Gap, wire.Sequence, wire.Lost:
 		if m.checkChannel(f.Channel) {
-			handleSessionFrame(f, sink)
+			m.handleSessionFrame(f, sink)
 		}
 	default:
 		return m.handleCredit(f)
@@ -190,11 +190,12 @@ func broadcast(f *wire.Frame, sink SessionSink) {
 	sink.ToAll(f.Room, f.Epoch, f.Channel, f.Payload, f.Flags&wire.Unreliable != 0)
 }
 
-func handleSessionFrame(f *wire.Frame, sink SessionSink) {
+func (m *mux) handleSessionFrame(f *wire.Frame, sink SessionSink) {
 	switch f.Type {
 	case wire.Accept:
 		sink.SessionAccepted(f.Channel)
 	case wire.Ack:
+		m.recordAck(f)
 		sink.Acked(f.Channel, f.Seq)
 	case wire.Lost:
 		handleLost(f, sink)
@@ -234,7 +235,8 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 			Next: f.Seq, User: string(f.User), Resumed: f.Flags&wire.Resumed != 0, Join: bytes.Clone(f.Payload),
 		}
 		s.Kind = KindOf(&join)
-		m.openChannel(f.Channel, m.findOrCreateRoom(f.Room, f.Epoch), s.Kind.IsRequest())
+		isRequest := s.Kind.IsRequest()
+		m.openChannel(f.Channel, &channel{room: m.findOrCreateRoom(f.Room, f.Epoch), responds: isRequest, isRequest: isRequest})
 		h.Open(s)
 	case wire.Close:
 		if f.Channel == 0 {
@@ -250,6 +252,7 @@ func (m *mux) handleNodeFrame(f *wire.Frame, h commonHandler) error {
 	case wire.NotOwner:
 		h.NotOwner(f.Room, f.Epoch)
 	case wire.Ack:
+		m.recordAck(f)
 		h.Acked(f.Channel, f.Seq)
 	case wire.Repeat:
 		h.Repeat(f.Channel, f.Seq)

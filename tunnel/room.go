@@ -28,6 +28,7 @@ type muxRoom struct {
 	ended         atomic.Bool // written only while m.w is locked
 
 	chans      map[uint32]struct{} // guarded by m.chans
+	overdraft  atomic.Int64        // sum over the transfers of chans
 	uncredited atomic.Int32        // consumed bytes that have not been credited to the peer
 	part       partialMessage      // accessed only by the reading goroutine
 }
@@ -148,7 +149,7 @@ func (r *muxRoom) Open(s *Session) {
 		r.m.cfg.Counters.total().DroppedTooBig.Add(1)
 		return
 	}
-	r.m.openChannel(s.Channel, r, false)
+	r.m.openChannel(s.Channel, &channel{room: r, isRequest: s.Kind.IsRequest()})
 	f := wire.Frame{
 		Type: wire.Open, Channel: s.Channel, Seq: s.Next, Room: r.id, Epoch: r.epoch, Gen: s.Gen,
 		Conn: s.Conn, Client: s.Client, User: []byte(s.User), Payload: s.Join,

@@ -49,7 +49,7 @@ func (r *muxRoom) canSendNow(batched, n int) bool {
 // messages.
 func (r *muxRoom) canStart(n int) bool {
 	if n <= wire.MaxFragment {
-		return n+messageOverhead <= r.credit
+		return n+messageOverhead <= r.spendable()
 	}
 	m := r.m
 	return r.credit >= min(n+messageOverhead, m.peerWindow-m.peerWindow/4) && len(m.largeWaiters) == 0 && m.unfinishedBytes+n <= m.cfg.MaxAssembly/2
@@ -78,7 +78,7 @@ func (r *muxRoom) sendMessage(f *wire.Frame) {
 	if !r.isOpen() {
 		return
 	}
-	if f.Type == wire.Data && !r.m.isChannelOpen(f.Channel) {
+	if f.Type == wire.Data && !r.m.recordData(f) {
 		r.m.cfg.Counters.total().DroppedChannel.Add(1)
 		return
 	}
@@ -142,7 +142,7 @@ func (r *muxRoom) appendOrQueue(b []byte, f *wire.Frame, cost int) []byte {
 func (r *muxRoom) canSendFrame(cost, total int) bool {
 	m := r.m
 	if total == 0 {
-		return cost <= r.credit
+		return cost <= r.spendable()
 	}
 	if r.credit < min(total+messageOverhead, m.peerWindow-m.peerWindow/4) {
 		return false
@@ -213,13 +213,6 @@ func (m *mux) markUrgent() {
 
 // hasSpace reports whether the transport can accept n more bytes without becoming congested.
 func (m *mux) hasSpace(n int) bool { return n+m.transport.Pending() < highWater }
-
-// isChannelOpen reports whether this end may send on a channel. The caller holds the write lock, so no frame can follow the
-// channel's CLOSE.
-func (m *mux) isChannelOpen(id uint32) bool {
-	_, live := m.channelRoom(id)
-	return live
-}
 
 func (c *conn) Pending() int {
 	if c.base == nil {

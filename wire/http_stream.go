@@ -15,6 +15,10 @@ const (
 	RequestMessageCost = 64
 )
 
+// MaxWindow is the size to which the sender may enlarge RequestWindow, and with FeatureProxy and RequestExtended also
+// ResponseWindow, in which a message then costs RequestMessageCost too.
+const MaxWindow = 3 << 20
+
 // Each message of a streamed request body begins with one of these bytes, and has at most MaxFragment bytes.
 const (
 	BodyPart byte = iota // the rest of the message continues the body, and may be empty

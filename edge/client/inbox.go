@@ -11,7 +11,7 @@ import (
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
-// maxInbox is far above what a backend that respects wire.ResponseWindow can queue, even with messages of one byte.
+// maxInbox is above what a backend can queue within wire.MaxWindow, or within wire.ResponseWindow in messages of one byte.
 const maxInbox = 8 * wire.ResponseWindow
 
 var refusalBadResponse = &Refusal{Code: wire.CodeProtocol, Reason: "The backend's response is malformed", ByBackend: true}

@@ -8,6 +8,7 @@ import (
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/edge/http1"
 	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/inflight"
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
@@ -18,7 +19,7 @@ var problemLargeHTTP2Trailers = &gateway.Problem{
 	Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The trailers exceed the limit of 16 KiB.",
 }
 
-// upload sends a streamed body in one attempt, within wire.RequestWindow. It has its own goroutine, so that a client which reads
+// upload sends a streamed body in one attempt, within a window. It has its own goroutine, so that a client which reads
 // the response only after its last byte still gets there.
 type upload struct {
 	request *request
@@ -26,10 +27,7 @@ type upload struct {
 	channel Attempt
 	in      *inbox
 	ctx     context.Context
-
-	sent    uint64 // number of the last message
-	unacked []int  // costs of the last messages
-	used    int    // their sum
+	window  inflight.Window
 }
 
 // startUpload returns when the backend has the first message, so that no client is asked for a body which its backend cannot take.
@@ -37,6 +35,7 @@ type upload struct {
 func startUpload(r *request, channel Attempt, in *inbox) (stop func()) {
 	ctx, cancel := context.WithCancel(r.ctx)
 	u := &upload{request: r, body: &r.body, channel: channel, in: in, ctx: ctx}
+	u.window = inflight.Window{Initial: wire.RequestWindow, Grows: true}
 	if !u.send(wire.BodyPart, nil) {
 		return cancel
 	}
@@ -44,6 +43,7 @@ func startUpload(r *request, channel Attempt, in *inbox) (stop func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
+		defer u.window.Close()
 		defer u.stopOnPanic()
 		u.run()
 	}()
@@ -124,28 +124,20 @@ func (u *upload) sendParts(content []byte) bool {
 func (u *upload) send(kind byte, content []byte) bool {
 	message := append(append(pipe.TakeBuffer(1+len(content)), kind), content...)
 	defer pipe.ReturnBuffer(message)
-	cost := len(message) + wire.RequestMessageCost
-	u.sent++
-	u.unacked = append(u.unacked, cost)
-	u.used += cost
+	u.window.Sent(len(message) + wire.RequestMessageCost)
 	return u.channel.Send(u.ctx, message)
 }
 
 // awaitWindow returns false if the attempt has ended.
 func (u *upload) awaitWindow() bool {
-	for {
-		for len(u.unacked) > 0 && u.sent-uint64(len(u.unacked)) < u.in.acked.Load() {
-			u.used -= u.unacked[0]
-			u.unacked = u.unacked[1:]
-		}
-		if u.used < wire.RequestWindow {
-			return true
-		}
+	u.window.Acked(u.in.acked.Load())
+	for u.window.IsFull() {
 		u.channel.Flush()
 		if !u.awaitAck() {
 			return false
 		}
 	}
+	return true
 }
 
 // awaitAck restarts the request's timer when the server has read more. It returns false if the attempt has ended.
@@ -153,6 +145,7 @@ func (u *upload) awaitAck() bool {
 	if !chans.Wait(u.ctx, u.in.ackArrived) {
 		return false
 	}
+	u.window.Acked(u.in.acked.Load())
 	u.request.timeout.Reset(u.request.srv.cfg.RequestTimeout)
 	return true
 }

@@ -44,3 +44,20 @@ func TestLargeTrailersAreRefusedWithTheLimitThatApplies(t *testing.T) {
 		}
 	}, withUploads)
 }
+
+func TestUploadToADistantBackendSendsSeveralWindowsPerRoundTrip(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const roundTrip = 100 * time.Millisecond
+		w := newMemoryFixture(t, withUploads)
+		expect := w.startPut(testMaxBody)
+		s, start := w.awaitSession(), time.Now()
+		for seq := uint64(1); (<-s.got)[0] != wire.BodyEnd; seq++ {
+			time.AfterFunc(roundTrip, func() { s.out.Acked(seq) })
+		}
+		if trips := time.Since(start) / roundTrip; trips > 6 {
+			t.Errorf("16 windows took %d round trips", trips)
+		}
+		s.answer(201, "", "stored")
+		expect(201, "stored")
+	})
+}

@@ -1,0 +1,103 @@
+// Package inflight has the window within which the body of a request or a response is sent. It starts no goroutines.
+//
+// A fixed window allows one window for each round trip, which is too little for a distant peer. A Window therefore follows twice
+// what the receiver takes in the shortest round trip. That exceeds the initial size only if the receiver is both distant and fast.
+package inflight
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// maxBorrowed limits what all windows of the process have in flight beyond their initial sizes.
+	maxBorrowed = 8 << 20
+	// minRoundTrip is the round trip below which a larger window would only lengthen the queues that other rooms share.
+	minRoundTrip = 5 * time.Millisecond
+	// maxRoundTrip keeps a slow receiver, whose acknowledgements are all late, from passing for a distant one.
+	maxRoundTrip = 300 * time.Millisecond
+)
+
+var borrowed atomic.Int64
+
+// Window counts the unacknowledged messages of one body, which are numbered from 1. It is not safe for concurrent use.
+type Window struct {
+	// Initial is the cost at which a new window is full.
+	Initial int
+	// Grows lets the window grow up to wire.MaxWindow.
+	Grows bool
+
+	size      int // may be below Initial, which then applies
+	used      int
+	unacked   []message
+	lastAcked uint64
+	delivered int64         // cost of all acknowledged messages
+	roundTrip time.Duration // the shortest so far
+}
+
+type message struct {
+	cost      int
+	delivered int64 // Window.delivered at sentAt
+	sentAt    time.Time
+}
+
+// IsFull reports whether the sender must wait for an acknowledgement.
+func (w *Window) IsFull() bool {
+	return w.used >= w.Initial && (w.used >= w.size || borrowed.Load() >= maxBorrowed)
+}
+
+// Sent records the next message.
+func (w *Window) Sent(cost int) {
+	w.unacked = append(w.unacked, message{cost, w.delivered, time.Now()})
+	w.setUsed(w.used + cost)
+}
+
+// Acked records that the receiver has taken the messages up to seq.
+func (w *Window) Acked(seq uint64) {
+	if seq <= w.lastAcked || len(w.unacked) == 0 {
+		return
+	}
+	n := min(seq-w.lastAcked, uint64(len(w.unacked)))
+	cost := 0
+	for _, m := range w.unacked[:n] {
+		cost += m.cost
+	}
+	w.delivered += int64(cost)
+	w.setUsed(w.used - cost)
+	if w.Grows {
+		w.resize(w.unacked[n-1])
+	}
+	w.unacked = w.unacked[n:]
+	w.lastAcked += n
+}
+
+// Close leaves what the window has borrowed to other windows.
+func (w *Window) Close() {
+	w.unacked = nil
+	w.setUsed(0)
+}
+
+// resize measures the receiver's rate while the message was on its way.
+func (w *Window) resize(acked message) {
+	elapsed := max(time.Since(acked.sentAt), 1)
+	if w.roundTrip == 0 || elapsed < w.roundTrip {
+		w.roundTrip = min(elapsed, maxRoundTrip)
+	}
+	if w.roundTrip < minRoundTrip {
+		w.size = 0
+		return
+	}
+	perRoundTrip := (w.delivered - acked.delivered) * int64(w.roundTrip) / int64(elapsed)
+	w.size = int(min(2*perRoundTrip, wire.MaxWindow))
+}
+
+func (w *Window) setUsed(used int) {
+	// A window that has not grown is exceeded by its last message, which is no loan.
+	free := w.Initial + wire.MaxFragment + wire.RequestMessageCost
+	if change := max(used, free) - max(w.used, free); change != 0 {
+		borrowed.Add(int64(change))
+	}
+	w.used = used
+}
