@@ -14,8 +14,9 @@ import (
 const (
 	// maxBorrowed limits what all windows of the process have in flight beyond their initial sizes.
 	maxBorrowed = 8 << 20
-	// minRoundTrip is the round trip below which a larger window would only lengthen the queues that other rooms share.
-	minRoundTrip = 5 * time.Millisecond
+	// minRoundTrip keeps a near receiver behind busy queues from passing for a distant one. A larger window would only lengthen
+	// those queues, which other rooms share.
+	minRoundTrip = 30 * time.Millisecond
 	// maxRoundTrip keeps a slow receiver, whose acknowledgements are all late, from passing for a distant one.
 	maxRoundTrip = 300 * time.Millisecond
 )

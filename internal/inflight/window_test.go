@@ -59,6 +59,7 @@ func TestWindowGrowsOnlyForADistantAndFastReceiver(t *testing.T) {
 		grows bool
 	}{
 		"near":      {path{time.Millisecond, 1 << 30}, true},
+		"busy":      {path{25 * time.Millisecond, 1 << 30}, true},
 		"slow":      {path{100 * time.Millisecond, 800_000}, true},
 		"very slow": {path{100 * time.Millisecond, 10_000}, true},
 		"older":     {path{100 * time.Millisecond, 1 << 30}, false},
