@@ -196,7 +196,9 @@ func (c *conn) joinNative(body *wire.ConnectBody, resumed bool) (reply wire.Conn
 	if resumed {
 		f.Flags = wire.Resumed
 	}
-	if err := c.write(wire.AppendFrame(wire.AppendHello(nil, wire.OurHello()), &f)); err != nil {
+	hello := wire.OurHello()
+	hello.Features |= wire.FeatureLateAcks // as the SDKs do
+	if err := c.write(wire.AppendFrame(wire.AppendHello(nil, hello), &f)); err != nil {
 		return reply, err
 	}
 	for len(c.unread) < wire.HelloSize {
