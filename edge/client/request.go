@@ -226,11 +226,11 @@ func (r *request) fail(p *gateway.Problem) {
 	if p.Status == http.StatusRequestEntityTooLarge {
 		r.srv.warnOfSize(r.join.App, p.Message)
 	}
+	r.decideOnConnection(p.Code == wire.CodeRestart.String())
 	isEventSource := r.http.Method == http.MethodGet && r.http.Header.Get("Accept") == "text/event-stream"
 	if isEventSource && (p.Status == http.StatusTooManyRequests || p.Status >= http.StatusBadGateway) {
-		r.abort() // it would give up for good after any status other than 200
+		r.abortWithoutStatus() // it would give up for good after any status other than 200
 	}
-	r.decideOnConnection(p.Code == wire.CodeRestart.String())
 	writeProblem(r.w, r.http, p)
 }
 
@@ -258,6 +258,17 @@ func (r *request) abort() {
 		r.conn.reset()
 	}
 	panic(http.ErrAbortHandler)
+}
+
+// abortWithoutStatus is like abort, but carries out decideOnConnection. net/http sends GOAWAY only when it tries to write a head,
+// so the stream is reset first, which drops that head.
+func (r *request) abortWithoutStatus() {
+	if r.http.ProtoMajor == 2 {
+		controller := http.NewResponseController(r.w)
+		_ = controller.SetWriteDeadline(time.Unix(1, 0))
+		_ = controller.Flush()
+	}
+	r.abort()
 }
 
 func (r *request) close() {

@@ -1,0 +1,60 @@
+package client
+
+import (
+	"bytes"
+	"crypto/tls"
+	"io"
+	"testing"
+	"testing/synctest"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
+)
+
+// openStream sends the request of an EventSource on a new HTTP/2 connection. If cancels is set, its reset follows in the same write.
+func (w *fixture) openStream(cancels bool) *http2.Framer {
+	c := tls.Client(w.dialRaw(w.http), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}})
+	var head bytes.Buffer
+	encoder := hpack.NewEncoder(&head)
+	for _, field := range [][2]string{
+		{":method", "GET"}, {":scheme", "https"}, {":authority", "x"}, {":path", "/room/abc?token=" + goodToken}, {"accept", "text/event-stream"},
+	} {
+		testenv.Check(w.t, encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}))
+	}
+	out := bytes.NewBufferString(http2.ClientPreface)
+	framer := http2.NewFramer(out, nil)
+	testenv.Check(w.t, framer.WriteSettings())
+	testenv.Check(w.t, framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: head.Bytes(), EndStream: true, EndHeaders: true}))
+	if cancels {
+		testenv.Check(w.t, framer.WriteRSTStream(1, http2.ErrCodeCancel))
+	}
+	_, err := io.Copy(c, out)
+	testenv.Check(w.t, err)
+	return http2.NewFramer(nil, c)
+}
+
+// countFrames reads until the connection ends.
+func countFrames(framer *http2.Framer) map[http2.FrameType]int {
+	counts := map[http2.FrameType]int{}
+	for {
+		frame, err := framer.ReadFrame()
+		if err != nil {
+			return counts
+		}
+		counts[frame.Header().Type]++
+	}
+}
+
+func TestEventSourceIsSentToAnotherNodeWithoutAStatus(t *testing.T) {
+	secure, _ := testnet.TLS()
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, withTLS(secure))
+		testenv.Check(t, w.srv.Drain(t.Context(), 0))
+		if got := countFrames(w.openStream(false)); got[http2.FrameGoAway] != 1 || got[http2.FrameRSTStream] == 0 || got[http2.FrameHeaders] != 0 {
+			t.Errorf("got the frames %v", got)
+		}
+	})
+}
