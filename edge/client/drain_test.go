@@ -2,10 +2,12 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -56,5 +58,19 @@ func TestEventSourceIsSentToAnotherNodeWithoutAStatus(t *testing.T) {
 		if got := countFrames(w.openStream(false)); got[http2.FrameGoAway] != 1 || got[http2.FrameRSTStream] == 0 || got[http2.FrameHeaders] != 0 {
 			t.Errorf("got the frames %v", got)
 		}
+	})
+}
+
+func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
+	secure, _ := testnet.TLS()
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t, withTLS(secure))
+		for range 10 { // the reset races with the start of the handler
+			go countFrames(w.openStream(true))
+			synctest.Wait()
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		testenv.Check(t, w.srv.Drain(ctx, 0))
 	})
 }

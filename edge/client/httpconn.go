@@ -35,9 +35,17 @@ type httpConn struct {
 	pace       pace
 	requests   atomic.Int32 // those for rooms that are open
 	placeInUse atomic.Bool  // a request has the connection's own place in Config.ConnsPerIP
-	responding atomic.Bool  // a request for a room has begun since the connection was last idle
+	activity   atomic.Int32 // one of the constants below
 	readAhead  atomic.Bool  // input has followed the current request, so net/http would not notice that the client leaves
 }
+
+// The values of httpConn.activity. In HTTP/2, the handler of a canceled stream may start when the connection is idle again, so only
+// an active connection begins to respond.
+const (
+	connIdle       = iota
+	connActive     // net/http has an open request
+	connResponding // a request for a room has begun since the connection was last idle
+)
 
 // readPhase follows net/http's server through the pause between two requests of HTTP/1.1, in which it reports StateIdle, sets the
 // idle timeout, waits for input, and sets the timeout of the head. TestTimeoutsOfReusedConnections and
@@ -68,7 +76,7 @@ func (hs *handshake) passTo(ctx context.Context, server *httpServer) {
 }
 
 func (c *httpConn) becomeIdle(isHTTP2 bool) {
-	c.responding.Store(false)
+	c.activity.Store(connIdle)
 	if !isHTTP2 {
 		c.phase = becomingIdle
 		c.readAhead.Store(false)
@@ -155,7 +163,7 @@ func (c *httpConn) CloseWrite() error {
 func (c *httpConn) Close() error {
 	c.closeOnce.Do(func() {
 		hs := c.handshake
-		c.responding.Store(false)
+		c.activity.Store(connIdle)
 		_ = c.CloseWrite()
 		c.discardInput()
 		_ = hs.pc.Close()
@@ -187,5 +195,5 @@ func (c *httpConn) reset() {
 
 // owesResponse reports whether closing the connection now could cut a response short.
 func (c *httpConn) owesResponse() bool {
-	return c.responding.Load() || c.handshake.pc.Undelivered() > 0
+	return c.activity.Load() == connResponding || c.handshake.pc.Undelivered() > 0
 }

@@ -65,7 +65,9 @@ func (s *Server) newHTTPServer(isHTTP2 bool) *httpServer {
 			return context.WithValue(ctx, connKey{}, c)
 		},
 		ConnState: func(c net.Conn, state http.ConnState) {
-			if state == http.StateIdle {
+			if state == http.StateActive {
+				c.(*httpConn).activity.Store(connActive)
+			} else if state == http.StateIdle {
 				c.(*httpConn).becomeIdle(isHTTP2)
 			}
 		},

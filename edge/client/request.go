@@ -37,7 +37,7 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 	r.init(req.Context(), c.handshake, req)
 	r.body.init(r)
 	defer r.close()
-	c.responding.Store(true)
+	c.activity.CompareAndSwap(connActive, connResponding)
 	c.requests.Add(1)
 	defer c.requests.Add(-1)
 	if p := r.prepare(site); p != nil {
