@@ -118,7 +118,7 @@ func (r *request) expire() {
 	case r.answered.Load() && r.http.ContentLength < 0: // a stream in both directions may be quiet
 	case r.body.awaitsClient.Load():
 		r.stop(bodyTimeout(fmt.Sprintf("The request body has paused for %v (--request-timeout).", r.srv.cfg.RequestTimeout)))
-	case !r.answered.Load():
+	case !r.answered.Load(), !r.body.done.Load():
 		r.timeOut()
 	}
 }

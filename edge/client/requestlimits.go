@@ -64,7 +64,8 @@ func (o *openRequests) allLong() []*request {
 // sweep ends the long requests whose client has left behind unread input.
 func (o *openRequests) sweep() {
 	for _, r := range o.allLong() {
-		if r.conn.readAhead.Load() && r.hs.pc.PeerHasLeft() {
+		hasUnreadInput := r.conn.readAhead.Load() || !r.body.done.Load()
+		if hasUnreadInput && r.hs.pc.PeerHasLeft() {
 			r.cancel()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 func TestRequestsThatTheNodeAnswersArePaced(t *testing.T) {
@@ -40,6 +41,25 @@ func TestQuietStreamEndsWithAClientThatIsNoLongerRead(t *testing.T) {
 	s.begin(200, 0, "", "")
 	c.response("GET")
 	_, _ = io.WriteString(c, strings.Repeat("x", 17<<10))
+	_ = c.Close()
+	s.awaitLeave(t)
+}
+
+func TestUnreadUploadEndsWithItsClient(t *testing.T) {
+	t.Parallel()
+	w := newFixture(t, withUploads, func(c *Config, _ *Deps, _ *fakeRouter) { c.Ping = wheelSlots * 10 * time.Millisecond })
+	c := w.sendRaw("PUT /room/abc HTTP/1.1\r\n" + bearer + "Transfer-Encoding: chunked\r\n\r\n400000\r\n")
+	if _, ok := pipe.TCPInfoOf(c.Conn.(*net.TCPConn)); !ok {
+		t.Skip("the kernel does not report the state of a connection")
+	}
+	go func() { _, _ = c.Write(make([]byte, 4<<20)) }()
+	s := w.awaitSession()
+	s.begin(200, 0, "", "")
+	c.response("PUT")
+	for cost := 0; cost < wire.RequestWindow; {
+		cost += len(s.nextMessage(t)) + wire.RequestMessageCost
+	}
+	_ = c.Conn.(*net.TCPConn).SetLinger(0)
 	_ = c.Close()
 	s.awaitLeave(t)
 }

@@ -228,3 +228,14 @@ func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 		s.awaitLeave(t)
 	})
 }
+
+func TestUnreadUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, s := newMemoryFixture(t, withUploads).call("PUT", "Content-Length: 5000000\r\n")
+		s.begin(200, 0, "", "")
+		c.response("PUT")
+		go func() { _, _ = c.Write(make([]byte, 4<<20)) }()
+		time.Sleep(Default().RequestTimeout)
+		s.awaitLeave(t)
+	})
+}
