@@ -36,7 +36,7 @@ var (
 	errReadCanceled = errors.New("the wait for the body has ended")
 	errBodyTooLarge = errors.New("the body exceeds its limit")
 
-	problemSlowBody      = bodyTimeout(fmt.Sprintf("The request body must arrive at %d bytes per second.", minBodyRate))
+	problemSlowBody      = bodyTimeout(fmt.Sprintf("The request body must arrive at %d bytes per second, without a long pause (--request-timeout).", minBodyRate))
 	problemLargeTrailers = &gateway.Problem{
 		Status: http.StatusRequestHeaderFieldsTooLarge, Code: "bad_request", Message: "The trailers exceed the limit of 4 KiB.",
 	}
@@ -150,11 +150,16 @@ func (b *body) invite() {
 	b.invited = true
 }
 
+// maxPause is how far a body that is read whole may fall behind. The memory budget evicts a large one sooner if it has to.
+func (b *body) maxPause() time.Duration {
+	return max(b.request.srv.cfg.RequestTimeout, handshakeTimeout)
+}
+
 func (b *body) readSmall() *gateway.Problem {
 	r := b.request
 	b.size = r.http.ContentLength
 	b.kept.bytes = pipe.TakeBuffer(int(b.size))[:b.size]
-	_ = http.NewResponseController(r.w).SetReadDeadline(time.Now().Add(handshakeTimeout)) // it ends with the body
+	_ = http.NewResponseController(r.w).SetReadDeadline(time.Now().Add(b.maxPause())) // it ends with the body
 	if _, err := io.ReadFull(r.http.Body, b.kept.bytes); err != nil {
 		return b.problemOf(err)
 	}
@@ -184,11 +189,11 @@ func (b *body) gather() *gateway.Problem {
 	return nil
 }
 
-// readWhole reads the rest of the body. Each byte extends the deadline as minBodyRate allows, up to handshakeTimeout from now.
+// readWhole reads the rest of the body. Each byte extends the deadline as minBodyRate allows, up to maxPause from now.
 func (b *body) readWhole() *gateway.Problem {
 	r := b.request
-	deadline := time.Now().Add(handshakeTimeout)
-	timer := time.AfterFunc(handshakeTimeout, func() { r.stop(problemSlowBody) })
+	deadline := time.Now().Add(b.maxPause())
+	timer := time.AfterFunc(b.maxPause(), func() { r.stop(problemSlowBody) })
 	defer timer.Stop()
 	for {
 		switch {
@@ -205,7 +210,7 @@ func (b *body) readWhole() *gateway.Problem {
 			return cmp.Or(r.stopped.Load(), b.problemOf(err))
 		}
 		b.kept.add(part)
-		left := min(time.Until(deadline)+time.Duration(len(part))*time.Second/minBodyRate, handshakeTimeout)
+		left := min(time.Until(deadline)+time.Duration(len(part))*time.Second/minBodyRate, b.maxPause())
 		deadline = time.Now().Add(left)
 		timer.Reset(left)
 	}
