@@ -46,7 +46,7 @@ func (c *call) forward(attempt func() *failure) *failure {
 			return f
 		}
 		if !sleep.For(c.ctx, pause) {
-			return c.giveUp(f.why)
+			return c.giveUp()
 		}
 	}
 }
@@ -54,15 +54,26 @@ func (c *call) forward(attempt func() *failure) *failure {
 // ended reports the end of an attempt to the state machine. why is nil if c.ctx has ended first.
 func (c *call) ended(why *Refusal) *failure {
 	if why == nil {
-		return c.giveUp(nil)
+		return c.giveUp()
 	}
 	verdict, code := c.fate.Ended(why.Code, why.ByBackend)
+	if c.fate.LacksOnlyMemory() {
+		return &failure{verdict, why, problemNoMemory}
+	}
 	return &failure{verdict, why, gateway.ProblemOf(code, why.Reason)}
 }
 
-// giveUp ends a call that its room has not admitted, or whose context has ended.
-func (c *call) giveUp(why *Refusal) *failure {
-	f := &failure{verdict: c.fate.GiveUp(), why: why}
+// notAdmitted reports to the state machine that the room has refused an attempt.
+func (c *call) notAdmitted(why *Refusal) *failure {
+	return c.explain(c.fate.NotAdmitted(why.Code), why)
+}
+
+// giveUp ends a call whose context has ended.
+func (c *call) giveUp() *failure { return c.explain(c.fate.GiveUp(), refusalGone) }
+
+// explain adds the cause to a verdict. The end of the call's context takes precedence over why.
+func (c *call) explain(verdict delivery.Verdict, why *Refusal) *failure {
+	f := &failure{verdict: verdict, why: why}
 	switch stopped := c.stopped.Load(); {
 	case stopped != nil:
 		f.why, f.problem = &Refusal{Code: wire.CodeTryLater, Reason: stopped.Message}, stopped

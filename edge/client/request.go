@@ -108,7 +108,7 @@ func (r *request) runWhole() *failure {
 	r.streams = false
 	if p := r.body.readWhole(); p != nil {
 		r.stop(p)
-		return r.giveUp(nil)
+		return r.giveUp()
 	}
 	return r.run()
 }
@@ -131,7 +131,7 @@ func (r *request) attempt() *failure {
 	}
 	r.body.reserveBacklog()
 	if r.stopped.Load() != nil {
-		return r.giveUp(nil)
+		return r.giveUp()
 	}
 	r.join.Request = r.head(r.streams)
 	account, closeAccount := r.responseAccount()
@@ -139,10 +139,8 @@ func (r *request) attempt() *failure {
 	in := newInbox(account)
 	defer in.close()
 	channel, why := r.srv.deps.Router.Request(r.ctx, &r.join, in)
-	if why != nil && why.Code == wire.CodeNoProxy {
-		return r.ended(why)
-	} else if why != nil {
-		return r.giveUp(why)
+	if why != nil {
+		return r.notAdmitted(why)
 	}
 	complete, why := r.exchange(channel, in)
 	if complete {
@@ -151,15 +149,12 @@ func (r *request) attempt() *failure {
 	if r.answered.Load() {
 		r.fate.Answered()
 	}
-	isEvicted := r.body.kept.isEvicted()
-	if r.body.kept.dropped || isEvicted {
+	if r.body.kept.isEvicted() {
+		r.fate.BodyEvicted()
+	} else if r.body.kept.dropped {
 		r.fate.BodyDropped()
 	}
-	f := r.ended(why)
-	if isEvicted && f.why.Code == wire.CodeUnhandled {
-		f.problem = problemNoMemory
-	}
-	return f
+	return r.ended(why)
 }
 
 func (r *request) head(streams bool) []byte {

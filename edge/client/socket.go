@@ -138,7 +138,7 @@ func (p *pendingSocket) attempt(join JoinRequest) (Session, *failure) {
 	session, why := p.srv.deps.Router.Join(p.ctx, join)
 	if why != nil {
 		answer.end(nil)
-		return nil, p.giveUp(why)
+		return nil, p.notAdmitted(why)
 	}
 	chans.Wait(p.ctx, answer.decided)
 	if answer.end(nil) {
@@ -147,7 +147,7 @@ func (p *pendingSocket) attempt(join JoinRequest) (Session, *failure) {
 	session.Leave(false)
 	if answer.refusal != nil {
 		p.refusal = answer.refusal
-		return nil, &failure{verdict: delivery.Refuse, why: answer.why}
+		return nil, &failure{verdict: p.fate.Declined(), why: answer.why}
 	}
 	return nil, p.ended(answer.why)
 }

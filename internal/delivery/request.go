@@ -32,6 +32,8 @@ type Request struct {
 	lost        uint8 // attempts that a handler may have seen, and that have ended without a response
 	answered    bool
 	bodyDropped bool
+	bodyEvicted bool
+	unhandled   bool // no handler has seen the last attempt that has ended
 }
 
 type attempt struct {
@@ -53,6 +55,7 @@ const (
 	Refuse                   // answer with the status for the close code
 	Fail                     // answer that the request may have taken effect: 502, unless the close code is final
 	Abort                    // break the response off
+	Relay                    // answer with the backend's own response
 )
 
 // Opened records that the attempt's channel is open on a tunnel.
@@ -66,6 +69,16 @@ func (q *Request) Answered() { q.answered = true }
 
 // BodyDropped records that the node no longer has all that the client has sent.
 func (q *Request) BodyDropped() { q.bodyDropped = true }
+
+// BodyEvicted is like BodyDropped, if the node has needed the memory.
+func (q *Request) BodyEvicted() {
+	q.BodyDropped()
+	q.bodyEvicted = true
+}
+
+// LacksOnlyMemory reports whether nothing but BodyEvicted has kept Ended from repeating the request. The client then learns that
+// cause instead of the close code.
+func (q *Request) LacksOnlyMemory() bool { return q.unhandled && q.bodyEvicted }
 
 // MayBeDuplicate reports whether the next attempt needs wire.RequestRepeated.
 func (q *Request) MayBeDuplicate() bool { return q.Idempotence == Keyed && q.lost > 0 }
@@ -84,6 +97,7 @@ func (q *Request) Interrupted() Verdict {
 func (q *Request) Ended(code wire.Code, byBackend bool) (Verdict, wire.Code) {
 	code = q.attempt.interpret(code, byBackend)
 	q.attempt = attempt{}
+	q.unhandled = code == wire.CodeUnhandled
 	if code == wire.CodeUndelivered {
 		q.lost++
 	}
@@ -120,7 +134,18 @@ func (a attempt) interpret(code wire.Code, byBackend bool) wire.Code {
 	return code
 }
 
-// GiveUp decides on a request that the node ends by itself, or that its room does not admit: Refuse, Fail or Abort.
+// NotAdmitted decides on an attempt that has got no channel: SendWhole, Refuse or Fail. The room has already waited for a backend.
+func (q *Request) NotAdmitted(code wire.Code) Verdict {
+	if code == wire.CodeNoProxy {
+		return SendWhole
+	}
+	return q.GiveUp()
+}
+
+// Declined decides on an upgrade that its backend has answered with a status other than 101: always Relay.
+func (*Request) Declined() Verdict { return Relay }
+
+// GiveUp decides on a request that the node ends by itself: Refuse, Fail or Abort.
 func (q *Request) GiveUp() Verdict {
 	switch {
 	case q.answered:

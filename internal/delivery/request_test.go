@@ -22,6 +22,12 @@ func play(t *testing.T, q *Request, events string) (last Verdict) {
 			q.Answered()
 		case "drop":
 			q.BodyDropped()
+		case "evict":
+			q.BodyEvicted()
+		case "room":
+			last = q.NotAdmitted(wire.Code(code))
+		case "decline":
+			last = q.Declined()
 		case "interrupt":
 			last = q.Interrupted()
 		case "giveup":
@@ -48,6 +54,8 @@ func TestVerdictsOfARequest(t *testing.T) {
 		{"only an earlier channel was open", "open interrupt send node:4409", Repeat, Repeat, Repeat},
 		{"its backend hands it back", "open send send backend:998", Repeat, Repeat, Repeat},
 		{"it is handed back without its body", "open send drop backend:998", Refuse, Refuse, Refuse},
+		{"it is handed back after an eviction", "open send evict backend:998", Refuse, Refuse, Refuse},
+		{"it is lost after an eviction", "evict " + lost, Fail, Fail, Fail},
 		{"it is lost", lost, Fail, Repeat, Repeat},
 		{"it is lost twice", lost + lost, Fail, Repeat, Repeat},
 		{"it is lost three times", lost + lost + lost, Fail, Fail, Fail},
@@ -61,6 +69,10 @@ func TestVerdictsOfARequest(t *testing.T) {
 		{"its repeat finds no backend", lost + "giveup", Fail, Fail, Refuse},
 		{"its repeat is refused", lost + "open send backend:1013", Fail, Fail, Refuse},
 		{"its backend takes no stream", "backend:996", SendWhole, SendWhole, SendWhole},
+		{"its room takes no stream", "room:996", SendWhole, SendWhole, SendWhole},
+		{"its room does not admit it", "room:1012", Refuse, Refuse, Refuse},
+		{"its room does not admit its repeat", lost + "room:4001", Fail, Fail, Refuse},
+		{"its backend declines the upgrade", lost + "open send decline", Relay, Relay, Relay},
 		{"the node gives up before it is sent", "open giveup", Refuse, Refuse, Refuse},
 		{"the node gives up after it is sent", "open send giveup", Fail, Fail, Refuse},
 		{"its response breaks off", "open send answer backend:998", Abort, Abort, Abort},
@@ -70,6 +82,21 @@ func TestVerdictsOfARequest(t *testing.T) {
 			if got := play(t, &Request{Idempotence: kind}, c.events); got != want {
 				t.Errorf("%s, with idempotence %d: got verdict %d, want %d", c.name, kind, got, want)
 			}
+		}
+	}
+}
+
+func TestEvictionIsTheCauseOnlyIfNoHandlerHasSeenTheAttempt(t *testing.T) {
+	for events, want := range map[string]bool{
+		"open send evict backend:998":                        true,
+		"open evict node:4409":                               true,
+		"open send drop backend:998":                         false,
+		"open send backend:998 open send evict backend:4409": false,
+	} {
+		q := new(Request)
+		play(t, q, events)
+		if q.LacksOnlyMemory() != want {
+			t.Errorf("%q: got %t", events, !want)
 		}
 	}
 }
