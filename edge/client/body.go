@@ -52,7 +52,7 @@ type body struct {
 	request      *request
 	pace         *pace // nil without rate limits
 	settings     AppSettings
-	trailerNames string // as announced
+	trailerNames string // the names in the client's header Trailer, joined by commas
 	invited      bool   // a client that waits for status 100 has got it
 
 	size    int64 // bytes so far

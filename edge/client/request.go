@@ -19,11 +19,11 @@ type request struct {
 	w    http.ResponseWriter
 	body body
 
-	admittedAt  time.Time
-	isPreflight bool        // the node answers unless the server does; false with the server's own login
-	streams     bool        // the attempts have wire.RequestStreamed
-	isLong      bool        // the request is in openRequests.long
-	timeout     *time.Timer // for the response's head; each part of an upload restarts it
+	admittedAt     time.Time
+	hasDefaultCORS bool        // a preflight that the node answers unless the server does; never with the server's own login
+	streams        bool        // the attempts have wire.RequestStreamed
+	isLong         bool        // the request is in openRequests.long
+	timeout        *time.Timer // for the response's head; each part of an upload restarts it
 
 	sent     atomic.Bool                // the current attempt needs no copy of the body any more
 	answered atomic.Bool                // the response has begun
@@ -33,7 +33,7 @@ type request struct {
 
 // serveRoom answers a request for a room.
 func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gateway.Site) {
-	r := &request{conn: c, w: w, isPreflight: gateway.IsPreflight(req)}
+	r := &request{conn: c, w: w, hasDefaultCORS: gateway.IsPreflight(req)}
 	r.init(req.Context(), c.handshake, req)
 	r.body.init(r)
 	defer r.close()
@@ -45,7 +45,7 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 		return
 	}
 	f := r.run()
-	if f != nil && f.verdict == delivery.SendWhole && !r.isPreflight {
+	if f != nil && f.verdict == delivery.SendWhole && !r.hasDefaultCORS {
 		f = r.runWhole()
 	}
 	switch {
@@ -65,7 +65,7 @@ func (r *request) prepare(site gateway.Site) *gateway.Problem {
 	p := r.admit(site, &r.conn.tokens)
 	if p == nil {
 		r.admittedAt = time.Now()
-		r.isPreflight = r.isPreflight && !site.ServerLogin()
+		r.hasDefaultCORS = r.hasDefaultCORS && !site.ServerLogin()
 		r.fate.Idempotence = idempotenceOf(r.http)
 		p = r.acquire()
 	}
@@ -78,7 +78,7 @@ func (r *request) prepare(site gateway.Site) *gateway.Problem {
 		r.reportToAgent(p.Message)
 	}
 	// Only an agent gets a streamed request, which keeps a preflight from an SDK's handler, where it could act as the request itself.
-	r.streams = !r.body.isWhole() || r.isPreflight
+	r.streams = !r.body.isWhole() || r.hasDefaultCORS
 	if r.http.Method == http.MethodGet && wire.IsLongPoll(r.http.RequestURI) {
 		r.endless.Store(true)
 		r.srv.requests.addLong(r)
@@ -210,7 +210,7 @@ func (r *request) reportToAgent(reason string) {
 // fail answers with an error of the node. A preflight that no server has answered gets the node's own answer instead.
 func (r *request) fail(p *gateway.Problem) {
 	r.release()
-	if r.isPreflight {
+	if r.hasDefaultCORS {
 		r.allowPreflight(!r.HasCookies(r.From))
 		return
 	}

@@ -123,7 +123,7 @@ func (s *response) writeHead(message []byte) (ok bool) {
 	case head.Flags&wire.ResponseInterim != 0:
 		s.writeInterim(&head)
 		return true
-	case r.isPreflight && !gateway.AnswersPreflight(&head):
+	case r.hasDefaultCORS && !gateway.AnswersPreflight(&head):
 		s.next = partNone
 		r.allowPreflight(false)
 		return true
