@@ -94,8 +94,11 @@ func (p *agentPeer) codeForClient(code wire.Code) wire.Code {
 	return code
 }
 
+// agentSession is what Join returns for a session with an agentPeer. It adds the methods that only such a client calls.
+type agentSession struct{ *Session }
+
 // AwaitAgent implements client.AgentAwaiter. An agent sends its hello before it accepts a session.
-func (s *Session) AwaitAgent() bool {
+func (s agentSession) AwaitAgent() bool {
 	r := s.room
 	deadline := time.Now().Add(r.env.Config.Hold)
 	for s.agent.knownMode() == 0 {
@@ -121,21 +124,15 @@ func (s *Session) AwaitAgent() bool {
 }
 
 // PassClose implements client.ClosePasser.
-func (s *Session) PassClose(payload []byte) bool {
+func (s agentSession) PassClose(payload []byte) bool {
 	return s.agent.knownMode() != 0 && s.trySend(wire.AppendAgentControl(nil, wire.AgentClose, payload), new(Attempt))
 }
 
-// leftAgentCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
+// leftCleanly reports whether the previous agent has acknowledged every message that it took, because it has released the
 // room or stopped in order. Otherwise its server may have unacknowledged messages, and a resend would duplicate them.
-func (s *Session) leftAgentCleanly(previous Row) bool {
-	_, live := s.room.env.LiveBackend(previous.Backend)
-	return !s.toClient.WasUnreachable() && (live || s.room.gracefulShutdown && s.agent.knownMode() != 0)
-}
-
-// isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
-func (s *Session) isUntouched() bool {
-	first, _ := s.toBackend.InFlight()
-	return first == 1 && s.toClient.Delivered() == 0
+func (p *agentPeer) leftCleanly(r *Room, previous Row) bool {
+	_, live := r.env.LiveBackend(previous.Backend)
+	return live || r.gracefulShutdown && p.knownMode() != 0
 }
 
 // closeReconnectingClients closes the clients that the next agent would close anyway, and reports whether there were any.
@@ -161,13 +158,12 @@ func (r *Room) admissionWait(q *client.JoinRequest) time.Duration {
 	return g.env.Config.BackendWait
 }
 
-// recordEnding makes the session's Close frame state how the client's connection has ended.
-func (s *Session) recordEnding() {
-	if out, ok := s.out.(client.Ender); ok && s.closeReason == nil {
-		code, reason := out.Ending()
-		s.Info.Ending = &tunnel.Ending{Code: code, Reason: reason}
+// ending returns how the client's connection has ended, for the session's Close frame. p may be nil, and so is the result then.
+func (p *agentPeer) ending(out client.Out) *tunnel.Ending {
+	ender, ok := out.(client.Ender)
+	if p == nil || !ok {
+		return nil
 	}
+	code, reason := ender.Ending()
+	return &tunnel.Ending{Code: code, Reason: reason}
 }
-
-// EverAccepted reports whether a backend has accepted the session.
-func (s *Session) EverAccepted() bool { return s.everAccepted }

@@ -193,7 +193,7 @@ func (s *Session) reopen(previous Row) {
 	moved := previous.Epoch != r.row.Epoch
 	if !previous.acks() {
 		fate = delivery.Written
-	} else if moved && s.agent != nil && !s.leftAgentCleanly(previous) {
+	} else if moved && s.agent != nil && (s.toClient.WasUnreachable() || !s.agent.leftCleanly(r, previous)) {
 		fate = delivery.Unrepeatable
 	}
 	if s.applyToBackend(s.toBackend.Settle(fate)); s.closeReason != nil {

@@ -55,6 +55,9 @@ func (g *Registry) Join(ctx context.Context, q *client.JoinRequest) (client.Sess
 	stats.Sessions.Add(1)
 	stats.Joins.Add(1)
 	stats.JoinTime.Observe(time.Since(start))
+	if s.agent != nil {
+		return agentSession{s}, nil
+	}
 	return s, nil
 }
 
@@ -99,6 +102,15 @@ func (s *Session) Accepted(*Batch) {
 	chans.Wake(s.wake) // for AwaitAgent
 }
 
+// EverAccepted reports whether a backend has accepted the session.
+func (s *Session) EverAccepted() bool { return s.everAccepted }
+
+// isUntouched reports whether no message has passed in either direction. The next agent can treat such a session as new.
+func (s *Session) isUntouched() bool {
+	first, _ := s.toBackend.InFlight()
+	return first == 1 && s.toClient.Delivered() == 0
+}
+
 // Pause is called when the session loses its tunnel or route.
 func (s *Session) Pause() {
 	s.Mute()
@@ -135,8 +147,8 @@ func (s *Session) Leave(mayResume bool) {
 		if mayResume && s.canResume() {
 			code = wire.CodeAbnormal
 		}
-		if s.agent != nil {
-			s.recordEnding()
+		if s.closeReason == nil {
+			s.Info.Ending = s.agent.ending(s.out)
 		}
 		s.remove(Refusal(code))
 	})
@@ -211,19 +223,23 @@ func (s *Session) chargeHead(sign int) {
 }
 
 func (r *Room) addSession(s *Session) {
-	s.index, r.sessions = len(r.sessions), append(r.sessions, s)
-	if s.chargeHead(1); !s.hasUser() {
+	s.index = len(r.sessions)
+	r.sessions = append(r.sessions, s)
+	s.chargeHead(1)
+	if !s.hasUser() {
 		return
 	}
 	if r.users == nil {
 		r.users = make(map[string]*Session)
 	}
-	s.next, r.users[s.Info.User] = r.users[s.Info.User], s
+	s.next = r.users[s.Info.User]
+	r.users[s.Info.User] = s
 }
 
 func (r *Room) removeSession(s *Session) {
 	s.chargeHead(-1)
-	if r.sessions = without(r.sessions, s); !s.hasUser() {
+	r.sessions = without(r.sessions, s)
+	if !s.hasUser() {
 		return
 	}
 	head := r.users[s.Info.User]
