@@ -9,8 +9,12 @@ import (
 
 	"github.com/trunkline-edge/trunkline/edge/gateway"
 	"github.com/trunkline-edge/trunkline/internal/delivery"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
+
+// resetDelay is the pause between a response and the reset of its stream. See request.delayReset.
+const resetDelay = 20 * time.Millisecond
 
 // request is an HTTP request for a room. Its handler's goroutine owns it, and lends the body to an upload.
 type request struct {
@@ -42,8 +46,14 @@ func serveRoom(c *httpConn, w http.ResponseWriter, req *http.Request, site gatew
 	defer c.requests.Add(-1)
 	if p := r.prepare(site); p != nil {
 		r.fail(p)
-		return
+	} else {
+		r.respond()
 	}
+	r.delayReset()
+}
+
+// respond passes on the room's response, or else answers for the node.
+func (r *request) respond() {
 	f := r.run()
 	if f != nil && f.verdict == delivery.SendWhole && !r.hasDefaultCORS {
 		f = r.runWhole()
@@ -244,6 +254,16 @@ func (r *request) decideOnConnection(nodeLeaves bool) {
 	isAmbiguous := r.From.ViaProxy && (len(r.http.TransferEncoding) > 0 || !r.http.ProtoAtLeast(1, 1))
 	if nodeLeaves || draining != nil && draining() || isUnread || isAmbiguous {
 		r.w.Header().Set("Connection", "close")
+	}
+}
+
+// delayReset sends the response ahead of the reset with which net/http ends an unfinished upload in HTTP/2. curl 7.88 drops the
+// data that it reads together with that reset.
+func (r *request) delayReset() {
+	if r.http.ProtoMajor == 2 && !r.body.done.Load() {
+		_ = r.http.Body.Close() // frees the stream's window
+		_ = http.NewResponseController(r.w).Flush()
+		sleep.For(r.http.Context(), resetDelay)
 	}
 }
 

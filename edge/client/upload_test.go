@@ -13,6 +13,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
 	"github.com/trunkline-edge/trunkline/test/testenv"
+	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -226,6 +227,24 @@ func TestPausedUploadEndsAlthoughItsResponseHasBegun(t *testing.T) {
 		c.response("PUT")
 		time.Sleep(Default().RequestTimeout)
 		s.awaitLeave(t)
+	})
+}
+
+func TestAnswerToAnUnfinishedUploadPrecedesTheResetOfItsStream(t *testing.T) {
+	secure, _ := testnet.TLS()
+	synctest.Test(t, func(t *testing.T) {
+		w := newSlowReader(t, secure)
+		body, input := io.Pipe()
+		defer input.Close()
+		r := w.newRequest("PUT", body)
+		r.ContentLength = 2 << 20
+		response := w.start(r)(413)
+		_, err := io.ReadFull(response.Body, make([]byte, 1))
+		testenv.Check(t, err)
+		start := time.Now()
+		if w.text(response); time.Since(start) != resetDelay {
+			t.Errorf("the stream has ended %v after the response", time.Since(start))
+		}
 	})
 }
 
