@@ -121,6 +121,17 @@ func (s *Server) Drain(ctx context.Context, spread time.Duration) error {
 	return nil
 }
 
+// AwaitResponses gives the requests that the router has ended up to Config.Linger to answer, before Run closes their connections.
+func (s *Server) AwaitResponses(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Linger)
+	defer cancel()
+	for s.owesResponses() {
+		if !sleep.For(ctx, drainPoll) {
+			return
+		}
+	}
+}
+
 // CancelDrain accepts requests again after Drain, and lifts the time limit of the open ones.
 func (s *Server) CancelDrain() {
 	s.requests.refusing.Store(false)

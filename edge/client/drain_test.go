@@ -14,6 +14,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 // openStream sends the request of an EventSource on a new HTTP/2 connection. If cancels is set, its reset follows in the same write.
@@ -72,5 +73,24 @@ func TestCanceledStreamDoesNotDelayADrain(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		testenv.Check(t, w.srv.Drain(ctx, 0))
+	})
+}
+
+func TestStopAwaitsTheErrorsOfInterruptedRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newMemoryFixture(t)
+		c, s := w.call("POST", "")
+		w.call("POST", "") // this one never ends
+		s.out.Close(wire.CodeRestart, "")
+		go func() {
+			w.srv.AwaitResponses(t.Context())
+			w.stop()
+		}()
+		synctest.Wait()
+		c.expect(502, "may have taken effect")
+		start := time.Now()
+		if c.expectEnd(); time.Since(start) > w.srv.cfg.Linger {
+			t.Errorf("the stop has waited for %v", time.Since(start))
+		}
 	})
 }

@@ -76,6 +76,7 @@ func (d *Drainer) PublishMark() {
 // ForShutdown sends all clients and backends to other nodes, and lets requests finish, within StopTime. A tunnel whose
 // requests use that time up still gets shutdownTunnelWait to leave.
 func (d *Drainer) ForShutdown(ctx context.Context) {
+	defer d.Clients.AwaitResponses(ctx)
 	defer d.Router.Drain()
 	if _, held := d.Cluster.LeaseUntil(); !held { // the node passes no messages, so waiting would only extend the clients' pause
 		_ = d.Clients.Redirect(ctx, math.MaxInt, 0, true) // cannot fail without a spread
