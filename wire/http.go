@@ -204,4 +204,12 @@ func IsEndless(contentType string) bool {
 }
 
 // IsLongPoll reports whether a GET of this target is Socket.IO's form of an endless stream, in which each poll follows the last.
-func IsLongPoll(target string) bool { return strings.Contains(target, "transport=polling") }
+func IsLongPoll(target string) bool {
+	_, query, _ := strings.Cut(target, "?")
+	var hasVersion, polls bool
+	for parameter := range strings.SplitSeq(query, "&") {
+		hasVersion = hasVersion || strings.HasPrefix(parameter, "EIO=")
+		polls = polls || parameter == "transport=polling"
+	}
+	return hasVersion && polls
+}

@@ -80,3 +80,19 @@ func FuzzHeads(f *testing.F) {
 		}
 	})
 }
+
+func TestOnlyEngineIOsParametersMakeALongPoll(t *testing.T) {
+	for target, want := range map[string]bool{
+		"/socket.io/?EIO=4&transport=polling&t=1":      true,
+		"/?room=a&transport=polling&EIO=3":             true,
+		"/socket.io/?EIO=4&transport=websocket":        false,
+		"/report?transport=polling":                    false,
+		"/report?EIO=4&transport=polling-stations":     false,
+		"/login?next=/?EIO=4&other_transport=polling":  false,
+		"/files/x&EIO=4&transport=polling&y/video.mp4": false,
+	} {
+		if got := IsLongPoll(target); got != want {
+			t.Errorf("IsLongPoll(%q) = %t", target, got)
+		}
+	}
+}
