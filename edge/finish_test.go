@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -191,14 +192,11 @@ func TestGetThatBeginsDuringAStopMayFinish(t *testing.T) {
 	}
 }
 
-func TestRepeatableGetLeavesLaterRequestsTheirTime(t *testing.T) {
-	for name, c := range map[string]struct {
-		isLast, isDownload bool
-		wait               time.Duration
-	}{
-		"a successor could repeat it": {wait: 13 * time.Second},
-		"no successor":                {isLast: true, wait: 20 * time.Second},
-		"a download":                  {isDownload: true, wait: 20 * time.Second},
+func TestGetFromBeforeAStopHasTheWholeTime(t *testing.T) {
+	for name, c := range map[string]struct{ isLast, isDownload bool }{
+		"a successor could repeat it": {},
+		"no successor":                {isLast: true},
+		"a download":                  {isDownload: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTargets(t, func(t *testing.T, m *moveFixture) {
@@ -212,12 +210,64 @@ func TestRepeatableGetLeavesLaterRequestsTheirTime(t *testing.T) {
 				}
 				start := time.Now()
 				<-m.prepareStop()
-				if got := time.Since(start).Truncate(time.Second); got != c.wait {
-					t.Errorf("the stop has waited for %v, want %v", got, c.wait)
+				if got := time.Since(start).Truncate(time.Second); got != tunnel.DefaultFinishTime {
+					t.Errorf("the stop has waited for %v", got)
 				}
 			})
 		})
 	}
+}
+
+func TestSlowRequestThatBeginsJustAfterAStopMayFinish(t *testing.T) {
+	withTargets(t, func(t *testing.T, m *moveFixture) {
+		m.setFinishTime(10 * time.Minute)
+		m.post("quick")
+		quick, done := m.channel, m.prepareStop()
+		elapse(300 * time.Millisecond)
+		m.post("slow")
+		slow := m.channel
+		elapse(500 * time.Millisecond)
+		m.completeResponse(quick)
+		elapse(time.Minute)
+		if chans.IsClosed(done) {
+			t.Fatal("the backend may stop although a request is open")
+		}
+		m.backends[0].takeFrames()
+		m.post("bob")
+		m.completeResponse(m.channel)
+		m.expect(0, `open 7 bob; data 7 bob 1 "body"; close 7 bob`)
+		m.completeResponse(slow)
+		<-done
+	})
+}
+
+func TestDownloadThatBeginsDuringAStopMayFinish(t *testing.T) {
+	withTargets(t, func(t *testing.T, m *moveFixture) {
+		m.post("bob")
+		post, done := m.channel, m.prepareStop()
+		elapse(500 * time.Millisecond)
+		m.getTarget("/video")
+		head := wire.ResponseHead{Status: 200}
+		m.fromOldBackend(func(s tunnel.Sink) { s.ToSession(m.channel, 1, head.Append(nil), false) })
+		m.completeResponse(post)
+		elapse(15 * time.Second)
+		if chans.IsClosed(done) {
+			t.Error("the stop has not waited")
+		}
+		<-done
+	})
+}
+
+func TestInterruptedDrainLeavesTheTunnelAlone(t *testing.T) {
+	withRequests(t, func(t *testing.T, m *moveFixture) {
+		m.post("ann")
+		m.backends[0].takeFrames()
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+		defer cancel()
+		m.nodes[0].r.RedirectTunnel(ctx, m.ids[0], owner.Redirection{Requests: owner.StopWithin(time.Minute), Wait: time.Second})
+		m.post("bob")
+		m.expect(0, `open 7 bob; data 7 bob 1 "body"`)
+	})
 }
 
 func TestMoveSucceedsIfAFailoverOvertakesIt(t *testing.T) {

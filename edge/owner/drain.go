@@ -23,10 +23,17 @@ type Redirection struct {
 }
 
 // FinishRequests lets the tunnel's requests finish. New ones then wait for a short time, in which the tunnel should end.
-func (t *Tunnel) FinishRequests(ctx context.Context, stop StopTime) {
-	t.finisher().finish(ctx, stop)
+// It returns false if ctx has ended. Requests may then still be open, and new ones do not wait.
+func (t *Tunnel) FinishRequests(ctx context.Context, stop StopTime) bool {
+	f := t.finisher()
+	f.finish(ctx, stop)
 	t.awaitTails(ctx)
+	if ctx.Err() != nil {
+		f.resume()
+		return false
+	}
 	t.env.Go(t.resumeAfterGoAway)
+	return true
 }
 
 // Redirect sends the backend to another node, and waits until t has ended or ctx is done. Without how.Force, it does nothing
@@ -37,8 +44,8 @@ func (t *Tunnel) Redirect(ctx context.Context, how Redirection) {
 		t.Conn.Close(wire.CodeGoingAway.String())
 	case !t.CanRedirect():
 		return
-	default:
-		t.FinishRequests(ctx, how.Requests)
+	case !t.FinishRequests(ctx, how.Requests):
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, how.Wait)
 	defer cancel()

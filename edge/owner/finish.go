@@ -2,7 +2,6 @@ package owner
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,30 +12,7 @@ import (
 
 // This file lets requests finish before a room moves, a tunnel moves or a backend stops. Sessions are not affected.
 
-const (
-	// maxRequestHold is how long new requests wait for earlier ones at most, however long the stop time is.
-	maxRequestHold = 10 * time.Second
-	// shortHold is that limit for a request that may never end: one that has taken most of the stop time, or a possible long poll.
-	shortHold = 3 * time.Second
-	// quickRequests is the time within which the open requests must end, before new ones are made to wait.
-	quickRequests = time.Second
-	// answerWait is how long a GET that could be repeated may take to begin its response.
-	answerWait = 250 * time.Millisecond
-	finishPoll = 10 * time.Millisecond
-)
-
-// StopTime is the time that a planned stop gives to requests. The zero value gives none.
-type StopTime struct {
-	lastAdmission time.Time // a request that began later would have too little time
-	lateAdmission time.Time // replaces lastAdmission while a request from before the stop is open
-	end           time.Time
-}
-
-// StopWithin returns a stop time that begins now.
-func StopWithin(d time.Duration) StopTime {
-	end := time.Now().Add(min(d, tunnel.MaxFinishTime))
-	return StopTime{lastAdmission: end.Add(-min(d/2, maxRequestHold)), lateAdmission: end.Add(-min(d/5, shortHold)), end: end}
-}
+const finishPoll = 10 * time.Millisecond
 
 // responseProgress is what the node has seen of a response. Only the tunnel's reader changes it.
 type responseProgress struct{ begun, endless atomic.Bool }
@@ -70,25 +46,73 @@ func (t *Tunnel) finisher() finisher {
 	return finisher{hosts: t.backend.allHosts, holds: &t.requestHolds, lastMember: t.owner.lastMember.Load()}
 }
 
-// finish returns when no request needs more time, when the stop time is over, or when ctx ends. New requests then wait for resume.
-// Before that, they are served for as long as slow requests are open, so that one download does not halt a site.
+// finish follows StopTime.step until it says to stop, or until ctx ends. New requests then wait for resume.
 func (f finisher) finish(ctx context.Context, stop StopTime) {
-	// A possible long poll must not take the time that later requests need.
-	needsTime := func(m *Member) bool {
-		return f.needsTime(m) && (time.Now().Before(stop.lastAdmission) || !f.canRepeat(m))
+	seen := make(map[*Member]time.Time)
+	for {
+		f.holds.Add(1)
+		f.findRequests(seen) // no request opens during a hold, so none is missed
+		if f.awaitChange(ctx, stop, seen, holdRequests) == stopNow || ctx.Err() != nil {
+			return
+		}
+		f.resume()
+		f.awaitChange(ctx, stop, seen, serveRequests)
 	}
-	for until := stop.lateAdmission; ; until = stop.lastAdmission {
-		start := time.Now()
-		f.awaitOpenRequests(ctx, until, needsTime)
-		if time.Since(start) < quickRequests {
-			break
+}
+
+// awaitChange returns the first step that differs from current, or stopNow when ctx ends.
+func (f finisher) awaitChange(ctx context.Context, stop StopTime, seen map[*Member]time.Time, current stopStep) stopStep {
+	searched := time.Now()
+	for {
+		if step := stop.step(time.Now(), f.stillOpen(seen)); step != current {
+			return step
+		}
+		if !sleep.For(ctx, finishPoll) {
+			return stopNow
+		}
+		if time.Since(searched) >= quickRequests { // a search visits all sessions too
+			f.findRequests(seen)
+			searched = time.Now()
 		}
 	}
-	f.holds.Add(1)
-	ctx, cancel := context.WithTimeout(ctx, maxRequestHold)
-	defer cancel()
-	heldAt := time.Now()
-	f.awaitOpenRequests(ctx, stop.end, func(m *Member) bool { return f.needsTimeInHold(m, time.Since(heldAt)) })
+}
+
+// findRequests notes when it has first seen each open request.
+func (f finisher) findRequests(seen map[*Member]time.Time) {
+	for _, h := range f.hosts() {
+		for _, m := range h.openRequests() {
+			if _, known := seen[m]; !known {
+				seen[m] = time.Now()
+			}
+		}
+	}
+}
+
+// stillOpen describes the requests in seen, and deletes those that have ended.
+func (f finisher) stillOpen(seen map[*Member]time.Time) (open []openRequest) {
+	for m, at := range seen {
+		m.host.room.Lock()
+		isOpen := m.isFiniteRequest()
+		m.host.room.Unlock()
+		if isOpen {
+			open = append(open, openRequest{kind: f.kindOf(m), isEarly: m.serial <= f.lastMember, seen: at})
+		} else {
+			delete(seen, m)
+		}
+	}
+	return open
+}
+
+func (f finisher) kindOf(m *Member) requestKind {
+	switch {
+	case m.info.Kind != tunnel.SafeRequest || m.response.begun.Load():
+		return unrepeatable
+	case isLongPoll(m.info.Join):
+		return longPoll
+	case f.isLastBackend != nil && f.isLastBackend(m.host):
+		return lastBackendGet
+	}
+	return repeatableGet
 }
 
 // resume ends one hold, and opens the requests that have waited.
@@ -103,48 +127,6 @@ func (f finisher) resume() {
 			}
 		})
 	}
-}
-
-// awaitOpenRequests waits for the requests that are open now.
-func (f finisher) awaitOpenRequests(ctx context.Context, until time.Time, needsTime func(*Member) bool) {
-	var open []*Member
-	for _, h := range f.hosts() {
-		open = append(open, h.openRequests()...)
-	}
-	start := time.Now()
-	mustWait := func(m *Member) bool { return time.Since(start) < answerWait || needsTime(m) }
-	for time.Now().Before(until) {
-		open = slices.DeleteFunc(open, func(m *Member) bool {
-			m.host.room.Lock()
-			defer m.host.room.Unlock()
-			return !m.isFiniteRequest()
-		})
-		if !slices.ContainsFunc(open, mustWait) || !sleep.For(ctx, finishPoll) {
-			return
-		}
-	}
-}
-
-// needsTime reports whether to wait for an open request. A GET that has begun during the stop and has no response does not
-// count, because each long poll is followed by another.
-func (f finisher) needsTime(m *Member) bool {
-	return !m.isUnansweredGet() || m.serial <= f.lastMember && !isLongPoll(m.info.Join)
-}
-
-// needsTimeInHold is needsTime while new requests wait, so that no poll can follow another.
-func (f finisher) needsTimeInHold(m *Member, held time.Duration) bool {
-	if !m.isUnansweredGet() {
-		return true
-	}
-	return !isLongPoll(m.info.Join) && (held < shortHold || !f.canRepeat(m))
-}
-
-func (f finisher) canRepeat(m *Member) bool {
-	return m.isUnansweredGet() && (f.isLastBackend == nil || !f.isLastBackend(m.host))
-}
-
-func (m *Member) isUnansweredGet() bool {
-	return m.info.Kind == tunnel.SafeRequest && !m.response.begun.Load()
 }
 
 func isLongPoll(join []byte) bool {

@@ -71,7 +71,10 @@ func (s *backendStop) moveIdleRooms(ctx context.Context, lastMember uint64, trie
 	if o.RoomsEnd(t.backend.App) || o.env.Table.Level() < placement.TransferLevel || o.env.Placer.Barrier(ctx) != nil {
 		return
 	}
-	isSlow := func(m *Member) bool { return m.serial <= lastMember && s.requests.needsTime(m) }
+	isSlow := func(m *Member) bool {
+		r := openRequest{kind: s.requests.kindOf(m), isEarly: m.serial <= s.requests.lastMember}
+		return m.serial <= lastMember && r.hasWholeTime()
+	}
 	var moves errgroup.Group
 	moves.SetLimit(idleMoves)
 	for _, h := range t.backend.allHosts() {

@@ -1,0 +1,84 @@
+package owner
+
+import (
+	"time"
+
+	"github.com/trunkline-edge/trunkline/tunnel"
+)
+
+// This file decides how long a planned stop waits for requests. finish.go acts on the decision.
+
+const (
+	// quickRequests is the age from which a request counts as slow. New requests wait only for quick ones, until time runs short.
+	quickRequests = time.Second
+	// longHold and shortHold limit how long new requests wait otherwise, however long the stop time is.
+	longHold  = 10 * time.Second
+	shortHold = 3 * time.Second
+	// pollWait lets a long poll deliver a response that is on its way.
+	pollWait = 250 * time.Millisecond
+)
+
+// StopTime is the time that a planned stop gives to requests. The zero value gives none.
+type StopTime struct {
+	length time.Duration
+	end    time.Time
+}
+
+// StopWithin returns a stop time that begins now.
+func StopWithin(d time.Duration) StopTime {
+	d = min(d, tunnel.MaxFinishTime)
+	return StopTime{length: d, end: time.Now().Add(d)}
+}
+
+type requestKind int
+
+const (
+	unrepeatable   requestKind = iota // its method is not safe, or its response has begun
+	repeatableGet                     // has no response yet, and may be an unknown form of long poll
+	lastBackendGet                    // the same, but no other backend could repeat it
+	longPoll                          // see wire.IsLongPoll
+)
+
+// openRequest is what a stop knows of a request.
+type openRequest struct {
+	kind    requestKind
+	isEarly bool      // it has begun before the stop
+	seen    time.Time // when the stop has first seen it
+}
+
+// hasWholeTime excludes a later GET without a response, because each long poll is followed by another.
+func (r openRequest) hasWholeTime() bool {
+	return r.kind == unrepeatable || r.isEarly && r.kind != longPoll
+}
+
+// stopStep is what a stop does next. The request with the highest step decides.
+type stopStep int
+
+const (
+	stopNow       stopStep = iota
+	holdRequests           // wait for the open requests, and let new ones wait too
+	serveRequests          // wait, but serve new requests, so that one download does not halt a site
+)
+
+func (s StopTime) step(now time.Time, open []openRequest) (step stopStep) {
+	for _, r := range open {
+		step = max(step, r.step(now.Sub(r.seen), s.end.Sub(now), s.length))
+	}
+	return step
+}
+
+// step returns what r needs at the given age, when left remains of the stop time total.
+func (r openRequest) step(age, left, total time.Duration) stopStep {
+	patience := [...]time.Duration{repeatableGet: shortHold, lastBackendGet: longHold, longPoll: pollWait}
+	reserve := min(total/2, longHold) // the time that the last new request gets
+	if r.isEarly && r.kind != repeatableGet {
+		reserve = min(total/5, shortHold) // r may never end, and new requests would wait in vain
+	}
+	switch {
+	case left <= 0, !r.hasWholeTime() && age >= patience[r.kind]:
+		return stopNow
+	case left <= reserve, !r.hasWholeTime(), !r.isEarly && age < quickRequests:
+		return holdRequests
+	}
+	return serveRequests
+}
