@@ -19,6 +19,7 @@ import (
 	"github.com/trunkline-edge/trunkline/internal/loglimit"
 	"github.com/trunkline-edge/trunkline/internal/wsdial"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/tunnel"
 	"github.com/trunkline-edge/trunkline/wire"
 )
 
@@ -84,6 +85,7 @@ func New(cfg Config) (*Agent, error) {
 		warnings:      loglimit.New(cfg.Backend.Log, 5*time.Second), silenceWarning: loglimit.New(cfg.Backend.Log, time.Minute),
 	}
 	a.server = newServerHealth(wsdial.Addr(u), a.reportHealth)
+	a.server.stopTime = cmp.Or(cfg.Backend.FinishWithin, tunnel.DefaultFinishTime)
 	a.hang = newHangWatch(a.serverReacts, a.reportHang)
 	a.hang.patience = cfg.HangWait
 	a.backend, err = sdk.NewBackend(cfg.Backend, sdk.Handlers{

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
@@ -33,21 +35,26 @@ const (
 // serverHealth infers from the sessions' connections whether the server is down. It probes only a closed port, because many
 // servers log each connection without a request as an error.
 type serverHealth struct {
-	addr   string
-	probe  func(context.Context) error // connects to the server's port
-	report func(sdk.Health)            // called for each change
-	failed chan struct{}               // wakes run
+	addr     string
+	stopTime time.Duration               // how long requests keep the rooms of a server that refuses connections
+	probe    func(context.Context) error // connects to the server's port
+	report   func(sdk.Health)            // called for each change
+	failed   chan struct{}               // wakes run
 
 	recovered chans.Signal // when the server recovers from being down
+
+	requests atomic.Int32 // requests that the server may be handling, except for endless ones
 
 	mu         sync.Mutex
 	health     sdk.Health // as the connections show it
 	hang       sdk.Health // as hangWatch reports it
 	open       int        // established connections
 	graceEnd   time.Time  // until when the server keeps its rooms without a connection
+	downAt     time.Time  // when the server last ceased to be healthy
 	failedAt   time.Time  // when a dial last failed
 	answeredAt time.Time  // when the server last answered a handshake
 	portClosed bool       // that dial did not reach the server's port
+	refuses    bool       // nothing listens there. A timeout may only mean that the server is full
 }
 
 func newServerHealth(addr string, report func(sdk.Health)) *serverHealth {
@@ -97,17 +104,27 @@ func (h *serverHealth) dialed(err error) {
 	if isDropped(err) && h.open > 0 {
 		return // many servers reject a single request in this way
 	}
-	h.failedAt, h.portClosed = time.Now(), isUnreached(err)
+	if h.health == sdk.Healthy {
+		h.downAt = time.Now()
+	}
+	h.failedAt = time.Now()
+	h.portClosed = isUnreached(err)
+	h.refuses = errors.Is(err, syscall.ECONNREFUSED)
 	h.setDown()
 	chans.Wake(h.failed)
 }
 
-// disconnected lets the server keep its rooms for at least grace.
+// disconnected lets the server keep its rooms for at least grace. If it refuses connections, that time has begun with the refusals.
 func (h *serverHealth) disconnected(grace time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.open--; time.Until(h.graceEnd) < grace {
-		h.graceEnd = time.Now().Add(grace)
+	h.open--
+	end := time.Now().Add(grace)
+	if h.health != sdk.Healthy && h.refuses {
+		end = h.downAt.Add(grace)
+	}
+	if end.After(h.graceEnd) {
+		h.graceEnd = end
 	}
 }
 
@@ -131,10 +148,11 @@ func (h *serverHealth) hasAnswered(d time.Duration) bool {
 	return time.Since(h.answeredAt) < d
 }
 
-func (h *serverHealth) isFailed() bool {
+// takesNoMessages reports whether the server has failed, and has no connection on which it could still read.
+func (h *serverHealth) takesNoMessages() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return max(h.health, h.hang) == sdk.Failed
+	return h.hang == sdk.Failed || h.health == sdk.Failed && h.open == 0
 }
 
 // run checks the server while it is down, until ctx ends.
@@ -161,13 +179,24 @@ func (h *serverHealth) check(ctx context.Context) (down bool) {
 	return true
 }
 
-// setDown keeps the rooms of a server that still has connections, or may be restarting. The caller holds h.mu.
+// setDown keeps the rooms of a server that is still in use, or may be restarting. Only a recovery ends Failed, because each
+// interruption would halt the moves. The caller holds h.mu.
 func (h *serverHealth) setDown() {
-	if h.open > 0 || time.Now().Before(h.graceEnd) {
+	if h.health != sdk.Failed && (h.isInUse() || time.Now().Before(h.graceEnd)) {
 		h.set(sdk.Degraded)
 	} else {
 		h.set(sdk.Failed)
 	}
+}
+
+// isInUse treats a server that has stopped listening like a planned stop: its requests may finish, but its WebSockets and endless
+// streams get only the time of a restart. The caller holds h.mu.
+func (h *serverHealth) isInUse() bool {
+	if !h.refuses {
+		return h.open > 0
+	}
+	down := time.Since(h.downAt)
+	return h.open > 0 && down < shortGrace || h.requests.Load() > 0 && down < h.stopTime
 }
 
 func (h *serverHealth) set(health sdk.Health) { h.update(&h.health, health) }

@@ -15,7 +15,9 @@ import (
 	"github.com/trunkline-edge/trunkline/sdk"
 )
 
-var errRefused = &net.OpError{Op: "dial", Err: io.ErrClosedPipe}
+var errUnreached = &net.OpError{Op: "dial", Err: io.ErrClosedPipe}
+
+var errNoListener = &net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}
 
 type healthFixture struct {
 	*serverHealth
@@ -33,7 +35,7 @@ func withHealth(t *testing.T, f func(t *testing.T, h *healthFixture)) {
 			if h.probes.Add(1); h.portOpen.Load() {
 				return nil
 			}
-			return errRefused
+			return errUnreached
 		}
 		go h.run(t.Context())
 		f(t, h)
@@ -55,7 +57,7 @@ func (h *healthFixture) expectAfter(d time.Duration, want ...sdk.Health) {
 func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
 	withHealth(t, func(t *testing.T, h *healthFixture) {
 		h.dialed(nil)
-		h.dialed(errRefused)
+		h.dialed(errUnreached)
 		h.expectAfter(time.Minute, sdk.Degraded) // one connection is still open
 		h.disconnected(restartGrace)
 		h.expectAfter(restartGrace - probeInterval)
@@ -69,6 +71,39 @@ func TestServerKeepsItsRoomsThroughAQuickRestart(t *testing.T) {
 			t.Error("probed a healthy server")
 		}
 	})
+}
+
+func TestSocketsDoNotKeepTheRoomsOfAServerThatHasStoppedListening(t *testing.T) {
+	withHealth(t, func(t *testing.T, h *healthFixture) {
+		for range 3 {
+			h.dialed(nil)
+		}
+		h.dialed(errNoListener)
+		h.expectAfter(shortGrace-probeInterval, sdk.Degraded)
+		h.disconnected(shortGrace)
+		h.expectAfter(probeInterval, sdk.Failed)
+		h.disconnected(restartGrace) // the first room has moved
+		h.expectAfter(time.Minute)
+	})
+}
+
+func TestRequestsKeepTheRoomsOfAServerThatHasStoppedListening(t *testing.T) {
+	for name, ends := range map[string]bool{"until they end": true, "for the stop time": false} {
+		t.Run(name, func(t *testing.T) {
+			withHealth(t, func(t *testing.T, h *healthFixture) {
+				h.stopTime = time.Minute
+				h.requests.Add(1)
+				h.dialed(errNoListener)
+				h.expectAfter(59*time.Second, sdk.Degraded)
+				if ends {
+					h.requests.Add(-1)
+				} else {
+					h.expectAfter(time.Second - probeInterval)
+				}
+				h.expectAfter(probeInterval, sdk.Failed)
+			})
+		})
+	}
 }
 
 func TestOnlyFailuresOfTheWholeServerCount(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/trunkline-edge/trunkline/internal/chans"
 	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -51,6 +52,7 @@ type exchange struct {
 	upload  *upload         // nil unless the body is streamed
 
 	answered bool
+	counted  bool     // in serverHealth.requests
 	upgrades []string // the header Upgrade of the response, which the proxy removes
 	roomTTL  time.Duration
 }
@@ -72,6 +74,7 @@ func (a *Agent) request(room *sdk.Room, w http.ResponseWriter, req *http.Request
 }
 
 func (x *exchange) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	defer x.setCounted(false)
 	defer func() {
 		if useOf(x.room).end(x.roomTTL); x.answered {
 			x.agent.server.disconnected(shortGrace)
@@ -150,7 +153,9 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		if a.server.hangs() && x.leavesSoon(ctx, recovery) {
 			return nil, sdk.ErrUnhandled
 		}
+		x.setCounted(!isLongPoll(req))
 		response, err := x.attempt(req)
+		x.setCounted(x.counted && err == nil && !isEndless(req, response))
 		if err == nil {
 			a.server.dialed(nil)
 			x.upgrades = response.Header["Upgrade"]
@@ -180,6 +185,25 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 			req.Body, _ = req.GetBody() // the body is in memory
 		}
 	}
+}
+
+// setCounted states whether a server that stops listening keeps its rooms for this request.
+func (x *exchange) setCounted(counted bool) {
+	switch {
+	case counted && !x.counted:
+		x.agent.server.requests.Add(1)
+	case !counted && x.counted:
+		x.agent.server.requests.Add(-1)
+	}
+	x.counted = counted
+}
+
+func isLongPoll(req *http.Request) bool {
+	return req.Method == http.MethodGet && wire.IsLongPoll("?"+req.URL.RawQuery)
+}
+
+func isEndless(req *http.Request, response *http.Response) bool {
+	return req.Method == http.MethodGet && wire.IsEndless(response.Header.Get("Content-Type"))
 }
 
 // attempt sends the request once, under the hang watch.
