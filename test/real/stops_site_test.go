@@ -67,6 +67,7 @@ type slowSite struct {
 	entry, owner *harness.Node
 	begun        eventlog.Log[string]
 	proceed      chan struct{}
+	servers      []*httptest.Server
 }
 
 func newSlowSite(t *testing.T, kind string, entry, owner *harness.Node) *slowSite {
@@ -77,6 +78,11 @@ func (s *slowSite) server(name string) http.HandlerFunc {
 	return func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path == "/events" {
 			w.Header().Set("Content-Type", "text/event-stream")
+		}
+		if req.URL.Path == "/upload" {
+			s.begun.Add(name)
+			size, _ := io.Copy(io.Discard, req.Body)
+			fmt.Fprint(w, size, " bytes to ")
 		}
 		fmt.Fprint(w, name)
 		switch req.URL.Path {
@@ -99,6 +105,7 @@ func (s *slowSite) server(name string) http.HandlerFunc {
 func (s *slowSite) attach(name string, finishWithin time.Duration) (p *harness.Process) {
 	t, server := s.t, httptest.NewServer(s.server(name))
 	t.Cleanup(server.Close)
+	s.servers = append(s.servers, server)
 	switch s.kind {
 	case "go":
 		p = harness.StartRole(t, nil, "go-"+name, &stopsBackend{s.owner.Tunnel, s.app.Secret, name, server.URL, finishWithin}, func(harness.Event) {})
@@ -119,8 +126,10 @@ func (s *slowSite) attach(name string, finishWithin time.Duration) (p *harness.P
 }
 
 // ask returns the body of a complete response with status 200, or else describes the failure.
-func (s *slowSite) ask(method, path string) string {
-	req, _ := http.NewRequestWithContext(harness.Context(s.t), method, "http://"+s.entry.Client+"/room/"+path, nil)
+func (s *slowSite) ask(method, path string) string { return s.send(method, path, nil) }
+
+func (s *slowSite) send(method, path string, upload io.Reader) string {
+	req, _ := http.NewRequestWithContext(harness.Context(s.t), method, "http://"+s.entry.Client+"/room/"+path, upload)
 	req.Header.Set("Authorization", "Bearer "+s.token)
 	req.Close = true // keeps the transport from repeating the request
 	response, err := http.DefaultClient.Do(req)
@@ -136,18 +145,39 @@ func (s *slowSite) ask(method, path string) string {
 }
 
 // begin returns when the server has the request.
-func (s *slowSite) begin(method, path string) <-chan string {
+func (s *slowSite) begin(method, path string) <-chan string { return s.beginSending(method, path, nil) }
+
+func (s *slowSite) beginSending(method, path string, upload io.Reader) <-chan string {
 	result := make(chan string, 1)
-	go func() { result <- s.ask(method, path) }()
+	go func() { result <- s.send(method, path, upload) }()
 	harness.WaitNext(s.t, "the server to get "+path, &s.begun)
 	return result
 }
 
-// beginSlowRequests opens a POST, a download and an event stream in the room "busy". finish lets the first two end, and checks them.
+// beginUpload sends half of a streamed body, and the rest when the site proceeds. Only the agent takes such a body.
+func (s *slowSite) beginUpload() (check func()) {
+	if s.kind != "agent" {
+		return func() {}
+	}
+	body, client := io.Pipe()
+	go func() {
+		defer client.Close()
+		fmt.Fprint(client, downloadEnd)
+		chans.Wait(s.t.Context(), s.proceed)
+		fmt.Fprint(client, downloadEnd)
+	}()
+	result := s.beginSending("POST", "busy/upload", body)
+	return func() { s.expect("the upload", <-result, fmt.Sprint(2*len(downloadEnd), " bytes to old")) }
+}
+
+// beginSlowRequests opens a POST, a download, an upload and an event stream in the room "busy". finish lets all but the last end,
+// and checks them.
 func (s *slowSite) beginSlowRequests() (finish func()) {
 	post, download, events := s.begin("POST", "busy/slow"), s.begin("GET", "busy/download"), s.begin("GET", "busy/events")
+	checkUpload := s.beginUpload()
 	return func() {
 		close(s.proceed)
+		checkUpload()
 		s.expect("the POST", <-post, "old")
 		s.expect("the download", <-download, "old"+downloadEnd)
 		if got := <-events; strings.Contains(got, context.DeadlineExceeded.Error()) {

@@ -42,6 +42,7 @@ func TestRequestsFinishBeforeTheirRoomLeavesItsBackend(t *testing.T) {
 		{"awaited release", []string{"go", "js"}, releaseWithWaitingRequest},
 		{"time is over", backendKinds, stopWithTooSlowRequest},
 		{"slow GET", []string{"agent"}, stopWithUnansweredGet},
+		{"server stops listening", []string{"agent"}, stopListening},
 		{"second signal", []string{"agent"}, stopTwice},
 	} {
 		for _, kind := range c.kinds {
@@ -124,6 +125,20 @@ func stopWithUnansweredGet(s *slowSite) {
 	harness.Check(s.t, old.Wait())
 }
 
+// stopListening does what Node's server.close() does.
+func stopListening(s *slowSite) {
+	s.attach("old", time.Hour)
+	finish := s.beginSlowRequests()
+	s.attach("new", time.Hour)
+	s.servers[0].Config.SetKeepAlivesEnabled(false)
+	harness.Check(s.t, s.servers[0].Listener.Close())
+	refused := make(chan string, 1)
+	go func() { refused <- s.ask("POST", "busy/") }()
+	time.Sleep(pastLastWait)
+	finish()
+	s.expect("a new request", <-refused, "new")
+}
+
 func stopTwice(s *slowSite) {
 	old := s.attach("old", time.Hour)
 	post := s.begin("POST", "busy/slow")
@@ -174,15 +189,28 @@ func TestRequestsFinishBeforeTheirTunnelLeavesItsNode(t *testing.T) {
 
 func TestLeavingNodeFinishesTheRequestsOfItsClients(t *testing.T) {
 	t.Parallel()
+	finishOnClientsNode(t, func(n *harness.Node) func() { return runCommand(t, n, "leave", "--yes") })
+}
+
+func TestStoppingNodeFinishesTheRequestsOfItsClients(t *testing.T) {
+	t.Parallel()
+	finishOnClientsNode(t, func(n *harness.Node) func() {
+		n.Terminate()
+		return func() { harness.Check(t, n.Wait()) }
+	})
+}
+
+func finishOnClientsNode(t *testing.T, stop func(*harness.Node) (wait func())) {
 	nodes := harness.NewCluster(t, 3, harness.NewServe, "--drain=10m").Start()
 	nodes.WaitHealthy()
 	s := newSlowSite(t, "agent", nodes[2], nodes[0])
 	s.attach("old", time.Hour)
-	post := s.begin("POST", "busy/slow")
-	wait := runCommand(t, s.entry, "leave", "--yes")
+	post, checkUpload := s.begin("POST", "busy/slow"), s.beginUpload()
+	wait := stop(s.entry)
 	time.Sleep(pastLastWait)
 	close(s.proceed)
 	s.expect("the POST", <-post, "old")
+	checkUpload()
 	wait()
 }
 
