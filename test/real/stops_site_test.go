@@ -91,7 +91,6 @@ func (s *slowSite) server(name string) http.HandlerFunc {
 			chans.Wait(req.Context(), s.proceed)
 		case "/download":
 			w.(http.Flusher).Flush()
-			s.begun.Add(name)
 			chans.Wait(req.Context(), s.proceed)
 			fmt.Fprint(w, downloadEnd)
 		case "/events":
@@ -137,6 +136,9 @@ func (s *slowSite) send(method, path string, upload io.Reader) string {
 		return err.Error()
 	}
 	defer response.Body.Close()
+	if strings.HasSuffix(path, "/download") { // until its response has begun, a release would repeat it
+		s.begun.Add(path)
+	}
 	body, err := io.ReadAll(response.Body)
 	if err != nil || response.StatusCode != http.StatusOK {
 		return fmt.Sprintf("status %d, %d bytes, error %v: %.100s", response.StatusCode, len(body), err, body)
@@ -144,7 +146,7 @@ func (s *slowSite) send(method, path string, upload io.Reader) string {
 	return string(body)
 }
 
-// begin returns when the server has the request.
+// begin returns when the server has the request, or the client has the start of a download.
 func (s *slowSite) begin(method, path string) <-chan string { return s.beginSending(method, path, nil) }
 
 func (s *slowSite) beginSending(method, path string, upload io.Reader) <-chan string {
