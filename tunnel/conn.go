@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	readBuffer = 64 << 10
+	readBuffer = 256 << 10
 	// drainPoll is the polling interval while a sender waits for a congested connection.
 	drainPoll = time.Millisecond
 	// highWater is the number of pending bytes at which a connection counts as congested.

@@ -164,7 +164,7 @@ func (t *agentWS) observeControl(in wsMessage) (postponed bool) {
 		t.unanswered.Add(-1)
 	default:
 		message := wire.AppendAgentControl(pipe.TakeBuffer(maxControl+2), wire.AgentControl(in.op), in.payload)
-		t.c.flushAfterTurn(t.c.session.QueueDatagram(message))
+		t.c.flushAfterTurn(t.c.session.QueueDatagram(message), len(message))
 		pipe.ReturnBuffer(message)
 	}
 	return false

@@ -78,7 +78,7 @@ func (s *webSocket) handleDeflated(in wsMessage, limit int, handle func(text boo
 	out.release()
 	if ok && c.rateLimited && gained > 0 { // not once for each read, which can inflate to a thousand times its size
 		if wait := c.throttle.charge(&c.srv.cfg, time.Now(), gained); wait > 0 {
-			c.flushAfterRead()
+			c.flushAfterRead(gained)
 			c.pauseReading(wait)
 		}
 	}
@@ -98,6 +98,7 @@ func (m *inflated) Write(p []byte) (int, error) {
 	if size <= sessionBufferSize {
 		return len(p), nil
 	}
+	m.conn.LeaveLoop()
 	m.conn.Charge(size - m.charged)
 	m.charged = size
 	if err := m.conn.Err(); errors.Is(err, pipe.ErrMemory) {

@@ -18,7 +18,7 @@ const (
 	// An acknowledgement waits for at most ackSteps steps.
 	ackStep  = 10 * time.Millisecond
 	ackSteps = 5
-	// After each ackBytes of messages, acknowledgements leave at once, so that the client's buffer cannot fill up. A message counts as
+	// Acknowledgements leave at once when they cover ackBytes of messages, so that the client's buffer cannot fill up. A message counts as
 	// ackOverhead bytes more than its payload.
 	ackBytes    = 16 << 10
 	ackOverhead = 64
@@ -26,29 +26,34 @@ const (
 
 // lateAck is a native client's state of the acknowledgements that may wait.
 type lateAck struct {
-	promptThrough atomic.Uint64 // acknowledgements do not wait until one has reached this message
-	dueStep       atomic.Uint32 // when the oldest unwritten one must leave, or 0
-	queued        atomic.Bool   // the client is in the ackQueue
-	bytes         int           // of the messages since promptThrough last rose for their size; owned by the reader
+	written atomic.Uint64 // the last message whose acknowledgement has been flushed
+	awaited atomic.Uint64 // the last message that the client has named in a heartbeat
+	largest atomic.Uint32 // at least the size of each message after written
+	dueStep atomic.Uint32 // when the oldest unwritten acknowledgement must leave, or 0
+	queued  atomic.Bool   // the client is in the ackQueue
 }
 
-// noteMessage is called before message seq is forwarded.
+// noteMessage is called by the reader before it forwards message seq.
 func (a *lateAck) noteMessage(seq uint64, size int) {
-	a.bytes += size + ackOverhead
-	if a.bytes >= ackBytes {
-		a.bytes = 0
-		a.hurry(seq)
+	if seq == a.written.Load()+1 || uint32(size) > a.largest.Load() {
+		a.largest.Store(uint32(size))
 	}
 }
 
-// hurry lets no acknowledgement wait until message seq has one. Only the reader calls it.
-func (a *lateAck) hurry(seq uint64) { a.promptThrough.Store(max(a.promptThrough.Load(), seq)) }
-
-// noteFlush must precede each write to the client.
-func (a *lateAck) noteFlush() {
+// noteFlush must precede each write to the client, whose last queued acknowledgement is acked.
+func (a *lateAck) noteFlush(acked uint64) {
+	if a.written.Load() != acked {
+		a.written.Store(acked)
+	}
 	if a.dueStep.Load() != 0 {
 		a.dueStep.Store(0)
 	}
+}
+
+// mayWait reports whether the acknowledgement of message seq may wait. It can overestimate the bytes, because no list of sizes is kept.
+func (a *lateAck) mayWait(seq uint64) bool {
+	written := a.written.Load()
+	return written >= a.awaited.Load() && seq-written < ackBytes/uint64(a.largest.Load()+ackOverhead)
 }
 
 func (c *client) Acked(seq uint64) (mustFlush bool) {
@@ -56,9 +61,8 @@ func (c *client) Acked(seq uint64) (mustFlush bool) {
 	if !ok {
 		return false
 	}
-	previous := n.acked.Load()
 	c.queueControl(wire.Frame{Type: wire.Ack, Seq: seq})
-	if n.hello.Features&wire.FeatureLateAcks == 0 || previous < n.lateAck.promptThrough.Load() {
+	if n.hello.Features&wire.FeatureLateAcks == 0 || !n.lateAck.mayWait(seq) {
 		return true
 	}
 	c.srv.acks.add(n)

@@ -50,7 +50,7 @@ func (c *client) handleBuffered() (need int, ok bool) {
 	c.rd.Discard(used)
 	c.handled = 0
 	c.chargePartial()
-	c.flushAfterRead()
+	c.flushAfterRead(used)
 	if c.rateLimited && used > 0 {
 		if wait := c.throttle.charge(&c.srv.cfg, time.Now(), used); wait > 0 {
 			c.pauseReading(wait)
@@ -276,7 +276,7 @@ func (n *native) handleFrame(f *wire.Frame) bool {
 		n.queueReply(wire.Frame{Type: wire.HeartbeatAck, Seq: f.Seq})
 		c.measureIfCheap()
 		if f.Index != 0 {
-			n.lateAck.hurry(f.Index)
+			n.lateAck.awaited.Store(f.Index)
 			c.session.AckNow(f.Index)
 		}
 	case wire.HeartbeatAck:
@@ -312,7 +312,7 @@ func (n *native) handleData(f *wire.Frame) bool {
 			return false
 		}
 		if n.acceptUnreliableSeq(f.Seq) {
-			n.c.flushAfterTurn(n.c.session.QueueDatagram(f.Payload))
+			n.c.flushAfterTurn(n.c.session.QueueDatagram(f.Payload), len(f.Payload))
 		}
 		return true
 	}
@@ -405,11 +405,11 @@ func (c *client) forward(payload []byte) bool {
 	return err == nil
 }
 
-// flushAfterRead flushes the messages and replies that the last read produced.
-func (c *client) flushAfterRead() {
+// flushAfterRead flushes the messages and replies that the last read produced from the given number of bytes.
+func (c *client) flushAfterRead(size int) {
 	if c.sessionNeedsFlush {
 		c.sessionNeedsFlush = false
-		c.flushAfterTurn(c.session.TakeUnflushed())
+		c.flushAfterTurn(c.session.TakeUnflushed(), size)
 	}
 	if c.repliesNeedFlush {
 		c.repliesNeedFlush = false
@@ -418,9 +418,9 @@ func (c *client) flushAfterRead() {
 }
 
 // flushAfterTurn lets the clients of a loop's turn share one write to the backend. toBackend may be nil.
-func (c *client) flushAfterTurn(toBackend Flusher) {
+func (c *client) flushAfterTurn(toBackend Flusher, size int) {
 	if toBackend != nil {
-		c.pc.FlushAfterTurn(toBackend)
+		c.pc.FlushAfterTurn(toBackend, size)
 	}
 }
 

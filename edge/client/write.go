@@ -120,7 +120,7 @@ func (n *native) appendFramePrefix(b []byte, f *wire.Frame, extra int) []byte {
 // Flush writes the queued frames. It ignores errors, because the reader also detects a failed connection.
 func (c *client) Flush() {
 	if n, ok := c.transport.(*native); ok {
-		n.lateAck.noteFlush()
+		n.lateAck.noteFlush(n.acked.Load())
 		if n.flushDatagrams != nil {
 			n.flushDatagrams()
 		}

@@ -15,7 +15,7 @@ import (
 
 const (
 	// A Batch is long if it has more than longBatchMessages, which take up more than longBatchBytes with their frames. That
-	// is half of what a tunnel or link reads at once, so more input is probably waiting.
+	// is half of what a link reads at once, so more input is probably waiting.
 	longBatchMessages = 32
 	longBatchBytes    = 32 << 10
 	frameOverhead     = 48

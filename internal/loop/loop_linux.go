@@ -12,6 +12,8 @@ import (
 
 const (
 	eventsPerTurn = 256
+	// fullBatch is the number of queued bytes that a loop flushes within its turn, while they are still in the processor's cache.
+	fullBatch = 96 << 10
 	// longTurn is the length of a turn after which another loop starts.
 	longTurn = 2 * time.Millisecond
 	// shortWait is how long the last loop waits for input before it gives up its processor.
@@ -40,6 +42,7 @@ type loop struct {
 	call    uint64  // changes when a reader starts, and when it loses the loop
 	checked uint64  // the value of call at the watchdog's last check
 	touched []Flusher
+	queued  int // bytes on the touched connections
 
 	// These fields belong to the owner, except while it runs a reader.
 	events [eventsPerTurn]unix.EpollEvent
@@ -57,6 +60,9 @@ func (l *loop) run() {
 			l.next++
 			if !l.handle(e) {
 				return
+			}
+			if l.queued >= fullBatch {
+				l.flushTouched()
 			}
 		}
 		l.flushTouched()
@@ -120,12 +126,13 @@ func (l *loop) leaveLocked() {
 }
 
 // touch reports whether the loop will flush f, which it does only for the reader that it is running.
-func (l *loop) touch(s *Socket, f Flusher) bool {
+func (l *loop) touch(s *Socket, f Flusher, size int) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.reading != s {
 		return false
 	}
+	l.queued += size
 	if !slices.Contains(l.touched, f) {
 		l.touched = append(l.touched, f)
 	}
@@ -138,7 +145,7 @@ func (l *loop) flushTouched() {
 		l.flush(f)
 	}
 	clear(l.touched)
-	l.touched = l.touched[:0]
+	l.touched, l.queued = l.touched[:0], 0
 }
 
 func (l *loop) flush(f Flusher) {

@@ -105,7 +105,7 @@ func TestReadersOfATurnShareOneFlush(t *testing.T) {
 		for range n {
 			s, peer := parked(t, g, func(s *Socket) {
 				to.queued.Add(1)
-				s.FlushAfterTurn(to)
+				s.FlushAfterTurn(to, 1)
 			})
 			sendAndAwait(t, peer, s)
 		}
@@ -118,10 +118,10 @@ func TestReadersOfATurnShareOneFlush(t *testing.T) {
 func TestReaderThatBlocksLosesNoFlush(t *testing.T) {
 	g, to, done := newGroup(t, Config{MaxLoops: 1}).stopWatchdog(), &tunnel{batches: make(chan int32, 1)}, make(chan struct{})
 	_, peer := parked(t, g, func(s *Socket) {
-		s.FlushAfterTurn(to)
+		s.FlushAfterTurn(to, 1)
 		s.LeaveLoop()
 		<-done
-		s.FlushAfterTurn(to)
+		s.FlushAfterTurn(to, 1)
 	})
 	_, _ = peer.Write([]byte("x"))
 	testenv.Receive(t, to.batches, "the next owner of the loop has not flushed")
@@ -137,7 +137,7 @@ func TestLoopSurvivesAPanicInAFlush(t *testing.T) {
 	panics := make(chan any, 1)
 	g := newGroup(t, Config{MaxLoops: 1, OnPanic: func(p any) { panics <- p }}).stopWatchdog()
 	for range 2 {
-		_, peer := parked(t, g, func(s *Socket) { s.FlushAfterTurn(panicking{}) })
+		_, peer := parked(t, g, func(s *Socket) { s.FlushAfterTurn(panicking{}, 1) })
 		_, _ = peer.Write([]byte("x"))
 		testenv.Receive(t, panics, "no panic was reported")
 	}

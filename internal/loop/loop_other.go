@@ -20,8 +20,8 @@ func (*Group) Close()                     {}
 // Socket never exists on this system.
 type Socket struct{ *net.TCPConn }
 
-func (*Socket) TakeInput() bool        { return false }
-func (*Socket) ExpectInput()           {}
-func (*Socket) Park(func()) bool       { return false }
-func (*Socket) LeaveLoop()             {}
-func (*Socket) FlushAfterTurn(Flusher) {}
+func (*Socket) TakeInput() bool             { return false }
+func (*Socket) ExpectInput()                {}
+func (*Socket) Park(func()) bool            { return false }
+func (*Socket) LeaveLoop()                  {}
+func (*Socket) FlushAfterTurn(Flusher, int) {}

@@ -35,10 +35,10 @@ func (c *Conn) LeaveLoop() {
 }
 
 // FlushAfterTurn flushes f after the other readers of the loop's turn have queued their messages, or at once outside a loop. Only the
-// connection's reader may call it.
-func (c *Conn) FlushAfterTurn(f loop.Flusher) {
+// connection's reader may call it, after it has queued size bytes.
+func (c *Conn) FlushAfterTurn(f loop.Flusher, size int) {
 	if c.socket != nil {
-		c.socket.FlushAfterTurn(f)
+		c.socket.FlushAfterTurn(f, size)
 	} else {
 		f.Flush()
 	}
