@@ -41,7 +41,7 @@ type Session interface {
 	RoundTripChanged(micros uint32)
 	// AckNow is called when a native client waits for the acknowledgement of message seq.
 	AckNow(seq uint64)
-	// Sweep is called once per ping interval, from another goroutine. It must not block.
+	// Sweep is called once per ping interval unless the node is busy, from another goroutine. It must not block.
 	Sweep()
 	// Leave removes the client from its room. The server calls Leave exactly once, when the connection has ended. mayResume
 	// reports whether the client is expected to reconnect.
@@ -242,7 +242,7 @@ type Deps struct {
 	Loops *loop.Group
 	// Slots limits the handshakes that compute at a time. Nil means unlimited.
 	Slots *admission.Slots
-	// Load, if set, tells when to refuse the clients that do not resume a session.
+	// Load, if set, tells when to measure less, and when to refuse the clients that do not resume a session.
 	Load *admission.Monitor
 	// OnRTT, if set, is called once with the round-trip time of each directly connected client. It must not block.
 	OnRTT func(client netip.Addr, rtt time.Duration)

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/trunkline-edge/trunkline/internal/admission"
 	"github.com/trunkline-edge/trunkline/internal/sleep"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -19,6 +20,8 @@ const (
 	probeDelaySteps = 16
 	// probesPerStep bounds the cost of measuring. With more active clients, each is measured less often.
 	probesPerStep = 250
+	// busyProbesPerStep applies instead while the node is busy, because a ping costs as much as a message and its reply.
+	busyProbesPerStep = 10
 	// maxIdleProbes is the length of the queue from which it takes no idle clients.
 	maxIdleProbes = 200
 	// minSilence is how long a ping must have been unanswered, without any other input, for its client to count as silent.
@@ -68,12 +71,12 @@ func (q *probeQueue) add(c *client) {
 	q.length.Add(1)
 }
 
-// advance ends a step, and appends the open clients that are due to due.
-func (q *probeQueue) advance(due []*client) []*client {
+// advance ends a step, and appends up to limit open clients that are due to due.
+func (q *probeQueue) advance(due []*client, limit int) []*client {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.step++
-	for q.head != nil && int32(q.step-q.head.rtt.dueStep) >= 0 && len(due) < probesPerStep {
+	for q.head != nil && int32(q.step-q.head.rtt.dueStep) >= 0 && len(due) < limit {
 		c := q.head
 		q.head, c.rtt.next = c.rtt.next, nil
 		q.length.Add(-1)
@@ -88,10 +91,14 @@ func (q *probeQueue) advance(due []*client) []*client {
 }
 
 // run pings the clients of the queue until ctx ends.
-func (q *probeQueue) run(ctx context.Context) {
+func (q *probeQueue) run(ctx context.Context, load *admission.Monitor) {
 	var due []*client
 	for sleep.For(ctx, probeStep) {
-		due = q.advance(due[:0])
+		limit := probesPerStep
+		if load.IsBusy() {
+			limit = busyProbesPerStep
+		}
+		due = q.advance(due[:0], limit)
 		for _, c := range due {
 			c.probe()
 		}

@@ -185,7 +185,7 @@ func TestProbesAreBoundedAndReachEveryClient(t *testing.T) {
 		}
 		var sizes []int
 		for range probeDelaySteps + 2 {
-			sizes = append(sizes, len(q.advance(nil)))
+			sizes = append(sizes, len(q.advance(nil, probesPerStep)))
 		}
 		if got := sizes[probeDelaySteps-2:]; !slices.Equal(got, []int{0, probesPerStep, 1, 0}) {
 			t.Errorf("the last steps have %v pings", got)

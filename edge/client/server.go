@@ -86,7 +86,7 @@ func New(cfg Config, d Deps) (*Server, error) {
 func (s *Server) Run(ctx context.Context) error {
 	s.running.Go(s.http1.run)
 	s.running.Go(s.http2.run)
-	s.running.Go(func() { s.probes.run(ctx) })
+	s.running.Go(func() { s.probes.run(ctx, s.deps.Load) })
 	s.running.Go(func() { s.acks.run(ctx) })
 	for sleep.For(ctx, s.cfg.Ping/wheelSlots) {
 		s.sweep(time.Now())

@@ -81,9 +81,11 @@ func (s *Server) sweep(now time.Time) {
 func (s *Server) checkClient(c *client, now time.Time) {
 	defer c.closeOnPanic()
 	c.checkExpiry(now)
-	c.session.Sweep()
 	c.announceNodes()
-	c.measure()
+	if !s.deps.Load.IsBusy() { // a later sweep catches up
+		c.session.Sweep()
+		c.measure()
+	}
 	if c.midMessage.Swap(false) {
 		_ = c.Heartbeat() // the client could time out, because its own heartbeats are queued behind a large message
 	}

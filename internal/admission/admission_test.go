@@ -96,12 +96,15 @@ func TestOnlyALastingDelayIsOverload(t *testing.T) {
 		busy, overloaded bool
 	}{
 		{time.Minute, 1, false, false}, // a paused process
-		{MaxDelay, 100, false, false},
-		{time.Second, busySamples, true, false},
-		{time.Second, overloadedSamples - busySamples, true, true},
+		{busyDelay, 100, false, false},
+		{overloadDelay, busySamples, true, false},
+		{0, busyFor, true, false},
+		{0, 16, false, false},
+		{time.Second, overloadSamples - 1, true, false},
+		{time.Second, 1, true, true},
 		{time.Second, 100, true, true},
-		{0, overloadedSamples - 1, true, true},
-		{0, 1, false, false},
+		{0, overloadSamples - 1, true, true},
+		{0, 1, true, false},
 	} {
 		for range step.samples {
 			m.record(step.delay)

@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"log/slog"
+	"math/bits"
 	"sync/atomic"
 	"time"
 
@@ -12,12 +13,15 @@ import (
 
 const (
 	sampleInterval = 100 * time.Millisecond
-	// MaxDelay is how long input may wait for a processor before the node counts as late.
-	MaxDelay = 100 * time.Millisecond
-	// A node is busy after busySamples late samples, and overloaded after overloadedSamples. Each sample in time takes one back. One pause of
-	// the process, however long, is a single sample.
-	busySamples       = 3
-	overloadedSamples = 10
+	// A node is busy if busySamples of the last 16 samples exceed busyDelay. It stays so for busyFor, because the delay falls as soon as
+	// it postpones work.
+	busyDelay   = 20 * time.Millisecond
+	busySamples = 4
+	busyFor     = 100 // samples
+	// A node is overloaded after overloadSamples samples above overloadDelay, of which each lower one takes one back. One pause of the
+	// process, however long, is a single sample.
+	overloadDelay   = 100 * time.Millisecond
+	overloadSamples = 10
 )
 
 // Refusal is the reason that an overloaded node gives to a new client.
@@ -29,10 +33,14 @@ type Monitor struct {
 	loopDelay func() time.Duration
 	log       *slog.Logger
 
-	late       int // owned by Run
+	// Owned by Run.
+	recent   uint16 // a bit for each of the last samples, set if it exceeded busyDelay
+	busyLeft int    // samples
+	late     int
+
 	busy       atomic.Bool
 	overloaded atomic.Bool
-	counters   metrics.Admission
+	counters   metrics.Delays
 }
 
 // NewMonitor returns a Monitor of Go's scheduler, and of the loops whose delay loopDelay returns.
@@ -55,33 +63,42 @@ func (m *Monitor) Run(ctx context.Context) error {
 }
 
 func (m *Monitor) record(delay time.Duration) {
-	m.counters.Delay.Observe(delay)
-	if delay > MaxDelay {
-		m.late = min(m.late+1, overloadedSamples)
+	m.counters.Input.Observe(delay)
+	m.updateBusy(delay)
+	m.updateOverloaded(delay)
+}
+
+func (m *Monitor) updateBusy(delay time.Duration) {
+	m.recent <<= 1
+	if delay > busyDelay {
+		m.recent |= 1
+	}
+	m.busyLeft = max(m.busyLeft-1, 0)
+	if bits.OnesCount16(m.recent) >= busySamples {
+		m.busyLeft = busyFor
+	}
+	m.busy.Store(m.busyLeft > 0)
+}
+
+func (m *Monitor) updateOverloaded(delay time.Duration) {
+	if delay > overloadDelay {
+		m.late = min(m.late+1, overloadSamples)
 	} else {
 		m.late = max(m.late-1, 0)
 	}
 	switch {
-	case m.late == 0:
-		m.busy.Store(false)
-		if m.overloaded.Swap(false) {
-			m.log.Info("this node is no longer overloaded, and accepts new clients again")
-		}
-	case m.late == overloadedSamples && !m.overloaded.Swap(true):
+	case m.late == 0 && m.IsOverloaded():
+		m.overloaded.Store(false)
+		m.log.Info("this node is no longer overloaded, and accepts new clients again")
+	case m.late == overloadSamples && !m.IsOverloaded():
+		m.overloaded.Store(true)
 		m.log.Warn("this node is overloaded, so it postpones usage records and refuses new clients; add nodes or processors",
 			"delay", delay.Round(time.Millisecond))
-	case m.late >= busySamples:
-		m.busy.Store(true)
 	}
 }
 
 // Collect emits the metrics of admission.
 func (m *Monitor) Collect(emit metrics.Emit) {
-	var overloaded int64
-	if m.IsOverloaded() {
-		overloaded = 1
-	}
-	m.counters.Overloaded.Store(overloaded)
-	m.counters.Waiting.Store(int64(m.slots.Waiting()))
+	metrics.Collect(emit, &metrics.Load{Busy: m.IsBusy(), Overloaded: m.IsOverloaded(), Waiting: m.slots.Waiting()})
 	metrics.Collect(emit, &m.counters)
 }

@@ -20,11 +20,16 @@ type Clients struct {
 	DroppedLate atomic.Uint64 `labels:"reason=late"`
 }
 
-// Admission describes how busy the node's processors are.
-type Admission struct {
-	Delay      Histogram    `input_delay_seconds:"Time that input waits for a processor, sampled ten times a second."`
-	Waiting    atomic.Int64 `admission_waiting:"Handshakes, logins and held clients that wait for a slot."`
-	Overloaded atomic.Int64 `overloaded:"1 while the node is overloaded, and refuses new clients."`
+// Load describes how busy the node's processors are.
+type Load struct {
+	Busy       bool `busy:"1 while the node postpones usage records and measurements, because input waits for a processor."`
+	Overloaded bool `overloaded:"1 while the node is overloaded, and refuses new clients."`
+	Waiting    int  `admission_waiting:"Handshakes, logins and held clients that wait for a slot."`
+}
+
+// Delays has the samples from which the node derives its Load.
+type Delays struct {
+	Input Histogram `input_delay_seconds:"Time that input waits for a processor, sampled ten times a second."`
 }
 
 // QUIC counts the events of the QUIC port.
