@@ -79,7 +79,7 @@ test-clients:
 	@MAKEFLAGS= $(MAKE) -sk browser transports
 
 test-race:
-	@MAKEFLAGS= nice -n 5 $(MAKE) -sk cover race
+	@MAKEFLAGS= nice -n 5 $(MAKE) -sk cover plain race
 
 test-nodes:
 	@MAKEFLAGS= $(MAKE) -sk node compat-clustered compat faults released
@@ -98,6 +98,9 @@ JS_TOOLS := $(JS)/node_modules/.package-lock.json
 # Many tests wait for sockets or timers, so more packages run at once than a small machine has cores.
 unit: ## run go test ./...
 	@$(LOGGED) go test -count=1 -p 4 -v ./...
+
+plain: ## test the client connections with a goroutine each, as on macOS and Windows
+	@$(LOGGED) env TRUNKLINE_NO_LOOPS=1 go test -count=1 -v ./edge/client
 
 js: build $(JS_TOOLS) ## test the JavaScript packages
 	@$(LOGGED) npm test --silent --prefix $(JS)

@@ -224,7 +224,7 @@ func (s *Config) clientConfig() client.Config {
 
 func (n *node) initUDPPorts(p *dataPlane) (err error) {
 	if len(n.sockets.udp["quic"]) > 0 { // a dev node has a certificate for QUIC even with --tls off
-		p.quic, err = newQUICPort(p.client, n.cfg.NodeID, n.cluster.Secrets(), n.certs.Config)
+		p.quic, err = newQUICPort(p.client, n.cfg.NodeID, n.cluster.Secrets(), p.slots.LimitSigning(n.certs.Config))
 	}
 	if err != nil || len(n.sockets.udp["udp"]) == 0 {
 		return err
@@ -232,7 +232,7 @@ func (n *node) initUDPPorts(p *dataPlane) (err error) {
 	if n.cfg.InsecureUDP {
 		n.log.Warn("UDP traffic is not encrypted because --insecure-udp is set", "addresses", n.sockets.addresses()["udp"])
 	}
-	p.udp, err = newUDPPort(p.client, n.cfg.InsecureUDP, n.tls)
+	p.udp, err = newUDPPort(p.client, n.cfg.InsecureUDP, n.tls, p.slots)
 	return err
 }
 

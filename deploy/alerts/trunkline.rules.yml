@@ -159,6 +159,12 @@ groups:
           runbook: docs/operations/alerts.md#trunklinelinkoverflow
   - name: trunkline-latency
     rules:
+      - alert: TrunklineOverloaded
+        expr: avg_over_time(trunkline_overloaded[5m]) > 0.1
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded, and refuses new clients."
+          runbook: docs/operations/alerts.md#trunklineoverloaded
       - alert: TrunklineJoinsSlow
         expr: histogram_quantile(0.99, sum by (job, le) (rate(trunkline_edge_join_seconds_bucket[5m]))) > 2.5
         for: 5m

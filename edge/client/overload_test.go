@@ -13,7 +13,7 @@ import (
 
 func TestOverloadedNodeRefusesOnlyNewcomers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		load := admission.NewMonitor(nil, func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
+		load := admission.NewMonitor(admission.NewSlots(1, nil), func() time.Duration { return time.Second }, slog.New(slog.DiscardHandler))
 		w := newMemoryFixture(t, func(_ *Config, d *Deps, _ *fakeRouter) { d.Load = load })
 		player, session := w.joinD()
 		testenv.Serve(t, load.Run)

@@ -1,6 +1,9 @@
 package admission
 
 import (
+	"crypto"
+	"crypto/ed25519"
+	"crypto/tls"
 	"log/slog"
 	"slices"
 	"strings"
@@ -116,4 +119,45 @@ func TestOnlyALastingDelayIsOverload(t *testing.T) {
 	if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 2 || !strings.Contains(lines[0], "is overloaded") {
 		t.Errorf("the log is %q", lines)
 	}
+}
+
+func TestSignatureWaitsForASlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		public, private, _ := ed25519.GenerateKey(nil)
+		s, signed := NewSlots(1, nil), make(chan []byte, 1)
+		config := s.LimitSigning(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+			return &tls.Certificate{PrivateKey: private}, nil
+		}})
+		cert, err := config.GetCertificate(nil)
+		testenv.Check(t, err)
+		slot := s.Take()
+		go func() {
+			signature, _ := cert.PrivateKey.(crypto.Signer).Sign(nil, []byte("hello"), crypto.Hash(0))
+			signed <- signature
+		}()
+		synctest.Wait()
+		if len(signed) > 0 {
+			t.Error("the key has signed without a slot")
+		}
+		s.Release(slot)
+		if !ed25519.Verify(public, []byte("hello"), <-signed) {
+			t.Error("the signature is wrong")
+		}
+	})
+}
+
+func TestHandshakesSlowDownWhilePlayersWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSlots(1, nil)
+		m := NewMonitor(s, nil, nil)
+		for delay, want := range map[time.Duration]time.Duration{time.Second: latePause, 0: 0} {
+			m.record(delay)
+			start := time.Now()
+			s.Pass()
+			s.Release(s.Take())
+			if took := time.Since(start); took != want {
+				t.Errorf("with a delay of %v, a held client and a handshake took %v", delay, took)
+			}
+		}
+	})
 }

@@ -3,6 +3,7 @@ package admission
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -10,10 +11,15 @@ import (
 // milliseconds, so such a holder waits for something after all.
 const stuckAfter = 100 * time.Millisecond
 
+// latePause is how long a slot rests before each step of a handshake while the input of connected clients is late. The handshakes then
+// leave most of their processor time to those clients, and still make progress.
+const latePause = 4 * time.Millisecond
+
 // Slots limits how many goroutines do the work of admitting clients. The others wait outside Go's run queue. A nil Slots has no limit.
 type Slots struct {
-	size  int
-	quota *Quota
+	size   int
+	quota  *Quota
+	isLate atomic.Bool // set by the Monitor
 
 	mu          sync.Mutex
 	free        int
@@ -48,6 +54,9 @@ func (s *Slots) Take() Slot {
 	}
 	slot := s.take(&s.fresh)
 	s.quota.wait()
+	if s.isLate.Load() {
+		time.Sleep(latePause)
+	}
 	return slot
 }
 

@@ -180,3 +180,18 @@ func TestDeletingAnAppDeletesItsUnwrittenEvents(t *testing.T) {
 		t.Errorf("the app has the events %+v", events)
 	}
 }
+
+func TestBusyNodePostponesItsRecords(t *testing.T) {
+	_, nodes := newCluster(t, "eu")
+	n := nodes[0]
+	n.cfg.IsBusy = func() bool { return true }
+	n.event(game, admin.EventJoined, "ann")
+	n.flushUnlessBusy(monday.Add(2 * flushInterval))
+	if len(n.chunks) != 1 {
+		t.Fatal("the busy node has written its events at once")
+	}
+	n.flushUnlessBusy(monday.Add(time.Minute + flushInterval))
+	if len(n.chunks) != 0 {
+		t.Error("the busy node has not written its events after a minute")
+	}
+}

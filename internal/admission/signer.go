@@ -1,0 +1,36 @@
+package admission
+
+import (
+	"crypto"
+	"crypto/tls"
+	"io"
+)
+
+// LimitSigning returns a copy of config whose certificates sign only in a slot. It is for the handshakes of QUIC and DTLS, which their
+// libraries run, and in which the signature is the one step that a caller can hold back. config must have GetCertificate.
+func (s *Slots) LimitSigning(config *tls.Config) *tls.Config {
+	limited := config.Clone()
+	limited.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		cert, err := config.GetCertificate(hello)
+		if cert == nil || err != nil {
+			return cert, err
+		}
+		own := *cert
+		if key, ok := cert.PrivateKey.(crypto.Signer); ok {
+			own.PrivateKey = signer{key, s}
+		}
+		return &own, nil
+	}
+	return limited
+}
+
+type signer struct {
+	crypto.Signer
+	slots *Slots
+}
+
+func (s signer) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+	slot := s.slots.Take()
+	defer s.slots.Release(slot)
+	return s.Signer.Sign(random, digest, opts)
+}
