@@ -52,6 +52,8 @@ type Deps struct {
 
 // Bridge holds the flows of a node. It implements owner.Remote and is safe for concurrent use.
 type Bridge struct {
+	reopenings reopenings
+
 	Links *link.Links
 	// OnNotice handles the notices of other kinds than the bridge's own. It must be set before the Bridge is used.
 	OnNotice func(from wire.LeaseID, notice []byte)

@@ -21,8 +21,6 @@ import (
 // This file opens and closes outbound flows, and the routes and channels on them.
 
 const (
-	// reopenDelay is how long the node waits before it replaces a broken flow.
-	reopenDelay = 200 * time.Millisecond
 	// lastFramesWait is how long a flow stays open after its backend is gone, or at most after it has changed its node.
 	lastFramesWait = time.Second
 	responsePoll   = 5 * time.Millisecond
@@ -171,7 +169,7 @@ func (out *Outbound) close() {
 	}
 }
 
-// Ended handles a broken flow. The flow's rooms wait for reopenDelay and then open a new flow.
+// Ended handles a broken flow. The flow's rooms wait for a moment, and then open a new flow.
 func (out *Outbound) Ended(err error) {
 	if !out.state.CompareAndSwap(flowOpen, flowBroken) {
 		return
@@ -185,7 +183,7 @@ func (out *Outbound) Ended(err error) {
 		out.env.Log.Debug("flow ended", "app", out.Process.App.String(), "backend", uint64(out.Backend), "node", uint64(out.node), "err", err)
 		out.shutDown(err)
 		out.bridge.owner.Leaves.MarkUnsent(out.Process, nil)
-		if sleep.For(ctx, reopenDelay) {
+		if sleep.For(ctx, out.bridge.reopenings.delayAfter(out.Backend, err)) {
 			out.unregister()
 			out.env.BackendChanged(out.Process.App, out.Backend)
 		}

@@ -53,7 +53,7 @@ type client struct {
 
 	// Owned by the reader.
 	leaveCode         wire.Code // not 0 once the client has announced that it leaves; does not change afterwards
-	sessionNeedsFlush bool      // messages to the backend are waiting for Session.Flush
+	sessionNeedsFlush bool      // messages to the backend are waiting for Session.TakeUnflushed
 	repliesNeedFlush  bool      // replies to the client are waiting for Flush
 
 	readState   atomic.Uint32

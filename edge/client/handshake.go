@@ -259,13 +259,14 @@ func (hs *handshake) startSession(ctx context.Context) bool {
 	join := s.deps.Router.Join
 	if hs.socket != nil {
 		join = hs.socket.joinRoom
+		c.pc.ReleaseSlot() // it waits for the backend without calling Waiting
 	}
 	if c.keepAliveOnly {
 		c.pc.KeepAlive(s.cfg.Ping, 3)
 	}
 	c.pc.EnterLoop(s.deps.Loops) // before the router lets other goroutines write
-	c.pc.ReleaseSlot()           // a join may wait for a backend
 	session, refusal := join(ctx, hs.request)
+	c.pc.ReleaseSlot()
 	if c.ahead != nil {
 		c.ahead.stop()
 	}

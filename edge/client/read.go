@@ -477,7 +477,7 @@ func (p *throttle) allowDatagram(cfg *Config, now time.Time, bytes int) bool {
 // heartbeats and pongs in the meantime, because it would otherwise time out.
 func (c *client) pauseReading(wait time.Duration) {
 	c.srv.counters.Throttled.Add(1)
-	if c.pc.ReleaseSlot() {
+	if c.pc.ReleaseSlot() { // a client within its handshake
 		defer c.pc.TakeSlot(c.srv.deps.Slots)
 	}
 	for ; wait > 0 && c.closed.Load() == nil; wait -= time.Second {

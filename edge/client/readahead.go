@@ -40,6 +40,7 @@ type readAhead struct {
 
 func (c *client) Waiting() {
 	c.pc.LeaveLoop()
+	c.pc.ReleaseSlot()
 	if c.expiry != nil {
 		c.expiry.readerWaited.Store(true)
 	}

@@ -183,7 +183,6 @@ func (hs *handshake) createRoom(ctx context.Context, t *legacyWS, claims Claims,
 		return false
 	}
 	hs.srv.halfOpen.Remove(hs)
-	hs.pc.ReleaseSlot()
 	hs.c.Waiting()
 	room, refusal := hs.srv.deps.Router.Create(ctx, CreateRequest{App: claims.App, User: claims.User, Data: data, Addr: hs.addr})
 	if refusal != nil {

@@ -173,6 +173,7 @@ func (c *caller) awaitAdmission(ctx context.Context, q *client.JoinRequest) (ref
 	case <-r.env.Done():
 		refusal = Refusal(wire.CodeRestart)
 	}
+	r.env.Slots.Pass() // a backend that attaches wakes all its joins at once
 	r.Update(func() {
 		if c.channel != nil {
 			refusal = nil

@@ -3,6 +3,7 @@ package room
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -147,7 +148,7 @@ func (r *Room) place(ctx context.Context, slots chan struct{}, version string) (
 		r.env.Log.Error("placing a room failed", "app", r.App.String(), "room", r.ID.String(), "err", err)
 	}
 	if _, sessions := r.NameAndSessions(); sessions > 0 { // the hold limits the retries
-		return sleep.For(ctx, maxBackoff), nil
+		return sleep.For(ctx, maxBackoff/2+rand.N(maxBackoff/2)), nil
 	}
 	return false, Refusal(wire.CodeInternal)
 }

@@ -94,26 +94,27 @@ func TestOnlyALastingDelayIsOverload(t *testing.T) {
 	var log testenv.Buffer
 	m := NewMonitor(NewSlots(1, nil), nil, slog.New(slog.NewTextHandler(&log, nil)))
 	for i, step := range []struct {
-		delay            time.Duration
-		samples          int
-		busy, overloaded bool
+		delay                  time.Duration
+		samples                int
+		busy, late, overloaded bool
 	}{
-		{time.Minute, 1, false, false}, // a paused process
-		{busyDelay, 100, false, false},
-		{overloadDelay, busySamples, true, false},
-		{0, busyFor, true, false},
-		{0, 16, false, false},
-		{time.Second, overloadSamples - 1, true, false},
-		{time.Second, 1, true, true},
-		{time.Second, 100, true, true},
-		{0, overloadSamples - 1, true, true},
-		{0, 1, true, false},
+		{time.Minute, 1, false, true, false}, // a paused process
+		{busyDelay, maxPerSample, false, false, false},
+		{busyDelay, 100, false, false, false},
+		{2 * busyDelay, busySamples, true, false, false},
+		{0, busyFor, true, false, false},
+		{0, 16, false, false, false},
+		{overloadDelay, maxLateness - 1, true, true, false},
+		{overloadDelay, 1, true, true, true},
+		{time.Second, 100, true, true, true},
+		{0, maxLateness - 1, true, true, true},
+		{0, 1, true, false, false},
 	} {
 		for range step.samples {
 			m.record(step.delay)
 		}
-		if gauge := testenv.Metric(m.Collect, "overloaded"); m.IsBusy() != step.busy || m.IsOverloaded() != step.overloaded || (gauge == 1) != step.overloaded {
-			t.Errorf("step %d: busy is %v, overloaded %v, and its metric %v", i, m.IsBusy(), m.IsOverloaded(), gauge)
+		if gauge := testenv.Metric(m.Collect, "overloaded"); m.IsBusy() != step.busy || m.IsLate() != step.late || m.IsOverloaded() != step.overloaded || (gauge == 1) != step.overloaded {
+			t.Errorf("step %d: busy is %v, late %v, overloaded %v, and its metric %v", i, m.IsBusy(), m.IsLate(), m.IsOverloaded(), gauge)
 		}
 	}
 	if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 2 || !strings.Contains(lines[0], "is overloaded") {
@@ -158,6 +159,26 @@ func TestHandshakesSlowDownWhilePlayersWait(t *testing.T) {
 			if took := time.Since(start); took != want {
 				t.Errorf("with a delay of %v, a held client and a handshake took %v", delay, took)
 			}
+		}
+	})
+}
+
+func TestHeldClientsCannotKeepHandshakesOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := NewSlots(1, nil)
+		first := s.Take()
+		for range 3 * heldPerFresh {
+			go s.Pass()
+		}
+		behind := make(chan int)
+		go func() {
+			defer s.Release(s.Take())
+			behind <- s.Waiting()
+		}()
+		synctest.Wait()
+		s.Release(first)
+		if n := <-behind; n != 2*heldPerFresh {
+			t.Errorf("%d held clients were left at the handshake's turn", n)
 		}
 	})
 }

@@ -18,10 +18,11 @@ const (
 	busyDelay   = 20 * time.Millisecond
 	busySamples = 4
 	busyFor     = 100 // samples
-	// A node is overloaded after overloadSamples samples above overloadDelay, of which each lower one takes one back. One pause of the
-	// process, however long, is a single sample.
-	overloadDelay   = 100 * time.Millisecond
-	overloadSamples = 10
+	// Each full overloadDelay of a sample adds one to the node's lateness, and each lower sample takes one back. At maxLateness, the node
+	// is overloaded. One pause of the process, however long, adds only maxPerSample.
+	overloadDelay = 100 * time.Millisecond
+	maxPerSample  = 3
+	maxLateness   = 10
 )
 
 // Refusal is the reason that an overloaded node gives to a new client.
@@ -36,8 +37,8 @@ type Monitor struct {
 	// Owned by Run.
 	recent   uint16 // a bit for each of the last samples, set if it exceeded busyDelay
 	busyLeft int    // samples
-	late     int
 
+	lateness   atomic.Int32
 	busy       atomic.Bool
 	overloaded atomic.Bool
 	counters   metrics.Delays
@@ -50,6 +51,9 @@ func NewMonitor(slots *Slots, loopDelay func() time.Duration, log *slog.Logger) 
 
 // IsBusy reports whether the node should postpone work that can wait. An overloaded node is busy too.
 func (m *Monitor) IsBusy() bool { return m != nil && m.busy.Load() }
+
+// IsLate reports whether input has just waited for long. That may explain why the node misses a deadline.
+func (m *Monitor) IsLate() bool { return m != nil && m.lateness.Load() > 0 }
 
 // IsOverloaded reports whether the node should refuse new clients.
 func (m *Monitor) IsOverloaded() bool { return m != nil && m.overloaded.Load() }
@@ -64,7 +68,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 
 func (m *Monitor) record(delay time.Duration) {
 	m.counters.Input.Observe(delay)
-	m.slots.isLate.Store(delay > overloadDelay)
+	m.slots.isLate.Store(delay >= overloadDelay)
 	m.updateBusy(delay)
 	m.updateOverloaded(delay)
 }
@@ -82,16 +86,16 @@ func (m *Monitor) updateBusy(delay time.Duration) {
 }
 
 func (m *Monitor) updateOverloaded(delay time.Duration) {
-	if delay > overloadDelay {
-		m.late = min(m.late+1, overloadSamples)
-	} else {
-		m.late = max(m.late-1, 0)
+	lateness := max(m.lateness.Load()-1, 0)
+	if delay >= overloadDelay {
+		lateness = min(m.lateness.Load()+int32(min(delay/overloadDelay, maxPerSample)), maxLateness)
 	}
+	m.lateness.Store(lateness)
 	switch {
-	case m.late == 0 && m.IsOverloaded():
+	case lateness == 0 && m.IsOverloaded():
 		m.overloaded.Store(false)
 		m.log.Info("this node is no longer overloaded, and accepts new clients again")
-	case m.late == overloadSamples && !m.IsOverloaded():
+	case lateness == maxLateness && !m.IsOverloaded():
 		m.overloaded.Store(true)
 		m.log.Warn("this node is overloaded, so it postpones usage records and refuses new clients; add nodes or processors",
 			"delay", delay.Round(time.Millisecond))

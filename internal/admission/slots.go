@@ -15,6 +15,9 @@ const stuckAfter = 100 * time.Millisecond
 // leave most of their processor time to those clients, and still make progress.
 const latePause = 4 * time.Millisecond
 
+// heldPerFresh is how many held clients may go ahead of one handshake.
+const heldPerFresh = 16
+
 // Slots limits how many goroutines do the work of admitting clients. The others wait outside Go's run queue. A nil Slots has no limit.
 type Slots struct {
 	size   int
@@ -25,6 +28,7 @@ type Slots struct {
 	free        int
 	generation  Slot // rises when stuck holders are replaced
 	held, fresh queue
+	overtaken   int    // how many held clients have gone ahead of the oldest handshake
 	handovers   uint64 // counts the slots that went to a waiter
 	watching    bool   // a timer checks that handovers rises
 }
@@ -60,14 +64,15 @@ func (s *Slots) Take() Slot {
 	return slot
 }
 
-// Pass returns when it is the turn of a connected client that was held. Many of those wake at once, and each has little to do. They go
-// ahead of the callers of Take.
+// Pass returns when a client that has waited for a backend may continue. Many of those wake at once, and each has little to do, so they
+// only pass through a slot. They go ahead of the callers of Take.
 func (s *Slots) Pass() {
 	if s == nil {
 		return
 	}
 	slot := s.take(&s.held)
-	runtime.Gosched() // moves the rest of the crowd from the run queue to s.held
+	// Without this yield the slot would be free again at once, and the other clients would stay in the run queue instead of s.held.
+	runtime.Gosched()
 	s.Release(slot)
 }
 
@@ -102,9 +107,13 @@ func (s *Slots) Release(slot Slot) {
 func (s *Slots) handOverLocked() {
 	s.handovers++
 	switch {
-	case len(s.held) > 0:
+	case len(s.held) > 0 && s.overtaken < heldPerFresh:
+		if len(s.fresh) > 0 {
+			s.overtaken++
+		}
 		s.held.pop() <- s.generation
 	case len(s.fresh) > 0:
+		s.overtaken = 0
 		s.fresh.pop() <- s.generation
 	default:
 		s.free++

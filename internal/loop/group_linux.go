@@ -24,7 +24,7 @@ type Group struct {
 	bell     int       // an eventfd in epoll, for Delay and Close
 	sockets  []*Socket // by descriptor
 	loops    []*loop
-	crowd    crowdMeter
+	activity activityMeter
 	watched  bool // the watchdog runs
 	sleeping bool // the last loop waits without a timeout
 	closed   bool
@@ -152,12 +152,12 @@ func (g *Group) retire(l *loop) bool {
 func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time) (_ []event, plan turnPlan) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.crowd.advance(now)
+	g.activity.advance(now)
 	for _, e := range events {
 		if int(e.Fd) == g.bell {
 			g.hearBellLocked(now)
 		} else if s := g.sockets[e.Fd]; s != nil {
-			g.crowd.count(&s.lastPeriod)
+			g.activity.count(&s.lastPeriod)
 			ready = append(ready, event{s, e.Events})
 		}
 	}
@@ -165,7 +165,7 @@ func (g *Group) beginTurn(events []unix.EpollEvent, ready []event, now time.Time
 		g.sleeping = false
 		g.watchLocked()
 	}
-	return ready, turnPlan{isLast: len(g.loops) == 1 && !g.closed, collects: g.crowd.isLarge}
+	return ready, turnPlan{isLast: len(g.loops) == 1 && !g.closed, collects: g.activity.hasMany}
 }
 
 // Delay returns how long input waits for a loop. Each call sends an event through the same queue, and reports on that of the call before.

@@ -182,7 +182,7 @@ func TestDelayRisesWhileTheLoopsAreBusy(t *testing.T) {
 	testenv.WaitFor(t, "the delay is gone", func() bool { return g.Delay() < 20*time.Millisecond })
 }
 
-func TestOnlyACrowdIsCollected(t *testing.T) {
+func TestOnlyInputOfManyClientsIsCollected(t *testing.T) {
 	for name, tc := range map[string]struct {
 		sockets int
 		gap     time.Duration
@@ -190,21 +190,21 @@ func TestOnlyACrowdIsCollected(t *testing.T) {
 	}{
 		"one fast client":    {1, 20 * time.Microsecond, false},
 		"a few fast clients": {10, 20 * time.Microsecond, false},
-		"a slow crowd":       {1000, time.Millisecond, false},
+		"many slow clients":  {1000, time.Millisecond, false},
 		"a game":             {300, 100 * time.Microsecond, true},
 	} {
-		var m crowdMeter
+		var m activityMeter
 		now, periods := time.Now(), make([]uint32, tc.sockets)
 		for i := range 2000 {
 			now = now.Add(tc.gap)
 			m.advance(now)
 			m.count(&periods[i%tc.sockets])
 		}
-		if m.isLarge != tc.want {
-			t.Errorf("%s: isLarge is %v", name, m.isLarge)
+		if m.hasMany != tc.want {
+			t.Errorf("%s: hasMany is %v", name, m.hasMany)
 		}
 		m.advance(now.Add(time.Second))
-		if m.isLarge {
+		if m.hasMany {
 			t.Errorf("%s: a lone message after a pause has to wait", name)
 		}
 	}

@@ -15,7 +15,7 @@ type Socket struct {
 	local, remote net.Addr
 	loop          atomic.Pointer[loop] // the one that has last run the reader
 	fd            int32
-	lastPeriod    uint32 // for the Group's crowdMeter; guarded by its lock
+	lastPeriod    uint32 // for the Group's activityMeter; guarded by its lock
 
 	mu      sync.Mutex
 	in, out direction

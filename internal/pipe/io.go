@@ -20,9 +20,9 @@ import (
 // Discard, Unread or Close. The buffer grows to hold n bytes, so the caller must bound n.
 //
 // If the stream ends early, Fill returns the remaining bytes with io.ErrUnexpectedEOF, or io.EOF if there are none.
-func (rd *Reader) Fill(n int) ([]byte, error) {
-	if c := rd.budgetConn; c != nil && rd.w-rd.r < n && c.ReleaseSlot() {
-		defer c.TakeSlot(c.slots)
+func (rd *Reader) Fill(n int) (_ []byte, failed error) {
+	if c := rd.conn; c != nil && rd.w-rd.r < n && c.ReleaseSlot() {
+		defer c.retakeSlot(&failed)
 	}
 	rd.need = n
 	for rd.w-rd.r < n {
@@ -59,7 +59,7 @@ func (rd *Reader) Close() {
 	ReturnBuffer(rd.buf)
 	rd.buf, rd.r, rd.w = nil, 0, 0
 	if rd.charged > 0 {
-		rd.budgetConn.Charge(-rd.charged)
+		rd.conn.Charge(-rd.charged)
 		rd.charged = 0
 	}
 }
@@ -79,8 +79,8 @@ func (rd *Reader) makeSpace() {
 		b := append(TakeBuffer(min(4*len(rd.buf), max(2*len(rd.buf), rd.need))), rd.buf...)
 		ReturnBuffer(rd.buf)
 		rd.buf = b[:cap(b)]
-		if rd.budgetConn != nil {
-			rd.budgetConn.Charge(cap(b) - rd.charged)
+		if rd.conn != nil {
+			rd.conn.Charge(cap(b) - rd.charged)
 			rd.charged = cap(b)
 		}
 	}
@@ -129,21 +129,21 @@ func (rd *Reader) finishRead(n int, err error) bool {
 }
 
 // Read reads from the underlying connection. Inside a Reader's callback it returns ErrWouldBlock instead of waiting.
-func (c *Conn) Read(p []byte) (int, error) {
+func (c *Conn) Read(p []byte) (n int, err error) {
 	if c.rawFD < 0 {
 		if c.peeked >= 0 && len(p) > 0 {
 			p[0], c.peeked = byte(c.peeked), -1
 			return 1, nil
 		}
 		if c.ReleaseSlot() {
-			defer c.TakeSlot(c.slots)
+			defer c.retakeSlot(&err)
 		}
 		return c.Conn.Read(p)
 	}
 	if c.shortRead || len(p) == 0 {
 		return 0, ErrWouldBlock
 	}
-	n, err := c.readSocket(int(c.rawFD), p)
+	n, err = c.readSocket(int(c.rawFD), p)
 	c.shortRead = n > 0 && n < len(p)
 	return n, err
 }
@@ -217,7 +217,7 @@ func (w *Writer) flushAndUnlock() error {
 // system call then carries many messages. If the batch did not grow, later calls skip Gosched with exponential backoff.
 //
 // Whoever fills the batch during that wait writes it at once, while it is still in the processor's cache. While the run queue is
-// long, a new goroutine waits and writes. The caller may be a link's reader, which would otherwise pass one join in each turn.
+// long, a new goroutine waits and writes. The caller may be a link's reader, which would otherwise pass one join in each pass of that queue.
 func (w *Writer) FlushShared() error {
 	w.mu.Lock()
 	switch {

@@ -14,23 +14,23 @@ import (
 // Waiting without a buffer requires a [Conn] over a socket, or over a connection with an Await() error method. On other
 // connections the Reader keeps its buffer while it waits.
 type Reader struct {
-	c          net.Conn
-	base       *Conn // nil if the connection has no file descriptor
-	budgetConn *Conn // the Conn to charge when the buffer grows, or nil
-	readFunc   func(fd uintptr) bool
-	buf        []byte // unread bytes are buf[r:w]
-	r, w       int
-	size       int
-	need       int // number of bytes that Fill is waiting for
-	charged    int // buffer bytes that currently count against the Budget
-	err        error
-	noWait     bool // Fill runs for TryFill
+	c        net.Conn
+	base     *Conn // nil if the connection has no file descriptor
+	conn     *Conn // the Conn underneath c, or nil; it has the slot, and is charged when the buffer grows
+	readFunc func(fd uintptr) bool
+	buf      []byte // unread bytes are buf[r:w]
+	r, w     int
+	size     int
+	need     int // number of bytes that Fill is waiting for
+	charged  int // buffer bytes that currently count against the Budget
+	err      error
+	noWait   bool // Fill runs for TryFill
 }
 
 // NewReader returns a Reader on c with buffers of at least size bytes.
 func NewReader(c net.Conn, size int) *Reader {
 	base := Base(c)
-	rd := &Reader{c: c, size: size, budgetConn: base}
+	rd := &Reader{c: c, size: size, conn: base}
 	if base != nil && base.raw != nil {
 		rd.base = base
 		rd.readFunc = rd.readPlain
@@ -97,12 +97,12 @@ func (rd *Reader) fillError(err error) ([]byte, error) {
 
 // PeekByte waits for the connection's first byte, and returns the byte without consuming it. Call PeekByte from the reading
 // goroutine, before using a Reader.
-func (c *Conn) PeekByte() (byte, error) {
+func (c *Conn) PeekByte() (_ byte, failed error) {
 	if c.peeked >= 0 {
 		return byte(c.peeked), nil
 	}
 	if c.ReleaseSlot() {
-		defer c.TakeSlot(c.slots)
+		defer c.retakeSlot(&failed)
 	}
 	var b [1]byte
 	if c.raw == nil {

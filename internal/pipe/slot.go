@@ -18,3 +18,10 @@ func (c *Conn) ReleaseSlot() (held bool) {
 	c.slot = 0
 	return true
 }
+
+// retakeSlot follows a read for which the slot was released. After a failed one, the connection only has to close.
+func (c *Conn) retakeSlot(readErr *error) {
+	if *readErr == nil {
+		c.TakeSlot(c.slots)
+	}
+}

@@ -32,9 +32,9 @@ var errDroppedOut = errors.New("the node misses its lease renewals, and other no
 // better. The node then asks only those that lose nothing by trying: clients that it cannot serve, and backends that probe the next
 // node first.
 type Departure struct {
-	standing     standing
-	isOverloaded func() bool
-	log          *slog.Logger
+	standing standing
+	isLate   func() bool
+	log      *slog.Logger
 }
 
 // standing has the methods of cluster.Standing.
@@ -46,13 +46,13 @@ type standing interface {
 
 // NewDeparture returns the departure of a node that has joined its cluster.
 func NewDeparture(c *cluster.Node, load *admission.Monitor, log *slog.Logger) Departure {
-	return Departure{cluster.NewStanding(c), load.IsOverloaded, log}
+	return Departure{cluster.NewStanding(c), load.IsLate, log}
 }
 
-// dropout returns nil while the node is overloaded. Its load may be the only reason for the missing renewals, and the clients would take that
+// dropout returns nil while input waits long for a processor. The load may be the only reason for the missing renewals, and the clients would take that
 // load to the other nodes. A node that is also cut off has little to do once its lease has ended.
 func (d Departure) dropout() *cluster.Dropout {
-	if d.isOverloaded() {
+	if d.isLate() {
 		return nil
 	}
 	return d.standing.Dropout()

@@ -1,0 +1,48 @@
+package bridge
+
+import (
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/edge/link"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const (
+	// reopenDelay is how long the node waits before it replaces a broken flow.
+	reopenDelay    = 200 * time.Millisecond
+	maxReopenDelay = 16 * reopenDelay
+	// overflowMemory is how long the node remembers that a backend's flow has overflowed.
+	overflowMemory = 3 * maxReopenDelay
+)
+
+// reopenings spaces the attempts to replace a flow that keeps overflowing. Each attempt reopens all sessions and resends their
+// messages, which can break the flow again. It is safe for concurrent use.
+type reopenings struct {
+	mu        sync.Mutex
+	overflows map[wire.BackendID]overflow
+}
+
+type overflow struct {
+	at        time.Time
+	nextDelay time.Duration
+}
+
+// delayAfter returns how long to wait before a new flow replaces one that err has broken.
+func (r *reopenings) delayAfter(backend wire.BackendID, err error) time.Duration {
+	if !errors.Is(err, errCut) && !errors.Is(err, link.ErrOverflow) {
+		return reopenDelay
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.overflows, func(_ wire.BackendID, o overflow) bool { return time.Since(o.at) > overflowMemory })
+	if r.overflows == nil {
+		r.overflows = map[wire.BackendID]overflow{}
+	}
+	delay := max(r.overflows[backend].nextDelay, reopenDelay)
+	r.overflows[backend] = overflow{time.Now(), min(2*delay, maxReopenDelay)}
+	return max(delay/2+rand.N(delay/2), reopenDelay) // the flows of one link break together
+}

@@ -1,0 +1,34 @@
+package loop
+
+import "time"
+
+const (
+	// collectFor is the least time from the start of one turn to that of the next, while many sockets are active.
+	collectFor = 500 * time.Microsecond
+	// Many are active if minActive different sockets have had events within one activityPeriod, which makes two for each turn. A few clients
+	// that each wait for a reply never count as many, because waiting for more of their input would only slow them down.
+	activityPeriod = 20 * collectFor
+	minActive      = 40
+)
+
+// activityMeter decides whether it pays to collect input before a turn.
+type activityMeter struct {
+	period  uint32
+	start   time.Time
+	sockets int
+	hasMany bool // refers to the period before the current one
+}
+
+func (m *activityMeter) advance(now time.Time) {
+	if age := now.Sub(m.start); age >= activityPeriod {
+		*m = activityMeter{period: m.period + 1, start: now, hasMany: m.sockets >= minActive && age < 2*activityPeriod}
+	}
+}
+
+// count notes an event of the socket that owns lastPeriod.
+func (m *activityMeter) count(lastPeriod *uint32) {
+	if *lastPeriod != m.period {
+		*lastPeriod = m.period
+		m.sockets++
+	}
+}
