@@ -105,7 +105,7 @@ func (n *node) initAfterJoin() (*dataPlane, error) {
 }
 
 func (p *dataPlane) initAdmission(log *slog.Logger) {
-	p.slots = admission.NewSlots(processors.Slots(), admission.NewQuota(processors.Quota(), processors.Used))
+	p.slots = admission.NewSlots(processors.Slots(), admission.NewQuota(processors.Quota, processors.Used))
 	p.loops = loop.NewGroup(loop.Config{
 		MaxLoops: processors.Cores(), KeepsProcessor: processors.AreReserved(), OnPanic: func(r any) { p.client.LogPanic(r) },
 	})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"math"
 	"net"
 	"net/netip"
@@ -126,46 +125,6 @@ func (s *Server) isStopping() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stopping
-}
-
-// ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and then closes ln. Accepted connections stay open
-// until Run's context ends.
-func (s *Server) ServeHTTP(ctx context.Context, ln net.Listener) error {
-	return s.acceptLoop(ctx, ln, (*handshake).serveHTTP)
-}
-
-// ServeTCP accepts legacy and native TCP clients from ln until ctx ends, and then closes ln.
-func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
-	return s.acceptLoop(ctx, ln, (*handshake).serveTCP)
-}
-
-// acceptLoop waits for a slot after each connection. When the clients of a failed node arrive at once, the rest thus waits in the kernel.
-func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
-	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
-	defer stop()
-	defer func() { _ = ln.Close() }()
-	for wait := time.Duration(0); ; {
-		nc, err := ln.Accept()
-		switch {
-		case ctx.Err() != nil:
-			if err == nil {
-				_ = nc.Close()
-			}
-			return nil
-		case errors.Is(err, net.ErrClosed):
-			return fmt.Errorf("accept clients: %w", err)
-		case err != nil:
-			// The process is probably out of file descriptors, so retry with backoff.
-			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
-			s.deps.Log.Warn("cannot accept a client", "err", err, "retry", wait)
-			sleep.For(ctx, wait)
-			continue
-		}
-		wait = 0
-		if hs := s.admit(nc); hs != nil {
-			go hs.run(ctx, serve)
-		}
-	}
 }
 
 // admit waits for a slot, and registers a new connection. During shutdown it closes nc and returns nil.

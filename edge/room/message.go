@@ -242,11 +242,17 @@ func (s *Session) Flush() {
 // TakeUnflushed is like Flush, but returns the connection to flush, or nil.
 func (s *Session) TakeUnflushed() (conn Flusher) {
 	conn, s.unflushed = s.unflushed, nil
-	if s.ackDue != 0 && s.out.Acked(s.ackDue) {
+	if s.ackDue == 0 {
+		return conn
+	}
+	if conn != nil { // a message that the node acknowledges itself must have left the node
+		conn.Flush()
+	}
+	if s.out.Acked(s.ackDue) {
 		s.out.Flush()
 	}
 	s.ackDue = 0
-	return conn
+	return nil
 }
 
 // QueueDatagram queues an unreliable message for the backend without blocking, and returns the connection to flush. It drops the message

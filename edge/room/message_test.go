@@ -1,6 +1,7 @@
 package room
 
 import (
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -63,5 +64,23 @@ func TestHeldClientWaitsForItsTurn(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// flushLog notes the order of the writes to a client and to its backend.
+type flushLog struct {
+	client.Out
+	name  string
+	order *[]string
+}
+
+func (flushLog) Acked(uint64) bool { return true }
+func (l flushLog) Flush()          { *l.order = append(*l.order, l.name) }
+
+func TestNodeAcknowledgesForABackendOnlyAfterTheWrite(t *testing.T) {
+	var order []string
+	s := &Session{out: flushLog{name: "client", order: &order}, unflushed: flushLog{name: "backend", order: &order}, ackDue: 1}
+	if rest := s.TakeUnflushed(); rest != nil || !slices.Equal(order, []string{"backend", "client"}) {
+		t.Errorf("the writes went to %q, and %v is left", order, rest)
 	}
 }

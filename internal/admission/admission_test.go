@@ -68,12 +68,12 @@ func TestSlotsStayBelowTheQuota(t *testing.T) {
 	for name, tc := range map[string]struct{ players, least, most float64 }{
 		"alone":                 {0, 0.38, 0.42},
 		"beside players":        {0.2, 0.18, 0.22},
-		"players take too much": {0.5, 0.05, 0.1},
+		"players take too much": {0.5, 0.04, 0.06},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var work time.Duration
 			start := time.Now()
-			s := NewSlots(1, NewQuota(0.5, func() time.Duration { return work + time.Duration(tc.players*float64(time.Since(start))) }))
+			s := NewSlots(1, NewQuota(func() float64 { return 0.5 }, func() time.Duration { return work + time.Duration(tc.players*float64(time.Since(start))) }))
 			var crowd sync.WaitGroup
 			for range 1000 {
 				crowd.Go(func() {
@@ -125,20 +125,22 @@ func TestOnlyALastingDelayIsOverload(t *testing.T) {
 func TestSignatureWaitsForASlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		public, private, _ := ed25519.GenerateKey(nil)
-		s, signed := NewSlots(1, nil), make(chan []byte, 1)
+		s, signed := NewSlots(1, nil), make(chan []byte, 10)
 		config := s.LimitSigning(&tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			return &tls.Certificate{PrivateKey: private}, nil
 		}})
 		cert, err := config.GetCertificate(nil)
 		testenv.Check(t, err)
 		slot := s.Take()
-		go func() {
-			signature, _ := cert.PrivateKey.(crypto.Signer).Sign(nil, []byte("hello"), crypto.Hash(0))
-			signed <- signature
-		}()
+		for range cap(signed) {
+			go func() {
+				signature, _ := cert.PrivateKey.(crypto.Signer).Sign(nil, []byte("hello"), crypto.Hash(0))
+				signed <- signature
+			}()
+		}
 		synctest.Wait()
-		if len(signed) > 0 {
-			t.Error("the key has signed without a slot")
+		if len(signed) > 0 || s.Waiting() != 1 {
+			t.Errorf("%d have signed without a slot, and %d are ahead of the next TCP client", len(signed), s.Waiting())
 		}
 		s.Release(slot)
 		if !ed25519.Verify(public, []byte("hello"), <-signed) {
@@ -147,18 +149,36 @@ func TestSignatureWaitsForASlot(t *testing.T) {
 	})
 }
 
-func TestHandshakesSlowDownWhilePlayersWait(t *testing.T) {
+// Steps are often much shorter than a rest.
+func TestHandshakesKeepAQuarterOfTheirSpeedWhilePlayersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := NewSlots(1, nil)
 		m := NewMonitor(s, nil, nil)
-		for delay, want := range map[time.Duration]time.Duration{time.Second: latePause, 0: 0} {
+		for delay, want := range map[time.Duration]time.Duration{time.Second: 400 * time.Millisecond, 0: 100 * time.Millisecond} {
 			m.record(delay)
 			start := time.Now()
-			s.Pass()
-			s.Release(s.Take())
-			if took := time.Since(start); took != want {
-				t.Errorf("with a delay of %v, a held client and a handshake took %v", delay, took)
+			for range 1000 {
+				slot := s.Take()
+				time.Sleep(100 * time.Microsecond)
+				s.Release(slot)
 			}
+			if took := time.Since(start); took != want {
+				t.Errorf("with a delay of %v, 100 ms of work took %v", delay, took)
+			}
+		}
+	})
+}
+
+func TestRaisedQuotaIsFollowed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cores, start := 0.1, time.Now()
+		q := NewQuota(func() float64 { return cores }, func() time.Duration { return time.Since(start) / 2 })
+		time.Sleep(time.Second)
+		before := q.settle(time.Now())
+		cores = 2
+		time.Sleep(quotaRefresh)
+		if after := q.settle(time.Now()); before == 0 || after > 0 {
+			t.Errorf("admission rests for %v, and after the change for %v", before, after)
 		}
 	})
 }

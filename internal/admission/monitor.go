@@ -68,7 +68,7 @@ func (m *Monitor) Run(ctx context.Context) error {
 
 func (m *Monitor) record(delay time.Duration) {
 	m.counters.Input.Observe(delay)
-	m.slots.isLate.Store(delay >= overloadDelay)
+	m.slots.rests.isLate.Store(delay >= overloadDelay)
 	m.updateBusy(delay)
 	m.updateOverloaded(delay)
 }

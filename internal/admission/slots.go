@@ -3,7 +3,6 @@ package admission
 import (
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -11,18 +10,13 @@ import (
 // milliseconds, so such a holder waits for something after all.
 const stuckAfter = 100 * time.Millisecond
 
-// latePause is how long a slot rests before each step of a handshake while the input of connected clients is late. The handshakes then
-// leave most of their processor time to those clients, and still make progress.
-const latePause = 4 * time.Millisecond
-
 // heldPerFresh is how many held clients may go ahead of one handshake.
 const heldPerFresh = 16
 
 // Slots limits how many goroutines do the work of admitting clients. The others wait outside Go's run queue. A nil Slots has no limit.
 type Slots struct {
-	size   int
-	quota  *Quota
-	isLate atomic.Bool // set by the Monitor
+	size  int
+	rests rests
 
 	mu          sync.Mutex
 	free        int
@@ -48,7 +42,7 @@ func (q *queue) pop() chan Slot {
 
 // NewSlots returns size slots. If quota is not nil, they also leave a part of it unused.
 func NewSlots(size int, quota *Quota) *Slots {
-	return &Slots{size: size, free: size, quota: quota, generation: 1}
+	return &Slots{size: size, free: size, rests: rests{quota: quota}, generation: 1}
 }
 
 // Take waits for a slot, behind all earlier callers. The caller must release it before it waits for anything, above all for a client.
@@ -57,10 +51,7 @@ func (s *Slots) Take() Slot {
 		return 1
 	}
 	slot := s.take(&s.fresh)
-	s.quota.wait()
-	if s.isLate.Load() {
-		time.Sleep(latePause)
-	}
+	time.Sleep(s.rests.left())
 	return slot
 }
 

@@ -45,11 +45,12 @@ type loop struct {
 	queued  int // bytes on the touched connections
 
 	// These fields belong to the owner, except while it runs a reader.
-	events [eventsPerTurn]unix.EpollEvent
-	ready  []event
-	next   int // index into ready
-	start  time.Time
-	plan   turnPlan
+	events   [eventsPerTurn]unix.EpollEvent
+	ready    []event
+	next     int // index into ready
+	start    time.Time
+	plan     turnPlan
+	wasStuck bool // the watchdog has freed the loop in this turn
 }
 
 // run continues the current turn, and then takes further ones. It returns when the loop has ended or has a new owner.
@@ -72,7 +73,7 @@ func (l *loop) run() {
 			return
 		}
 		clear(l.ready)
-		l.start, l.next = time.Now(), 0
+		l.start, l.next, l.wasStuck = time.Now(), 0, false
 		l.ready, l.plan = l.group.beginTurn(l.events[:n], l.ready[:0], l.start)
 	}
 }
@@ -81,6 +82,10 @@ func (l *loop) run() {
 func (l *loop) handle(e event) bool {
 	resume := e.socket.notify(e.flags)
 	if resume == nil {
+		return true
+	}
+	if l.wasStuck { // the other readers may need the same lock
+		go resume()
 		return true
 	}
 	l.mu.Lock()
@@ -114,6 +119,7 @@ func (l *loop) leaveIfStuck() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.reading != nil && l.call == l.checked {
+		l.wasStuck = true
 		l.leaveLocked()
 	}
 	l.checked = l.call

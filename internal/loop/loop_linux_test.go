@@ -63,10 +63,9 @@ func sendAndAwait(t *testing.T, peer net.Conn, s *Socket) {
 func TestBlockedReadersDelayNoOthers(t *testing.T) {
 	for name, announces := range map[string]bool{"with notice": true, "without notice": false} {
 		t.Run(name, func(t *testing.T) {
-			g, n := newGroup(t, Config{MaxLoops: 1, KeepsProcessor: true}), 10
+			g, n := newGroup(t, Config{MaxLoops: 1, KeepsProcessor: true}), eventsPerTurn+10
 			if announces {
 				g.stopWatchdog()
-				n = eventsPerTurn + 10
 			}
 			resumed, release := make(chan struct{}, n), make(chan struct{})
 			defer close(release)
@@ -232,5 +231,26 @@ func TestSocketBlocksLikeATCPConnection(t *testing.T) {
 	}()
 	if echoed, err := io.Copy(io.Discard, s); echoed != int64(len(large)) || err != nil {
 		t.Errorf("%d of %d bytes have come back: %v", echoed, len(large), err)
+	}
+}
+
+func TestOneCheckFreesATurnOfStuckReaders(t *testing.T) {
+	const n = 20
+	g, resumed, release := newGroup(t, Config{MaxLoops: 1}).stopWatchdog(), make(chan struct{}, n), make(chan struct{})
+	defer close(release)
+	inOneTurn(t, g, func() {
+		for range n {
+			s, peer := parked(t, g, func(*Socket) {
+				resumed <- struct{}{}
+				<-release
+			})
+			sendAndAwait(t, peer, s)
+		}
+	})
+	testenv.Receive(t, resumed, "no reader was resumed")
+	g.checkLoops()
+	g.checkLoops()
+	for i := range n - 1 {
+		testenv.Receive(t, resumed, "only %d further readers were resumed", i)
 	}
 }

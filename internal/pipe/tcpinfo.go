@@ -15,8 +15,9 @@ type Stats struct {
 // TCPInfo holds the kernel's statistics for a TCP connection.
 type TCPInfo struct {
 	Stats
-	LastAck time.Duration // time since the last acknowledgement
-	Closing bool          // the connection is no longer established
+	LastDataSent time.Duration // time since this end last sent data, or else since the kernel established the connection
+	LastAck      time.Duration // time since the last acknowledgement
+	Closing      bool          // the connection is no longer established
 }
 
 // Stats returns the connection's totals. It supports TCP on Linux, and connections with a Stats method.

@@ -13,6 +13,7 @@ import (
 const (
 	tcpInfoSize          = 160
 	tcpInfoState         = 0   // tcpi_state
+	tcpInfoLastDataSent  = 44  // tcpi_last_data_sent, milliseconds
 	tcpInfoLastAck       = 56  // tcpi_last_ack_recv, milliseconds
 	tcpInfoRTT           = 68  // tcpi_rtt, microseconds
 	tcpInfoRetransmitted = 100 // tcpi_total_retrans
@@ -42,7 +43,8 @@ func TCPInfoOf(c syscall.Conn) (info TCPInfo, ok bool) {
 	if least := u32(tcpInfoMinRTT); least != 0 { // the average includes the peer's delays of acknowledgements
 		rtt = min(rtt, least)
 	}
-	return TCPInfo{Closing: buf[tcpInfoState] != tcpEstablished, LastAck: time.Duration(u32(tcpInfoLastAck)) * time.Millisecond, Stats: Stats{
+	millis := func(at int) time.Duration { return time.Duration(u32(at)) * time.Millisecond }
+	return TCPInfo{Closing: buf[tcpInfoState] != tcpEstablished, LastDataSent: millis(tcpInfoLastDataSent), LastAck: millis(tcpInfoLastAck), Stats: Stats{
 		RTT:     time.Duration(rtt) * time.Microsecond,
 		BytesIn: binary.NativeEndian.Uint64(buf[tcpInfoBytesReceived:]), BytesOut: binary.NativeEndian.Uint64(buf[tcpInfoBytesAcked:]),
 		PacketsOut: uint64(u32(tcpInfoSegmentsOut)), PacketsLost: uint64(u32(tcpInfoRetransmitted)),

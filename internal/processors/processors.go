@@ -6,7 +6,6 @@ package processors
 
 import (
 	"runtime"
-	"sync"
 	"sync/atomic"
 )
 
@@ -14,6 +13,7 @@ import (
 var reservedFor atomic.Int64
 
 // Reserve raises GOMAXPROCS above the number of cores. It affects the whole process, so only a program with one node should call it.
+// Go then no longer adapts that number when a container is resized.
 func Reserve() {
 	if reservedFor.CompareAndSwap(0, int64(runtime.GOMAXPROCS(0))) {
 		runtime.GOMAXPROCS(Cores() + Slots() + 1)
@@ -35,9 +35,9 @@ func Cores() int {
 func Slots() int { return max(Cores()/2, 1) }
 
 // Quota returns the CPU quota of the process's cgroup, in cores. It returns 0 if there is none, or if the machine has no more than that.
-var Quota = sync.OnceValue(func() float64 {
+func Quota() float64 {
 	if quota := readQuota("/"); quota < float64(runtime.NumCPU()) {
 		return quota
 	}
 	return 0
-})
+}

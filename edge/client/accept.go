@@ -1,0 +1,146 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+)
+
+// This file accepts connections. When the clients of a failed node arrive at once, they wait in the kernel until a slot is free.
+
+const (
+	// maxKernelWait is the wait in the kernel after which the server takes the newest connections first. In their order, each client
+	// might get its turn just as it gives up, and so would a health check.
+	maxKernelWait = 500 * time.Millisecond
+	// maxOverdue is the number of connections that wait in the server meanwhile. It equals the kernel's default.
+	maxOverdue = 4096
+	// giveUpAfter is the wait after which a client that has closed its end is taken to have left.
+	giveUpAfter = 3 * time.Second
+)
+
+// ServeHTTP accepts HTTP and WebSocket clients from ln until ctx ends, and then closes ln. Accepted connections stay open
+// until Run's context ends.
+func (s *Server) ServeHTTP(ctx context.Context, ln net.Listener) error {
+	return s.acceptLoop(ctx, ln, (*handshake).serveHTTP)
+}
+
+// ServeTCP accepts legacy and native TCP clients from ln until ctx ends, and then closes ln.
+func (s *Server) ServeTCP(ctx context.Context, ln net.Listener) error {
+	return s.acceptLoop(ctx, ln, (*handshake).serveTCP)
+}
+
+func (s *Server) acceptLoop(ctx context.Context, ln net.Listener, serve func(*handshake, context.Context)) error {
+	stop := context.AfterFunc(ctx, func() { _ = ln.Close() })
+	defer stop()
+	defer func() { _ = ln.Close() }()
+	start := func(nc net.Conn) {
+		if hs := s.admit(nc); hs != nil {
+			go hs.run(ctx, serve)
+		}
+	}
+	overdue := overdueConns{arrived: make(chan struct{}, 1), onDrop: func() { s.counters.Refused.Add("backlog", 1) }}
+	defer overdue.serve(ctx, start)()
+	for wait := time.Duration(0); ; {
+		nc, err := ln.Accept()
+		switch {
+		case ctx.Err() != nil:
+			if err == nil {
+				_ = nc.Close()
+			}
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return fmt.Errorf("accept clients: %w", err)
+		case err != nil:
+			// The process is probably out of file descriptors, so retry with backoff.
+			wait = min(max(2*wait, 5*time.Millisecond), time.Second)
+			s.deps.Log.Warn("cannot accept a client", "err", err, "retry", wait)
+			sleep.For(ctx, wait)
+			continue
+		}
+		wait = 0
+		if !overdue.take(nc) {
+			start(nc)
+		}
+	}
+}
+
+// overdueConns holds the connections of a listener that has fallen behind. They have no goroutine.
+type overdueConns struct {
+	arrived chan struct{}
+	onDrop  func()
+
+	mu    sync.Mutex
+	conns []net.Conn // oldest first
+}
+
+// take keeps nc if it has waited for long, or if others still do.
+func (o *overdueConns) take(nc net.Conn) bool {
+	waited := tcpInfoOf(nc).LastDataSent
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.conns) == 0 && waited < maxKernelWait {
+		return false
+	}
+	if len(o.conns) == maxOverdue {
+		_ = o.conns[0].Close()
+		o.conns = o.conns[1:]
+		o.onDrop()
+	}
+	o.conns = append(o.conns, nc)
+	chans.Wake(o.arrived)
+	return true
+}
+
+// newest returns nil if no connection waits.
+func (o *overdueConns) newest() net.Conn {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if len(o.conns) == 0 {
+		o.conns = nil
+		return nil
+	}
+	last := len(o.conns) - 1
+	nc := o.conns[last]
+	o.conns = o.conns[:last]
+	return nc
+}
+
+// serve passes the connections to start, in a new goroutine. stop waits for that, and closes the remaining ones.
+func (o *overdueConns) serve(ctx context.Context, start func(net.Conn)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for ctx.Err() == nil {
+			if nc := o.newest(); nc == nil {
+				chans.Wait(ctx, o.arrived)
+			} else if info := tcpInfoOf(nc); info.Closing && info.LastDataSent >= giveUpAfter {
+				_ = nc.Close()
+				o.onDrop()
+			} else {
+				start(nc)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		serving.Wait()
+		for nc := o.newest(); nc != nil; nc = o.newest() {
+			_ = nc.Close()
+		}
+	}
+}
+
+// tcpInfoOf returns zeros if the kernel has no figures for nc.
+func tcpInfoOf(nc net.Conn) (info pipe.TCPInfo) {
+	if tc, ok := nc.(*net.TCPConn); ok {
+		info, _ = pipe.TCPInfoOf(tc)
+	}
+	return info
+}

@@ -1,0 +1,85 @@
+package admission
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// workTime is the least time between two rests, so that admission always makes progress.
+	workTime = 2 * time.Millisecond
+	// lateRest leaves three quarters of the slots' time to connected clients whose input is late.
+	lateRest = 3 * workTime
+
+	// quotaShare is the part of a quota up to which admission continues at full speed. Above it, admission gets about leastShare.
+	quotaShare = 0.8
+	leastShare = 0.1
+	// A rest for the quota stays well below the kernel's period, which is 100 ms by default, and below stuckAfter.
+	minRestLimit = 10 * time.Millisecond
+	maxRestLimit = 50 * time.Millisecond
+	// quotaRefresh is how soon admission follows a container that has been resized.
+	quotaRefresh = 5 * time.Second
+)
+
+// rests makes the slots pause from time to time while connected clients need the processors.
+type rests struct {
+	quota  *Quota      // may be nil
+	isLate atomic.Bool // set by the Monitor
+
+	mu  sync.Mutex // also guards quota
+	end time.Time  // of the last rest
+}
+
+// left returns how long the current rest goes on, and begins a new one if that is due.
+func (r *rests) left() time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
+	if now.Sub(r.end) >= workTime {
+		length := r.quota.settle(now)
+		if r.isLate.Load() {
+			length = max(length, lateRest)
+		}
+		r.end = now.Add(length)
+	}
+	return r.end.Sub(now)
+}
+
+// Quota slows admission down before the process has used up its CPU quota. The kernel would then stop all threads for the rest of its
+// period, however many cores are idle.
+type Quota struct {
+	read func() float64
+	used func() time.Duration
+
+	cores    float64
+	readAt   time.Time
+	lastAt   time.Time
+	lastUsed time.Duration
+	debt     time.Duration // how long the process would have to rest to be within its share; negative for savings
+}
+
+// NewQuota returns the Quota of a process. The function read returns the number of cores that it may use, or 0 for no limit, and used its
+// processor time.
+func NewQuota(read func() float64, used func() time.Duration) *Quota {
+	return &Quota{read: read, used: used, lastAt: time.Now(), lastUsed: used()}
+}
+
+// settle returns how long admission should rest.
+func (q *Quota) settle(now time.Time) time.Duration {
+	if q == nil {
+		return 0
+	}
+	if now.Sub(q.readAt) >= quotaRefresh {
+		q.cores, q.readAt = q.read(), now
+	}
+	if q.cores == 0 {
+		return 0
+	}
+	used := q.used()
+	q.debt += time.Duration(float64(used-q.lastUsed)/(q.cores*quotaShare)) - now.Sub(q.lastAt)
+	q.lastAt, q.lastUsed = now, used
+	limit := min(max(time.Duration(float64(workTime)/(q.cores*leastShare)), minRestLimit), maxRestLimit)
+	q.debt = min(max(q.debt, -minRestLimit), limit)
+	return max(q.debt, 0)
+}
