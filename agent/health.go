@@ -114,6 +114,18 @@ func (h *serverHealth) dialed(err error) {
 	chans.Wake(h.failed)
 }
 
+// responded is like dialed without an error, for a request. That may have used an old connection, which a server keeps after it has
+// stopped listening. So only the probe ends such a server's downtime.
+func (h *serverHealth) responded() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.open++
+	h.answeredAt = time.Now()
+	if !h.refuses {
+		h.set(sdk.Healthy)
+	}
+}
+
 // disconnected lets the server keep its rooms for at least grace. If it refuses connections, that time has begun with the refusals.
 func (h *serverHealth) disconnected(grace time.Duration) {
 	h.mu.Lock()

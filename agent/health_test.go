@@ -137,3 +137,16 @@ func TestDroppedHandshakeDoesNotCountWhileOtherSessionsAreConnected(t *testing.T
 		}
 	})
 }
+
+func TestResponsesOnOldConnectionsDoNotHideThatAServerHasStoppedListening(t *testing.T) {
+	withHealth(t, func(t *testing.T, h *healthFixture) {
+		h.dialed(nil)
+		h.dialed(errNoListener)
+		h.expectAfter(shortGrace-probeInterval, sdk.Degraded)
+		h.responded()
+		h.disconnected(shortGrace)
+		h.expectAfter(probeInterval, sdk.Failed)
+		h.portOpen.Store(true)
+		h.expectAfter(probeInterval, sdk.Healthy)
+	})
+}

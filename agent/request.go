@@ -157,7 +157,7 @@ func (x *exchange) RoundTrip(req *http.Request) (*http.Response, error) {
 		response, err := x.attempt(req)
 		x.setCounted(x.counted && err == nil && !isEndless(req, response))
 		if err == nil {
-			a.server.dialed(nil)
+			a.server.responded()
 			x.upgrades = response.Header["Upgrade"]
 			x.answered, x.roomTTL = true, x.roomTTLAfter(req, response.StatusCode)
 			return response, nil
