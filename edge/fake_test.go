@@ -247,15 +247,16 @@ func (o *fakeOut) takeFrames() string {
 func (o *fakeOut) Registered()                          { o.record("registered") }
 func (o *fakeOut) Deliver(p []byte, _ bool)             { o.record(string(p)) }
 func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.record(string(m.Bytes())) }
-func (o *fakeOut) Acked(seq uint64) bool                { o.record(fmt.Sprintf("ack %d", seq)); return true }
-func (o *fakeOut) Lost(from, to uint64)                 { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
-func (o *fakeOut) RequestAck()                          { o.record("confirm") }
-func (o *fakeOut) Charge(n int)                         { o.charged.Add(int64(n)) }
-func (o *fakeOut) Repeat(next uint64)                   { o.record(fmt.Sprintf("repeat %d", next)) }
-func (o *fakeOut) RepeatPending() bool                  { return false }
-func (o *fakeOut) Waiting()                             { o.waits.Add(1) }
-func (o *fakeOut) Heartbeat() error                     { o.heartbeats.Add(1); return o.writeErr }
-func (o *fakeOut) Queued() int                          { return 0 }
+func (o *fakeOut) Acked(seq uint64) bool { o.record(fmt.Sprintf("ack %d", seq)); return true }
+
+func (o *fakeOut) Lost(from, to uint64) { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
+func (o *fakeOut) RequestAck()          { o.record("confirm") }
+func (o *fakeOut) Charge(n int)         { o.charged.Add(int64(n)) }
+func (o *fakeOut) Repeat(next uint64)   { o.record(fmt.Sprintf("repeat %d", next)) }
+func (o *fakeOut) RepeatPending() bool  { return false }
+func (o *fakeOut) Waiting()             { o.waits.Add(1) }
+func (o *fakeOut) Heartbeat() error     { o.heartbeats.Add(1); return o.writeErr }
+func (o *fakeOut) Queued() int          { return 0 }
 func (o *fakeOut) Flush() {
 	if o.onFlush != nil {
 		o.onFlush()

@@ -2,6 +2,7 @@ package bridge
 
 import (
 	"errors"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"sync"
@@ -33,7 +34,7 @@ type overflow struct {
 
 // delayAfter returns how long to wait before a new flow replaces one that err has broken.
 func (r *reopenings) delayAfter(backend wire.BackendID, err error) time.Duration {
-	if !errors.Is(err, errCut) && !errors.Is(err, link.ErrOverflow) {
+	if !errors.Is(err, errCut) && !errors.Is(err, link.ErrOverflow) && !errors.Is(err, io.EOF) { // the last is the owner node's cut
 		return reopenDelay
 	}
 	r.mu.Lock()
