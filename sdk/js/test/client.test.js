@@ -10,7 +10,7 @@ test("the Connect frame identifies the client and the room", async (t) => {
   const { room, first, events } = join(t, { version: "1.2" });
   const socket = await first, connect = await socket.join();
   assert.deepEqual([socket.url, socket.protocol], [`ws://one/connect/${APP}`, "trunkline.v1"]);
-  assert.equal(text(socket.hello), "TRK1\x01\x01\0\0\x01\x11");
+  assert.equal(text(socket.hello), "TRK1\x01\x01\0\x20\x01\x11");
   assert.deepEqual([connect.type, connect.flags, connect.next, connect.seen], [CONNECT, 0, 1, 0]);
   assert.deepEqual([text(connect.name), text(connect.token), text(connect.version)], ["lobby", "t", "1.2"]);
   await room.ready;
