@@ -247,7 +247,7 @@ func (o *fakeOut) takeFrames() string {
 func (o *fakeOut) Registered()                          { o.record("registered") }
 func (o *fakeOut) Deliver(p []byte, _ bool)             { o.record(string(p)) }
 func (o *fakeOut) DeliverShared(m *pipe.Shared, _ bool) { o.record(string(m.Bytes())) }
-func (o *fakeOut) Acked(seq uint64) bool { o.record(fmt.Sprintf("ack %d", seq)); return true }
+func (o *fakeOut) Acked(seq uint64) bool                { o.record(fmt.Sprintf("ack %d", seq)); return true }
 
 func (o *fakeOut) Lost(from, to uint64) { o.record(fmt.Sprintf("lost %d-%d", from, to-1)) }
 func (o *fakeOut) RequestAck()          { o.record("confirm") }

@@ -1,7 +1,7 @@
 package mutants
 
 var stopMutants = []mutant{
-	{"a stop holds new requests at last", "edge/owner/finish.go", "f.holds.Add(1)", "", "edge", "OverlappingRequests"},
+	{"a stop holds new requests at last", "edge/owner/request.go", "h.tunnel.requestHolds.Load() == 0", "true", "edge", "OverlappingRequests"},
 	{"a stop waits for a download", "edge/owner/finish.go", " || m.response.begun.Load()", "", "edge", "DownloadThatBeginsDuringAStop"},
 	{"a flow waits for the end of a response", "edge/bridge/route.go", "&& out.awaitsResponses():", "&& false:", "edge", "EndOfAResponse"},
 	{"a node does not restart beside its remains", "server/run.go", "stopRequested || hasRemains ||", "stopRequested || false && hasRemains ||", "server", "BesideItsRemains"},
