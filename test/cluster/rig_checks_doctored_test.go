@@ -56,6 +56,7 @@ func TestEachCheckRejectsADoctoredHistory(t *testing.T) {
 		{"although its room stayed", 15, event{Op: "gap", User: "ann"}, complete},
 		{"has lost 1", 12, event{Op: "gap", User: "ann", Lost: 1}, complete},
 		{"which had no fault", 15, event{Op: "disconnected", User: "ann"}, complete},
+		{"which had no fault", 15, event{Op: "disconnected", User: "ann", Text: `1011: "the backend cannot use its store"`}, complete},
 		{"has failed", 15, event{Op: "failed", User: "ann"}, complete},
 		{"I5", 16, event{Op: "answer", User: "ann", N: 4, Epoch: 9, At: int64(time.Second)}, complete},
 		{"I6", 15, event{Op: "ready", Node: "n1", Epoch: 40}, complete},

@@ -36,6 +36,7 @@ type checker struct {
 	epochs   map[string]map[uint64]*epochSummary
 	leases   map[uint64]*leaseSummary
 	victims  map[string]bool // nodes
+	faulty   map[string]bool // the backends that have a fault or no store in this run
 	longest  map[group]time.Duration
 	timings  map[string][]time.Duration // one entry for each run
 	counts   map[string]int             // by Op
@@ -72,7 +73,7 @@ type leaseSummary struct {
 func newChecker() *checker {
 	return &checker{
 		clients: map[string]*clientSummary{}, owners: map[string]string{}, epochs: map[string]map[uint64]*epochSummary{},
-		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, longest: map[group]time.Duration{},
+		leases: map[uint64]*leaseSummary{}, victims: map[string]bool{}, faulty: map[string]bool{}, longest: map[group]time.Duration{},
 		timings: map[string][]time.Duration{}, counts: map[string]int{}, survivors: map[string]bool{},
 	}
 }
@@ -120,6 +121,9 @@ func (k *checker) record(e event) {
 			c.group, c.mayMove = bystander, c.mayMove || k.victims[c.node]
 		}
 		clear(k.victims)
+		clear(k.faulty)
+	case "lost store":
+		k.faulty[e.Backend] = true
 	case "timed":
 		k.timings[e.Text] = append(k.timings[e.Text], time.Duration(e.At-e.Began))
 	}
@@ -129,6 +133,9 @@ func (k *checker) record(e event) {
 func (k *checker) recordVictim(e event) {
 	if e.Node != "" {
 		k.victims[e.Node] = true
+	}
+	if e.Backend != "" {
+		k.faulty[e.Backend] = true
 	}
 	for _, c := range k.clients {
 		switch {
@@ -146,7 +153,9 @@ func (k *checker) recordClient(c *clientSummary, e event) {
 	case "connected":
 		c.node = e.Node
 	case "disconnected":
-		if asked := (c.mayMove || k.mayAsk) && strings.Contains(e.Text, "code 1001"); !k.victims[c.node] && !asked {
+		asked := (c.mayMove || k.mayAsk) && strings.Contains(e.Text, "code 1001")
+		noneCanLoad := len(k.faulty) == len(backendNames) && strings.Contains(e.Text, `1011: "the backend cannot use its store`) // see docs/build/store.md
+		if !k.victims[c.node] && !asked && !noneCanLoad {
 			k.fail("I3", e, "%s was disconnected from %s, which had no fault: %s", e.User, c.node, e.Text)
 		}
 		c.node, c.mayMove = "", false

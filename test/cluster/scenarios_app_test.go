@@ -75,6 +75,7 @@ func (r *rig) storePath(backend string) string { return filepath.Join(r.links, b
 // failStore takes the store from one backend, like a lost mount.
 func (r *rig) failStore(backend string) (repair func()) {
 	r.backends[backend].role.lostStore = true
+	r.record(event{Op: "lost store", Backend: backend})
 	harness.Check(r.t, os.Remove(r.storePath(backend)))
 	return func() { harness.Check(r.t, os.Symlink(r.dir, r.storePath(backend))) }
 }
