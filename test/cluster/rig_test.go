@@ -297,7 +297,7 @@ func (r *rig) waitRecovered() {
 	})
 	r.waitAnswersUpTo(atSilentNode)
 	if r.tallies != nil {
-		r.tallies.waitProgress(time.Now())
+		r.tallies.waitProgress(time.Now(), r.restartCrashed) // a room's last crash can follow the wait for all backends
 	}
 }
 

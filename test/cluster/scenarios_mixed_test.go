@@ -124,7 +124,7 @@ var randomFaults = map[string]randomFault{
 		return r.net.Heal
 	},
 	"reset clients": func(r *rig, _ *harness.Node, _ string) func() {
-		return r.resetClients(r.nodes.NodeByName(cmp.Or(r.before["client-1"].node, "n1")))
+		return r.resetClients(r.nodes.NodeByName(cmp.Or(r.clientSummaries()["client-1"].node, "n1")))
 	},
 }
 

@@ -146,10 +146,14 @@ func (l *tallies) post(room *tallyRoom, body, version string) (status int, respo
 	return n.Do(http.MethodPost, "http://"+n.Client+path+room.id+"/count", header, body)
 }
 
-// waitProgress waits until every alarm that is due by a time has run, and each caller has had a response since.
-func (l *tallies) waitProgress(since time.Time) {
+// waitProgress waits until every alarm that is due by a time has run, and each caller has had a response since. It calls each
+// function of meanwhile while it waits.
+func (l *tallies) waitProgress(since time.Time, meanwhile ...func()) {
 	l.t.Helper()
 	harness.Retry(l.t, harness.Timeout, func() error {
+		for _, f := range meanwhile {
+			f()
+		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for i, room := range l.rooms {
