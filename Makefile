@@ -241,7 +241,6 @@ bench-docs: build-bench ## run further benchmarks of docs/reference/performance.
 	-bin/trunkline-bench crowd --conns 10000
 	-bin/trunkline-bench crowd --conns 40000
 	-bin/trunkline-bench crowd --conns 100000
-	bin/trunkline-bench storm --rounds 5
 	bin/trunkline-bench transports --duration 700ms --warmup 200ms
 	bin/trunkline-bench requests --rounds 5 --duration 1s
 	bin/trunkline-bench uploads --rounds 3
