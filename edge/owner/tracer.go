@@ -49,7 +49,7 @@ func (x *tracer) lookup(id wire.RoomID, now time.Time) (crashes.Record, crashes.
 func (x *tracer) refuseOrTrace(id wire.RoomID, epoch wire.Epoch, s *tunnel.Session) (refusal string) {
 	now := time.Now()
 	record, plan := x.lookup(id, now)
-	if record.IsGuilty() && record.Refuses(callOf(s), x.tunnel.Version) {
+	if record.IsGuilty() && record.Refuses(callOf(s), x.tunnel.Backend, x.tunnel.Version) {
 		return fmt.Sprintf("The room's handler %q has crashed its backends; try again later", record.Guilty[0].Handler)
 	}
 	if plan.For == 0 || !x.isOn() {

@@ -33,9 +33,10 @@ func quarantine() Report {
 	return Report{Header{Backend: 3, Gen: 1}, []Record{record}}
 }
 
+// refuses asks for a backend that has started after the crash.
 func refuses(l *Log, version string, now time.Time) bool {
 	record, _ := l.Lookup(wire.AppID{}, 7, now)
-	return record.Refuses(Call{}, version)
+	return record.Refuses(Call{}, 5, version)
 }
 
 func TestReportCountsOnceItsBackendIsGone(t *testing.T) {

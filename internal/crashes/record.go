@@ -68,9 +68,11 @@ type Record struct {
 // IsGuilty reports whether a call of the room is known to crash backends.
 func (r *Record) IsGuilty() bool { return r.Guilty[0] != Call{} }
 
-// Refuses reports whether a backend with the given version must not get the call. The zero Call stands for the whole room.
-func (r *Record) Refuses(c Call, version string) bool {
-	if !r.IsGuilty() || r.Lifted || !slices.Contains(r.Versions[:], hashOf(version)) {
+// Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. Another version alone is no sign
+// of a repair, because each version that runs side by side would then lose a backend.
+func (r *Record) Refuses(c Call, backend wire.BackendID, version string) bool {
+	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], hashOf(version))
+	if !r.IsGuilty() || r.Lifted || mayBeRepaired {
 		return false
 	}
 	return r.Quarantined || c.canBeWithheld() && slices.Contains(r.Guilty[:], c)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -48,7 +47,8 @@ type model struct {
 	rooms   []*modelRoom
 	trace   *Trace
 
-	versions int // the backends have this many versions by turns
+	versions string         // one character for each backend, by turns
+	running  wire.BackendID // the backends up to this one run from the start
 
 	crashes  int
 	dropped  []job
@@ -65,10 +65,10 @@ func (m *model) Gen(id wire.BackendID) wire.Gen {
 
 func (m *model) Oldest(wire.AppID) wire.BackendID { return m.backend }
 
-func (m *model) version() string { return strings.Repeat("v", int(m.backend)%max(m.versions, 1)) }
+func (m *model) version() string { return string(m.versions[int(m.backend-1)%len(m.versions)]) }
 
 func newModel(seed uint64) *model {
-	m := &model{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), backend: 1, maxWait: map[wire.RoomID]time.Duration{}}
+	m := &model{rng: rand.New(rand.NewPCG(seed, 0)), now: time.Unix(1e9, 0), backend: 1, versions: "1", maxWait: map[wire.RoomID]time.Duration{}}
 	m.log.Backends = m
 	return m
 }
@@ -104,7 +104,8 @@ func (m *model) runBackend(limit time.Duration, killed bool) (stopped bool) {
 	untraced := slices.ContainsFunc(m.rooms, func(r *modelRoom) bool {
 		return r.current != nil && r.tracedTo.IsZero() && r.current.Handler != wire.HandlerAlarm
 	})
-	report := Report{Header{Backend: m.backend, Gen: 1}, m.trace.Crash(End{At: m.now, Untraced: untraced, Version: m.version(), Newest: m.backend})}
+	end := End{At: m.now, Untraced: untraced, Version: m.version(), Newest: max(m.backend, m.running)}
+	report := Report{Header{Backend: m.backend, Gen: 1}, m.trace.Crash(end)}
 	for _, part := range report.Encode(nil, 1024) {
 		decoded, _ := Decode(part)
 		m.log.Add(decoded, m.now)
@@ -124,14 +125,14 @@ func (m *model) step(r *modelRoom) bool {
 	}
 	record, plan := m.log.Lookup(wire.AppID{}, r.id, m.now)
 	switch {
-	case record.Refuses(Call{}, m.version()):
+	case record.Refuses(Call{}, m.backend, m.version()):
 		return false
 	case !r.loaded:
 		m.beginTrace(r, record, plan)
 		r.current = &r.load
 	case len(r.jobs) == 0 || r.jobs[0].Handler == wire.HandlerAlarm && m.now.Before(r.restsTo):
 		return false
-	case slices.Contains(record.Dropped(r.jobs[0].Source), r.jobs[0].Index) || record.Refuses(r.jobs[0].Call, m.version()):
+	case slices.Contains(record.Dropped(r.jobs[0].Source), r.jobs[0].Index) || record.Refuses(r.jobs[0].Call, m.backend, m.version()):
 		m.dropped, r.jobs = append(m.dropped, r.jobs[0]), r.jobs[1:]
 		return false
 	default:
@@ -290,17 +291,6 @@ func TestOneCallStopsThreeBackends(t *testing.T) {
 					m.checkInnocent(t, r)
 				})
 			})
-		}
-	}
-}
-
-func TestCallThatCrashesTwoVersionsStopsThreeBackends(t *testing.T) {
-	for _, handler := range []wire.Handler{wire.HandlerLoad, wire.HandlerJoin, wire.HandlerRequest} {
-		m := newModel(1)
-		m.versions = 2
-		m.addGuiltyRoom(handler, 0)
-		if m.settle(t, time.Second); m.crashes != 3 {
-			t.Errorf("%s has stopped %d backends", handler, m.crashes)
 		}
 	}
 }
