@@ -159,7 +159,7 @@ func (l *tallies) waitProgress(since time.Time, meanwhile ...func()) {
 		for i, room := range l.rooms {
 			if s := l.checker[room.id]; s.alarm < alarmAt(since) {
 				return fmt.Errorf("I9: the alarm of room %s at %s has not run", room.id, alarmTime(alarmAt(since)).Format(time.TimeOnly))
-			} else if i < len(l.rooms)/2 && s.respondedAt < since.UnixNano() {
+			} else if i < len(l.rooms)/2 && s.respondedAt < since.UnixNano() && !l.t.Failed() { // a failure stops the callers
 				return fmt.Errorf("I8: room %s does not answer request %d", room.id, s.requests+1)
 			}
 		}
