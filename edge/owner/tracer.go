@@ -182,7 +182,8 @@ func (x *tracer) sweep() {
 // report tells all nodes how the tunnel has ended.
 func (x *tracer) report(orderly bool) {
 	t := x.tunnel
-	report := crashes.Report{Header: crashes.Header{App: t.backend.App, Backend: t.Backend, Gen: t.Gen, Orderly: orderly}}
+	header := crashes.Header{App: t.backend.App, Backend: t.Backend, Gen: t.Gen, Version: crashes.VersionHash(t.Version), Orderly: orderly}
+	report := crashes.Report{Header: header}
 	end := crashes.End{At: time.Now(), Version: t.Version, Newest: t.Backend}
 	for _, c := range t.env.Table.Candidates(t.backend.App, nil) {
 		end.Newest = max(end.Newest, c.ID)

@@ -34,7 +34,8 @@ type Header struct {
 	App     wire.AppID
 	Backend wire.BackendID // 0 if the report is of no crash, and counts at once
 	Gen     wire.Gen
-	Orderly bool // the backend has announced its shutdown
+	Version uint64 // see VersionHash
+	Orderly bool   // the backend has announced its shutdown
 }
 
 // Backends tells a Log which backends are alive.
@@ -63,6 +64,7 @@ type appLog struct {
 	size    int
 
 	lastCrash   Header
+	versions    [3]uint64 // of the last crashes, the newest first
 	crashedAt   time.Time
 	isRepeated  bool // the last crash was not the only one within TTL
 	hasSuspects bool // the last crash has left a suspect
@@ -123,6 +125,7 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 	if report.Backend != 0 && report.Header != a.lastCrash {
 		a.isRepeated = now.Sub(a.crashedAt) < TTL
 		a.lastCrash, a.crashedAt, a.hasSuspects = report.Header, now, false
+		a.versions = [3]uint64{report.Version, a.versions[0], a.versions[1]}
 	}
 	for _, record := range report.Records {
 		old, known := a.records[record.Room]
@@ -138,8 +141,11 @@ func (l *Log) apply(a *appLog, report Report, now time.Time) {
 		}
 		if record.At == old.At { // the owner node's copy may be older than a deploy
 			record.Lifted = record.Lifted || old.Lifted
-		} else if l.OnGuilty != nil {
-			l.OnGuilty(report.App, record)
+		} else {
+			record.addVersion(a.versions[2]) // the first of a call's three crashes is not traced, so its record lacks that version
+			if l.OnGuilty != nil {
+				l.OnGuilty(report.App, record)
+			}
 		}
 		a.records[record.Room] = entry{record, now.Add(TTL)}
 		l.resize(a, 1)

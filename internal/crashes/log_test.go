@@ -28,9 +28,9 @@ var start = time.Unix(1e9, 0)
 
 // quarantine returns the report that the load of room 7 has crashed backend 3, while backend 4 was the newest.
 func quarantine() Report {
-	record := Record{Room: 7, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 2, RanOn: hashOf("v1")}
+	record := Record{Room: 7, Suspect: Call{Handler: wire.HandlerLoad}, Crashes: 2, RanOn: VersionHash("v1")}
 	record.convict(End{At: start, Version: "v1", Newest: 4})
-	return Report{Header{Backend: 3, Gen: 1}, []Record{record}}
+	return Report{Header{Backend: 3, Gen: 1, Version: VersionHash("v1")}, []Record{record}}
 }
 
 // refuses asks for a backend that has started after the crash.
@@ -123,7 +123,7 @@ func TestFullLogKeepsGuiltyRoomsAndOtherApps(t *testing.T) {
 func TestGoldenReport(t *testing.T) {
 	none := strings.Repeat("00", 26)
 	load := "0002" + strings.Repeat("00", 24)
-	golden := "05" + strings.Repeat("00", 32) + "0000000000000003" + "00000001" + "00" +
+	golden := "05" + strings.Repeat("00", 32) + "0000000000000003" + "00000001" + "08cf0b07b5709128" + "00" +
 		"0000000000000007" + load + "02" + "0000" + "00" + "08cf0b07b5709128" + load + none + none + "00" + "00" + "01" + "00" +
 		"000000e8d4a51000" + "08cf0b07b5709128" + strings.Repeat("00", 24) + "0000000000000004"
 	parts := quarantine().Encode([]byte{5}, 1024)

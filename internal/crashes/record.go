@@ -71,7 +71,7 @@ func (r *Record) IsGuilty() bool { return r.Guilty[0] != Call{} }
 // Refuses reports whether a backend must not get the call. The zero Call stands for the whole room. Another version alone is no sign
 // of a repair, because each version that runs side by side would then lose a backend.
 func (r *Record) Refuses(c Call, backend wire.BackendID, version string) bool {
-	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], hashOf(version))
+	mayBeRepaired := backend > r.Newest && !slices.Contains(r.Versions[:], VersionHash(version))
 	if !r.IsGuilty() || r.Lifted || mayBeRepaired {
 		return false
 	}
@@ -124,7 +124,7 @@ func (r *Record) convict(end End) {
 	if r.Crashes > 1 {
 		r.addVersion(r.RanOn)
 	}
-	r.RanOn = hashOf(end.Version)
+	r.RanOn = VersionHash(end.Version)
 	r.addVersion(r.RanOn)
 	r.At, r.Newest, r.Lifted = end.At.UnixMilli(), end.Newest, false
 	if c.Handler == wire.HandlerAlarm {
@@ -151,7 +151,8 @@ func (r *Record) addVersion(hash uint64) {
 	}
 }
 
-func hashOf(version string) uint64 {
+// VersionHash returns the form in which a backend's version travels between nodes.
+func VersionHash(version string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(version))
 	return h.Sum64()

@@ -105,7 +105,7 @@ func (m *model) runBackend(limit time.Duration, killed bool) (stopped bool) {
 		return r.current != nil && r.tracedTo.IsZero() && r.current.Handler != wire.HandlerAlarm
 	})
 	end := End{At: m.now, Untraced: untraced, Version: m.version(), Newest: max(m.backend, m.running)}
-	report := Report{Header{Backend: m.backend, Gen: 1}, m.trace.Crash(end)}
+	report := Report{Header{Backend: m.backend, Gen: 1, Version: VersionHash(m.version())}, m.trace.Crash(end)}
 	for _, part := range report.Encode(nil, 1024) {
 		decoded, _ := Decode(part)
 		m.log.Add(decoded, m.now)

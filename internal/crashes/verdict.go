@@ -63,7 +63,7 @@ func (t *Trace) Crash(end End) []Record {
 		case isProven:
 			record.acquit()
 		default:
-			record.RanOn = hashOf(end.Version)
+			record.RanOn = VersionHash(end.Version)
 		}
 		records = append(records, record)
 	}

@@ -27,6 +27,10 @@ func TestRunningBackendOfAnotherVersionIsSpared(t *testing.T) {
 	checkCrashes(t, "2221", 4, 3)
 }
 
+func TestVersionOfTheUntracedCrashIsSpared(t *testing.T) {
+	checkCrashes(t, "1221", 0, 3)
+}
+
 func TestVersionThatStartsLaterGetsOneTry(t *testing.T) {
 	checkCrashes(t, "1112222", 0, 4)
 }

@@ -10,6 +10,7 @@ var crashMutants = []mutant{
 	{"blames quarantine a room", "internal/crashes/record.go", "|| r.Blames >= maxBlames", "", "internal/crashes", "ManyFatal"},
 	{"a room keeps all versions that it has crashed", "internal/crashes/record.go", "if r.Crashes > 1 {", "if false {", "internal/crashes", "TwoVersions"},
 	{"a running version is no repair", "internal/crashes/record.go", "backend > r.Newest && ", "", "internal/crashes", "RunningBackend"},
+	{"an untraced crash counts for its version", "internal/crashes/log.go", "record.addVersion(a.versions[2])", "", "internal/crashes", "UntracedCrash"},
 	{"a new alarm does not evade the pauses", "internal/crashes/record.go", "= evadesPauses,", "= evadesPauses && false,", "internal/crashes", "SetsAnew"},
 	{"a report waits for its backend's end", "internal/crashes/log.go", "gen != 0 && gen <= report.Gen", "false", "internal/crashes", "ReportCounts"},
 	{"a crash loop lifts no quarantine", "internal/crashes/log.go", "oldest == 0 || oldest > e.Newest", "true", "internal/crashes", "QuarantineEnds"},
