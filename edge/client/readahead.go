@@ -7,6 +7,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/wire"
 )
 
 const (
@@ -20,15 +21,19 @@ const (
 	pongInterval = time.Second
 )
 
-// readAhead answers the pings of a WebSocket client whose reader is blocked by a hold, by backpressure or by a rate limit.
+// readAhead keeps a client from giving up while its reader is blocked by a hold, by backpressure or by a rate limit.
 //
-// A goroutine reads the client's frames into a bounded queue and answers the pings among them. It turns each answered ping
+// A goroutine reads the client's frames into a bounded queue and answers the WebSocket pings among them. It turns each answered ping
 // into a pong, which the reader later ignores. Pings behind a full queue are out of reach, so the client then gets unsolicited
 // pongs, which RFC 6455 §5.5.3 allows as a heartbeat.
+//
+// A native client gets a sign of life after each read, because its input may contain a heartbeat. The router's heartbeats are not enough,
+// since a busy node delays them.
 //
 // The reader stops that goroutine before it touches the queue or the socket, so no lock is needed.
 type readAhead struct {
 	c        *client
+	joined   *native      // nil unless a native client has joined
 	queue    *pipe.Reader // the input that follows the bytes in c.rd
 	scanned  int          // length of the whole frames at the start of the queue, whose pings are answered
 	largest  int          // size of the largest frame so far, up to the client's message limit
@@ -44,13 +49,18 @@ func (c *client) Waiting() {
 	if c.expiry != nil {
 		c.expiry.readerWaited.Store(true)
 	}
-	if !c.isWebSocket() {
+	joined, _ := c.transport.(*native)
+	if c.hs != nil {
+		joined = nil
+	}
+	if !c.isWebSocket() && joined == nil {
 		return
 	}
 	if c.ahead == nil {
 		c.ahead = newReadAhead(c)
 	}
 	if a := c.ahead; a.timer == nil {
+		a.joined = joined
 		_ = c.pc.SetReadDeadline(time.Time{}) // a join may wait for longer than the handshake timeout
 		a.stopping, a.end = make(chan struct{}), make(chan struct{})
 		a.timer = time.AfterFunc(readAheadDelay, a.run)
@@ -83,13 +93,16 @@ func (a *readAhead) run() {
 	defer close(a.end)
 	defer a.c.closeOnPanic()
 	for !a.isFull() {
+		if a.joined != nil {
+			a.joined.repeatAck()
+		}
 		b, err := a.queue.Fill(len(a.queue.Buffered()) + 1)
 		if err != nil {
 			return // the reader gets the end of the connection from its own read
 		}
 		a.scanned += a.answerPings(b[a.scanned:])
 	}
-	for !a.c.keepAliveOnly {
+	for a.c.isWebSocket() && !a.c.keepAliveOnly {
 		select {
 		case <-a.stopping:
 			return
@@ -109,8 +122,11 @@ func (a *readAhead) isFull() bool {
 }
 
 // answerPings answers the pings among the whole frames at the start of b, and returns the length of these frames. It leaves
-// all validation to the reader.
+// all validation to the reader. Without a WebSocket, all of b counts as whole.
 func (a *readAhead) answerPings(b []byte) (whole int) {
+	if !a.c.isWebSocket() {
+		return len(b)
+	}
 	answered := false
 	for {
 		frame := b[whole:]
@@ -150,6 +166,12 @@ func frameSize(b []byte) (headSize int, size uint64) {
 		return shortHeadSize + 8, 0
 	}
 	return shortHeadSize + 8, binary.BigEndian.Uint64(b[2:])
+}
+
+// repeatAck sends the last acknowledgement again. Unlike a heartbeat, it causes no reply.
+func (n *native) repeatAck() {
+	n.c.queue(func(b []byte) []byte { return n.appendFrame(b, &wire.Frame{Type: wire.Ack, Seq: n.acked.Load()}) })
+	n.c.Flush()
 }
 
 func (a *readAhead) queuePong(payload []byte) {

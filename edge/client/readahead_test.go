@@ -214,9 +214,58 @@ func TestTokenThatExpiresDuringAHoldMeansTryLater(t *testing.T) {
 		_, _ = c.Write(wire.AppendFrame(hello, &wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("waits")}))
 		n := &nativeClient{t: t, r: c}
 		n.readHello()
-		n.readFrame()
+		n.readFrame() // Connected
+		n.readFrame() // the sign of life at the start of the hold
 		if f := n.readFrame(); f.Type != wire.Close || f.Code != wire.CodeTryLater {
 			t.Errorf("got %v %d", f.Type, f.Code)
 		}
 	})
+}
+
+// The router's heartbeats wait for a slot, so a busy node may send none for longer than a client waits for an answer.
+func TestHeldNativeClientGetsAnAnswerToEachHeartbeat(t *testing.T) {
+	for name, overWebSocket := range map[string]bool{"TCP": false, "WebSocket": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				release := make(chan struct{})
+				w := newMemoryFixture(t, withHold(release))
+				c, write := w.joinNativeOver(overWebSocket)
+				s := w.awaitSession()
+				write(wire.Frame{Type: wire.Data, Seq: 1, Payload: []byte("held")})
+				for seq := range uint64(3) {
+					if f := c.readFrame(); f.Type != wire.Ack || f.Seq != 0 {
+						t.Fatalf("got %v %d, want the last acknowledgement again", f.Type, f.Seq)
+					}
+					time.Sleep(time.Second)
+					write(wire.Frame{Type: wire.Heartbeat, Seq: seq})
+				}
+				c.readFrame()
+				close(release)
+				if got := s.nextMessage(t); got != "held" {
+					t.Fatalf("got %q", got)
+				}
+				for seq := range uint64(3) {
+					if f := c.readFrame(); f.Type != wire.HeartbeatAck || f.Seq != seq {
+						t.Fatalf("after the hold, got %v %d, want HeartbeatAck %d", f.Type, f.Seq, seq)
+					}
+				}
+			})
+		})
+	}
+}
+
+// joinNativeOver returns a client that has read the node's Connected frame, and its function to write a frame.
+func (w *fixture) joinNativeOver(webSocket bool) (c *nativeClient, write func(wire.Frame)) {
+	var send func([]byte)
+	if webSocket {
+		ws := w.dial("/connect/"+testApp.String(), "Sec-WebSocket-Protocol: trunkline.v1\r\n")
+		c, send = &nativeClient{t: w.t, r: &wsStream{c: ws}}, func(b []byte) { ws.send(0x82, string(b)) }
+	} else {
+		nc := w.dialRaw(w.tcp)
+		c, send = &nativeClient{t: w.t, r: nc}, func(b []byte) { _, _ = nc.Write(b) }
+	}
+	send(connectFrame(0, wire.ConnectBody{App: testApp, Client: wire.ClientID{1}, Next: 1, Room: []byte("abc"), Token: []byte(goodToken)}))
+	c.readHello()
+	c.readFrame()
+	return c, func(f wire.Frame) { send(wire.AppendFrame(nil, &f)) }
 }
