@@ -2,6 +2,7 @@ package client
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -19,6 +20,8 @@ const (
 	readAheadMargin = 64 << 10
 	// pongInterval is the time between unsolicited pongs.
 	pongInterval = time.Second
+	// answerDelay is how long a native client's input waits for a sign of life. It limits the writes, and spares short waits any.
+	answerDelay = 500 * time.Millisecond
 )
 
 // readAhead keeps a client from giving up while its reader is blocked by a hold, by backpressure or by a rate limit.
@@ -27,7 +30,7 @@ const (
 // into a pong, which the reader later ignores. Pings behind a full queue are out of reach, so the client then gets unsolicited
 // pongs, which RFC 6455 §5.5.3 allows as a heartbeat.
 //
-// A native client gets a sign of life after each read, because its input may contain a heartbeat. The router's heartbeats are not enough,
+// A native client gets a sign of life soon after any input, because that may contain a heartbeat. The router's heartbeats are not enough,
 // since a busy node delays them.
 //
 // The reader stops that goroutine before it touches the queue or the socket, so no lock is needed.
@@ -38,6 +41,9 @@ type readAhead struct {
 	scanned  int          // length of the whole frames at the start of the queue, whose pings are answered
 	largest  int          // size of the largest frame so far, up to the client's message limit
 	lastPong time.Time
+
+	answer    *time.Timer // sends the sign of life
+	answerDue atomic.Bool // that timer runs
 
 	timer         *time.Timer   // starts the goroutine; nil while the readAhead is stopped
 	stopping, end chan struct{} // closed by the reader and by the goroutine
@@ -93,16 +99,15 @@ func (a *readAhead) run() {
 	defer close(a.end)
 	defer a.c.closeOnPanic()
 	for !a.isFull() {
-		if a.joined != nil {
-			a.joined.repeatAck()
-		}
+		a.answerSoon()
 		b, err := a.queue.Fill(len(a.queue.Buffered()) + 1)
 		if err != nil {
 			return // the reader gets the end of the connection from its own read
 		}
 		a.scanned += a.answerPings(b[a.scanned:])
 	}
-	for a.c.isWebSocket() && !a.c.keepAliveOnly {
+	for !a.c.keepAliveOnly {
+		a.answerSoon()
 		select {
 		case <-a.stopping:
 			return
@@ -168,15 +173,25 @@ func frameSize(b []byte) (headSize int, size uint64) {
 	return shortHeadSize + 8, binary.BigEndian.Uint64(b[2:])
 }
 
-// repeatAck sends the last acknowledgement again. Unlike a heartbeat, it causes no reply.
-func (n *native) repeatAck() {
-	n.c.queue(func(b []byte) []byte { return n.appendFrame(b, &wire.Frame{Type: wire.Ack, Seq: n.acked.Load()}) })
-	n.c.Flush()
+// answerSoon sends a native client its last acknowledgement again. Unlike a heartbeat, that causes no reply.
+func (a *readAhead) answerSoon() {
+	n := a.joined
+	if n == nil || a.answerDue.Swap(true) {
+		return
+	}
+	a.answer = time.AfterFunc(answerDelay, func() {
+		defer a.c.closeOnPanic()
+		a.answerDue.Store(false)
+		a.c.queue(func(b []byte) []byte { return n.appendFrame(b, &wire.Frame{Type: wire.Ack, Seq: n.acked.Load()}) })
+		a.c.Flush()
+	})
 }
 
 func (a *readAhead) queuePong(payload []byte) {
 	a.lastPong = time.Now()
-	a.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, payload) })
+	if a.c.isWebSocket() {
+		a.c.queue(func(b []byte) []byte { return appendMessage(b, ws.OpPong, payload) })
+	}
 }
 
 // stop ends the goroutine and waits for it. If the goroutine has run, stop also clears the read deadline.
@@ -210,6 +225,9 @@ func (a *readAhead) resume(need int) {
 func (a *readAhead) close() {
 	if a != nil {
 		a.stop()
+		if a.answer != nil {
+			a.answer.Stop()
+		}
 		a.queue.Close()
 		a.c.ahead = nil
 	}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net"
@@ -13,6 +14,8 @@ import (
 	"time"
 
 	"github.com/trunkline-edge/trunkline/internal/pipe"
+	"github.com/trunkline-edge/trunkline/internal/sleep"
+	"github.com/trunkline-edge/trunkline/test/testenv"
 	"github.com/trunkline-edge/trunkline/test/testnet"
 	"github.com/trunkline-edge/trunkline/wire"
 )
@@ -247,6 +250,39 @@ func TestHeldNativeClientGetsAnAnswerToEachHeartbeat(t *testing.T) {
 				for seq := range uint64(3) {
 					if f := c.readFrame(); f.Type != wire.HeartbeatAck || f.Seq != seq {
 						t.Fatalf("after the hold, got %v %d, want HeartbeatAck %d", f.Type, f.Seq, seq)
+					}
+				}
+			})
+		})
+	}
+}
+
+// An early write would reset the connection of a client that has sent its messages and closed.
+func TestAnswersToAHeldClientKeepTheirPace(t *testing.T) {
+	for name, size := range map[string]int{"small messages": 1, "a full queue": 16000} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				release := make(chan struct{})
+				defer close(release)
+				w := newMemoryFixture(t, func(_ *Config, _ *Deps, r *fakeRouter) {
+					r.onDown = func(s *fakeSession, _ []byte) error {
+						s.out.Waiting()
+						<-release
+						return ErrConnectionLost
+					}
+				})
+				c, write := w.joinNativeOver(false)
+				testenv.Serve(t, func(ctx context.Context) error {
+					for seq := uint64(1); sleep.For(ctx, 10*time.Millisecond); seq++ {
+						write(wire.Frame{Type: wire.Data, Seq: seq, Payload: make([]byte, size)})
+					}
+					return nil
+				})
+				for range 5 {
+					start := time.Now()
+					c.readFrame()
+					if gap := time.Since(start); gap < answerDelay || gap > pongInterval+answerDelay {
+						t.Errorf("an answer has come after %v", gap)
 					}
 				}
 			})
