@@ -35,7 +35,7 @@ export async function fetchRoom(access, room, path = "", init = {}) {
 }
 
 /** @param {string} node @param {string} room @param {string} path */
-function roomURL(node, room, path) {
+export function roomURL(node, room, path) {
   if (!/^https?:\/\//i.test(node) || !URL.canParse(node)) throw new TypeError('invalid url: use the client port, such as "http://localhost:8080"');
   const { origin, pathname } = new URL(node), prefix = `${pathname.replace(/\/$/, "")}/room/${encodeURIComponent(room)}`;
   const url = new URL(origin + prefix + (/^([/?]|$)/.test(path) ? path : `/${path}`));

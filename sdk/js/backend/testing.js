@@ -1,10 +1,15 @@
-// @trunkline/backend/testing tests an implementation of Bucket. The Go package sdk/store/buckettest has the same rules.
+// @trunkline/backend/testing has the kit that tests handlers, in the files kit-*.js, and the test of a Bucket, in this file. The Go
+// packages sdk/sdktest and sdk/store/buckettest are their twins.
 
 /// <reference types="node" preserve="true" />
 
 import { randomBytes } from "node:crypto";
 import { setImmediate as nextTurn } from "node:timers/promises";
 
+export { startApp } from "./kit-app.js";
+
+/** @template [RoomData=any] @typedef {import("./kit-app.js").TestApp<RoomData>} TestApp */
+/** @typedef {import("./kit-player.js").Player} Player */
 /** @typedef {import("./store.js").Bucket} Bucket */
 
 const LARGE_FILE = 5 << 20, WRITERS = 8;

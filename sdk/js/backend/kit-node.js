@@ -1,0 +1,47 @@
+// The node that all tests of a process share. Each test has its own app on it.
+
+import { spawn } from "node:child_process";
+import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
+import { fileURLToPath } from "node:url";
+import { waitAtMost } from "./nodes.js";
+/** @import { Socket } from "node:net" */
+
+/** Ports on 127.0.0.1. @typedef {{ client: number, tunnel: number, tcp: number }} Ports */
+
+export const HOST = "127.0.0.1";
+const START_MS = 30_000;
+
+/** @type {Promise<Ports> | undefined} */
+let running;
+
+/** Starts the node unless it runs. It ends with this process, and does not keep it alive. */
+export function sharedNode() {
+  running ??= startNode();
+  return running;
+}
+
+/** @returns {Promise<Ports>} */
+async function startNode() {
+  const script = join(dirname(fileURLToPath(import.meta.url)), "kit-keeper.js");
+  const env = { ...process.env, NODE_OPTIONS: "" }; // the keeper must not wait for a debugger
+  const keeper = spawn(process.execPath, [script], { env, stdio: ["pipe", "pipe", "ignore"], windowsHide: true });
+  /** @type {Promise<{ error?: string } & Partial<Record<keyof Ports, string[]>>>} */
+  const reported = new Promise((resolve) => {
+    createInterface(keeper.stdout).once("line", (line) => resolve(JSON.parse(line)));
+    keeper.on("error", (error) => resolve({ error: error.message }));
+    keeper.on("close", (status) => {
+      running = undefined;
+      resolve({ error: `${script} has ended with status ${status}` });
+    });
+  });
+  const result = await waitAtMost(START_MS, reported) ?? { error: `it is not ready after ${START_MS} ms` };
+  keeper.unref();
+  for (const pipe of [keeper.stdin, keeper.stdout]) /** @type {Socket} */ (pipe).unref();
+  if (result.error) {
+    keeper.stdin.destroy();
+    throw new Error(`start a Trunkline node: ${result.error}`);
+  }
+  const port = (/** @type {keyof Ports} */ name) => Number(result[name]?.[0].split(":")[1]);
+  return { client: port("client"), tunnel: port("tunnel"), tcp: port("tcp") };
+}
