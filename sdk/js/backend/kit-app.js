@@ -201,7 +201,7 @@ export class TestApp {
     /** @type {Promise<Awaited<T>> | undefined} */
     let result;
     this.#stage.actions.set(id, async (loaded) => {
-      result = Promise.resolve(loaded).then(async () => await action(loaded));
+      result = /** @type {Promise<Awaited<T>>} */ (Promise.resolve(loaded).then(action));
       await result.catch(() => {}); // the test gets the exception, and the room goes on
     });
     const sent = fetchRoom(this.access, room, "", { method: "POST", headers: { [ACTION_HEADER]: id } });

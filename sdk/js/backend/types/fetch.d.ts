@@ -38,3 +38,5 @@ export type AppAccess = {
  * @returns {Promise<Response>}
  */
 export declare function fetchRoom(access: AppAccess, room: string, path?: string, init?: RequestInit): Promise<Response>;
+/** @param {string} node @param {string} room @param {string} path */
+export declare function roomURL(node: string, room: string, path: string): URL;

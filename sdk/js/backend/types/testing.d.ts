@@ -1,4 +1,7 @@
 /// <reference types="node" preserve="true" />
+export { startApp } from "./kit-app.js";
+export type TestApp<RoomData = any> = import("./kit-app.js").TestApp<RoomData>;
+export type Player = import("./kit-player.js").Player;
 export type Bucket = import("./store.js").Bucket;
 /**
  * Rejects with an error that names each rule that a bucket breaks. It works in new folders named test-*, and deletes their files.

@@ -1,0 +1,14 @@
+/** @import { AddressInfo, Socket } from "node:net" */
+/** Carries a backend's tunnel to the node, until it is cut. */
+export declare class Relay {
+    #private;
+    /** The number of reads from the backend. It keeps rising, because the backend sends heartbeats. */
+    reads: number;
+    /** @param {number} port the node's tunnel port @param {() => void} onRead */
+    constructor(port: number, onRead: () => void);
+    /** Returns the address for the backend. */
+    listen(): Promise<string>;
+    /** Ends all connections, and refuses new ones. It keeps the port, so that the backend cannot reach another test's relay. */
+    cut(): void;
+    close(): void;
+}
