@@ -26,6 +26,7 @@ var forbiddenImports = []struct{ folders, imports, reason string }{
 	{"internal/delivery", `^(net|os|time|context|math/rand|log)(/|$)|^sync$|^\./([^w]|w[^i])`, "the simulation runs it in virtual time"},
 	{"wire placement", `^\./([^w]|w[^i])|^\w+\.`, "almost every package imports them, and would inherit their dependencies"},
 	{"sdk tunnel agent examples", `^\./(admin|auth|cluster|edge|placement|server)|hashicorp|prometheus`, "a backend must not depend on the node"},
+	{"sdk tunnel agent examples", `^\./sdk/sdktest`, "it links the node, so only tests may import it"},
 	{"sdk tunnel wire agent admin server internal cmd/trunkline", `jackc|lib/pq`, "users bring their own database driver"},
 	{"cluster", `^\./(admin|edge|sdk|server|tunnel)`, "the control plane shares only the table with the data plane"},
 	{"cluster/gossip", `^\./(placement|cluster/consensus)`, "gossip may be stale, so it must not change the table"},
@@ -64,6 +65,9 @@ func TestImportsFollowTheRules(t *testing.T) {
 		forbidden := regexp.MustCompile(rule.imports)
 		for _, s := range sources(t) {
 			for _, imported := range s.imports {
+				if s.folder == "sdk/sdktest" && imported == module+"/server" {
+					continue // it runs a node inside a test
+				}
 				if s.isSourceOf(rule.folders) && forbidden.MatchString(strings.Replace(imported, module, ".", 1)) {
 					t.Errorf("%s imports %s: %s", s.name, imported, rule.reason)
 				}

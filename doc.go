@@ -4,6 +4,7 @@
 // These packages are an API for users. A program that is written against them works with every later release.
 //
 //   - [github.com/trunkline-edge/trunkline/sdk] writes backends and clients. Most programs need nothing else.
+//   - [github.com/trunkline-edge/trunkline/sdk/sdktest] tests a backend's handlers against a real node.
 //   - [github.com/trunkline-edge/trunkline/sdk/store] keeps the state of rooms.
 //   - [github.com/trunkline-edge/trunkline/sdk/store/buckettest] tests a bucket of your own.
 //   - [github.com/trunkline-edge/trunkline/wire] has the IDs, codes and frames of the native protocol.

@@ -1,0 +1,272 @@
+// Package sdktest runs a backend's handlers against a real node inside a test. A test joins players, sends messages and HTTP requests,
+// drops connections, crashes the backend and makes alarms due. Each step waits for its effect, and ends the test if that does not
+// come. A test that fails prints what each player has received. docs/build/testing.md has an example.
+//
+// Call all methods from the test's goroutine. Tests may run in parallel, because each has its own app and store. The package uses real
+// sockets and the real clock, so it does not work inside testing/synctest.
+//
+// The first test starts a node inside the process, whose goroutines run until the process ends. All others end with their test. The
+// package links the whole node, so import it only in tests.
+package sdktest
+
+import (
+	"cmp"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/rawurl"
+	"github.com/trunkline-edge/trunkline/sdk"
+	"github.com/trunkline-edge/trunkline/wire"
+)
+
+const defaultTimeout = 3 * time.Second
+
+// Config describes a test's backend for [StartWith].
+type Config struct {
+	// Handlers returns the handlers of each backend, and is called again after each crash. Its argument leads [sdk.FetchRoom] to the
+	// test's other rooms.
+	Handlers func(access sdk.FetchConfig) sdk.Handlers
+	// Backend has options such as SaveEvery. The test replaces those that lead to a node. If the handlers have Save, the default Store
+	// is in memory.
+	Backend sdk.BackendConfig
+	// Timeout is the time after which each wait fails. The default is 3 seconds.
+	Timeout time.Duration
+	// AllowFailures lets the test go on after a handler has failed. See [App.Failures].
+	AllowFailures bool
+}
+
+// App is an app with one backend, which runs until its test ends.
+type App struct {
+	// Access has the node's URL and the app's secret.
+	Access sdk.FetchConfig
+
+	t       testing.TB
+	cfg     Config
+	node    ports
+	journal *journal
+	memory  memoryBucket
+
+	// Only the test's goroutine uses these.
+	backends []*backend // the last one runs, and the others have crashed
+	players  []*Player
+}
+
+// Start runs the handlers as the backend of a new app. If they have Save, the rooms are stored in memory.
+func Start(t testing.TB, handlers sdk.Handlers) *App {
+	t.Helper()
+	return StartWith(t, Config{Handlers: func(sdk.FetchConfig) sdk.Handlers { return handlers }})
+}
+
+// StartWith is like [Start], with options.
+func StartWith(t testing.TB, cfg Config) *App {
+	t.Helper()
+	if cfg.Handlers == nil {
+		t.Fatal("sdktest: Config.Handlers is nil; set it, or call Start")
+	}
+	if cfg.Timeout < 0 {
+		t.Fatalf("sdktest: Config.Timeout must not be negative, got %v", cfg.Timeout)
+	}
+	node, err := sharedNode()
+	if err != nil {
+		t.Fatalf("sdktest: start a node: %v", err)
+	}
+	a := &App{t: t, cfg: cfg, node: node, journal: newJournal(t, cmp.Or(cfg.Timeout, defaultTimeout), cfg.AllowFailures)}
+	client := &http.Client{
+		Transport:     &http.Transport{DisableKeepAlives: true},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	a.Access = sdk.FetchConfig{URL: "http://" + node.Client[0], Secret: sdk.Secret(rand.Text()), HTTPClient: client}
+	t.Cleanup(a.close)
+	a.startBackend()
+	return a
+}
+
+// Join connects a player whose ID and name are user, and waits for Handlers.Join.
+func (a *App) Join(room, user string) *Player {
+	a.t.Helper()
+	p, err := a.TryJoin(room, sdk.UserToken{User: user, Name: user})
+	a.check("join room "+room, err)
+	return p
+}
+
+// TryJoin is like [App.Join], but takes the claims of a token, and returns a refusal as a [*sdk.CloseError].
+func (a *App) TryJoin(room string, user sdk.UserToken) (*Player, error) {
+	a.t.Helper()
+	p, err := newPlayer(a, room, user)
+	a.check("join room "+room, err)
+	a.players = append(a.players, p)
+	return p, p.connect()
+}
+
+// Create creates a room as a user, and returns its ID. Handlers.NewRoom gets the data.
+func (a *App) Create(user string, data []byte) (room string) {
+	a.t.Helper()
+	api := sdk.API{URL: a.Access.URL, App: a.id(), HTTPClient: a.Access.HTTPClient}
+	token := a.token(sdk.UserToken{User: user, Name: user})
+	a.journal.await("a new room", func() (err error) {
+		room, err = api.Create(a.t.Context(), token, data)
+		return err
+	})
+	return room
+}
+
+// Request sends an HTTP request to a room as a user, or as the app's server if user is empty. Only the path and the query of req.URL
+// count, so it may come from httptest.NewRequest. The response's body is closed when the test ends.
+func (a *App) Request(room, user string, req *http.Request) (resp *http.Response) {
+	a.t.Helper()
+	send := func() (*http.Response, error) { return sdk.FetchRoom(a.Access, room, req) }
+	if user != "" {
+		out := a.addressAsUser(room, user, req)
+		send = func() (*http.Response, error) { return a.Access.HTTPClient.Do(out) }
+	}
+	a.journal.await(fmt.Sprintf("the response to %s %q", req.Method, req.URL.Path), func() (err error) {
+		resp, err = send()
+		return err
+	})
+	a.t.Cleanup(func() { resp.Body.Close() })
+	return resp
+}
+
+func (a *App) addressAsUser(room, user string, req *http.Request) *http.Request {
+	a.t.Helper()
+	path := strings.TrimPrefix(rawurl.EscapedPath(req.URL), "/")
+	target, err := url.Parse(a.Access.URL + "/room/" + url.PathEscape(room) + "/" + path)
+	a.check("address a request", err)
+	target.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&token="+a.token(sdk.UserToken{User: user, Name: user}), "&")
+	out := req.Clone(req.Context())
+	out.URL, out.Host, out.RequestURI = target, "", ""
+	return out
+}
+
+// Do runs f between two handlers of a room, which is loaded if necessary, and then commits the room. f runs on the test's goroutine, so
+// it may call t.Fatal.
+func (a *App) Do(room string, f func(r *sdk.Room)) {
+	a.t.Helper()
+	visit := a.backend().newVisit()
+	defer visit.end()
+	var answered bool
+	var failure error
+	go func() {
+		err := visit.request(a.t.Context(), a.Access, room)
+		a.journal.update(func() { answered, failure = true, err })
+	}()
+	what := fmt.Sprintf("a function to run in room %q", room)
+	a.journal.until(what, func() bool { return visit.room != nil || answered })
+	if visit.room != nil {
+		f(visit.room)
+	}
+	visit.end()
+	a.journal.until(what, func() bool { return answered })
+	a.check(fmt.Sprintf("run a function in room %q", room), failure)
+}
+
+// FireAlarm makes a room's alarm due, and waits for Handlers.Alarm and its commit. The clock does not move.
+func (a *App) FireAlarm(room string) {
+	a.t.Helper()
+	b := a.backend()
+	var loaded *sdk.Room
+	var earlierRuns int
+	var err error
+	a.Do(room, func(r *sdk.Room) {
+		if r.Alarm().IsZero() {
+			err = fmt.Errorf("room %q has none", room)
+			return
+		}
+		loaded = r
+		a.journal.update(func() { earlierRuns = len(b.alarmRuns) })
+		err = r.SetAlarm(time.Now())
+	})
+	a.check("fire the alarm", err)
+	a.journal.until(fmt.Sprintf("the alarm of room %q", room), func() bool { return slices.Contains(b.alarmRuns[earlierRuns:], loaded) })
+	if loaded.Context().Err() == nil { // Do would bring a deleted room back
+		a.Do(room, func(*sdk.Room) {})
+	}
+}
+
+// Crash ends the backend without a save or a goodbye, so that uncommitted changes are lost, and starts another. It waits until the
+// connected players have joined again.
+func (a *App) Crash() {
+	a.t.Helper()
+	a.backend().flush()
+	a.backend().crash()
+	a.journal.log("crashed")
+	a.startBackend()
+	a.journal.until("the players to join the next backend", func() bool {
+		return !slices.ContainsFunc(a.players, func(p *Player) bool { return !a.isSettled(p.User) })
+	})
+}
+
+// Failures returns the failures of the handlers so far, except those after which Handlers.Error has let the room go on.
+func (a *App) Failures() (failures []sdk.Failure) {
+	a.journal.update(func() { failures = slices.Clone(a.journal.failures) })
+	return failures
+}
+
+// isSettled reports whether the handlers have seen each join, drop and leave of a user. The caller holds the journal's lock.
+func (a *App) isSettled(user string) bool {
+	connections := 0
+	for _, p := range a.players {
+		switch {
+		case p.User != user:
+		case p.status == connecting:
+			return false
+		case p.status == connected:
+			connections++
+		}
+	}
+	return connections == a.backend().connections(user)
+}
+
+func (a *App) backend() *backend { return a.backends[len(a.backends)-1] }
+
+func (a *App) startBackend() {
+	a.t.Helper()
+	cfg, handlers := a.cfg.Backend, a.cfg.Handlers(a.Access)
+	cfg.Secret = a.Access.Secret
+	if cfg.Store == nil && handlers.Save != nil {
+		cfg.Store = &a.memory
+	}
+	b, err := startBackend(a.journal, a.node.Tunnel[0], cfg, handlers)
+	a.check("start the backend", err)
+	a.backends = append(a.backends, b)
+	a.journal.until("the backend to attach", func() bool { return b.attached || b.stopped })
+	var failure error
+	a.journal.update(func() { failure = b.err })
+	a.check("start the backend", failure)
+}
+
+func (a *App) close() {
+	a.t.Helper()
+	for _, b := range a.backends {
+		b.crash() // first, so that no handler sees the players go
+	}
+	for _, p := range a.players {
+		p.stop()
+	}
+	for _, b := range a.backends {
+		b.dispose()
+	}
+	a.journal.close()
+}
+
+func (a *App) id() string { return wire.AppIDOf(string(a.Access.Secret)).String() }
+
+func (a *App) token(user sdk.UserToken) string {
+	a.t.Helper()
+	token, err := sdk.IssueToken(a.Access.Secret, user)
+	a.check("log in", err)
+	return token
+}
+
+func (a *App) check(operation string, err error) {
+	a.t.Helper()
+	if err != nil {
+		a.t.Fatalf("sdktest: %s: %v", operation, err)
+	}
+}

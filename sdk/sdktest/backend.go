@@ -1,0 +1,145 @@
+package sdktest
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"runtime/debug"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// grace is the shortest time after which a node gives a crashed backend's rooms away.
+const grace = 200 * time.Millisecond
+
+// backend is one life of a test's backend, from its start to its crash. It needs no hook in the SDK: it stands between a real backend
+// and its node, store and handlers.
+type backend struct {
+	journal  *journal
+	handlers sdk.Handlers // the user's
+	relay    *relay
+	stop     context.CancelFunc
+	crashed  atomic.Bool
+
+	// Guarded by the journal's lock.
+	attached  bool
+	stopped   bool
+	err       error                 // why the backend has stopped
+	passed    int                   // how often the relay has passed data to the node; heartbeats keep it rising
+	connected map[*sdk.Session]bool // the sessions that the handlers know to be connected
+	visits    map[string]*visit
+	alarmRuns []*sdk.Room // the rooms whose handler Alarm has ended, once for each run
+	lostRooms []*sdk.Room // in the crash
+}
+
+func startBackend(j *journal, node string, cfg sdk.BackendConfig, handlers sdk.Handlers) (b *backend, err error) {
+	b = &backend{journal: j, handlers: handlers, connected: map[*sdk.Session]bool{}, visits: map[string]*visit{}}
+	relay, err := startRelay(node, func() { j.update(func() { b.passed++ }) })
+	if err != nil {
+		return nil, err
+	}
+	b.relay = relay
+	running, err := sdk.NewBackend(b.configure(cfg), b.observedHandlers())
+	if err != nil {
+		relay.cut()
+		relay.Close()
+		return nil, err
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	b.stop = stop
+	go func() {
+		err := running.Run(ctx)
+		j.update(func() { b.stopped, b.err = true, err })
+	}()
+	return b, nil
+}
+
+func (b *backend) configure(cfg sdk.BackendConfig) sdk.BackendConfig {
+	cfg.Addrs, cfg.FixedAddrs, cfg.Plain, cfg.Grace = []string{b.relay.Addr().String()}, true, true, grace
+	if cfg.Store != nil {
+		cfg.Store = bucketUntilCrash{cfg.Store, &b.crashed}
+	}
+	onAttached, onDetached := cfg.OnAttached, cfg.OnDetached
+	cfg.OnAttached = func(addr string) {
+		if onAttached != nil {
+			onAttached(addr)
+		}
+		b.journal.update(func() { b.attached = true })
+	}
+	cfg.OnDetached = func(err error) {
+		if onDetached != nil && !b.crashed.Load() {
+			onDetached(err)
+		}
+		b.journal.update(func() { b.attached = false })
+	}
+	if cfg.Log == nil {
+		cfg.Log = slog.New(slog.NewTextHandler(writerFunc(b.log), &slog.HandlerOptions{Level: slog.LevelWarn}))
+	}
+	return cfg
+}
+
+func (b *backend) log(line []byte) (int, error) {
+	if !b.crashed.Load() {
+		_, withoutTime, _ := strings.Cut(strings.TrimSpace(string(line)), " ")
+		b.journal.log(withoutTime)
+	}
+	return len(line), nil
+}
+
+// connections returns how many sessions of a user are connected. The caller holds the journal's lock.
+func (b *backend) connections(user string) (n int) {
+	for s := range b.connected {
+		if s.User() == user {
+			n++
+		}
+	}
+	return n
+}
+
+// flush waits until the node has all that the finished handlers have sent. It would otherwise blame them for repeated crashes, and
+// refuse their players. The first data may be older than this call.
+func (b *backend) flush() {
+	b.journal.t.Helper()
+	var target int
+	b.journal.update(func() { target = b.passed + 2 })
+	b.journal.until("the backend's heartbeat", func() bool { return b.passed >= target })
+}
+
+// crash cuts the backend off from its node, its store and its handlers.
+func (b *backend) crash() {
+	b.relay.cut()
+	b.crashed.Store(true)
+	// A backend that still believes in its tunnel would spend seconds on an orderly stop.
+	b.journal.wait(b.journal.deadline(), func() bool { return !b.attached })
+	b.stop()
+}
+
+// dispose waits for a crashed backend, and lets Gone stop the goroutines that the end of a process would have stopped.
+func (b *backend) dispose() {
+	j := b.journal
+	j.t.Helper()
+	defer b.relay.Close()
+	if !j.wait(j.deadline(), func() bool { return b.stopped }) {
+		j.t.Errorf("sdktest: a handler still runs %v after the test's end", j.timeout)
+		return
+	}
+	for _, r := range b.lostRooms {
+		b.callGone(r)
+	}
+}
+
+func (b *backend) callGone(r *sdk.Room) {
+	b.journal.update(func() { maps.DeleteFunc(b.connected, func(s *sdk.Session, _ bool) bool { return s.Room() == r }) })
+	defer func() {
+		if value := recover(); value != nil {
+			b.journal.handlerFailed(r, sdk.Failure{Handler: "Gone", Err: fmt.Errorf("%v", value), Stack: debug.Stack()})
+		}
+	}()
+	if b.handlers.Gone != nil {
+		b.handlers.Gone(r)
+	}
+}

@@ -1,0 +1,116 @@
+package sdktest
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// observedHandlers returns the handlers for the SDK. They tell the test what has run, and call none of the user's after the crash.
+// A crashed backend has no lease, so the SDK itself starts no others.
+func (b *backend) observedHandlers() sdk.Handlers {
+	h := b.handlers
+	h.Join, h.Request, h.Error, h.Gone = b.join, b.request, b.handleFailure, b.gone
+	h.Reconnect = b.track(h.Reconnect, true)
+	h.Disconnect = b.track(h.Disconnect, false)
+	h.Leave = b.track(h.Leave, false)
+	if h.Alarm != nil {
+		h.Alarm = b.alarm
+	}
+	if h.Save != nil {
+		h.Save = b.save
+	}
+	return h
+}
+
+func (b *backend) join(r *sdk.Room, s *sdk.Session) error {
+	if b.crashed.Load() {
+		return errCrashed
+	}
+	if b.handlers.Join != nil {
+		if err := b.handlers.Join(r, s); err != nil {
+			return err
+		}
+	}
+	b.setConnected(s, true)
+	return nil
+}
+
+func (b *backend) track(handler func(*sdk.Room, *sdk.Session), connected bool) func(*sdk.Room, *sdk.Session) {
+	return func(r *sdk.Room, s *sdk.Session) {
+		if handler != nil && !b.crashed.Load() {
+			handler(r, s)
+		}
+		b.setConnected(s, connected)
+	}
+}
+
+func (b *backend) setConnected(s *sdk.Session, connected bool) {
+	b.journal.update(func() {
+		if connected {
+			b.connected[s] = true
+		} else {
+			delete(b.connected, s)
+		}
+	})
+}
+
+func (b *backend) request(r *sdk.Room, w http.ResponseWriter, req *http.Request, caller sdk.Caller) {
+	var v *visit
+	b.journal.update(func() { v = b.visits[req.Header.Get(visitHeader)] })
+	switch {
+	case b.crashed.Load():
+	case v != nil:
+		v.hold(r)
+	case b.handlers.Request == nil:
+		http.Error(w, "set Handlers.Request", http.StatusNotImplemented)
+	default:
+		b.handlers.Request(r, w, req, caller)
+	}
+}
+
+func (b *backend) alarm(r *sdk.Room, info sdk.AlarmInfo) error {
+	if b.crashed.Load() {
+		return errCrashed
+	}
+	defer b.journal.update(func() { b.alarmRuns = append(b.alarmRuns, r) })
+	return b.handlers.Alarm(r, info)
+}
+
+func (b *backend) save(r *sdk.Room) ([]byte, error) {
+	if b.crashed.Load() {
+		return nil, errCrashed
+	}
+	return b.handlers.Save(r)
+}
+
+// handleFailure records a failure, unless the user's handler Error lets the room go on.
+func (b *backend) handleFailure(r *sdk.Room, f sdk.Failure) (recovery sdk.Recovery) {
+	if b.crashed.Load() {
+		return sdk.Reload
+	}
+	defer func() { // also if that handler panics
+		if recovery == sdk.Continue && !slices.Contains([]string{"NewRoom", "Load", "Save"}, f.Handler) {
+			b.journal.log("the room goes on after a failure of " + f.Handler + ": " + f.Err.Error())
+		} else {
+			b.journal.handlerFailed(r, f)
+		}
+		switch f.Handler {
+		case "Reconnect", "Disconnect", "Leave":
+			b.setConnected(f.Session, f.Handler == "Reconnect")
+		}
+	}()
+	if b.handlers.Error == nil {
+		return sdk.Reload
+	}
+	return b.handlers.Error(r, f)
+}
+
+func (b *backend) gone(r *sdk.Room) {
+	if b.crashed.Load() {
+		b.journal.update(func() { b.lostRooms = append(b.lostRooms, r) })
+	} else {
+		b.callGone(r)
+	}
+}

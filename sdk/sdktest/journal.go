@@ -1,0 +1,165 @@
+package sdktest
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/sdk"
+)
+
+// A transcript shows this many lines of each section, and this many bytes of each message.
+const shownLines, shownBytes = 50, 500
+
+// journal records what happens in one test, and lets the test wait for it. Its lock guards all state that a wait depends on.
+type journal struct {
+	t             testing.TB
+	timeout       time.Duration
+	allowFailures bool
+	started       time.Time
+	backend       *section
+	changed       chans.Signal
+
+	mu         sync.Mutex
+	sections   []*section
+	failures   []sdk.Failure
+	unreported string // describes a handler's failure that must end the test
+}
+
+// section is the part of a transcript about the backend or one player.
+type section struct {
+	title string
+	lines []string
+}
+
+func newJournal(t testing.TB, timeout time.Duration, allowFailures bool) *journal {
+	j := &journal{t: t, timeout: timeout, allowFailures: allowFailures, started: time.Now()}
+	j.backend = j.addSection("the backend")
+	return j
+}
+
+// update calls change with the lock held, and wakes the waits.
+func (j *journal) update(change func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	change()
+	j.changed.Broadcast()
+}
+
+func (j *journal) addSection(title string) *section {
+	s := &section{title: title}
+	j.update(func() { j.sections = append(j.sections, s) })
+	return s
+}
+
+func (j *journal) note(s *section, line string) { j.update(func() { j.noteLocked(s, line) }) }
+
+func (j *journal) noteLocked(s *section, line string) {
+	s.lines = append(s.lines, fmt.Sprintf("%6d ms  %s", time.Since(j.started).Milliseconds(), line))
+}
+
+func (j *journal) log(line string) { j.note(j.backend, line) }
+
+// handlerFailed records a failure, which ends the test unless that expects it.
+func (j *journal) handlerFailed(r *sdk.Room, f sdk.Failure) {
+	problem := fmt.Sprintf("%s of room %q has failed: %v", f.Handler, r.Name(), f.Err)
+	j.log(problem)
+	j.update(func() {
+		j.failures = append(j.failures, f)
+		if !j.allowFailures && len(j.failures) == 1 {
+			j.unreported = strings.TrimSpace(problem + "\n" + string(f.Stack))
+		}
+	})
+}
+
+// until waits for a condition, which it calls with the lock held. It ends the test after the timeout, or as soon as a handler has failed.
+// what completes "waiting for".
+func (j *journal) until(what string, condition func() bool) {
+	j.t.Helper()
+	j.untilDeadline(j.deadline(), what, condition)
+}
+
+func (j *journal) deadline() time.Time { return time.Now().Add(j.timeout) }
+
+func (j *journal) untilDeadline(deadline time.Time, what string, condition func() bool) {
+	j.t.Helper()
+	met := j.wait(deadline, func() bool { return j.unreported != "" || condition() })
+	if problem := j.takeProblem(); problem != "" {
+		j.t.Fatal("sdktest: " + problem)
+	}
+	if !met {
+		j.t.Fatalf("sdktest: timed out after %v waiting for %s", j.timeout, what)
+	}
+}
+
+// await is like until for a function that blocks. An error ends the test.
+func (j *journal) await(what string, work func() error) {
+	j.t.Helper()
+	var done bool
+	var failure error
+	go func() {
+		err := work()
+		j.update(func() { done, failure = true, err })
+	}()
+	j.until(what, func() bool { return done })
+	if failure != nil {
+		j.t.Fatalf("sdktest: wait for %s: %v", what, failure)
+	}
+}
+
+// wait reports whether a condition has come to hold before the deadline.
+func (j *journal) wait(deadline time.Time, condition func() bool) bool {
+	ctx, cancel := context.WithDeadline(context.Background(), deadline)
+	defer cancel()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for !condition() {
+		if j.changed.Await(ctx, &j.mu) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+func (j *journal) takeProblem() (problem string) {
+	j.update(func() { problem, j.unreported = j.unreported, "" })
+	return problem
+}
+
+// close reports a failure that no wait has seen, and prints the transcript if the test has failed.
+func (j *journal) close() {
+	j.t.Helper()
+	if problem := j.takeProblem(); problem != "" {
+		j.t.Error("sdktest: " + problem)
+	}
+	if j.t.Failed() {
+		j.t.Log(j.transcript())
+	}
+}
+
+func (j *journal) transcript() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	lines := []string{"sdktest: what has happened"}
+	for _, s := range j.sections {
+		lines = append(lines, s.title+":")
+		omitted := max(len(s.lines)-shownLines, 0)
+		if omitted > 0 {
+			lines = append(lines, fmt.Sprintf("  (%d earlier lines)", omitted))
+		}
+		lines = append(lines, s.lines[omitted:]...)
+	}
+	return strings.Join(lines, "\n")
+}
+
+// quote returns the beginning of a message on one line, and without control characters.
+func quote(message string) string {
+	if len(message) > shownBytes {
+		return fmt.Sprintf("%#q... %d more bytes", message[:shownBytes], len(message)-shownBytes)
+	}
+	return fmt.Sprintf("%#q", message)
+}

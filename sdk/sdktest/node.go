@@ -1,0 +1,78 @@
+package sdktest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/alecthomas/kong"
+
+	"github.com/trunkline-edge/trunkline"
+	"github.com/trunkline-edge/trunkline/internal/chans"
+	"github.com/trunkline-edge/trunkline/server"
+)
+
+// ports is a part of the node's --ports-file.
+type ports struct{ Client, Tunnel, TCP []string }
+
+// sharedNode starts the node that all tests of the process share. Each test has its own app on it.
+var sharedNode = sync.OnceValues(func() (ports, error) {
+	dir, err := os.MkdirTemp("", "trunkline-test-")
+	if err != nil {
+		return ports{}, err
+	}
+	defer os.RemoveAll(dir)
+	cfg, err := nodeConfig(filepath.Join(dir, "ports.json"))
+	if err != nil {
+		return ports{}, err
+	}
+	level, ready, ended := new(slog.LevelVar), make(chan struct{}, 1), make(chan error, 1)
+	banner := writerFunc(func(text []byte) (int, error) { // the node prints it when it is ready
+		chans.Wake(ready)
+		return len(text), nil
+	})
+	log := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: level}))
+	go func() {
+		ended <- server.Dev(context.Background(), cfg, server.Process{Version: trunkline.Version(), Stdout: banner, Log: log, LogLevel: level})
+	}()
+	select {
+	case <-ready:
+		return readPorts(cfg.PortsFile)
+	case err := <-ended:
+		return ports{}, fmt.Errorf("the node has stopped: %w", err)
+	}
+})
+
+// nodeConfig returns the settings of `trunkline dev` on free ports. Their defaults are in the struct's tags, which only the parser reads.
+func nodeConfig(portsFile string) (*server.DevConfig, error) {
+	var cfg server.DevConfig
+	parser, err := kong.New(&cfg)
+	if err != nil {
+		return nil, err
+	}
+	for _, flag := range parser.Model.Flags {
+		if flag.Tag.Has("dev") {
+			flag.Default, flag.HasDefault = flag.Tag.Get("dev"), true
+		}
+	}
+	args := []string{"--ports-file=" + portsFile, "--bind-addr=127.0.0.1", "--tls=off", "--no-quic", "--usage=off", "--log-level=error"}
+	for _, port := range []string{"client", "tunnel", "tcp", "udp", "admin", "node", "gossip"} {
+		args = append(args, "--"+port+"-addr=127.0.0.1:0")
+	}
+	if _, err := parser.Parse(args); err != nil {
+		return nil, err
+	}
+	return &cfg, cfg.Check()
+}
+
+func readPorts(file string) (p ports, err error) {
+	text, err := os.ReadFile(file)
+	if err == nil {
+		err = json.Unmarshal(text, &p)
+	}
+	return p, err
+}

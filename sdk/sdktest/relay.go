@@ -1,0 +1,64 @@
+package sdktest
+
+import (
+	"context"
+	"io"
+	"net"
+)
+
+// relay carries a backend's tunnel to the node, until it is cut. It then keeps its port, so that the backend cannot reach another
+// test's relay.
+type relay struct {
+	net.Listener
+	cut context.CancelFunc
+}
+
+// startRelay calls onPassed whenever it has passed data of the backend to the node.
+func startRelay(node string, onPassed func()) (*relay, error) {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	ctx, cut := context.WithCancel(context.Background())
+	go func() {
+		for {
+			backend, err := ln.Accept()
+			if err != nil {
+				return
+			}
+			go carry(ctx, backend, node, onPassed)
+		}
+	}()
+	return &relay{ln, cut}, nil
+}
+
+func carry(ctx context.Context, backend net.Conn, addr string, onPassed func()) {
+	defer backend.Close()
+	node, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+	if err != nil {
+		return
+	}
+	defer node.Close()
+	passed := writerFunc(func(data []byte) (int, error) {
+		if ctx.Err() != nil { // the backend's goodbye must not overtake the closing of the sockets
+			return 0, ctx.Err()
+		}
+		defer onPassed()
+		return node.Write(data)
+	})
+	ended := make(chan struct{}, 2)
+	copyAll := func(to io.Writer, from io.Reader) {
+		_, _ = io.Copy(to, from)
+		ended <- struct{}{}
+	}
+	go copyAll(passed, backend)
+	go copyAll(backend, node)
+	select {
+	case <-ended:
+	case <-ctx.Done():
+	}
+}
+
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(data []byte) (int, error) { return f(data) }
